@@ -122,6 +122,8 @@ void dest_abort(struct handovers *s, vi_time now, struct handover *h, const char
 /* The disks here must be the true ones before the guest runs on them. */
 static void owned(struct handovers *s, struct handover *h)
 {
+    if (!handover_passes(s, h, HANDOVER_GATE_RUN))
+        return; /* the tick asks again */
     activate(s, h);
     handover_hv(s, h, h->guest.n_disks ? HANDOVER_OP_OWN : HANDOVER_OP_UNPAUSE);
 }
@@ -357,6 +359,26 @@ void dest_unpause_decided(struct handovers *s, struct handover *h, bool keep)
     h->gives_back = !keep;
     if (h->wait == WAIT_NONE) /* otherwise the tick after it looks */
         handover_hv(s, h, HANDOVER_OP_QUERY);
+}
+
+void dest_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep, const char *why)
+{
+    bool idle = h->wait == WAIT_NONE && !h->persist_failed && !h->gives_back;
+    if (h->state == HANDOVER_DEST_LOST && idle) {
+        h->undecided = false;
+        dest_decided(s, now, h, keep, why);
+    } else if (h->state == HANDOVER_DEST_OWNED && idle && !keep) {
+        h->undecided = false;
+        h->gives_back = true;
+        snprintf(h->why, sizeof h->why, "%s", why);
+        handover_persist(s, h, HANDOVER_DEST_LOST);
+    } else if (!keep) {
+        dest_abort(s, now, h, why);
+    } else if (waits_for_go(h)) {
+        h->undecided = false;
+        handover_enter(s, now, h, HANDOVER_DEST_CHECKING, why);
+        handover_hv(s, h, HANDOVER_OP_QUERY);
+    }
 }
 
 /* LOST is on the disk. */
@@ -600,7 +622,12 @@ void dest_tick(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_DEST_PREPARING: handover_persist(s, h, HANDOVER_DEST_READY); break;
     case HANDOVER_DEST_ABORTING: handover_persist(s, h, HANDOVER_DEST_ABORTED); break;
     case HANDOVER_DEST_CHECKING:
-    case HANDOVER_DEST_OWNED: handover_hv(s, h, HANDOVER_OP_QUERY); break;
+    case HANDOVER_DEST_OWNED:
+        if (h->held)
+            owned(s, h);
+        else
+            handover_hv(s, h, HANDOVER_OP_QUERY);
+        break;
     case HANDOVER_DEST_RUNNING: handover_send(s, h, MSG_RUNNING); break;
     case HANDOVER_DEST_LOST:
         if (h->gives_back)

@@ -116,6 +116,12 @@ void handover_fault(struct handovers *s, const char *name)
         s->cfg.fault(s->cfg.arg, name);
 }
 
+bool handover_passes(struct handovers *s, struct handover *h, enum handover_gate gate)
+{
+    h->held = s->cfg.allows && !s->cfg.allows(s->cfg.arg, &h->id, &h->guest.uuid, gate);
+    return !h->held;
+}
+
 void handover_enter(struct handovers *s, vi_time now, struct handover *h, enum handover_state st,
                     const char *why)
 {
@@ -486,6 +492,16 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
     case HANDOVER_EV_PROGRESS: source_progress(now, h, ev->done, ev->compared); break;
     case HANDOVER_EV_STREAM: stream_ended(s, now, h, ev->err, ev->why); break;
     case HANDOVER_EV_RESOLVE: return resolve(s, now, h, ev->keep);
+    case HANDOVER_EV_ALLOWED:
+        if (h->held)
+            h->next = now;
+        break;
+    case HANDOVER_EV_OVERRULE:
+        if (!h->over && h->role == HANDOVER_SOURCE)
+            source_overrule(s, now, h, ev->keep, ev->why);
+        else if (!h->over)
+            dest_overrule(s, now, h, ev->keep, ev->why);
+        break;
     case HANDOVER_EV_CANCEL:
         if (h->role == HANDOVER_SOURCE)
             source_abort(s, now, h, ev->why ? ev->why : "cancelled");

@@ -67,6 +67,14 @@ enum handover_state {
 };
 const char *handover_state_text(enum handover_state s);
 
+/* Steps that the witnesses of a protected guest must allow (policy/survive/README.md). */
+enum handover_gate {
+    HANDOVER_GATE_OFFER,
+    HANDOVER_GATE_GO,
+    HANDOVER_GATE_RESUME, /* the source resumes the guest, and says ABORT */
+    HANDOVER_GATE_RUN     /* the destination, with OWNED on its disk, takes the guest */
+};
+
 struct handover_config {
     struct vi_id self;
     struct vi_id journal;
@@ -77,6 +85,10 @@ struct handover_config {
     /* Called when a named fault point is reached; may end the process. NULL in builds without fault
      * points. */
     void (*fault)(void *arg, const char *name);
+    /* May the handover take this step now? If not, it asks again at ticks and at
+     * HANDOVER_EV_ALLOWED. NULL: always. */
+    bool (*allows)(void *arg, const struct vi_id *id, const struct vi_id *guest,
+                   enum handover_gate gate);
 };
 
 /* ---- events --------------------------------------------------------------------------------- */
@@ -148,7 +160,11 @@ enum handover_event_kind {
     HANDOVER_EV_PROGRESS, /* id: MIRROR is under way; done, compared */
     /* id: the guest's memory target is now `kb`. Only sent before SUSPEND, which changes the
      * target. */
-    HANDOVER_EV_TARGET
+    HANDOVER_EV_TARGET,
+    HANDOVER_EV_ALLOWED, /* id: the step that it waits for is allowed now */
+    /* The guest's witnesses have decided: id; keep, as for RESOLVE; why. It is ignored while an
+     * operation is under way, so the caller repeats it. */
+    HANDOVER_EV_OVERRULE
 };
 
 struct handover_event {

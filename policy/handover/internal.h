@@ -4,10 +4,12 @@
 
 #include "policy/handover/handover.h"
 
-#define H_EFFECTS   512
-#define RETRY       (1 * VI_SEC)
-#define RETRY_MOST  (15 * VI_SEC)
-#define OFFER_FOR   (10 * VI_SEC)
+#define H_EFFECTS  512
+#define RETRY      (1 * VI_SEC)
+#define RETRY_MOST (15 * VI_SEC)
+#define OFFER_FOR  (10 * VI_SEC)
+/* For so long the offer of a protected guest may wait for its witnesses. */
+#define HELD_FOR    (30 * VI_SEC)
 #define LEASE       (15 * VI_SEC)
 #define LEASE_RENEW (5 * VI_SEC)
 /* The destination waits this long between READY and the stream. The source waits twice as long
@@ -77,6 +79,8 @@ struct handover {
     /* Destination, OWNED and LOST: somebody has decided that the guest, which can't be unpaused
      * here, goes back to the source. */
     bool gives_back;
+    bool held;      /* it waits at a gate: see handover_config.allows */
+    bool overruled; /* source: the guest's witnesses have given it to another host */
     /* Source: sectors in sync now, the most so far, and those compared with old copies. */
     uint64_t done, most, compared;
     char why[HANDOVER_WHY];
@@ -98,6 +102,8 @@ struct handover *handover_place(struct handovers *s);
 struct handover_effect *handover_push(struct handovers *s, struct handover *h,
                                       enum handover_effect_kind kind);
 void handover_fault(struct handovers *s, const char *name);
+/* May it take this step now? Sets h->held. */
+bool handover_passes(struct handovers *s, struct handover *h, enum handover_gate gate);
 /* The only function that changes a handover's state. If `why` is NULL, the old text stays. */
 void handover_enter(struct handovers *s, vi_time now, struct handover *h, enum handover_state st,
                     const char *why);
@@ -139,6 +145,8 @@ void source_hv(struct handovers *s, vi_time now, struct handover *h,
 void source_tick(struct handovers *s, vi_time now, struct handover *h);
 void source_recover(struct handovers *s, vi_time now, struct handover *h);
 void source_abort(struct handovers *s, vi_time now, struct handover *h, const char *why);
+void source_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep,
+                     const char *why);
 void source_progress(vi_time now, struct handover *h, uint64_t done, uint64_t compared);
 
 void dest_offer(struct handovers *s, vi_time now, const struct vi_id *from,
@@ -151,6 +159,8 @@ void dest_admitted(struct handovers *s, vi_time now, struct handover *h,
 void dest_tick(struct handovers *s, vi_time now, struct handover *h);
 void dest_recover(struct handovers *s, vi_time now, struct handover *h);
 void dest_abort(struct handovers *s, vi_time now, struct handover *h, const char *why);
+void dest_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep,
+                   const char *why);
 /* For state LOST, when somebody has decided. `keep`: the disks here become the true ones. Otherwise
  * they are removed. */
 void dest_decided(struct handovers *s, vi_time now, struct handover *h, bool keep, const char *why);

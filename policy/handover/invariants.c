@@ -59,6 +59,8 @@ static const uint64_t records[] = {
 
 static bool ahead_of_its_record(const struct handover *h)
 {
+    if (h->overruled && h->state == HANDOVER_SOURCE_DESTROYING)
+        return false; /* the register is its record */
     return !h->over && !(records[h->state] & OF(h->recorded));
 }
 

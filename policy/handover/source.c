@@ -19,11 +19,25 @@
 #include "peer/base/err.h"
 #include "policy/handover/internal.h"
 
+static void offer(struct handovers *s, vi_time now, struct handover *h)
+{
+    bool was_held = h->held;
+    if (!handover_passes(s, h, HANDOVER_GATE_OFFER))
+        return;
+    if (was_held) {
+        h->until = now + OFFER_FOR;
+        h->retry = RETRY;
+    }
+    handover_send(s, h, MSG_OFFER);
+}
+
 void source_start(struct handovers *s, vi_time now, struct handover *h)
 {
     h->until = now + OFFER_FOR;
     handover_enter(s, now, h, HANDOVER_SOURCE_OFFERED, "");
-    handover_send(s, h, MSG_OFFER);
+    offer(s, now, h);
+    if (h->held)
+        h->until = now + HELD_FOR;
 }
 
 /* Gives up before anything was streamed. That needs no record, because the destination has only
@@ -194,6 +208,25 @@ static void aborted_there(struct handovers *s, vi_time now, struct handover *h,
         source_abort(s, now, h, m->why[0] ? m->why : "given up by the destination");
 }
 
+void source_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep,
+                     const char *why)
+{
+    bool at_gate = h->state == HANDOVER_SOURCE_RESUMING && h->held;
+    if (h->state != HANDOVER_SOURCE_GO && !at_gate) {
+        source_abort(s, now, h, why);
+    } else if (h->wait == WAIT_NONE && !keep) {
+        h->overruled = true;
+        h->undecided = false;
+        handover_enter(s, now, h, HANDOVER_SOURCE_DESTROYING, why);
+        handover_hv(s, h, HANDOVER_OP_DESTROY);
+    } else if (h->wait == WAIT_NONE && !at_gate) {
+        h->err = VI_ECANCELED;
+        h->undecided = false;
+        handover_enter(s, now, h, HANDOVER_SOURCE_ABORTING, why);
+        handover_persist(s, h, HANDOVER_SOURCE_ABORTED);
+    }
+}
+
 void source_message(struct handovers *s, vi_time now, struct handover *h, const struct message *m)
 {
     switch (m->kind) {
@@ -299,6 +332,8 @@ static void suspended_here(struct handovers *s, vi_time now, struct handover *h)
  * has taken over its copy. */
 static void resuming(struct handovers *s, struct handover *h)
 {
+    if (!handover_passes(s, h, HANDOVER_GATE_RESUME))
+        return;
     if (h->guest.n_disks && !h->disks_done && !moves_otherwise(s, h))
         handover_hv(s, h, HANDOVER_OP_UNMIRROR);
     else
@@ -369,6 +404,8 @@ static void write_go(struct handovers *s, vi_time now, struct handover *h)
                          .epoch = h->epoch,
                          .n_macs = h->guest.n_macs};
     int n;
+    if (!handover_passes(s, h, HANDOVER_GATE_GO))
+        return; /* the tick looks again */
     memcpy(t.macs, h->guest.macs, sizeof t.macs);
     n = transfer_sign(&t, s->cfg.sign_key, h->transfer, sizeof h->transfer);
     if (n < 0) {
@@ -546,9 +583,12 @@ void source_tick(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_SOURCE_OFFERED:
     case HANDOVER_SOURCE_ACCEPTED:
         if (now >= h->until)
-            give_up_early(s, now, h, HANDOVER_SOURCE_ABORTED, "the destination does not answer");
+            give_up_early(s, now, h, HANDOVER_SOURCE_ABORTED,
+                          h->held ? "the guest is protected, and its witnesses or the destination "
+                                    "do not confirm the migration"
+                                  : "the destination does not answer");
         else if (h->state == HANDOVER_SOURCE_OFFERED)
-            handover_send(s, h, MSG_OFFER);
+            offer(s, now, h);
         else
             accept(s, h);
         break;
