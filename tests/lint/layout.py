@@ -10,7 +10,7 @@ PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/doctor", "pe
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
-    ["policy/host", "policy/handover", "policy/envmove", "policy"],
+    ["policy/host", "policy/handover", "policy/survive", "policy/envmove", "policy"],
     ["xen", "xen/disks", "xen/stream", "xen/libxl", "xen/simulated"],
     PEER,
 ]
@@ -25,6 +25,7 @@ PUBLIC = {
     "gossip": {"gossip.h"},
     "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/bulk": set(),
     "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),
+    "policy/survive": {"survive.h"},
     "xen": {"hypervisor.h", "images.h"}, "xen/disks": {"disk.h", "disks.h", "store.h", "host.h"}, "xen/stream": {"check.h"},
     "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/keys": {"keys.h"}, "peer/config": {"config.h"}, "peer/link": {"client.h", "iface.h", "link.h", "wire.h"},

@@ -1,0 +1,292 @@
+/* What the files of the survive core share.
+ *
+ * Messages and other events only change the state. A tick then looks at every stake, stores what
+ * has changed, and sends. So one write to the disk and one datagram serve many guests. */
+#ifndef POLICY_SURVIVE_INTERNAL_H
+#define POLICY_SURVIVE_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "policy/survive/wire.h"
+
+#define VOICES        (2 * SURVIVE_SEATS) /* of the entry that is known, and of a newer one */
+#define INVITATIONS   (SURVIVE_STANDBYS + 1)
+#define ACQUAINTANCES 128
+#define LONG_AGO      (-24 * VI_HOUR)
+/* In place of a tenure's end: the agent doesn't list the guest, or may or may not. */
+#define UNFENCED     (-1)
+#define FENCE_UNSURE (-2)
+
+/* A register at one of its witnesses. */
+struct witnessed {
+    struct vi_id name;
+    struct survive_memory memory;
+    vi_time lease_until;
+    bool dirty;
+};
+
+/* What a witness has said to this host about one register. */
+struct voice {
+    struct survive_seat seat;
+    vi_time heard; /* or when it was first asked */
+    bool spoke;
+    enum survive_stay stay;
+    /* The rest is about the present round. */
+    bool agrees;
+    vi_time asked; /* the latest question to which it agreed */
+    vi_time wait;
+    struct survive_stamp stamp;
+    struct survive_ballot promised;
+};
+
+/* One question to all witnesses, with its repetitions. */
+struct round {
+    uint64_t token;
+    vi_time began, asked, next;
+    struct survive_stamp best; /* the highest among the answers */
+    struct survive_entry entry;
+};
+
+/* A standby or the heir, as the owner sees it. */
+struct invitation {
+    struct survive_copy copy; /* host is zero: not used. id is zero until the host has named it. */
+    uint64_t token;
+    struct survive_stamp knows;
+    uint64_t sent; /* the serial number of the latest entry that it was sent */
+    enum survive_fitness fitness;
+    vi_time heard, next, fitness_since;
+    bool mirrored, whole;
+    bool listed; /* in an entry that a quorum has */
+    bool doomed; /* it goes when a quorum has answered since doomed_at */
+    vi_time doomed_at;
+    char why[SURVIVE_WHY];
+};
+
+struct stake {
+    struct survive_note note;
+    bool dirty;      /* the note isn't on the disk as it is */
+    bool role_saved; /* but its role is */
+    bool over;       /* its record is to be removed */
+
+    /* register.c */
+    enum survive_phase phase;
+    struct round round;
+    struct voice voice[VOICES];
+    struct survive_ballot ballot, highest;
+    bool chosen;       /* HOLDING, and a quorum has note.entry */
+    vi_time quorum_at; /* when the latest question was asked to which a quorum agreed */
+    vi_time open_at;   /* since when a quorum would let this host in; VI_NEVER: it wouldn't */
+    vi_time not_before;
+    vi_time until;
+
+    /* stake.c and fencing.c */
+    bool working;
+    enum survive_effect_kind work;
+    vi_time work_at;
+    unsigned failures;
+    vi_time told, fenced; /* `until` as the agent was given it, and as it has confirmed */
+    char why[SURVIVE_WHY];
+
+    /* owner.c, seats.c and standbys.c */
+    struct survive_facts facts;
+    vi_time seen_at; /* the guest was here */
+    vi_time resigns_until, next_seats, next_invitation;
+    bool resigned, released;
+    bool mirror_left; /* there may be a mirror that belongs to no invitation */
+    struct invitation invited[INVITATIONS];
+    struct {
+        struct vi_id host;
+        vi_time until;
+    } shunned[SURVIVE_CANDIDATES];
+    unsigned n_shunned;
+    struct vi_id refused_by;
+    enum survive_lack lack;
+    vi_time since;
+
+    /* migration.c */
+    struct invitation heir;
+    bool yielding, withdrawing, disinherited;
+    bool waits; /* the handover `waiter` stands at `gate` */
+    struct vi_id waiter;
+    enum handover_gate gate;
+    vi_time next_overrule;
+
+    /* taker.c */
+    vi_time owner_heard;
+};
+
+/* A host that was asked whether it knows this protocol. */
+struct acquaintance {
+    struct survive_seat seat;
+    enum survive_stay stay;
+    vi_time heard, asked, asking_since;
+};
+
+struct pending {
+    TAILQ_ENTRY(pending) link;
+    bool after_save; /* a datagram that tells of what isn't on the disk yet */
+    struct survive_effect fx;
+};
+TAILQ_HEAD(pendings, pending);
+
+struct survive {
+    struct survive_config cfg;
+    struct vi_rng *rng;
+    vi_time now, next;
+    vi_time beat, retry; /* between renewals, and between repetitions */
+    bool booted;
+    struct vi_id boot;
+    enum survive_stay stay;
+    vi_time stopped_at;
+    struct {
+        bool asking, known, watchdog, changed;
+        vi_time not_before;
+        vi_time waits_since; /* for a good answer; VI_NEVER: it has come */
+    } fence;
+    vi_time next_save;
+    unsigned n_stakes, n_witnessed, n_pending;
+    struct stake *stake[SURVIVE_STAKES];
+    struct witnessed *witnessed[SURVIVE_REGISTERS]; /* by name */
+    struct acquaintance acquaintance[ACQUAINTANCES];
+    struct pendings outbox, effects;
+};
+
+static inline bool is_self(const struct survive *s, const struct vi_id *host)
+{
+    return vi_id_equal(host, &s->cfg.self);
+}
+
+static inline bool is_owner(const struct stake *k)
+{
+    return k->note.role == SURVIVE_TAKING || k->note.role == SURVIVE_OWNER;
+}
+
+/* Asks for a tick at that time. A tick forgets earlier requests. */
+static inline void wake_at(struct survive *s, vi_time at)
+{
+    if (at < s->next)
+        s->next = at;
+}
+
+/* Has that time come? If not, there is a tick then. */
+static inline bool is_due(struct survive *s, vi_time at)
+{
+    if (at > s->now)
+        wake_at(s, at);
+    return at <= s->now;
+}
+
+/* The same for all guests, so that their messages share datagrams. */
+static inline vi_time next_beat(const struct survive *s)
+{
+    return (s->now / s->beat + 1) * s->beat;
+}
+
+static inline void reach(const struct survive *s, const char *fault_point)
+{
+    if (s->cfg.hooks.fault)
+        s->cfg.hooks.fault(s->cfg.hooks.arg, fault_point);
+}
+
+/* stake.c */
+struct stake *stake_of_guest(const struct survive *s, const struct vi_id *guest);
+struct stake *stake_named(const struct survive *s, const struct vi_id *name);
+/* NULL: there is no room. */
+struct stake *stake_add(struct survive *s, const struct survive_note *note);
+/* The only function that changes a stake's role or phase. A new phase begins a new round. */
+void stake_enter(struct survive *s, struct stake *k, enum survive_role role,
+                 enum survive_phase phase);
+/* Asks for work on the guest, unless some is under way or has just failed. */
+void stake_work(struct survive *s, struct stake *k, enum survive_effect_kind work);
+void stake_worked(struct survive *s, struct stake *k, int err, const char *why);
+void stake_view(const struct survive *s, const struct stake *k, struct survive_view *out);
+
+/* outbox.c */
+/* NULL: there is no room; the next tick tries again. */
+struct survive_effect *outbox_effect(struct survive *s, enum survive_effect_kind kind);
+void outbox_put(struct survive *s, const struct vi_id *to, const struct survive_item *item,
+                bool after_save);
+/* Turns datagrams into effects, and delivers those for this host. */
+void outbox_flush(struct survive *s, bool saved);
+int outbox_deliver(struct survive *s, const struct vi_id *from, const uint8_t *data, size_t len);
+
+/* records.c */
+int records_load(struct survive *s, const struct survive_event *ev);
+/* Stores all that has changed, and removes the stakes that are over. False: that has failed. */
+bool records_save(struct survive *s);
+
+/* fencing.c */
+void fencing_tend(struct survive *s);
+void fencing_answered(struct survive *s, int err, bool watchdog);
+/* Has the agent confirmed a tenure that isn't over? */
+bool fencing_lets_run(const struct survive *s, const struct stake *k);
+bool fencing_hangs(const struct survive *s);
+
+/* witness.c */
+/* NULL: there is no room, or it exists. */
+struct witnessed *witness_add(struct survive *s, const struct vi_id *name);
+void witness_asked(struct survive *s, const struct vi_id *from, const struct survive_item *q);
+
+/* register.c */
+void register_new_round(struct survive *s, struct stake *k);
+void register_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a);
+void register_tend(struct survive *s, struct stake *k);
+/* Begins a new register with this entry, which must be KEPT. */
+void register_found(struct survive *s, struct stake *k, const struct survive_entry *e);
+/* While k->chosen: writes this entry, unless it is the present one. */
+void register_write(struct survive *s, struct stake *k, const struct survive_entry *e);
+void register_learn(struct stake *k, const struct survive_stamp *stamp,
+                    const struct survive_entry *e);
+/* NULL: that seat was never asked. */
+const struct voice *register_voice(const struct stake *k, const struct survive_seat *seat);
+
+/* owner.c */
+int owner_protect(struct survive *s, const struct vi_id *guest);
+void owner_tend(struct survive *s, struct stake *k);
+/* Changes *e to what the owner wants it to be, but for the seats. */
+void owner_wish(struct survive *s, struct stake *k, struct survive_entry *e);
+/* Must the guest be made free, because this host or its witnesses are being stopped? */
+bool owner_parks(const struct survive *s, const struct stake *k);
+
+/* seats.c */
+enum acquainted { HOST_ASKED, HOST_SILENT, HOST_KNOWN };
+/* Does that host know this protocol, and answer now? Asks it if necessary. */
+enum acquainted seats_acquaint(struct survive *s, const struct vi_id *host,
+                               const struct acquaintance **out);
+void seats_greeted(struct survive *s, const struct vi_id *from, const struct survive_item *item);
+/* Gives the first entry of a register its witnesses. False: there aren't enough. */
+bool seats_choose(struct survive *s, const struct stake *k, struct survive_entry *e);
+void seats_wish(struct survive *s, struct stake *k, struct survive_entry *e);
+/* The mask of the seats that answer, and whose stay is `worst` or better. */
+unsigned seats_answering(const struct survive *s, const struct stake *k, enum survive_stay worst);
+
+/* standbys.c */
+void invitation_begin(struct survive *s, struct invitation *v, const struct survive_copy *copy);
+void invitation_repeat(struct survive *s, struct stake *k, struct invitation *v);
+void invitation_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a);
+/* This host begins to hold the register, in which it has found *e. */
+void standbys_adopt(struct survive *s, struct stake *k, const struct survive_entry *e);
+/* wanted: the guest should have standbys now. */
+void standbys_tend(struct survive *s, struct stake *k, bool wanted);
+void standbys_wish(const struct stake *k, struct survive_entry *e);
+bool standbys_mirrored(const struct stake *k);
+/* The one that is nearest to starting the guest; NULL: none is invited. */
+const struct invitation *standbys_best(const struct stake *k);
+
+/* taker.c */
+void taker_invited(struct survive *s, const struct vi_id *from, const struct survive_item *q);
+bool taker_watches(struct survive *s, const struct stake *k);
+/* After a quorum has become open: how long this host waits before it claims the register. */
+vi_time taker_delay(const struct survive *s, const struct stake *k);
+/* May this host take the guest of note.entry? Then *e is the entry that says so. */
+bool taker_claims(struct survive *s, struct stake *k, struct survive_entry *e);
+void taker_settled(struct survive *s, struct stake *k);
+
+/* migration.c */
+void migration_tend(struct survive *s, struct stake *k);
+/* Is a handover of the guest under way that depends on this stake? */
+bool migration_is_open(const struct stake *k);
+/* Has the heir's handover written OWNED, so that it keeps its copy until the register decides? */
+bool migration_has_guest(const struct survive *s, const struct stake *k);
+
+#endif

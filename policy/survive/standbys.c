@@ -1,0 +1,274 @@
+/* The owner's side of standbys: invites hosts, has the disks mirrored, and says which copies the
+ * entry may list. README.md has the rules. */
+#include <stdio.h>
+#include <string.h>
+
+#include "policy/survive/internal.h"
+
+#define CROWDED_TENURES 10 /* for so long a host without room isn't invited again */
+
+static bool is_used(const struct invitation *v)
+{
+    return !vi_id_is_zero(&v->copy.host);
+}
+
+static bool is_ready(const struct invitation *v)
+{
+    return is_used(v) && !v->doomed && v->fitness >= SURVIVE_CROWDED;
+}
+
+/* ---- one invitation, also the heir's ---- */
+
+void invitation_begin(struct survive *s, struct invitation *v, const struct survive_copy *copy)
+{
+    *v = (struct invitation){.copy = *copy,
+                             .token = vi_rng_u64(s->rng),
+                             .fitness = SURVIVE_GETTING_READY,
+                             .fitness_since = s->now,
+                             .heard = s->now};
+}
+
+void invitation_repeat(struct survive *s, struct stake *k, struct invitation *v)
+{
+    struct survive_item q = {.kind = v == &k->heir ? ITEM_INHERIT : ITEM_JOIN,
+                             .name = k->note.name,
+                             .token = v->token,
+                             .stamp = k->note.stamp,
+                             .copy = v->copy.id};
+    if (v->sent == q.stamp.serial && !is_due(s, v->next))
+        return;
+    q.has_entry = survive_stamp_compare(&v->knows, &q.stamp) != 0;
+    q.entry = k->note.entry;
+    outbox_put(s, &v->copy.host, &q, false);
+    v->sent = q.stamp.serial;
+    v->next = s->now + s->retry;
+    wake_at(s, v->next);
+}
+
+void invitation_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a)
+{
+    struct stake *k = stake_named(s, &a->name);
+    for (unsigned i = 0; k && i <= INVITATIONS; i++) {
+        struct invitation *v = i < INVITATIONS ? &k->invited[i] : &k->heir;
+        if (v->token != a->token || !vi_id_equal(&v->copy.host, from))
+            continue;
+        if (vi_id_is_zero(&v->copy.id))
+            v->copy.id = a->copy;
+        if (a->fitness >= SURVIVE_CROWDED && !survive_copy_is(&v->copy, from, &a->copy))
+            return;
+        if (v->fitness != a->fitness)
+            v->fitness_since = s->now;
+        v->fitness = a->fitness;
+        v->knows = a->stamp;
+        v->heard = s->now;
+        memcpy(v->why, a->why, sizeof v->why);
+        if (v->fitness >= SURVIVE_CROWDED)
+            v->next = next_beat(s);
+    }
+}
+
+/* ---- ending ---- */
+
+static void doom(struct survive *s, struct stake *k, struct invitation *v, vi_time shunned_for)
+{
+    v->doomed = true;
+    v->doomed_at = s->now;
+    k->round.next = s->now; /* the guest's writes may be waiting for the quorum's answer */
+    wake_at(s, s->now);
+    if (shunned_for) {
+        unsigned i = k->n_shunned++ % SURVIVE_CANDIDATES;
+        k->shunned[i].host = v->copy.host;
+        k->shunned[i].until = s->now + shunned_for;
+    }
+    reach(s, "survive.standby.doomed");
+}
+
+static void fail(struct survive *s, struct stake *k, struct invitation *v, const char *why)
+{
+    k->refused_by = v->copy.host;
+    snprintf(k->why, sizeof k->why, "%.*s", SURVIVE_WHY - 1, why);
+    doom(s, k, v, v->whole ? 0 : s->cfg.tenure); /* a copy that was whole catches up quickly */
+}
+
+static void check(struct survive *s, struct stake *k, struct invitation *v)
+{
+    const struct survive_entry *e = &k->note.entry;
+    enum survive_mirror mirror = v->mirrored
+                                     ? s->cfg.hooks.mirror(s->cfg.hooks.arg, &e->guest, &v->copy.id)
+                                     : SURVIVE_MIRROR_COPYING;
+    if (v->fitness == SURVIVE_UNFIT) {
+        fail(s, k, v, v->why);
+    } else if (k->quorum_at - v->heard > s->cfg.tenure) {
+        fail(s, k, v, "it doesn't answer");
+    } else if (mirror == SURVIVE_MIRROR_BROKEN) {
+        fail(s, k, v, "the stream of the disks to it broke");
+    } else if (!v->whole && (e->disks ? mirror == SURVIVE_MIRROR_WHOLE : is_ready(v))) {
+        v->whole = true;
+        k->note.before = v->copy.host;
+        reach(s, "survive.standby.whole");
+    }
+}
+
+/* ---- beginning ---- */
+
+static unsigned worth(const struct invitation *v)
+{
+    return !is_used(v) ? 0 : v->doomed ? 1 : 2 + v->fitness + 4U * v->listed;
+}
+
+const struct invitation *standbys_best(const struct stake *k)
+{
+    const struct invitation *best = &k->invited[0];
+    for (unsigned i = 1; i < INVITATIONS; i++)
+        if (worth(&k->invited[i]) > worth(best))
+            best = &k->invited[i];
+    return is_used(best) ? best : NULL;
+}
+
+/* With a zero host it finds a free place. */
+static struct invitation *invitation_of(struct stake *k, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < INVITATIONS; i++)
+        if (vi_id_equal(&k->invited[i].copy.host, host))
+            return &k->invited[i];
+    return NULL;
+}
+
+/* An invitation makes a host give up its copy, so the entry must not list that any more. */
+static bool may_invite(const struct survive *s, struct stake *k, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < SURVIVE_CANDIDATES; i++)
+        if (k->shunned[i].until > s->now && vi_id_equal(&k->shunned[i].host, host))
+            return false;
+    for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
+        if (vi_id_equal(&k->note.entry.standby[i].host, host))
+            return false;
+    return !is_self(s, host) && !invitation_of(k, host);
+}
+
+static void invite(struct survive *s, struct stake *k)
+{
+    struct vi_id hosts[SURVIVE_CANDIDATES];
+    unsigned n = s->cfg.hooks.standbys(s->cfg.hooks.arg, &k->note.entry.guest, hosts);
+    struct invitation *v = invitation_of(k, &(struct vi_id){0});
+    for (unsigned i = 1; i < n && k->note.entry.disks; i++)
+        if (vi_id_equal(&hosts[i], &k->note.before)) { /* it needs only the differences */
+            memmove(&hosts[1], &hosts[0], i * sizeof *hosts);
+            hosts[0] = k->note.before;
+        }
+    for (unsigned i = 0; i < n && v; i++) {
+        const struct acquaintance *a = NULL;
+        enum acquainted is =
+            may_invite(s, k, &hosts[i]) ? seats_acquaint(s, &hosts[i], &a) : HOST_SILENT;
+        if (is == HOST_ASKED)
+            return;
+        if (is == HOST_KNOWN && a->stay != STAY_STOPPING) {
+            invitation_begin(s, v, &(struct survive_copy){.host = hosts[i]});
+            wake_at(s, s->now);
+            reach(s, "survive.standby.invited");
+            return;
+        }
+    }
+    k->next_invitation = next_beat(s);
+}
+
+/* Of a surplus, a crowded one goes first, and then one that has no copy yet. */
+static unsigned keep_worth(const struct invitation *v)
+{
+    return 2U * v->fitness + (v->listed || v->mirrored);
+}
+
+/* One more than needed is invited while one is crowded, and the worse of the two goes. */
+static void keep_enough(struct survive *s, struct stake *k)
+{
+    unsigned needed = k->note.entry.disks ? 1 : SURVIVE_STANDBYS, used = 0, ready = 0, crowded = 0;
+    struct invitation *worst = NULL;
+    for (unsigned i = 0; i < INVITATIONS; i++) {
+        struct invitation *v = &k->invited[i];
+        used += is_used(v);
+        if (!is_ready(v))
+            continue;
+        ready++;
+        crowded += v->fitness == SURVIVE_CROWDED && s->now - v->fitness_since > s->cfg.tenure;
+        if (!worst || keep_worth(v) < keep_worth(worst))
+            worst = v;
+    }
+    if (worst && ready > needed)
+        doom(s, k, worst, CROWDED_TENURES * s->cfg.tenure);
+    else if (used < needed + (crowded > 0) && s->now >= k->next_invitation)
+        invite(s, k);
+}
+
+bool standbys_mirrored(const struct stake *k)
+{
+    for (unsigned i = 0; i < INVITATIONS; i++)
+        if (k->invited[i].mirrored)
+            return true;
+    return k->mirror_left;
+}
+
+static void begin_mirror(struct survive *s, struct stake *k, struct invitation *v)
+{
+    struct survive_effect *fx = outbox_effect(s, SURVIVE_FX_MIRROR);
+    if (!fx)
+        return;
+    fx->guest = k->note.entry.guest;
+    fx->peer = v->copy.host;
+    fx->copy = v->copy.id;
+    v->mirrored = true;
+    reach(s, "survive.standby.mirrored");
+}
+
+/* ---- for the owner ---- */
+
+void standbys_tend(struct survive *s, struct stake *k, bool wanted)
+{
+    const struct survive_entry *e = &k->note.entry;
+    bool grows = wanted && e->state == SURVIVE_RUNS && k->note.role == SURVIVE_OWNER;
+    for (unsigned i = 0; i < INVITATIONS; i++) {
+        struct invitation *v = &k->invited[i];
+        if (!is_used(v))
+            continue;
+        v->listed = survive_rank(e, &v->copy.host, &v->copy.id) >= 0;
+        if (!v->doomed && wanted)
+            check(s, k, v);
+        else if (!v->doomed)
+            doom(s, k, v, 0);
+        if (v->doomed && (!v->listed || k->quorum_at >= v->doomed_at)) {
+            k->mirror_left |= v->mirrored;
+            *v = (struct invitation){0};
+        } else if (!v->doomed) {
+            invitation_repeat(s, k, v);
+        }
+        if (grows && e->disks && is_ready(v) && !standbys_mirrored(k))
+            begin_mirror(s, k, v);
+    }
+    if (grows && !k->mirror_left)
+        keep_enough(s, k);
+}
+
+void standbys_wish(const struct stake *k, struct survive_entry *e)
+{
+    unsigned n = 0;
+    memset(e->standby, 0, sizeof e->standby);
+    for (unsigned i = 0; i < INVITATIONS && n < SURVIVE_STANDBYS; i++)
+        if (k->invited[i].whole && e->state != SURVIVE_ENDED)
+            e->standby[n++] = k->invited[i].copy;
+}
+
+void standbys_adopt(struct survive *s, struct stake *k, const struct survive_entry *e)
+{
+    k->heir.heard = s->now; /* nobody was asked while this host didn't hold the register */
+    for (unsigned i = 0; i < INVITATIONS; i++) {
+        k->invited[i].heard = s->now;
+        if (!is_owner(k))
+            k->invited[i] = (struct invitation){0}; /* of an earlier attempt to take the guest */
+    }
+    for (unsigned i = 0; i < SURVIVE_STANDBYS && !e->disks; i++) {
+        struct invitation *v = invitation_of(k, &(struct vi_id){0});
+        if (!v || invitation_of(k, &e->standby[i].host))
+            continue;
+        invitation_begin(s, v, &e->standby[i]);
+        v->whole = true;
+    }
+}

@@ -1,0 +1,275 @@
+/* Decides who may run a protected guest, and restarts it elsewhere when its host dies: a pure core.
+ * Every host has one, which is witness, owner and standby for any number of guests. README.md in
+ * this folder has the words, the protocol and the reasons. */
+#ifndef POLICY_SURVIVE_H
+#define POLICY_SURVIVE_H
+
+#include "policy/handover/handover.h"
+
+#define SURVIVE_WITNESSES   5                       /* of one guest, at most */
+#define SURVIVE_SEATS       (SURVIVE_WITNESSES + 1) /* while one is being replaced */
+#define SURVIVE_STANDBYS    2
+#define SURVIVE_CANDIDATES  16   /* hosts that a hook proposes at a time */
+#define SURVIVE_STAKES      1024 /* guests that a host owns or stands by for */
+#define SURVIVE_REGISTERS   4096 /* that a host witnesses */
+#define SURVIVE_MESSAGE_MAX 1100
+#define SURVIVE_RECORD_MAX  640
+#define SURVIVE_WHY         120
+#define SURVIVE_TENURE      (12 * VI_SEC) /* the default */
+#define SURVIVE_TENURE_MOST (120 * VI_SEC)
+#define SURVIVE_ORDER_LAST  127
+
+/* ---- a register's entry ---- */
+
+/* The numbers of these enums are in messages and records. */
+enum survive_state { SURVIVE_RUNS, SURVIVE_KEPT, SURVIVE_GIVEN, SURVIVE_ENDED };
+
+struct survive_seat {
+    struct vi_id host;
+    uint64_t life;
+};
+
+/* What a host has of a guest. host is zero if there is none. */
+struct survive_copy {
+    struct vi_id host;
+    struct vi_id id; /* chosen by a standby; for an heir, the handover's id */
+};
+
+struct survive_entry {
+    struct vi_id guest, env;
+    enum survive_state state;
+    uint64_t epoch;            /* of ownership, as handovers count it */
+    struct survive_copy owner; /* with the copy from which it took the guest, if it did */
+    struct survive_copy heir;
+    struct survive_copy standby[SURVIVE_STANDBYS]; /* only whole ones */
+    bool disks;                                    /* the guest has writable disks */
+    uint64_t recipe;                               /* a hash of what the guest is started from */
+    unsigned order;                                /* guests with lower numbers are started first */
+    vi_time lease;
+    unsigned n_seats;
+    struct survive_seat seat[SURVIVE_SEATS];
+    /* Two sets of seats, as masks. They differ while the witnesses change. */
+    unsigned sitting, coming;
+};
+
+/* ---- what this host has to do with a guest ---- */
+
+enum survive_role {
+    SURVIVE_STANDBY, /* or heir */
+    SURVIVE_TAKING,  /* it is the owner, and has yet to start the guest */
+    SURVIVE_OWNER,
+    SURVIVE_EVICTED,  /* another host has taken the guest: what is left here is being removed */
+    SURVIVE_DISMISSED /* it is no standby any more: its copy is being given up */
+};
+
+enum survive_phase { SURVIVE_WATCHING, SURVIVE_PREPARING, SURVIVE_SETTLING, SURVIVE_HOLDING };
+
+/* Could a standby start the guest? */
+enum survive_fitness {
+    SURVIVE_UNFIT,
+    SURVIVE_GETTING_READY,
+    SURVIVE_CROWDED, /* it has all of the guest, but no room now, or a rule is against it */
+    SURVIVE_FIT
+};
+
+enum survive_mirror {
+    SURVIVE_MIRROR_BROKEN, /* or there is none */
+    SURVIVE_MIRROR_COPYING,
+    SURVIVE_MIRROR_WHOLE /* and if it breaks, the guest's writes wait for SURVIVE_FX_UNMIRROR */
+};
+
+/* What an owner's guest lacks to outlive the host; the first that applies. */
+enum survive_lack {
+    SURVIVE_LACKS_NOTHING,
+    SURVIVE_LACKS_WITNESSES,  /* too few hosts can be witnesses */
+    SURVIVE_LACKS_TENURE,     /* the guest is paused, or isn't started */
+    SURVIVE_LACKS_ENTRY,      /* the witnesses don't have RUNS */
+    SURVIVE_LACKS_MIGRATES,   /* its disks are being migrated, and have no standby meanwhile */
+    SURVIVE_LACKS_STANDBY,    /* no host was found */
+    SURVIVE_LACKS_WHOLE_COPY, /* the standby isn't ready yet */
+    SURVIVE_LACKS_ROOM,       /* every standby is crowded */
+    SURVIVE_LACKS_QUORUM      /* without this host, too few witnesses answer */
+};
+
+struct survive_view {
+    enum survive_role role;
+    enum survive_phase phase;
+    const struct survive_entry *entry; /* the latest that is known; valid until the next step */
+    struct vi_id copy;                 /* a standby's own copy; zero: it is only the heir */
+    bool claiming; /* a standby is taking the guest over, which needs its room */
+    bool orphaned; /* a standby: the owner's lease is over */
+    /* The rest is an owner's. */
+    bool free;     /* the guest needs no tenure */
+    bool resigned; /* it doesn't renew, so that a standby takes over */
+    vi_time until; /* of the tenure */
+    enum survive_lack lack;
+    vi_time since;      /* when `lack` became NOTHING, or ceased to be */
+    unsigned answering; /* mask of entry->seat */
+    /* The standby that is getting ready or is crowded, or else the last host that refused. */
+    struct survive_copy invited;
+    const char *why; /* that host's reason; for a standby, its own. Never NULL. */
+};
+
+/* ---- what the core asks of its caller ---- */
+
+/* About a guest that this host owns. */
+struct survive_facts {
+    bool known;  /* else the other fields say nothing */
+    bool wanted; /* it should be protected, and can be */
+    bool here;   /* the hypervisor has it, in whatever state */
+    bool disks;
+    bool disk_failed; /* a writable disk of it has failed on this host, or is missing */
+    struct vi_id env;
+    unsigned witnesses; /* 3 or 5 */
+    unsigned order;     /* up to SURVIVE_ORDER_LAST */
+    uint64_t epoch, recipe;
+};
+
+enum survive_record_kind { SURVIVE_RECORD_REGISTER = 1, SURVIVE_RECORD_STAKE };
+
+struct survive_record {
+    enum survive_record_kind kind;
+    struct vi_id key;
+    size_t len; /* 0: the record is removed */
+    uint8_t data[SURVIVE_RECORD_MAX];
+};
+
+struct survive_hooks {
+    void *arg;
+    /* Stores records. They are on the disk if it returns 0; else any of them may be. */
+    int (*save)(void *arg, const struct survive_record *records, unsigned n);
+    void (*facts)(void *arg, const struct vi_id *guest, struct survive_facts *out);
+    /* Both propose up to SURVIVE_CANDIDATES living hosts, the best first, and return how many. This
+     * host may be a witness. A host that doesn't know this protocol is passed over. */
+    unsigned (*witnesses)(void *arg, const struct vi_id *env, struct vi_id *out);
+    unsigned (*standbys)(void *arg, const struct vi_id *guest, struct vi_id *out);
+    /* At a standby or an heir, asked again and again. The caller fetches what is missing of
+     * entry->recipe, and makes room for the disks' copy `copy`, unless the entry lists that copy as
+     * whole. It may call the functions here that take a const core. */
+    enum survive_fitness (*fitness)(void *arg, const struct survive_view *v, char why[SURVIVE_WHY]);
+    /* At the owner, after SURVIVE_FX_MIRROR was taken. */
+    enum survive_mirror (*mirror)(void *arg, const struct vi_id *guest, const struct vi_id *copy);
+    /* One of survive_fault_points is reached; may end the process. May be NULL. */
+    void (*fault)(void *arg, const char *name);
+    /* For tests: a stake has changed its role or its phase. May be NULL. */
+    void (*changed)(void *arg, enum survive_role was_role, enum survive_phase was_phase,
+                    enum survive_role role, enum survive_phase phase);
+};
+
+struct survive_config {
+    struct vi_id self;
+    uint64_t life; /* of the store: not 0, and another one after it was lost or restored */
+    vi_time tenure;
+    const struct handovers *handovers;
+    struct survive_hooks hooks;
+};
+
+/* ---- events ---- */
+
+enum survive_event_kind {
+    /* At survive_deadline(). Also when facts, a fitness, a mirror or a handover have changed. */
+    SURVIVE_EV_TICK,
+    SURVIVE_EV_RECORD, /* before all other events, for each stored one: record, id, data */
+    /* The host's boot id is `id`, and the handovers have read their journal. Until then this host
+     * is only a witness. */
+    SURVIVE_EV_BOOTED,
+    SURVIVE_EV_MESSAGE, /* from the host `id`: data */
+    /* Protect the guest `id`, which runs here. VI_EEXIST: it has a stake. VI_EAGAIN: not now.
+     * VI_EFULL. It stays protected as long as its facts say `wanted` and `here`. */
+    SURVIVE_EV_PROTECT,
+    SURVIVE_EV_FENCED, /* the answer to SURVIVE_FX_FENCE: err, watchdog */
+    SURVIVE_EV_DONE,   /* the work on the guest `id` has ended: err, why */
+    /* Act as if this host had died, for the guest `id`. VI_ESTATE: it lacks something. */
+    SURVIVE_EV_REHEARSE,
+    /* An operator says that no other host runs the guest `id`, or will: it is free from now on. */
+    SURVIVE_EV_RELEASE,
+    /* The host `peer` runs the guest `id`. For an owner whose witnesses don't answer any more. */
+    SURVIVE_EV_ELSEWHERE,
+    SURVIVE_EV_DRAINED, /* drained: owners look for other witnesses than this host */
+    SURVIVE_EV_STOP     /* Violin is being stopped on purpose: see survive_stopped() */
+};
+
+struct survive_event {
+    enum survive_event_kind kind;
+    enum survive_record_kind record;
+    struct vi_id id, peer;
+    const uint8_t *data;
+    size_t len;
+    int err;
+    const char *why;
+    bool watchdog; /* this host has one that works */
+    bool drained;
+};
+
+/* ---- effects ---- */
+
+enum survive_effect_kind {
+    SURVIVE_FX_SEND,     /* data to peer, which is never this host */
+    SURVIVE_FX_FENCE,    /* give survive_tenures() to the agent; one at a time */
+    SURVIVE_FX_HANDOVER, /* step the handovers with `handover` */
+    SURVIVE_FX_MIRROR,   /* begin to mirror the guest's disks to `copy` on peer */
+    /* Work, which is answered with SURVIVE_EV_DONE. A guest has one at a time. It is asked for
+     * again after an error, and may be after a restart. */
+    /* End the guest's mirror, also one of an earlier process, and let its writes go on. */
+    SURVIVE_FX_UNMIRROR,
+    /* The guest is this host's, with `epoch`; it was peer's. Make `copy` the true copy of its
+     * disks, unless they are true ones, and start it, unless it runs. */
+    SURVIVE_FX_START,
+    /* The guest is peer's, with `epoch`. Destroy it here without letting a write that waits
+     * succeed, and make its disks old copies. */
+    SURVIVE_FX_EVICT,
+    SURVIVE_FX_DISCARD /* make the guest's standby copies here old ones */
+};
+
+struct survive_effect {
+    enum survive_effect_kind kind;
+    struct vi_id guest, peer, copy;
+    uint64_t epoch;
+    struct handover_event handover;
+    size_t len;
+    uint8_t data[SURVIVE_MESSAGE_MAX];
+};
+
+struct survive;
+struct survive *survive_new(const struct survive_config *cfg, struct vi_rng *rng);
+void survive_free(struct survive *s);
+/* Returns 0, VI_EPROTO for a bad message or record, or as said at the event. */
+int survive_step(struct survive *s, vi_time now, const struct survive_event *ev);
+/* Takes the oldest effect. False: there is none. Take all before the next tick. */
+bool survive_effect(struct survive *s, struct survive_effect *out);
+vi_time survive_deadline(const struct survive *s);
+/* For handover_config.allows. */
+bool survive_allows(struct survive *s, const struct vi_id *handover, const struct vi_id *guest,
+                    enum handover_gate gate);
+
+/* ---- queries ---- */
+
+/* A guest behind the fence. The agent keeps later times if it has been given some before. */
+struct survive_tenure {
+    struct vi_id guest;
+    vi_time until;    /* then it is paused */
+    vi_time reset_by; /* or else the host is reset by then */
+};
+/* Writes all of them, SURVIVE_STAKES at most, and returns how many. Other guests are free. */
+unsigned survive_tenures(const struct survive *s, struct survive_tenure *out);
+
+bool survive_find(const struct survive *s, const struct vi_id *guest, struct survive_view *out);
+bool survive_next(const struct survive *s, unsigned *pos, struct survive_view *out);
+/* Goes through the entries for which this host has a seat, and that haven't ended. *lease_until:
+ * when the owner's lease ends here. */
+const struct survive_entry *survive_witnessed(const struct survive *s, unsigned *pos,
+                                              vi_time *lease_until);
+/* Is this copy of this host listed as whole, or the owner's? */
+bool survive_lists(const struct survive_entry *e, const struct vi_id *host,
+                   const struct vi_id *copy);
+/* May another part of Violin start the guest here? */
+bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id *guest);
+/* After SURVIVE_EV_STOP: can this host's guests, and those that it witnesses, run on without it? */
+bool survive_stopped(const struct survive *s);
+/* How long the guests of a host wait before they are started elsewhere. */
+vi_time survive_lease(vi_time tenure, bool watchdog);
+
+/* The names of all fault points; the last entry is NULL. */
+extern const char *const survive_fault_points[];
+
+#endif
