@@ -37,6 +37,10 @@ void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *p
 void answers_do_env_limit(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_env_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
 
+/* protection_orders.c */
+void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *params);
+void answers_do_env_unprotect(void *arg, struct rpc_call *call, struct vi_reader *params);
+
 /* guest.c: explains a guest, an environment or a host. */
 void answers_do_explain(void *arg, struct rpc_call *call, struct vi_reader *params);
 /* whynot.c: another host asks why this one would not take its guest (CALL_WHYNOT). Returns the

@@ -82,19 +82,24 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     rpc_end(call);
 }
 
-void answers_do_env_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+struct env *answers_env_named(struct daemon *d, struct rpc_call *call, struct vi_reader *params)
 {
-    struct daemon *d = arg;
     char name[128];
-    const struct env *e;
+    struct env *e;
     if (!rpc_param_text(call, *params, "name", true, name, sizeof name))
-        return;
+        return NULL;
     e = envs_by_name(d, name);
-    if (e)
-        places_names_ask(d, call, e, answer_env);
-    else
+    if (!e)
         rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
                   name);
+    return e;
+}
+
+void answers_do_env_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    const struct env *e = answers_env_named(arg, call, params);
+    if (e)
+        places_names_ask(arg, call, e, answer_env);
 }
 
 void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *params)

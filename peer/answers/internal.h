@@ -15,6 +15,11 @@ unsigned answers_name_means(struct daemon *d, const char *text, const char **nam
  * apart. */
 void answers_name_ambiguous(struct rpc_call *call, const char *name, unsigned means);
 
+/* environments.c */
+/* The environment that the parameter `name` means. NULL: the call has been answered with an error.
+ */
+struct env *answers_env_named(struct daemon *d, struct rpc_call *call, struct vi_reader *params);
+
 /* env_ethernet.c */
 #define DAEMON_SWITCH_FIELDS 6 /* of answers_switch_write_env() */
 /* Writes the field `counters`, for all environments of this host together. */

@@ -121,6 +121,7 @@ static void forget_env(struct daemon *d, struct env *e)
     daemon_event_done(
         d, daemon_event(d, "env", e->def.name, "environment %s is removed", e->def.name));
     d->envs->hooks->closing(d, e);
+    envs_protection_forget(d, e);
     if (e->open)
         (void)agent_env_close(host_agent(d), &e->def.id, true, on_env_closed, d);
     memset(e, 0, offsetof(struct env, participants)); /* which is large, and counts for nothing */
@@ -189,6 +190,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         }
         e->used = true;
         e->def = *def;
+        envs_protection_load(d, e);
         d->envs->hooks->known(d, e);
         daemon_event_done(d, daemon_event(d, "env", def->name, "environment %s is known, bridge %s",
                                           def->name, bridge));
@@ -213,6 +215,8 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
         envs_list_came(d, &r);
         return;
     }
+    if (kind == ENV_RECORD_PROTECTION)
+        envs_protection_came(d, &r);
     if (kind != ENV_RECORD_DEFINITION || env_definition_decode(&def, r.bytes, r.len))
         return;
     e = envs_by_id(d, key);
@@ -263,19 +267,25 @@ void envs_load(struct daemon *d)
     (void)store_each(d->store, STORE_RECORD, stored_definition, d);
 }
 
+int envs_may_sign(const struct daemon *d, char *why, size_t cap)
+{
+    if (d->me.cert.caps & CERT_ENV)
+        return 0;
+    snprintf(why, cap,
+             "this host may not change environments: use one whose certificate has the "
+             "capability `env`");
+    return VI_EAUTH;
+}
+
 /* Signs a new version of a definition, stores it and gives it to the gossip. */
 static int publish(struct daemon *d, struct env_definition *def, char *why, size_t cap)
 {
     const struct env *e = envs_by_id(d, &def->id);
     uint8_t b[ENV_RECORD_MAX];
     size_t len;
-    int n, err;
-    if (!(d->me.cert.caps & CERT_ENV)) {
-        snprintf(why, cap,
-                 "this host may not change environments: use one whose certificate has the "
-                 "capability `env`");
-        return VI_EAUTH;
-    }
+    int n, err = envs_may_sign(d, why, cap);
+    if (err)
+        return err;
     if (e && e->removed) {
         snprintf(why, cap, "%s was removed, and stays only until its guests on this host are gone",
                  def->name);
@@ -304,23 +314,27 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
     return 0;
 }
 
+bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all)
+{
+    struct vi_id signer;
+    cert_peer_id(&signer, c->ed);
+    return keyring_revoked(d->keyring, &signer) ||
+           (!vi_id_equal(&c->authority, &d->me.cert.authority) &&
+            (all || vi_id_equal(&signer, &d->me.id)));
+}
+
 void envs_resign(struct daemon *d, bool all)
 {
     static struct env_definition def;
     char why[300] = "";
-    struct vi_id signer;
     struct cert c;
     for (unsigned i = 0; i < ENV_MAX; i++) {
-        bool stale, orphan;
         if (!envs_at(d, i)->used ||
             cert_decode(&c, envs_at(d, i)->def.cert, envs_at(d, i)->def.cert_len) ||
             strcmp(c.domain, d->me.cert.domain))
             continue;
-        cert_peer_id(&signer, c.ed);
-        orphan = keyring_revoked(d->keyring, &signer);
-        stale = !vi_id_equal(&c.authority, &d->me.cert.authority) &&
-                (all || vi_id_equal(&signer, &d->me.id));
-        if (!orphan && !stale)
+        envs_protection_resign(d, envs_at(d, i), all);
+        if (!envs_signature_outdated(d, &c, all))
             continue;
         def = envs_at(d, i)->def;
         if (publish(d, &def, why, sizeof why))

@@ -25,6 +25,7 @@ struct env {
     /* After its last guest has left, this host takes part until then, and passes on frames that
      * still arrive for the guest. */
     vi_time lingers_until;
+    struct env_protection protection; /* what an operator has ordered; it may not hold yet */
     uint32_t priority; /* this and the rules are kept by peer/places/rules.c */
     unsigned n_rules;
     struct policy_rule rule[ENV_RULES];
@@ -95,6 +96,10 @@ int envs_allow(struct daemon *d, const char *name, const char *domain, bool allo
                size_t cap);
 /* Limits what its guests on one host may send to other hosts, in MiB/s. 0 means no limit. */
 int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why, size_t cap);
+/* May this host change the environment's protection? */
+int envs_may_protect(const struct daemon *d, const struct env *e, char *why, size_t cap);
+int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,
+                 size_t cap);
 
 /* ---- who takes part ---- */
 /* Does this host take part, so that other hosts send it the environment's frames? */
@@ -122,10 +127,12 @@ void envs_turn(struct daemon *d, vi_time now);
 uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len);
 /* The gossip has a new record. */
 void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key);
-/* Signs definitions again that new members would not believe, with this host's present certificate:
- * those that revoked hosts have signed, and those that this host signed under an older authority
- * key. With `all`, also those that others signed under an older key. */
+/* Signs definitions and protections again that new members would not believe, with this host's
+ * present certificate: those that revoked hosts have signed, and those that this host signed under
+ * an older authority key. With `all`, also those that others signed under an older key. */
 void envs_resign(struct daemon *d, bool all);
+/* Is a record with this signer one of these? */
+bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all);
 
 /* ---- judge.c: is a record about an environment valid, and may its signer sign it? ---- */
 bool envs_accept(struct daemon *d, unsigned kind, const struct vi_id *key,

@@ -15,6 +15,15 @@ struct envs {
     char warned[300]; /* by envs_warn() last; "": nothing */
 };
 
+/* envs.c: may this host sign records about environments? 0, or VI_EAUTH with why. */
+int envs_may_sign(const struct daemon *d, char *why, size_t cap);
+
+/* protection.c */
+void envs_protection_came(struct daemon *d, const struct gossip_record *r);
+void envs_protection_load(struct daemon *d, struct env *e);
+void envs_protection_forget(struct daemon *d, const struct env *e);
+void envs_protection_resign(struct daemon *d, struct env *e, bool all);
+
 /* participants.c */
 /* The gossip has a new list of another host. */
 void envs_list_came(struct daemon *d, const struct gossip_record *r);

@@ -56,6 +56,23 @@ bool envs_good_rules(struct daemon *d, const struct vi_id *key, const struct vi_
     return vi_id_equal(&id, key) && env_record_verify(bytes, len, c.ed) == 0;
 }
 
+/* Only the home domain knows an environment's protection. */
+static bool good_protection(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
+                            uint64_t version, const uint8_t *bytes, size_t len)
+{
+    struct env_protection_record p;
+    const struct env *e = env_protection_decode(&p, bytes, len) ? NULL : envs_by_id(d, &p.env);
+    struct vi_id signer, its;
+    struct cert c;
+    if (!e || strcmp(e->def.home, d->me.cert.domain) ||
+        !keyring_reads(d->keyring, p.cert, p.cert_len, &c))
+        return false;
+    cert_peer_id(&signer, c.ed);
+    env_protection_key(&its, &p.env);
+    return vi_id_equal(&its, key) && vi_id_equal(&signer, origin) && p.version == version &&
+           (c.caps & CERT_ENV) && net_ours(d, &c) && env_record_verify(bytes, len, c.ed) == 0;
+}
+
 /* A list of the environments in which a host takes part. Only lists of members are accepted:
  * anybody can make keys, and could fill the store with lists that these sign. */
 static bool good_list(const struct daemon *d, bool first, const struct vi_id *key,
@@ -85,6 +102,7 @@ bool envs_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
     case ENV_RECORD_DEFINITION:
         return envs_good_definition(d, d->gossip, key, origin, version, bytes, len);
     case ENV_RECORD_RULES: return envs_good_rules(d, key, origin, version, bytes, len);
+    case ENV_RECORD_PROTECTION: return good_protection(d, key, origin, version, bytes, len);
     case ENV_RECORD_TAKES_PART:
     case ENV_RECORD_ALSO_TAKES_PART:
         return good_list(d, kind == ENV_RECORD_TAKES_PART, key, origin, version, bytes, len);

@@ -72,6 +72,18 @@ int env_sign_body(struct vi_writer *w, const uint8_t sk[64])
     return (int)(w->len + ENV_SIG);
 }
 
+int env_read_body(struct vi_reader *r, const uint8_t *data, size_t len, uint32_t fields)
+{
+    if (len <= ENV_SIG || len > ENV_RECORD_MAX)
+        return VI_EPROTO;
+    vi_reader_init(r, data, len - ENV_SIG);
+    if (vi_read_array(r, fields) != fields)
+        return VI_EPROTO;
+    if (vi_read_uint(r, 1) != 1)
+        return r->err ? VI_EPROTO : VI_EVERSION;
+    return 0;
+}
+
 int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32])
 {
     crypto_sign_state st;
@@ -194,13 +206,9 @@ int env_takes_part_decode(struct env_takes_part *t, const uint8_t *data, size_t 
     size_t n = 0;
     int err;
     memset(t, 0, sizeof *t);
-    if (len <= ENV_SIG || len > ENV_RECORD_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len - ENV_SIG);
-    if (vi_read_array(&r, 4) != 4)
-        return VI_EPROTO;
-    if (vi_read_uint(&r, 1) != 1)
-        return r.err ? VI_EPROTO : VI_EVERSION;
+    err = env_read_body(&r, data, len, 4);
+    if (err)
+        return err;
     vi_read_bytes(&r, t->key, sizeof t->key);
     t->version = vi_read_uint(&r, UINT64_MAX);
     ids = vi_read_bin(&r, sizeof t->envs, &n);

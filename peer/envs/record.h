@@ -7,6 +7,9 @@
  * ENV_RECORD_RULES has an environment's priority, and rules on where its guests may run. Each page
  * of rules that is in use is a record. They are signed like a definition.
  *
+ * ENV_RECORD_PROTECTION says whether its guests are restarted elsewhere when their host dies. It is
+ * signed like a definition, and stays in the home domain.
+ *
  * ENV_RECORD_TAKES_PART lists the environments in which a peer takes part. Its key is the peer's
  * id, and that peer signs it. If they are too many for one record, ENV_RECORD_ALSO_TAKES_PART lists
  * the others. Its keys are those of env_list_key().
@@ -14,9 +17,9 @@
  * A newer version of a record replaces the older one. The definition of a removed environment
  * stays, with `removed` set, so that old copies of it can't bring the environment back.
  *
- * Rules have records of their own for the sake of older versions of Violin. These refuse records of
- * an unknown kind without harm, but would refuse a definition with unknown fields, and so lose the
- * environment. */
+ * Rules and protection have records of their own for the sake of older versions of Violin. These
+ * refuse records of an unknown kind without harm, but would refuse a definition with unknown
+ * fields, and so lose the environment. */
 #ifndef PEER_ENVDEF_H
 #define PEER_ENVDEF_H
 
@@ -27,6 +30,7 @@
 #define ENV_RECORD_TAKES_PART      2
 #define ENV_RECORD_RULES           3
 #define ENV_RECORD_ALSO_TAKES_PART 4
+#define ENV_RECORD_PROTECTION      5
 
 #define ENV_NAME_MAX      32 /* with NUL; letters, digits, . _ - ; begins with a letter or digit */
 #define ENV_DOMAIN_MAX    64
@@ -46,6 +50,8 @@
 #define ENV_PRIORITY_MAX  100
 #define ENV_PRIORITY      50 /* the default; when a host is short, lower ones give way first */
 #define ENV_ALLOWED       8  /* other domains that an environment's guests are allowed in */
+#define ENV_WITNESSES     3  /* of a protected environment, by default */
+#define ENV_WITNESSES_MAX 5
 
 struct env_definition {
     struct vi_id id; /* BLAKE2b-128 of home domain, name and nonce */
@@ -84,9 +90,24 @@ struct env_rules {
     uint8_t cert[ENV_CERT_MAX];
 };
 
+struct env_protection {
+    bool on;
+    bool disks;         /* writable disks get standby copies */
+    unsigned witnesses; /* 3 or 5; 0 if it isn't on */
+};
+
+struct env_protection_record {
+    struct vi_id env;
+    uint64_t version;
+    struct env_protection is;
+    unsigned cert_len; /* the signer's, as in a definition */
+    uint8_t cert[ENV_CERT_MAX];
+};
+
 /* Are the environment's guests allowed in this domain? */
 bool env_allows(const struct env_definition *d, const char *domain);
 bool env_name_valid(const char *name);
+bool env_witnesses_valid(uint64_t n);
 /* Fills in the id from home, name and nonce. */
 void env_definition_identify(struct env_definition *d);
 /* The name of its bridge on every host: "vi-" and the first eight hex digits of the id. Returns
@@ -100,6 +121,8 @@ bool env_bridge_reads(const char *bridge, uint8_t id[ENV_BRIDGE_BYTES]);
 int env_definition_encode(const struct env_definition *d, const uint8_t sk[64], uint8_t *out,
                           size_t cap);
 int env_rules_encode(const struct env_rules *r, const uint8_t sk[64], uint8_t *out, size_t cap);
+int env_protection_encode(const struct env_protection_record *p, const uint8_t sk[64], uint8_t *out,
+                          size_t cap);
 int env_takes_part_encode(const struct env_takes_part *t, const uint8_t sk[64], uint8_t *out,
                           size_t cap);
 
@@ -108,6 +131,7 @@ int env_takes_part_encode(const struct env_takes_part *t, const uint8_t sk[64], 
 int env_definition_decode(struct env_definition *d, const uint8_t *data, size_t len);
 /* Leaves out rules of a kind that this version doesn't know. */
 int env_rules_decode(struct env_rules *r, const uint8_t *data, size_t len);
+int env_protection_decode(struct env_protection_record *p, const uint8_t *data, size_t len);
 int env_takes_part_decode(struct env_takes_part *t, const uint8_t *data, size_t len);
 
 /* Has this key signed the record, whatever its kind? Returns 0 or VI_EAUTH. */
@@ -116,5 +140,7 @@ int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32]);
 void env_list_key(struct vi_id *out, const struct vi_id *peer, unsigned list);
 /* The key under which the record store has a page of rules. */
 void env_rules_key(struct vi_id *out, const struct vi_id *env, unsigned page);
+/* The same for its protection. */
+void env_protection_key(struct vi_id *out, const struct vi_id *env);
 
 #endif

@@ -90,13 +90,9 @@ int env_rules_decode(struct env_rules *out, const uint8_t *data, size_t len)
     size_t n;
     int err;
     memset(out, 0, sizeof *out);
-    if (len <= ENV_SIG || len > ENV_RECORD_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len - ENV_SIG);
-    if (vi_read_array(&r, FIELDS) != FIELDS)
-        return VI_EPROTO;
-    if (vi_read_uint(&r, 1) != 1)
-        return r.err ? VI_EPROTO : VI_EVERSION;
+    err = env_read_body(&r, data, len, FIELDS);
+    if (err)
+        return err;
     vi_read_id(&r, &out->env);
     out->page = (unsigned)vi_read_uint(&r, ENV_PAGES - 1);
     out->version = vi_read_uint(&r, UINT64_MAX);

@@ -395,7 +395,7 @@ static bool needs_signing(struct daemon *d, const struct env *e, unsigned page, 
 {
     static struct env_rules have;
     struct gossip_record r;
-    struct vi_id key, signer;
+    struct vi_id key;
     struct cert c;
     bool used = false;
     for (unsigned i = 0; i < e->n_rules; i++)
@@ -405,10 +405,7 @@ static bool needs_signing(struct daemon *d, const struct env *e, unsigned page, 
         return used;
     if (env_rules_decode(&have, r.bytes, r.len) || cert_decode(&c, have.cert, have.cert_len))
         return false;
-    cert_peer_id(&signer, c.ed);
-    return keyring_revoked(d->keyring, &signer) ||
-           (!vi_id_equal(&c.authority, &d->me.cert.authority) &&
-            (all || vi_id_equal(&signer, &d->me.id)));
+    return envs_signature_outdated(d, &c, all);
 }
 
 void places_rules_resign(struct daemon *d, bool all)

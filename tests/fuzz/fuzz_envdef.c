@@ -12,6 +12,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env_definition d;
     struct env_takes_part t;
     struct env_rules r;
+    struct env_protection_record p;
+    if (!env_protection_decode(&p, data, size) && p.is.on != env_witnesses_valid(p.is.witnesses))
+        __builtin_trap();
     env_definition_decode(&d, data, size);
     env_takes_part_decode(&t, data, size);
     if (env_rules_decode(&r, data, size) == 0)

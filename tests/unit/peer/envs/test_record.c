@@ -9,6 +9,7 @@
 #include <sodium.h>
 
 #include "peer/base/err.h"
+#include "peer/base/rng.h"
 #include "peer/envs/record.h"
 
 static uint8_t pk[32], sk[64];
@@ -245,6 +246,42 @@ static void test_rules_keys(void **unused)
     assert_false(vi_id_equal(&a, &c) || vi_id_equal(&a, &env));
 }
 
+static void test_protection(void **unused)
+{
+    static struct env_protection_record p, back;
+    static struct env_definition d;
+    static struct env_rules rules;
+    uint8_t b[ENV_RECORD_MAX];
+    struct vi_rng rng;
+    (void)unused;
+    vi_rng_seed(&rng, 18);
+    for (unsigned i = 0; i < 200; i++) {
+        unsigned witnesses = vi_rng_below(&rng, 7);
+        size_t n;
+        memset(&p, 0, sizeof p);
+        vi_rng_id(&rng, &p.env);
+        p.version = UINT64_MAX >> vi_rng_below(&rng, 64);
+        p.is.on = witnesses != 0;
+        p.is.disks = vi_rng_below(&rng, 2);
+        p.is.witnesses = witnesses;
+        p.cert_len = i % 2 ? ENV_CERT_MAX : vi_rng_below(&rng, ENV_CERT_MAX);
+        memset(p.cert, 9, p.cert_len);
+        n = (size_t)env_protection_encode(&p, sk, b, sizeof b);
+        assert_in_range(n, 1, sizeof b);
+        if (witnesses != 3 && witnesses != 5 && (witnesses || p.is.disks)) {
+            assert_int_equal(env_protection_decode(&back, b, n), VI_EPROTO);
+            continue;
+        }
+        assert_int_equal(env_protection_decode(&back, b, n), 0);
+        assert_memory_equal(&p, &back, sizeof p);
+        assert_int_equal(env_record_verify(b, n, pk), 0);
+        assert_int_not_equal(env_protection_decode(&back, b, vi_rng_below(&rng, (uint32_t)n)), 0);
+        /* They share one kind in the store. */
+        assert_int_equal(env_definition_decode(&d, b, n), VI_EPROTO);
+        assert_int_equal(env_rules_decode(&rules, b, n), VI_EPROTO);
+    }
+}
+
 static void test_names(void **unused)
 {
     struct env_definition d = sample();
@@ -267,6 +304,7 @@ int main(void)
         cmocka_unit_test(test_bridge_names), cmocka_unit_test(test_rules),
         cmocka_unit_test(test_rules_fit),    cmocka_unit_test(test_bad_rules),
         cmocka_unit_test(test_rules_keys),   cmocka_unit_test(test_names),
+        cmocka_unit_test(test_protection),
     };
     if (sodium_init() < 0)
         return 1;
