@@ -40,7 +40,12 @@ static void believe(struct vswitch *s, struct senv *e, const struct vi_id *peer,
                     const uint8_t mac[6], const struct vi_id *guest, uint64_t epoch,
                     uint64_t counter)
 {
+    enum switch_rank rank = switch_rank(s, e, peer, mac, guest, epoch);
     struct stated *m;
+    if (rank == SWITCH_OUTDATED)
+        return;
+    if (rank == SWITCH_SUCCEEDS)
+        switch_vacate(s, e, peer, mac);
     if (switch_is_local(e, mac)) {
         switch_conflict(s, e, mac, guest, epoch, peer, &s->cfg.self);
         return;
@@ -112,10 +117,14 @@ static void take_statement(struct vswitch *s, const struct vi_id *from, struct v
     parts = vi_read_uint(r, 32);
     n = vi_read_array(r, PER_PART * 3);
     e = switch_env(s, &env);
-    at = e ? switch_other(e, from) : -1;
-    if (r->err || at < 0 || number == 0 || parts == 0 || part >= parts || n % 3 ||
+    if (r->err || !e || number == 0 || parts == 0 || part >= parts || n % 3 ||
         !entries_whole(*r, n))
-        return; /* we don't know the environment, or the sender takes no part in it */
+        return;
+    /* A host that has just taken a guest over is faster than its record that it takes part. */
+    at = n && !e->away && switch_may_take(s, e, from) ? switch_known_by_transfer(s, s->now, e, from)
+                                                      : switch_other(e, from);
+    if (at < 0)
+        return;
     o = &e->others[at];
     if (counter < o->counter)
         return;
@@ -186,7 +195,7 @@ static bool we_gave(const struct vswitch *s, const struct senv *e, const struct 
     return false;
 }
 
-static void drop_local(struct senv *e, const uint8_t mac[6])
+void switch_drop_local(struct senv *e, const uint8_t mac[6])
 {
     unsigned n = 0;
     for (unsigned i = 0; i < e->n_local; i++)
@@ -247,7 +256,7 @@ static void take_transfer(struct vswitch *s, vi_time now, struct senv *e,
         if (ours && !gave)
             continue;
         if (gave) {
-            drop_local(e, t.macs[i]);
+            switch_drop_local(e, t.macs[i]);
             switch_chain_add(e, &t, data, len, true);
             switch_conflict(s, e, t.macs[i], &t.guest, t.epoch - 1, &s->cfg.self, &t.to);
             dropped = true;

@@ -74,9 +74,7 @@ bool switch_chain_links(const struct senv *e, const struct transfer *t)
     return false;
 }
 
-/* Finds the transfer by which `peer` gave this MAC address away after it had it with this epoch.
- * Returns NULL if none is known. */
-static const struct kept *given_away(const struct senv *e, const uint8_t mac[6],
+const struct kept *switch_given_away(const struct senv *e, const uint8_t mac[6],
                                      const struct vi_id *guest, uint64_t epoch,
                                      const struct vi_id *peer)
 {
@@ -197,7 +195,7 @@ void switch_conflict(struct vswitch *s, struct senv *e, const uint8_t mac[6],
                      const struct vi_id *has)
 {
     struct dispute *c = dispute_of(e, mac, peer, true);
-    const struct kept *given = given_away(e, mac, guest, epoch, peer);
+    const struct kept *given = switch_given_away(e, mac, guest, epoch, peer);
     enum switch_decision decided = given ? SWITCH_STAYS : SWITCH_UNDECIDED;
     bool is_new = !c->used || c->decided != decided || !vi_id_equal(&c->has, has);
     s->conflicts++;

@@ -24,6 +24,9 @@ struct vi_reader;
 /* transfers are shown no more often than this, because the answer is longer than the request */
 #define SHOW_EVERY   (100 * VI_MSEC)
 #define DISPUTE_MOST (30 * VI_SEC) /* how long a conflict is shown after it was last seen */
+/* Hosts that know nothing of a protection believe a takeover only when the former host is dead or
+ * has withdrawn the address. For this long the statement is repeated for them. */
+#define INSIST (30 * VI_SEC)
 
 /* The IP addresses of one MAC address. */
 struct says {
@@ -96,7 +99,7 @@ struct dispute {
 };
 
 struct senv {
-    bool used, strict, away;
+    bool used, strict, away, takeovers;
     /* what the next tick must do: publish new addresses in the table, and tell others ours */
     bool addresses_new, addresses_tell;
     bool learned_tell, pinned_tell; /* what the next tick must tell others */
@@ -108,6 +111,7 @@ struct senv {
     unsigned n_own, n_learned, next_kept;
     unsigned n_stated, n_kept; /* places in `stated` and `kept` that were ever used */
     vi_time learn_from; /* what is heard earlier isn't learned: a LAN has just left the bridge */
+    vi_time insists_until; /* after a takeover: our statement is repeated at each tick until then */
     vi_time shown;      /* when we last showed transfers to somebody who asked */
     struct learned own[SWITCH_LEARNED_OWN], learned[SWITCH_LEARNED];
     struct kept kept[SWITCH_TRANSFERS];
@@ -149,6 +153,10 @@ struct switch_effect *switch_push(struct vswitch *s, enum switch_effect_kind kin
 /* returns -1 if the environment isn't open here */
 int switch_env_index(const struct vswitch *s, const struct vi_id *id);
 
+/* Adds an effect that is only about one address. */
+void switch_push_mac(struct vswitch *s, enum switch_effect_kind kind, const struct senv *e,
+                     const uint8_t mac[6]);
+
 /* say.c */
 void switch_say(struct vswitch *s, struct senv *e, struct other *o, vi_time now);
 void switch_ask(struct vswitch *s, const struct senv *e, struct other *o);
@@ -162,12 +170,18 @@ struct stated *switch_find_stated(struct senv *e, const uint8_t mac[6], bool mak
  * environment even if its record isn't here yet. Returns -1 if there is no room. */
 int switch_known_by_transfer(struct vswitch *s, vi_time now, struct senv *e,
                              const struct vi_id *peer);
+void switch_drop_local(struct senv *e, const uint8_t mac[6]);
 void switch_take_message(struct vswitch *s, vi_time now, const struct switch_event *ev);
 
 void switch_chain_add(struct senv *e, const struct transfer *t, const uint8_t *data, size_t len,
                       bool write);
 /* Does it lead to a transfer of the same guest that is kept? */
 bool switch_chain_links(const struct senv *e, const struct transfer *t);
+/* Finds the transfer by which `peer` gave this MAC address away after it had it with this epoch.
+ * Returns NULL if none is known. */
+const struct kept *switch_given_away(const struct senv *e, const uint8_t mac[6],
+                                     const struct vi_id *guest, uint64_t epoch,
+                                     const struct vi_id *peer);
 /* Reports that `peer` states `mac` for `guest` at `epoch`, although the host `has` has it. */
 void switch_conflict(struct vswitch *s, struct senv *e, const uint8_t mac[6],
                      const struct vi_id *guest, uint64_t epoch, const struct vi_id *peer,
@@ -181,6 +195,21 @@ void switch_chain_show(struct vswitch *s, struct senv *e, const struct vi_id *to
 void switch_chain_ask(struct vswitch *s, const struct senv *e, const struct vi_id *peer,
                       const uint8_t mac[6]);
 void switch_chain_tick(struct vswitch *s, vi_time now, struct senv *e);
+
+/* takeover.c */
+enum switch_rank {
+    SWITCH_UNRANKED, /* epochs decide nothing: the usual rules hold */
+    SWITCH_OUTDATED, /* another host has the guest with a greater epoch */
+    SWITCH_SUCCEEDS  /* the host that has the address has the same guest with a smaller epoch */
+};
+/* May this host, which may be ourselves, take guests over and lose them so? */
+bool switch_may_take(const struct vswitch *s, const struct senv *e, const struct vi_id *peer);
+/* Compares what `peer` states with what is believed. */
+enum switch_rank switch_rank(const struct vswitch *s, struct senv *e, const struct vi_id *peer,
+                             const uint8_t mac[6], const struct vi_id *guest, uint64_t epoch);
+/* Takes the address from the host that has it, for its successor `peer`. */
+void switch_vacate(struct vswitch *s, struct senv *e, const struct vi_id *peer,
+                   const uint8_t mac[6]);
 
 /* pinned.c, learned.c */
 /* does it stay with a host that is gone? */

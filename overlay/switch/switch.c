@@ -27,6 +27,16 @@ struct switch_effect *switch_push(struct vswitch *s, enum switch_effect_kind kin
     return fx;
 }
 
+void switch_push_mac(struct vswitch *s, enum switch_effect_kind kind, const struct senv *e,
+                     const uint8_t mac[6])
+{
+    struct switch_effect *fx = switch_push(s, kind);
+    if (!fx)
+        return;
+    fx->env = e->id;
+    memcpy(fx->mac, mac, 6);
+}
+
 static struct switch_effect *table_waiting(struct vswitch *s)
 {
     for (unsigned i = 0; i < s->count; i++) {
@@ -162,6 +172,7 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
             s->envs[at]->bandwidth > ev->bandwidth)
             switch_changed(s, s->envs[at]);
         s->envs[at]->strict = ev->strict;
+        s->envs[at]->takeovers = ev->takeovers;
         s->envs[at]->bandwidth = ev->bandwidth;
         return;
     }
@@ -174,6 +185,7 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         s->envs[i]->used = true;
         s->envs[i]->id = ev->env;
         s->envs[i]->strict = ev->strict;
+        s->envs[i]->takeovers = ev->takeovers;
         s->envs[i]->bandwidth = ev->bandwidth;
         s->envs[i]->counter = s->envs[i]->serial = ++s->counter;
         s->changed = true;
@@ -309,10 +321,14 @@ static void add_local(struct vswitch *s, struct senv *e, const struct vi_id *gue
                       const uint8_t mac[6], const struct says *says, bool transferred, bool pinned)
 {
     struct stated *m = switch_find_stated(e, mac, false);
+    enum switch_rank rank = switch_rank(s, e, &s->cfg.self, mac, guest, epoch);
     struct local_mac *l;
     if (switch_is_local(e, mac) || e->n_local >= SWITCH_LOCAL_MACS)
         return;
-    if (m && !transferred && (m->gone ? switch_sticks(s, m) : m->epoch >= epoch)) {
+    if (rank == SWITCH_OUTDATED)
+        return;
+    if (m && !transferred && rank != SWITCH_SUCCEEDS &&
+        (m->gone ? switch_sticks(s, m) : m->epoch >= epoch)) {
         /* another host had it first */
         switch_conflict(s, e, mac, guest, epoch, &s->cfg.self, &m->peer);
         return;
@@ -353,6 +369,18 @@ static void set_local(struct vswitch *s, vi_time now, const struct switch_event 
         switch_say_to_all(s, e, now);
 }
 
+static void taken(struct vswitch *s, vi_time now, const struct switch_event *ev)
+{
+    struct senv *e = switch_env(s, &ev->env);
+    if (!e)
+        return;
+    set_local(s, now, ev);
+    for (unsigned i = 0; i < ev->n; i++)
+        if (switch_is_local(e, ev->macs[i]))
+            switch_push_mac(s, SWITCH_FX_ANNOUNCE, e, ev->macs[i]);
+    e->insists_until = now + INSIST;
+}
+
 static void activate(struct vswitch *s, vi_time now, const struct switch_event *ev)
 {
     struct transfer t;
@@ -363,13 +391,8 @@ static void activate(struct vswitch *s, vi_time now, const struct switch_event *
         return;
     remove_local(e, &t.guest, &removed);
     for (unsigned i = 0; i < t.n_macs; i++) {
-        struct switch_effect *fx;
         add_local(s, e, &t.guest, t.epoch, t.macs[i], says_of(&removed, t.macs[i]), true, false);
-        fx = switch_push(s, SWITCH_FX_ANNOUNCE);
-        if (fx) {
-            fx->env = t.env;
-            memcpy(fx->mac, t.macs[i], 6);
-        }
+        switch_push_mac(s, SWITCH_FX_ANNOUNCE, e, t.macs[i]);
     }
     switch_chain_add(e, &t, ev->data, ev->len, true);
     /* The host that had the guest passes on frames that still arrive there, so it must know that we
@@ -519,7 +542,8 @@ static void tick(struct vswitch *s, vi_time now)
         }
         for (unsigned k = 0; e && k < e->n_others; k++) {
             struct other *o = &e->others[k];
-            if (now - o->last_sent >= (o->acked < e->counter ? AGAIN : REFRESH))
+            if (now - o->last_sent >=
+                (o->acked < e->counter || now < e->insists_until ? AGAIN : REFRESH))
                 switch_say(s, e, o, now);
             if (o->number == 0 && o->asks < ASKS)
                 /* it may have sent its statement before we could accept it */
@@ -553,6 +577,7 @@ void switch_step(struct vswitch *s, vi_time now, const struct switch_event *ev)
             switch_chain_ask(s, switch_env(s, &ev->env), &ev->peer, ev->mac);
         break;
     case SWITCH_EV_LOCAL: set_local(s, now, ev); break;
+    case SWITCH_EV_TAKEN: taken(s, now, ev); break;
     case SWITCH_EV_MESSAGE: switch_take_message(s, now, ev); break;
     case SWITCH_EV_ACTIVATE: activate(s, now, ev); break;
     case SWITCH_EV_GIVEN: given(s, now, ev); break;

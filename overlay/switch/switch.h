@@ -9,6 +9,9 @@
  * Then both are asked for the transfers that they have. A host that gave the address away, as a
  * transfer shows, loses it. Without such a transfer the first statement stays.
  *
+ * Takeovers. A dead host signs no transfer. So in a protected environment, and among hosts of its
+ * home domain, the statement with the greatest epoch of a guest counts.
+ *
  * Pinned guests. Their addresses stay with their host for an hour after it is gone, whatever others
  * state.
  *
@@ -197,6 +200,8 @@ struct switch_config {
     void *arg;
     /* Finds a peer's Ed25519 key. Returns false if it is unknown. Must have no side effects. */
     bool (*key_of)(void *arg, const struct vi_id *peer, uint8_t pk[32]);
+    /* Is this peer of our own domain, dead or alive? Only asked for protected environments. */
+    bool (*at_home)(void *arg, const struct vi_id *peer);
 };
 
 enum switch_event_kind {
@@ -214,6 +219,7 @@ enum switch_event_kind {
      * SWITCH_FX_KEEP then. */
     SWITCH_EV_PROVE,
     SWITCH_EV_LOCAL, /* the MAC addresses of a guest here, or that the guest is gone */
+    SWITCH_EV_TAKEN, /* as LOCAL, for a guest that its witnesses have given to this host */
     SWITCH_EV_MESSAGE,
     /* a transfer to this host is in the journal: state its addresses and tell everybody */
     SWITCH_EV_ACTIVATE,
@@ -229,6 +235,7 @@ struct switch_event {
     struct vi_id env, peer, guest;
     bool on;          /* ENV, LOCAL: it exists */
     bool strict;      /* ENV: guests may only use their own MAC and IP addresses */
+    bool takeovers;   /* ENV: it is protected, and our domain is its home */
     double bandwidth; /* ENV: bytes per second that one thread may send; 0: no limit of its own */
     bool pinned;      /* LOCAL: the guest can't migrate */
     bool left;        /* PEER_GONE: it was revoked, so it won't come back */
@@ -246,6 +253,7 @@ enum switch_effect_kind {
     /* a new table; the receiver owns it and frees it with switch_table_free() */
     SWITCH_FX_TABLE,
     SWITCH_FX_ANNOUNCE, /* announce to our own bridge of env where `mac` is now */
+    SWITCH_FX_YIELDED,  /* `mac` of a guest here was taken over: it is behind the TAP of env now */
     SWITCH_FX_CONFLICT, /* `peer` states `mac`, which `other` has as far as we know */
     /* Store `data`, a transfer by this host of guest `peer`, and hand it back with
      * SWITCH_EV_KEPT. */

@@ -79,9 +79,16 @@ static void on_buffers(void *arg, int err, const char *detail)
 
 static void on_tap(void *arg, const struct vi_id *env);
 
+static bool at_home(void *arg, const struct vi_id *peer)
+{
+    const struct daemon *d = arg;
+    struct gossip_member m;
+    return gossip_member_find(d->gossip, peer, &m);
+}
+
 int ethernet_open(struct daemon *d, char *why, size_t cap)
 {
-    struct switch_config c = {.self = d->me.id, .arg = d, .key_of = net_key_of};
+    struct switch_config c = {.self = d->me.id, .arg = d, .key_of = net_key_of, .at_home = at_home};
     struct datapath_config p = {.threads = config_overlay_threads(&d->cfg),
                                 .lanes = DATAPATH_LANES,
                                 .no_gso = !strcmp(d->cfg.overlay_gso, "off"),
@@ -234,8 +241,11 @@ static void on_queue(void *arg, int err, const char *detail, const struct vi_id 
 /* Each thread has a socket for each lane, and an equal share of the environment's bandwidth. */
 static struct switch_event env_event(const struct daemon *d, const struct env *e)
 {
-    struct switch_event ev = {
-        .kind = SWITCH_EV_ENV, .env = e->def.id, .on = true, .strict = e->def.strict};
+    struct switch_event ev = {.kind = SWITCH_EV_ENV,
+                              .env = e->def.id,
+                              .on = true,
+                              .strict = e->def.strict,
+                              .takeovers = e->protection.on};
     unsigned threads = net_sockets(d)->n / DATAPATH_LANES;
     ev.bandwidth = (double)e->def.bandwidth * 1048576 / (threads ? threads : 1);
     return ev;
@@ -342,6 +352,7 @@ void ethernet_turn(struct daemon *d, vi_time now)
         case SWITCH_FX_ANNOUNCE:
             (void)agent_announce(host_agent(d), &copy.env, copy.mac, on_announced, d);
             break;
+        case SWITCH_FX_YIELDED: datapath_show(d->datapath, &copy.env, copy.mac); break;
         case SWITCH_FX_CONFLICT: said_conflict(d, &copy); break;
         case SWITCH_FX_KEEP:
             keep_transfer(d, &copy);
@@ -394,7 +405,7 @@ void ethernet_participants(struct daemon *d, struct env *e)
         switch_step(d->vswitch, daemon_now(), &ev);
 }
 
-static void ethernet_given(struct daemon *d, const struct vi_id *env)
+static void linger(struct daemon *d, const struct vi_id *env)
 {
     struct env *e = envs_by_id(d, env);
     if (e)
@@ -497,12 +508,12 @@ void ethernet_transferred(struct daemon *d, const struct vi_id *env, bool to_us,
         .kind = to_us ? SWITCH_EV_ACTIVATE : SWITCH_EV_GIVEN, .data = data, .len = len};
     switch_step(d->vswitch, daemon_now(), &ev);
     if (!to_us)
-        ethernet_given(d, env);
+        linger(d, env);
 }
 
-void ethernet_came(struct daemon *d, const struct transfer *t)
+static void state_here(struct daemon *d, enum switch_event_kind kind, const struct transfer *t)
 {
-    struct switch_event ev = {.kind = SWITCH_EV_LOCAL,
+    struct switch_event ev = {.kind = kind,
                               .env = t->env,
                               .guest = t->guest,
                               .on = true,
@@ -510,6 +521,18 @@ void ethernet_came(struct daemon *d, const struct transfer *t)
                               .macs = t->macs,
                               .n = t->n_macs};
     switch_step(d->vswitch, daemon_now(), &ev);
+}
+
+void ethernet_came(struct daemon *d, const struct transfer *t)
+{
+    state_here(d, SWITCH_EV_LOCAL, t);
+}
+
+void ethernet_taken_over(struct daemon *d, const struct transfer *t)
+{
+    linger(d, &t->env); /* so that this host takes part before the guest is in its list */
+    envs_publish(d);
+    state_here(d, SWITCH_EV_TAKEN, t);
 }
 
 struct ethernet *ethernet_new(void)

@@ -27,6 +27,10 @@ void ethernet_transferred(struct daemon *d, const struct vi_id *env, bool to_us,
 /* The same for a guest's interfaces in another environment, for which this host has no signed
  * transfer: states their addresses. */
 void ethernet_came(struct daemon *d, const struct transfer *t);
+/* The witnesses of a protected guest have given it to this host, and its former host has signed
+ * nothing. Call it for each of its environments before it runs. t->epoch must be greater than any
+ * that another host has stated or signed for it. */
+void ethernet_taken_over(struct daemon *d, const struct transfer *t);
 
 /* ---- ethernet.c: environments ---- */
 /* The environment's bridge is there. Takes over the descriptor of its TAP interface. vnet: it

@@ -15,12 +15,19 @@ static bool key_of(void *arg, const struct vi_id *peer, uint8_t pk[32])
     return true;
 }
 
+static bool at_home(void *arg, const struct vi_id *peer)
+{
+    (void)arg;
+    (void)peer;
+    return true;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct switch_env_table table;
     static const uint8_t macs[1][6] = {{0, 0x16, 0x3e, 0, 0, 1}};
-    struct switch_config c = {.key_of = key_of};
-    struct switch_event ev = {.kind = SWITCH_EV_ENV, .on = true};
+    struct switch_config c = {.key_of = key_of, .at_home = at_home};
+    struct switch_event ev = {.kind = SWITCH_EV_ENV, .on = true, .takeovers = size % 2};
     struct forward_rates rate = {0};
     struct vi_id peer = {{7}};
     const struct switch_effect *fx;

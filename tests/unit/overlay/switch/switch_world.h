@@ -24,11 +24,12 @@ struct host {
     struct vi_id id;
     uint8_t pk[32], sk[64];
     struct switch_table *table;
-    unsigned announced, conflicts, sent;
+    unsigned announced, yielded, conflicts, sent;
     enum switch_decision decided; /* the last conflict */
     unsigned n_kept;
     size_t kept_len[KEPT];
     uint8_t kept[KEPT][TRANSFER_MAX];
+    bool foreign; /* it is of another domain */
     bool deaf; /* what is sent to it is lost */
     bool mute; /* what it sends is lost */
 };
@@ -46,6 +47,15 @@ static inline bool key_of(void *arg, const struct vi_id *peer, uint8_t pk[32])
             memcpy(pk, h[i].pk, 32);
             return true;
         }
+    return false;
+}
+
+static inline bool at_home(void *arg, const struct vi_id *peer)
+{
+    (void)arg;
+    for (unsigned i = 0; i < HOSTS; i++)
+        if (vi_id_equal(peer, &h[i].id))
+            return !h[i].foreign;
     return false;
 }
 
@@ -69,6 +79,7 @@ static inline bool take_one(unsigned i)
         h[i].table = fx.table;
         break;
     case SWITCH_FX_ANNOUNCE: h[i].announced++; break;
+    case SWITCH_FX_YIELDED: h[i].yielded++; break;
     case SWITCH_FX_CONFLICT:
         h[i].conflicts++;
         h[i].decided = fx.decided;
@@ -163,7 +174,8 @@ static inline void world(unsigned n)
     memset(env.b, 0xe, sizeof env.b);
     memset(guest.b, 0x9, sizeof guest.b);
     for (unsigned i = 0; i < HOSTS; i++) {
-        struct switch_config c = {.first_counter = 1000 * (i + 1), .key_of = key_of};
+        struct switch_config c = {
+            .first_counter = 1000 * (i + 1), .key_of = key_of, .at_home = at_home};
         uint8_t seed[32] = {(uint8_t)(i + 1)};
         memset(&h[i], 0, sizeof h[i]);
         crypto_sign_seed_keypair(h[i].pk, h[i].sk, seed);
@@ -223,6 +235,34 @@ static inline void given(unsigned i, const uint8_t *t, size_t len)
 {
     struct switch_event ev = {.kind = SWITCH_EV_GIVEN, .data = t, .len = len};
     switch_step(h[i].s, now, &ev);
+}
+
+static inline void moves(unsigned from, unsigned to, uint64_t epoch)
+{
+    uint8_t t[TRANSFER_MAX];
+    size_t len = transfer(from, to, from, epoch, t);
+    given(from, t, len);
+    activate(to, t, len);
+    settle();
+}
+
+/* i starts again and knows nothing. */
+static inline void starts_again(unsigned i)
+{
+    struct switch_config c = {
+        .self = h[i].id, .first_counter = 1000000, .key_of = key_of, .at_home = at_home};
+    struct vi_id others[HOSTS];
+    unsigned n = 0;
+    switch_free(h[i].s);
+    switch_table_free(h[i].table);
+    h[i].table = NULL;
+    h[i].s = switch_new(&c, now);
+    assert_non_null(h[i].s);
+    open_env(i);
+    for (unsigned k = 0; k < HOSTS; k++)
+        if (k != i)
+            others[n++] = h[k].id;
+    participants(i, n, others);
 }
 
 /* A transfer as message 3. */

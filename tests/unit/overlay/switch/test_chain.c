@@ -5,39 +5,12 @@
 
 static const uint8_t station[6] = {2, 0x55, 0, 0, 0, 1};
 
-/* i starts again and knows nothing. */
-static void starts_again(unsigned i)
-{
-    struct switch_config c = {.self = h[i].id, .first_counter = 1000000, .key_of = key_of};
-    struct vi_id others[HOSTS];
-    unsigned n = 0;
-    switch_free(h[i].s);
-    switch_table_free(h[i].table);
-    h[i].table = NULL;
-    h[i].s = switch_new(&c, now);
-    assert_non_null(h[i].s);
-    open_env(i);
-    for (unsigned k = 0; k < HOSTS; k++)
-        if (k != i)
-            others[n++] = h[k].id;
-    participants(i, n, others);
-}
-
 static void forget_conflicts(void)
 {
     for (unsigned i = 0; i < HOSTS; i++) {
         h[i].conflicts = 0;
         h[i].decided = SWITCH_UNDECIDED;
     }
-}
-
-static void moves(unsigned from, unsigned to, uint64_t epoch)
-{
-    uint8_t t[TRANSFER_MAX];
-    size_t len = transfer(from, to, from, epoch, t);
-    given(from, t, len);
-    activate(to, t, len);
-    settle();
 }
 
 static unsigned disputes(unsigned i, struct switch_dispute *last)
