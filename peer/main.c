@@ -138,6 +138,7 @@ static int run_agent(const char *config_file)
                               .n_adopt_folders = c.n_disk_adopt,
                               .user = c.user,
                               .state_dir = c.agent_dir,
+                              .no_watchdog = !strcmp(c.watchdog, "no"),
                               .control_fd = AGENT_CONTROL_FD};
     return agent_main(&o);
 }

@@ -165,6 +165,7 @@ static void try_hypervisor(struct agent *a)
 {
     bool was_said = a->retry_ms > RETRY_FIRST;
     a->hv = open_hypervisor(a);
+    agent_fence_open(a);
     if (a->hv) {
         a->hv->on_event = on_hv_event;
         a->hv->event_arg = a;
@@ -213,6 +214,7 @@ static void stop(struct agent *a)
     if (a->stopping)
         return;
     a->stopping = true;
+    agent_fence_close(a);
     drop_peer(a);
     link_close(a->control);
     a->control = NULL;
@@ -326,8 +328,7 @@ static void start_handles(struct agent *a)
     uv_signal_start(&a->sigterm, on_signal, SIGTERM);
     uv_signal_start(&a->sigint, on_signal, SIGINT);
     a->retry_ms = RETRY_FIRST;
-    a->tokens = AGENT_RATE;
-    a->tokens_at = vi_clock_boottime();
+    a->rate = a->fence_rate = (struct agent_rate){AGENT_RATE, vi_clock_boottime()};
     for (unsigned i = 0; i < AGENT_STREAMS_MAX; i++)
         a->streams[i] = -1;
     for (unsigned i = 0; i < AGENT_HASHES_MAX; i++)
@@ -362,6 +363,7 @@ int agent_main(const struct agent_options *o)
         status = EXIT_CONFIG;
         stop(a);
     } else {
+        agent_fence_open(a); /* first, because a former agent's watchdog may be running */
         open_disks(a);
         try_hypervisor(a);
     }

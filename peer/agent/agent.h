@@ -8,7 +8,8 @@
  *     folders of `disk-adopt` can be adopted.
  *   - Streams must be sockets.
  *
- * When the peer vanishes, the agent ends the streams and leaves the guests as they are. */
+ * When the peer vanishes, the agent ends the streams and leaves the guests as they are, until
+ * their tenures end (fence.md). */
 #ifndef PEER_AGENT_H
 #define PEER_AGENT_H
 
@@ -39,7 +40,8 @@ struct agent_options {
     /* For `libxl`: the agent's own folder, which the peer can't write. NULL: the configurations of
      * rebooting guests are not kept. */
     const char *state_dir;
-    int control_fd; /* the supervisor's control channel (AGENT_CONTROL_FD) */
+    bool no_watchdog; /* the fence only pauses guests, and never has the host reset */
+    int control_fd;   /* the supervisor's control channel (AGENT_CONTROL_FD) */
 };
 
 /* Runs `violin agent` until the control channel ends or SIGTERM comes. Returns the exit status: 0,

@@ -62,6 +62,11 @@ enum agent_trouble {
     AGENT_TROUBLES
 };
 
+struct agent_rate {
+    double tokens;
+    vi_time at;
+};
+
 struct agent {
     uv_loop_t loop;
     const struct agent_options *options;
@@ -98,8 +103,8 @@ struct agent {
     /* duplicates of the streams' descriptors, to end a stream with; -1: free */
     int streams[AGENT_STREAMS_MAX];
     unsigned at_once;
-    double tokens;
-    vi_time tokens_at;
+    struct agent_rate rate, fence_rate;
+    struct fence *fence; /* NULL until there is a hypervisor */
     uint8_t out[LINK_MESSAGE_MAX], page[LINK_MESSAGE_MAX];
 };
 
@@ -107,9 +112,10 @@ struct agent {
 struct agent_job {
     struct agent *a;
     uint32_t generation;
-    int fd;      /* the request's stream, until the operation takes it over */
-    int stream;  /* index in `streams`, or -1 */
-    bool looked; /* the guests have been listed for it already */
+    int fd;        /* the request's stream, until the operation takes it over */
+    int stream;    /* index in `streams`, or -1 */
+    bool looked;   /* the guests have been listed for it already */
+    bool starting; /* the fence knows that it lets a guest run */
     struct agent_request q;
 };
 
@@ -131,6 +137,15 @@ void agent_tell_tap(struct agent *a, const struct vi_id *env);
 void agent_tell_trouble(struct agent *a, enum agent_trouble which, const char *text);
 /* Tells a new peer all troubles. */
 void agent_tell_troubles(struct agent *a);
+
+/* fence.c. open does nothing if the fence is open, or can't be yet. close pauses its guests. */
+void agent_fence_open(struct agent *a);
+void agent_fence_close(struct agent *a);
+void agent_fence_serve(struct agent_job *j);
+void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n);
+/* Asked before each operation on a guest. */
+bool agent_fence_allows(struct agent_job *j);
+void agent_fence_job_ends(const struct agent_job *j);
 
 /* disks.c */
 void agent_disk(struct agent_job *j); /* carries out one of the operations of disks.h */

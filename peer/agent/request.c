@@ -5,6 +5,7 @@
 
 #include "peer/agent/lan.h"
 #include "peer/base/err.h"
+#include "peer/link/fence.h"
 #include "peer/link/wire.h"
 #include "peer/link/iface.h"
 
@@ -30,6 +31,7 @@ static const char *const names[AGENT_COUNT] = {
     [AGENT_ENV_CLOSE] = "env.close",
     [AGENT_ANNOUNCE] = "announce",
     [AGENT_FACTS] = "facts",
+    [AGENT_FENCE] = "fence",
     [AGENT_UDP_BUFFERS] = "udp.buffers",
     [AGENT_ENV_LISTEN] = "env.listen",
     [AGENT_ENV_ATTACH] = "env.attach",
@@ -92,6 +94,14 @@ bool agent_request_on_disk(const struct agent_request *q)
     return q->method >= AGENT_DISK_LIST && q->method <= AGENT_DISK_DISCARD;
 }
 
+bool agent_may_touch(const struct hv_guest *g)
+{
+    for (unsigned k = 0; g->domid && k < g->n_vifs && k < HV_VIFS_MAX; k++)
+        if (!strncmp(g->vifs[k].bridge, "vi-", 3))
+            return true;
+    return false;
+}
+
 static uint32_t fields(const struct agent_request *q)
 {
     switch (q->method) {
@@ -142,6 +152,7 @@ static bool begins_with_id(const struct agent_request *q)
     case AGENT_RESTORE:
     case AGENT_CREATE:
     case AGENT_CAN_CREATE:
+    case AGENT_FENCE:
     case AGENT_IMAGE: return false;
     default: return !agent_request_on_disk(q);
     }
@@ -219,6 +230,16 @@ static void read_disk(struct agent_request *q, struct vi_reader *r)
     }
 }
 
+static void read_tenures(struct agent_request *q, struct vi_reader *r)
+{
+    struct fence_tenure t;
+    q->life = vi_read_uint(r, UINT64_MAX);
+    q->n_tenures = vi_read_array(r, FENCE_TENURES_MAX);
+    q->tenures = *r;
+    for (unsigned i = 0; i < q->n_tenures; i++)
+        link_read_tenure(r, &t);
+}
+
 static void read_more(struct agent_request *q, struct vi_reader *r)
 {
     switch (q->method) {
@@ -246,6 +267,7 @@ static void read_more(struct agent_request *q, struct vi_reader *r)
         if (q->mtu < MTU_MIN || q->queues == 0)
             r->err = VI_EPROTO;
         break;
+    case AGENT_FENCE: read_tenures(q, r); break;
     case AGENT_ENV_CLOSE: q->remove_bridge = vi_read_bool(r); break;
     case AGENT_ENV_LISTEN:
     case AGENT_ENV_ATTACH:

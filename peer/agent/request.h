@@ -23,6 +23,7 @@ enum agent_method {
     AGENT_ENV_CLOSE,
     AGENT_ANNOUNCE,
     AGENT_FACTS,
+    AGENT_FENCE,
     AGENT_UDP_BUFFERS,
     AGENT_ENV_LISTEN,
     AGENT_ENV_ATTACH,
@@ -73,6 +74,10 @@ struct agent_request {
     bool base, hashes, has_image;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
+    /* FENCE: `tenures` reads so many valid ones, as long as the message is there */
+    uint64_t life;
+    unsigned n_tenures;
+    struct vi_reader tenures;
 };
 
 /* Returns 0. VI_EUNSUPPORTED: there is no such method. VI_EPROTO: the params have another form or
@@ -81,5 +86,7 @@ int agent_request_decode(struct agent_request *q, const struct link_message *m);
 bool agent_request_on_guest(const struct agent_request *q); /* do domid and uuid name a guest? */
 bool agent_request_has_stream(const struct agent_request *q);
 bool agent_request_on_disk(const struct agent_request *q); /* is it an operation of disks.h? */
+/* Is it a guest of an environment? Requests may concern no others. */
+bool agent_may_touch(const struct hv_guest *g);
 
 #endif

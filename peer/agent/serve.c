@@ -46,6 +46,7 @@ void agent_end_job(struct agent_job *j)
         close(j->a->streams[j->stream]);
         j->a->streams[j->stream] = -1;
     }
+    agent_fence_job_ends(j);
     j->a->at_once--;
     free(j);
 }
@@ -136,12 +137,10 @@ static void remember(struct agent *a, uint32_t domid, const struct vi_id *uuid, 
 static void remember_list(struct agent *a, const struct hv_guest *g, unsigned n)
 {
     struct agent_guest *guest;
+    agent_fence_seen(a, g, n);
     a->n_guests = 0;
     for (unsigned i = 0; i < n; i++) {
-        bool ours = false;
-        for (unsigned k = 0; k < g[i].n_vifs && k < HV_VIFS_MAX; k++)
-            ours |= !strncmp(g[i].vifs[k].bridge, "vi-", 3);
-        if (!ours || !g[i].domid)
+        if (!agent_may_touch(&g[i]))
             continue;
         remember(a, g[i].domid, &g[i].uuid, g[i].max_kb, g[i].vcpus);
         guest = known(a, g[i].domid, &g[i].uuid);
@@ -292,6 +291,10 @@ static int run_on_guest(struct agent_job *j, const char **why)
     int fd = -1, err = check_bounds(j, why);
     if (err)
         return err;
+    if (!agent_fence_allows(j)) {
+        *why = "the guest is protected, and this host's right to run it has ended";
+        return VI_EAGAIN;
+    }
     switch (q->method) {
     case AGENT_DESCRIBE: return h->ops->describe(h, q->domid, &q->uuid, on_describe, j);
     case AGENT_SET_MEMORY: return h->ops->set_memory(h, q->domid, &q->uuid, q->kb, on_done, j);
@@ -528,6 +531,7 @@ static void go(struct agent_job *j)
     case AGENT_UDP_BUFFERS: go_udp_buffers(j); return;
     case AGENT_ENV_CLOSE: go_env_close(j); return;
     case AGENT_ANNOUNCE: go_announce(j); return;
+    case AGENT_FENCE: agent_fence_serve(j); return;
     case AGENT_FACTS: go_facts(j); return;
     default: break;
     }
@@ -552,17 +556,25 @@ static void go(struct agent_job *j)
 
 /* ---- coming in ------------------------------------------------------------------------------- */
 
-static bool within_rate(struct agent *a)
+static bool within_rate(struct agent_rate *r)
 {
     vi_time now = vi_clock_boottime();
-    a->tokens += (double)(now - a->tokens_at) * AGENT_RATE / 1e6;
-    a->tokens_at = now;
-    if (a->tokens > AGENT_RATE)
-        a->tokens = AGENT_RATE;
-    if (a->tokens < 1)
+    r->tokens += (double)(now - r->at) * AGENT_RATE / 1e6;
+    r->at = now;
+    if (r->tokens > AGENT_RATE)
+        r->tokens = AGENT_RATE;
+    if (r->tokens < 1)
         return false;
-    a->tokens -= 1;
+    r->tokens -= 1;
     return true;
+}
+
+/* The fence has a limit of its own, so that other requests can't cost a guest its tenure. */
+static bool has_room(struct agent *a, const struct agent_request *q)
+{
+    if (q->method == AGENT_FENCE)
+        return within_rate(&a->fence_rate);
+    return a->at_once < AGENT_AT_ONCE_MAX && within_rate(&a->rate);
 }
 
 static void refuse(struct agent *a, uint32_t id, int err, const char *text)
@@ -587,7 +599,7 @@ void agent_on_request(struct agent *a, const struct link_message *m, int *fd)
         refuse(a, q.id, err, "the agent doesn't know this request, or its values are out of range");
         return;
     }
-    if (a->stopping || a->at_once >= AGENT_AT_ONCE_MAX || !within_rate(a)) {
+    if (a->stopping || !has_room(a, &q)) {
         refuse(a, q.id, VI_EAGAIN, "the agent has too many requests; try again");
         return;
     }

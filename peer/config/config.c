@@ -122,6 +122,10 @@ static const struct key keys[] = {
     K_PART("Guests, images and disks"),
     K_WORD("hypervisor", hypervisor, "libxl", "libxl|simulated",
            "What runs the guests. `libxl` is Xen; `simulated` is for tests and demonstrations."),
+    K_WORD("watchdog", watchdog, "yes", "yes|no",
+           "Whether Xen's watchdog resets this host if it hangs while it runs protected guests. "
+           "With `no`, other hosts wait much longer before they start these guests, and can't be "
+           "sure that they have stopped here."),
     K_TEXT("simulated-dir", simulated_dir, "/var/lib/violin-simulated",
            "Folder with the state of the simulated hypervisor."),
     K_TEXT("simulated-limbo", simulated_limbo, "",

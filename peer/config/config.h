@@ -35,6 +35,7 @@ struct config {
     long migration_bandwidth; /* MiB/s, 0: none */
     /* hypervisor */
     char hypervisor[CONFIG_TEXT];
+    char watchdog[CONFIG_TEXT];
     char simulated_dir[CONFIG_TEXT], simulated_limbo[CONFIG_TEXT];
     char image_dirs[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_image_dirs;

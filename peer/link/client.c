@@ -124,6 +124,7 @@ static void answer(struct call *slot, int err, const char *text, struct vi_reade
     case R_ENV: answer_env(&k, err, text, r, fd); break;
     case R_QUEUE: answer_queue(&k, err, text, fd); break;
     case R_FACTS: answer_facts(&k, err, r); break;
+    case R_FENCE: agent_fence_answer(&k, err, r); break;
     case R_IMAGE: answer_image(&k, err, text, r); break;
     case R_DISKS: agent_disks_answer(&k, err, text, r); break;
     case R_IGNORED: break;
@@ -219,7 +220,7 @@ int agent_call_begin(struct hv_call *q, struct agent_client *c, enum result kind
     for (unsigned i = 0; i < CALLS_MAX; i++) {
         uint32_t id = c->next++;
         struct call *k = &c->calls[id % CALLS_MAX];
-        if (k->kind != R_NONE)
+        if (k->kind != R_NONE || (k == c->calls && kind != R_FENCE))
             continue;
         memset(k, 0, sizeof *k);
         k->kind = kind;

@@ -1,11 +1,13 @@
-/* Shared by client.c and client_disks.c. */
+/* Shared by client.c, client_disks.c and fence.c. */
 #ifndef PEER_AGENT_CLIENT_INTERNAL_H
 #define PEER_AGENT_CLIENT_INTERNAL_H
 
 #include "peer/link/client.h"
+#include "peer/link/fence.h"
 #include "peer/link/link.h"
 
-#define CALLS_MAX 128 /* calls at the same time; the agent refuses more */
+/* The agent takes 128 calls at the same time. Slot 0 is one more, which is kept for the fence. */
+#define CALLS_MAX 129
 
 enum result {
     R_NONE,
@@ -17,6 +19,7 @@ enum result {
     R_ENV,
     R_QUEUE,
     R_FACTS,
+    R_FENCE,
     R_IMAGE,
     R_DISKS,
     R_IGNORED
@@ -35,6 +38,7 @@ struct call {
         agent_env_done *env;
         agent_queue_done *queue;
         agent_facts_done *facts;
+        agent_fence_done *fence;
         hv_image_done *image;
         disks_list_done *disks;
     } cb;
@@ -75,6 +79,9 @@ int agent_call_begin(struct hv_call *q, struct agent_client *c, enum result kind
 int agent_call_send(struct hv_call *q, int fd);        /* fd stays the caller's */
 int agent_call_send_stream(struct hv_call *q, int fd); /* closes fd in every case */
 struct call *agent_call_find(struct agent_client *c, uint32_t id);
+
+/* fence.c */
+void agent_fence_answer(const struct call *k, int err, struct vi_reader *r);
 
 /* client_disks.c */
 void agent_disks_init(struct agent_client *c);

@@ -30,6 +30,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/base/systemd.h"
+#include "peer/link/fence.h"
 #include "peer/link/link.h"
 #include "peer/supervisor/door.h"
 #include "peer/supervisor/notify.h"
@@ -38,6 +39,8 @@
 #define BACKOFF_MOST  30000u
 #define STEADY        (60 * VI_SEC)
 #define END_MS        8000
+#define PEER_END_MS   20000         /* it may wait 12 s for the witnesses of protected guests */
+#define FENCED_MS     1000u         /* the longest wait before a restart while tenures run out */
 #define START_MOST    (90 * VI_SEC) /* a peer child that starts for longer stands still */
 #define EXIT_NO_ROOT  77
 
@@ -50,6 +53,7 @@ struct child {
     uv_process_t process;
     uv_timer_t timer;    /* starts the child again, or kills it if it doesn't end */
     bool alive, closing; /* closing: its process handle is being closed */
+    bool ending;         /* it has been told to end */
     vi_time since;
     unsigned backoff_ms;
 };
@@ -85,12 +89,28 @@ static void on_kill_timer(uv_timer_t *t)
     uv_process_kill(&c->process, SIGKILL);
 }
 
+static bool has_fenced_guests(const struct supervisor *s)
+{
+    char path[512];
+    snprintf(path, sizeof path, "%s/" FENCE_FILE, s->o->run_dir);
+    return access(path, F_OK) == 0;
+}
+
+static unsigned time_to_end(const struct child *c)
+{
+    const struct supervisor *s = c->s;
+    if (c != &s->peer)
+        return END_MS;
+    return s->agent.alive ? PEER_END_MS : has_fenced_guests(s) ? FENCED_MS : END_MS;
+}
+
 static void end_child(struct child *c)
 {
-    if (!c->alive)
+    if (!c->alive || (c->ending && uv_is_active((uv_handle_t *)&c->timer)))
         return;
+    c->ending = true;
     uv_process_kill(&c->process, SIGTERM);
-    uv_timer_start(&c->timer, on_kill_timer, END_MS, 0);
+    uv_timer_start(&c->timer, on_kill_timer, time_to_end(c), 0);
 }
 
 static void process_closed(uv_handle_t *h)
@@ -166,6 +186,7 @@ static int spawn(struct child *c, int fd, int words)
     c->process.data = c;
     c->since = vi_clock_boottime();
     c->alive = !err;
+    c->ending = false;
     if (!err)
         return 0;
     vi_log(VI_LOG_ERROR, "supervisor", "can't start the %s: %s", c->name, uv_strerror(err));
@@ -357,6 +378,8 @@ static void start_later(struct child *c)
 {
     if (uv_is_active((uv_handle_t *)&c->timer))
         return;
+    if (c != &c->s->hooks && c->backoff_ms > FENCED_MS && has_fenced_guests(c->s))
+        c->backoff_ms = FENCED_MS;
     vi_log(VI_LOG_INFO, "supervisor", "the %s starts again in %u.%u s", c->name,
            c->backoff_ms / 1000, c->backoff_ms % 1000 / 100);
     uv_timer_start(&c->timer, on_start_timer, c->backoff_ms, 0);

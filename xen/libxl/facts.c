@@ -151,7 +151,7 @@ int backend_host_facts(struct backend *lx)
     return 0;
 }
 
-static void read_boot_id(struct vi_id *id)
+void backend_boot_id(struct vi_id *id)
 {
     char text[64] = "";
     FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
@@ -181,7 +181,7 @@ void backend_step_host(struct backend_op *op)
         return;
     }
     const uint64_t kb_per_page = (uint64_t)v->pagesize / 1024;
-    read_boot_id(&host.boot_id);
+    backend_boot_id(&host.boot_id);
     snprintf(host.version, sizeof host.version, "%d.%d%s", v->xen_version_major,
              v->xen_version_minor, v->xen_version_extra ? v->xen_version_extra : "");
     host.cpus = p.nr_cpus;

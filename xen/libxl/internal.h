@@ -243,6 +243,7 @@ struct backend_dom *backend_find(struct backend *lx, uint32_t domid);
 int backend_lookup(struct backend *lx, uint32_t domid, const struct vi_id *uuid,
                    libxl_dominfo *info);
 void backend_state(const libxl_dominfo *info, enum hv_guest_state *state, enum hv_reason *reason);
+void backend_boot_id(struct vi_id *id); /* zero if the kernel doesn't tell */
 enum backend_mark backend_mark_get(struct backend *lx, uint32_t domid, const char *name);
 int backend_mark_set(struct backend *lx, uint32_t domid, enum backend_mark mark);
 bool backend_name(struct backend *lx, uint32_t domid, char *out, size_t cap);

@@ -287,6 +287,7 @@ static void do_reboot_host(struct sim *s, struct connection *c)
     while (sim_model_count(s->model))
         sim_drop(s, sim_model_at(s->model, 0));
     sim_model_reboot(s->model, &boot);
+    s->fencing.boot_id = boot;
     say(c, "ok");
 }
 

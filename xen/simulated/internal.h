@@ -4,6 +4,7 @@
 
 #include "peer/base/rng.h"
 #include "xen/disks/host.h"
+#include "xen/fencing.h"
 #include "xen/images.h"
 #include "xen/simulated/simulated.h"
 #include "xen/simulated/model.h"
@@ -37,6 +38,8 @@ struct sim_store_host {
 
 /* Makes the folder if necessary, and reads host.conf and boot_id. A missing boot_id is made. */
 int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_t why_size);
+int sim_store_write(const char *path, const void *data, size_t len); /* replaces it atomically */
+int sim_store_boot_id(const char *dir, struct vi_id *id);
 int sim_store_new_boot_id(const char *dir, struct vi_id *id);
 /* Puts every saved guest into the model. A broken file is skipped and logged. */
 void sim_store_load(const char *dir, struct sim_model *m);
@@ -88,6 +91,8 @@ struct sim {
     struct sim_job *resting; /* guests whose balloons come to rest before they are described */
     struct sim_stream *streams;
     struct sim_control *control;
+    struct fencing fencing;
+    pid_t watchdog; /* its process, if that is greater than 0 */
     unsigned ticks;
     unsigned handles; /* handles and operations that are still open; the last one frees sim */
     bool closing;
@@ -198,6 +203,11 @@ void sim_disks_verify(struct sim *s, const struct vi_id *guest, unsigned *blocks
  * room for SIM_BLOCKS_MAX * 4 bytes. */
 size_t sim_disk_table(struct sim *s, const struct sim_guest *g, unsigned i, uint8_t *out);
 int sim_table_take(struct sim_tables *t, unsigned i, const uint8_t *data, size_t len);
+
+/* fencing.c. open comes before the folder is read: it goes on with a former agent's timer, or
+ * resets the host if that is over. close leaves a running timer alone. */
+void sim_watchdog_open(struct sim *s);
+void sim_watchdog_close(struct sim *s);
 
 /* control.c: the control socket */
 struct sim_control *sim_control_open(struct sim *s, char *why, size_t why_size);

@@ -501,6 +501,7 @@ static void op_close(struct hypervisor *h)
     for (unsigned i = 0; i < sim_model_count(s->model); i++)
         sim_save(s, sim_model_at(s->model, i));
     sim_control_close(s->control);
+    sim_watchdog_close(s);
     sim_stream_cancel_all(s);
     sim_jobs_rested(s, VI_NEVER);
     for (struct sim_job *j = s->finished; j; j = j->next)
@@ -558,6 +559,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
         }
         snprintf(s->net.limbo, sizeof s->net.limbo, "%s", cfg->limbo);
     }
+    sim_watchdog_open(s);
     if (sim_store_open(s->dir, &host, why, why_size))
         goto fail;
     s->stream_max_kb = host.stream_max_kb;

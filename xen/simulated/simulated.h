@@ -15,6 +15,7 @@
  *   boot_id                made if missing; `reboot-host` replaces it
  *   guests/UUID            one line per guest, replaced atomically; guests outlive the agent
  *   guests/UUID.ID.writes  what the guest has written to the disk ID (disk.c)
+ *   watchdog               exists while the host's watchdog is armed (fencing.c)
  *   sim.sock               the control socket: a command per line; answers `ok …` or `error …`
  *
  * Commands:

@@ -14,14 +14,14 @@
 
 #define PATH_SIZE 320
 
-static int write_file(const char *path, const char *text)
+int sim_store_write(const char *path, const void *data, size_t len)
 {
     char tmp[PATH_SIZE + 8];
     snprintf(tmp, sizeof tmp, "%s.new", path);
     FILE *f = fopen(tmp, "we");
     if (!f)
         return VI_EIO;
-    bool bad = fputs(text, f) < 0;
+    bool bad = fwrite(data, 1, len, f) != len;
     bad |= fclose(f) != 0;
     if (bad || rename(tmp, path)) {
         unlink(tmp);
@@ -44,6 +44,14 @@ static int read_line(const char *path, char *line, size_t cap)
     return 0;
 }
 
+int sim_store_boot_id(const char *dir, struct vi_id *id)
+{
+    char path[PATH_SIZE], line[64];
+    snprintf(path, sizeof path, "%s/boot_id", dir);
+    int err = read_line(path, line, sizeof line);
+    return err ? err : vi_id_parse(id, line);
+}
+
 int sim_store_new_boot_id(const char *dir, struct vi_id *id)
 {
     char path[PATH_SIZE], text[VI_ID_TEXT + 1];
@@ -53,7 +61,7 @@ int sim_store_new_boot_id(const char *dir, struct vi_id *id)
     snprintf(path, sizeof path, "%s/boot_id", dir);
     vi_id_format(id, text);
     strcat(text, "\n");
-    return write_file(path, text);
+    return sim_store_write(path, text, strlen(text));
 }
 
 /* Reads host.conf: words `key=value` on any number of lines. `#` begins a comment. */
@@ -106,7 +114,7 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
 
 int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_t why_size)
 {
-    char path[PATH_SIZE], line[64];
+    char path[PATH_SIZE];
     memset(out, 0, sizeof *out);
     out->host.cpus = 2;
     out->host.total_kb = 2048 * 1024;
@@ -122,7 +130,7 @@ int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_
     if (err)
         return err;
     snprintf(path, sizeof path, "%s/boot_id", dir);
-    if (read_line(path, line, sizeof line) == 0 && vi_id_parse(&out->host.boot_id, line) == 0)
+    if (sim_store_boot_id(dir, &out->host.boot_id) == 0)
         return 0;
     err = sim_store_new_boot_id(dir, &out->host.boot_id);
     if (err)
@@ -171,7 +179,7 @@ int sim_store_save(const char *dir, const struct sim_guest *g)
     line[n] = '\n';
     line[n + 1] = '\0';
     guest_path(dir, &g->cfg.uuid, path);
-    return write_file(path, line);
+    return sim_store_write(path, line, strlen(line));
 }
 
 void sim_store_remove(const char *dir, const struct vi_id *uuid)

@@ -24,7 +24,7 @@ struct agent_client {
 struct job {
     struct machine *m;
     struct agent_client *c;
-    enum { ONE, HOST, LIST, DESCRIBE, MADE, ENV, FACTS, IMAGE } kind;
+    enum { ONE, HOST, LIST, DESCRIBE, MADE, ENV, FACTS, FENCE, IMAGE } kind;
     union {
         hv_done *one;
         hv_host_done *host;
@@ -33,6 +33,7 @@ struct job {
         hv_restore_done *made;
         agent_env_done *env;
         agent_facts_done *facts;
+        agent_fence_done *fence;
         hv_image_done *image;
     } done;
     void *arg;
@@ -42,6 +43,7 @@ struct job {
     uint64_t kb;
     struct vi_id uuid, env;
     struct hv_description d;
+    struct fence_facts fence;
     int fd; /* of a guest's stream */
 };
 
@@ -100,6 +102,7 @@ static void answer(void *arg, bool gone)
     case MADE: j->done.made(j->arg, j->err, j->why, j->domid, j->kb); break;
     case ENV: answer_env(j); break;
     case FACTS: answer_facts(j); break;
+    case FENCE: j->done.fence(j->arg, j->err, &j->fence); break;
     case IMAGE: answer_image(j); break;
     }
     free(j);
@@ -193,6 +196,8 @@ static int change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid
 {
     struct sim_guest *g;
     struct job *j = on_guest(h, domid, uuid, done, arg, &g);
+    if (g && !machine_fence_allows(j->m, uuid, by != sim_model_pause))
+        return soon(j, VI_EAGAIN, "its tenure is over");
     return soon(j, g ? by(j->m->guests, g) : VI_ENOTFOUND, "");
 }
 
@@ -365,6 +370,8 @@ int __wrap_agent_announce(struct agent_client *c, const struct vi_id *env, const
                           hv_done *done, void *arg);
 int __wrap_agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg);
 int __wrap_agent_facts(struct agent_client *c, agent_facts_done *done, void *arg);
+int __wrap_agent_fence(struct agent_client *c, uint64_t life, const struct fence_tenure *t,
+                       unsigned n, agent_fence_done *done, void *arg);
 
 struct agent_client *__wrap_agent_client_open(uv_loop_t *loop, int fd, agent_on_lost *on_lost,
                                               void *arg)
@@ -449,4 +456,13 @@ int __wrap_agent_facts(struct agent_client *c, agent_facts_done *done, void *arg
     struct job *j = job(c, FACTS, arg);
     j->done.facts = done;
     return soon(j, 0, "");
+}
+
+int __wrap_agent_fence(struct agent_client *c, uint64_t life, const struct fence_tenure *t,
+                       unsigned n, agent_fence_done *done, void *arg)
+{
+    struct job *j = job(c, FENCE, arg);
+    j->done.fence = done;
+    /* A daemon that has crashed only runs to its end. */
+    return soon(j, process_here()->dead ? VI_EIO : machine_fence(c->m, life, t, n, &j->fence), "");
 }

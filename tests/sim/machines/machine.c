@@ -47,6 +47,11 @@ static vi_time ahead(const struct machine *m)
     return FIRMWARE - m->booted + (m->p ? m->p->passed : 0);
 }
 
+vi_time machine_boottime(const struct machine *m)
+{
+    return world_now(m->all->w) + ahead(m);
+}
+
 vi_time process_now(void)
 {
     const struct machine *m = machines_now->here;
@@ -300,6 +305,8 @@ void machine_power_off(struct machine *m)
     m->powered = false;
     sim_model_free(m->guests);
     m->guests = NULL;
+    free(m->fence);
+    m->fence = NULL;
 }
 
 /* ---- disks ---- */

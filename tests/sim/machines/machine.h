@@ -5,6 +5,7 @@
  *   loop.c      libuv's loop, threads, and the clocks
  *   network.c   UDP sockets, addresses, interfaces, name servers
  *   agent.c     the agent and its hypervisor, on the model of xen/simulated/model.h
+ *   fence.c     the agent's fence
  *   streams.c   bulk streams, and a data path that carries nothing
  *   records.c   the journal's thread, the control socket, and what a dead process may still write
  *
@@ -20,6 +21,7 @@
 #include "peer/config/config.h"
 #include "peer/daemon/daemon.h"
 #include "peer/keys/keys.h"
+#include "peer/link/fence.h"
 #include "tests/sim/engine/world.h"
 #include "xen/simulated/model.h"
 
@@ -114,9 +116,10 @@ struct machine {
     bool clock_kept;     /* by NTP */
     struct mesh_addr at; /* family 0: it has no address */
     struct sim_model *guests;
-    struct process *p; /* NULL: the daemon doesn't run */
-    unsigned started;  /* how often */
-    int ended_with;    /* status of the last process that ended by itself */
+    struct machine_fence *fence; /* NULL: nobody has asked for it in this boot */
+    struct process *p;           /* NULL: the daemon doesn't run */
+    unsigned started;            /* how often */
+    int ended_with;              /* status of the last process that ended by itself */
 };
 
 enum name_state { NAMES_WORK, NAMES_FAIL, NAMES_SILENT };
@@ -154,6 +157,7 @@ void machine_kill(struct machine *m);
 /* Copies the files of a state folder; the daemon at `to` doesn't run. */
 void machine_copy_disk(const struct machine *from, const char *to);
 void machine_wipe_disk(const char *dir);
+vi_time machine_boottime(const struct machine *m);
 vi_time machine_wall(const struct machine *m);
 /* Something has come in from outside its network: its daemon takes a turn. */
 void machine_wake(struct machine *m);
@@ -172,6 +176,13 @@ void process_later(vi_time delay, later_fn *fn, void *arg, const void *owner);
 void process_drop(struct process *p, const void *owner);
 bool process_run_later(struct process *p);
 vi_time process_next_later(const struct process *p);
+
+/* ---- fence.c ---- */
+
+int machine_fence(struct machine *m, uint64_t life, const struct fence_tenure *list, unsigned n,
+                  struct fence_facts *facts);
+/* Asked before the daemon lets a guest run, or pauses it. */
+bool machine_fence_allows(struct machine *m, const struct vi_id *guest, bool run);
 
 /* ---- records.c ---- */
 
