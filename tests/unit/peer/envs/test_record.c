@@ -248,9 +248,9 @@ static void test_rules_keys(void **unused)
 
 static void test_protection(void **unused)
 {
-    static struct env_protection_record p, back;
-    static struct env_definition d;
-    static struct env_rules rules;
+    struct env_protection_record p, back;
+    struct env_definition d;
+    struct env_rules rules;
     uint8_t b[ENV_RECORD_MAX];
     struct vi_rng rng;
     (void)unused;
