@@ -66,7 +66,7 @@ help:
 	@echo 'make check-asan the unit tests and the simulator under ASan and UBSan, the threads under TSan'
 	@echo 'make check-long hours of it: a thousand seeds, 64 real peers, long fuzzing, real Xen XEN_RUNS=5 times'
 	@echo 'make mutants    broken variants of policy and handover that the simulators must catch (many minutes)'
-	@echo 'make model      handover and environment moves in Promela: all states with spin, and broken variants that it must catch'
+	@echo 'make model      handovers, environment moves and protected guests in Promela: all states with spin, and broken variants that it must catch'
 	@echo 'make scenarios  experiments of the paper, whole peers in the simulator, SEEDS=10: a table, build/scenarios/index.html'
 	@echo 'make soak       random mixed faults in the simulator, SECONDS=60 of them, JOBS=2; a failing seed is printed'
 	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
@@ -156,7 +156,7 @@ soak: need $(BUILD)/violin-sim $(BUILD)/tests/envmove $(BUILD)/tests/hostile
 	$(Q)SEEDS=$(or $(SEEDS),1000) $(BUILD)/tests/hostile
 	$(Q)$(BUILD)/violin-sim soak --seconds $(or $(SECONDS),60) --jobs $(or $(JOBS),2) --seed $(or $(SEED),1)
 
-# The models of tests/model/, all of their states, and variants that must be caught: at most 4 minutes.
+# The models of tests/model/, all of their states, and variants that must be caught: at most 5 minutes.
 .PHONY: model
 model: need-analysis
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 model "$(PYTHON) tests/model/check_model.py --build $(BUILD)/model"

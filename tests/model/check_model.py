@@ -2,9 +2,9 @@
 """check_model.py [--build DIR] [--jobs N] [NAME...]: the models of this folder, exhaustively, with spin.
 
 A run is a model with bounds: it must hold. A variant is a model with one rule taken away (a macro BREAK_...): spin
-must find what comes of it. What the handover's model does must be tests/model/transitions, no more and no fewer.
+must find what comes of it. The models' transitions must be those of their tables, no more and no fewer.
 Every line is a test; the last says "model: N passed, N failed"."""
-import argparse, concurrent.futures, os, re, shutil, subprocess, sys, time
+import argparse, collections, concurrent.futures, os, re, shutil, subprocess, sys, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -12,6 +12,12 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ERRORS = [
     ("acceptance", "never ends"),
     ("s_copy==3)+", "not one true disk"),
+    ("gave_up[", "the owner has given its copy up"),
+    ("latest", "two entries count"),
+    ("runs_there", "two copies run"),
+    ("tenure[", "two copies run"),
+    ("has_writes[", "its disk lacks a write"),
+    ("old_memory[", "goes on where the other ran"),
     ("lacks", "its disk lacks a write"),
     ("_copy==", "on a disk that is not whole, or not the true one"),
     ("mirror!=", "a late write on a disk that another runs on"),
@@ -43,6 +49,13 @@ RUNS = [
     ("envmove", "... with room for both", "-DLIVE -DMOVES=2 -DCAP=2 -DLOSS=1 -DSLIPS=1", True),
     ("envmove", "... a representative dies", TWO + " -DSLIPS=0 -DDEATHS=1 -DBALLOTS=4", True),
     ("envmove", "... a host dies", TWO + " -DSLIPS=1 -DHOSTS=1", True),
+    ("register", "with a late write", "-DBALLOTS=3 -DCHANGES=2 -DLATE=1", False),
+    ("register", "a seat changes", "-DBALLOTS=2 -DCHANGES=4 -DSEATS=1", False),
+    ("tenure", "lost and regained", "-DBALLOTS=4 -DCHANGES=0", False),
+    ("tenure", "kept and armed again", "-DBALLOTS=2 -DCHANGES=3", False),
+    ("tenure", "kept over a restart", "-DBALLOTS=3 -DCHANGES=1", False),
+    ("takeover", "two hosts", "-DHOSTS=2 -DCOPIES=3 -DFAULTS=3", False),
+    ("takeover", "three hosts", "-DHOSTS=3 -DCOPIES=2 -DFAULTS=1", False),
 ]
 # A variant: model, macro, the bounds it is looked at with, kind, what must be seen.
 VARIANTS = [
@@ -78,7 +91,39 @@ VARIANTS = [
     ("envmove", "BREAK_LEASE_ENDS_EARLY", TWO, True, "handed over without lease or GO"),
     ("envmove", "BREAK_HOLD_AND_WAIT", TWO + " -DCAP=2 -DSLIPS=0", True, "never ends"),
     ("envmove", "BREAK_NOBODY_TAKES_OVER", TWO + " -DSLIPS=0 -DDEATHS=1 -DBALLOTS=4", True, "a move split, unseen"),
+    ("register", "BREAK_PROMISE_IGNORED", "", False, "two entries count"),
+    ("register", "BREAK_PROMISE_UNWRITTEN", "", False, "two entries count"),
+    ("register", "BREAK_EARLIER_STAMP_TAKEN", "-DLATE=1", False, "two entries count"),
+    ("register", "BREAK_BALLOT_USED_TWICE", "", False, "two entries count"),
+    ("register", "BREAK_SEAT_OUTLIVES_STORE", "", False, "two entries count"),
+    ("register", "BREAK_SEATS_AT_ONCE", "-DSEATS=1 -DBALLOTS=2 -DCHANGES=3", False, "two entries count"),
+    ("register", "BREAK_QUORUM_OF_OLD_SEATS", "-DSEATS=1 -DBALLOTS=2 -DCHANGES=3", False, "two entries count"),
+    ("register", "BREAK_SETTLED_DESPITE_PROMISE", "", False, "the owner has given its copy up"),
+    ("tenure", "BREAK_LEASE_IGNORED", "", False, "two copies run"),
+    ("tenure", "BREAK_LEASE_IGNORES_DRIFT", "", False, "two copies run"),
+    ("tenure", "BREAK_TENURE_FROM_ANSWER", "", False, "two copies run"),
+    ("tenure", "BREAK_ONE_WITNESS_RENEWS", "", False, "two copies run"),
+    ("tenure", "BREAK_NO_WATCHDOG", "", False, "two copies run"),
+    ("tenure", "BREAK_RESTART_ENDS_LEASE", "", False, "two copies run"),
+    ("tenure", "BREAK_RESTART_BEGINS_TENURE", "-DBALLOTS=3", False, "two copies run"),
+    ("tenure", "BREAK_LOST_STORE_FREES", "", False, "two copies run"),
+    ("tenure", "BREAK_KEPT_IS_TAKEN", "-DCHANGES=1", False, "two copies run"),
+    ("tenure", "BREAK_FREE_BEFORE_QUORUM", "-DCHANGES=1", False, "two copies run"),
+    ("tenure", "BREAK_RUNS_BEFORE_FENCE", "-DCHANGES=2", False, "two copies run"),
+    ("takeover", "BREAK_LISTED_WHILE_COPYING", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_WRITES_BEFORE_QUORUM", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_MIRROR_HOLDS_NOTHING", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_ANY_COPY_COUNTS", "-DHOSTS=3 -DMIGRATES=0", False, "its disk lacks a write"),
+    ("takeover", "BREAK_STARTS_WITH_OLD_STANDBY", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_STARTS_WITH_HEIR", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_GIVEN_WHILE_RUNNING", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_RESUMES_WITH_HEIR", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_TAKEN_IN_TENURE", "-DMIGRATES=0 -DFAULTS=0", False, "two copies run"),
+    ("takeover", "BREAK_HEIR_NOT_IN_ENTRY", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_HEIR_RUNS_AT_GO", "", False, "its disk lacks a write"),
 ]
+# A table of transitions, and the models whose runs together must make exactly these.
+TABLES = {"transitions": ["handover"], "survive-transitions": ["register", "takeover"]}
 SECONDS = 170
 
 
@@ -93,6 +138,7 @@ def run(folder, model, definitions, live, optimize):
     shutil.rmtree(folder, ignore_errors=True)
     os.makedirs(folder)
     shutil.copy(os.path.join(HERE, model + ".pml"), os.path.join(folder, "model.pml"))
+    shutil.copy(os.path.join(HERE, "steps.pml"), folder)
 
     def do(command):
         done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -120,9 +166,9 @@ def run(folder, model, definitions, live, optimize):
                    error[1] if error else None, complete, steps)
 
 
-def table():
+def table(name):
     steps = set()
-    with open(os.path.join(HERE, "transitions")) as f:
+    with open(os.path.join(HERE, name)) as f:
         for line in f:
             words = line.split()
             if words and words[0] != "#":
@@ -132,7 +178,7 @@ def table():
 
 def states_of(model):
     with open(os.path.join(HERE, model + ".pml")) as f:
-        names = {int(n): name for name, n in re.findall(r"^#define (HANDOVER_(?:SOURCE|DEST)_\w+) (\d+)$", f.read(), re.M)}
+        names = {int(n): name for name, n in re.findall(r"^#define ((?:HANDOVER|SURVIVE)_\w+) (\d+)$", f.read(), re.M)}
     names[0] = "-"
     return names
 
@@ -157,12 +203,12 @@ def main():
         if unknown:
             sys.exit(f"{model}: not both in the model and in the list of variants: {', '.join(sorted(unknown))}")
     passed = failed = 0
-    steps = set()
+    steps = collections.defaultdict(set)
     print(f"{'model':9} {'run or variant':29} {'states':>10} {'depth':>6} {'s':>6}  result")
     with concurrent.futures.ThreadPoolExecutor(a.jobs) as pool:
         def one(t):
             return t, run(os.path.join(a.build, f"{t[0]}-{t[1].replace(' ', '-')}"), *t[:1], t[2], t[3], "-O0" if t[4] else "-O1")
-        for (model, name, _, _, must), o in pool.map(one, todo):
+        for (model, name, bounds, _, must), o in pool.map(one, todo):
             error = named_error(o.error) if o.error else None
             if must:
                 good = error == must
@@ -170,17 +216,19 @@ def main():
             else:
                 good = o.error is None and o.complete
                 said = "holds" if good else f"BROKEN: {error}" if o.error else "NOT TO ITS END"
-                if model == "handover":
-                    steps |= o.steps
+                said += f" ({bounds.replace('-D', '')})" if bounds else ""
+                names = states_of(model)
+                steps[model] |= {(names[x], names[y]) for x, y in o.steps}
             passed, failed = passed + good, failed + (not good)
             print(f"{model:9} {name:29} {o.states:10} {o.depth:6} {o.seconds:6.1f}  {said}", flush=True)
-    if not a.names:
-        names = states_of("handover")
-        done, want = {(names[x], names[y]) for x, y in steps}, table()
+    for file, models in TABLES.items():
+        if a.names and not set(models) <= set(a.names):
+            continue
+        done, want = set().union(*(steps[m] for m in models)), table(file)
         for x, y in sorted(done ^ want):
-            print(f"handover: {x} -> {y}: {'done, and not in the table' if (x, y) in done else 'in the table, never done'}")
+            print(f"{file}: {x} -> {y}: {'done, and not in the table' if (x, y) in done else 'in the table, never done'}")
         passed, failed = passed + (done == want), failed + (done != want)
-        print(f"handover  steps as in tests/model/transitions: {len(done & want)} of {len(want)}")
+        print(f"{' and '.join(models)}: steps as in tests/model/{file}: {len(done & want)} of {len(want)}")
     print(f"model: {passed} passed, {failed} failed")
     return 1 if failed or not passed else 0
 
