@@ -493,7 +493,7 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
     case HANDOVER_EV_STREAM: stream_ended(s, now, h, ev->err, ev->why); break;
     case HANDOVER_EV_RESOLVE: return resolve(s, now, h, ev->keep);
     case HANDOVER_EV_ALLOWED:
-        if (h->held)
+        if (h->held && h->next > now)
             h->next = now;
         break;
     case HANDOVER_EV_OVERRULE:

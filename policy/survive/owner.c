@@ -25,8 +25,10 @@ int owner_protect(struct survive *s, const struct vi_id *guest)
 bool owner_parks(const struct survive *s, const struct stake *k)
 {
     unsigned staying = seats_answering(s, k, STAY_DRAINED);
-    return s->stay == STAY_STOPPING || (staying != seats_answering(s, k, STAY_STOPPING) &&
-                                        !survive_quorum(&k->note.entry, staying));
+    /* Witnesses that have stopped are silent, so a kept guest waits until a quorum is back. */
+    bool they_stop =
+        k->note.entry.state == SURVIVE_KEPT || staying != seats_answering(s, k, STAY_STOPPING);
+    return s->stay == STAY_STOPPING || (they_stop && !survive_quorum(&k->note.entry, staying));
 }
 
 /* A guest that reboots is gone for a moment, and stays protected. */

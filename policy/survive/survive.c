@@ -183,7 +183,7 @@ static bool is_counted_on(const struct survive *s)
     vi_time lease_until;
     unsigned pos = 0;
     while ((e = survive_witnessed(s, &pos, &lease_until)))
-        if (e->state != SURVIVE_KEPT && lease_until > s->now)
+        if (!is_self(s, &e->owner.host) && lease_until > s->now)
             return true;
     for (unsigned i = 0; i < s->n_stakes; i++)
         if (s->stake[i]->note.role == SURVIVE_STANDBY)
