@@ -342,8 +342,9 @@ int agent_main(const struct agent_options *o)
         return EXIT_FAILURE;
     int status = EXIT_SUCCESS;
     a->options = o;
-    if (strcmp(o->hypervisor, "libxl") && strcmp(o->hypervisor, "simulated")) {
-        vi_log(VI_LOG_ERROR, "agent", "hypervisor: `%s` isn't one: use libxl or simulated",
+    a->witness_only = a->hv_up = !strcmp(o->hypervisor, "none");
+    if (!a->witness_only && strcmp(o->hypervisor, "libxl") && strcmp(o->hypervisor, "simulated")) {
+        vi_log(VI_LOG_ERROR, "agent", "hypervisor: `%s` isn't one: use libxl, simulated or none",
                o->hypervisor);
         free(a);
         return EXIT_CONFIG;
@@ -362,7 +363,7 @@ int agent_main(const struct agent_options *o)
                "the agent can't be started by hand: start `violin peer`, which starts it");
         status = EXIT_CONFIG;
         stop(a);
-    } else {
+    } else if (!a->witness_only) {
         agent_fence_open(a); /* first, because a former agent's watchdog may be running */
         open_disks(a);
         try_hypervisor(a);

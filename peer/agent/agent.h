@@ -17,7 +17,7 @@
 
 struct agent_options {
     const char *run_dir;       /* must exist; holds agent.lock */
-    const char *hypervisor;    /* "libxl" or "simulated" */
+    const char *hypervisor;    /* "libxl", "simulated" or "none" */
     const char *simulated_dir; /* for `simulated`: its folder, made if missing */
     /* for `simulated`: network namespace for migrating guests' interfaces; NULL: none */
     const char *simulated_limbo;

@@ -163,7 +163,6 @@ void agent_fence_serve(struct agent_job *j)
 {
     struct fence *f = j->a->fence;
     struct fence_facts facts;
-    struct vi_writer w;
     if (!f) {
         agent_answer(j, VI_EAGAIN, j->a->problem);
         return;
@@ -177,15 +176,20 @@ void agent_fence_serve(struct agent_job *j)
         vi_log(VI_LOG_ERROR, "agent", "can't write %s, which protected guests need; check run-dir",
                f->path);
     f->failing = err == VI_EIO;
-    if (err) {
+    if (err)
         agent_answer(j, err, NULL);
-        return;
-    }
+    else
+        agent_fence_tell(j, &facts);
+}
+
+void agent_fence_tell(struct agent_job *j, const struct fence_facts *facts)
+{
+    struct vi_writer w;
     agent_begin_answer(j, &w, 0, "");
     vi_write_array(&w, 3);
-    vi_write_bool(&w, facts.watchdog);
-    vi_write_str(&w, facts.why);
-    vi_write_uint(&w, facts.orphans);
+    vi_write_bool(&w, facts->watchdog);
+    vi_write_str(&w, facts->why);
+    vi_write_uint(&w, facts->orphans);
     agent_send_out(j, &w, -1);
     agent_end_job(j);
 }

@@ -6,6 +6,7 @@
 #include "peer/agent/probe.h"
 #include "peer/agent/request.h"
 #include "peer/agent/tap.h"
+#include "peer/link/fence.h"
 #include "xen/disks/host.h"
 
 #define AGENT_ENVS_MAX    512 /* a domain has no more */
@@ -75,6 +76,7 @@ struct agent {
     uint32_t generation; /* counts the peer's links; answers for an earlier link are dropped */
     struct hypervisor *hv;
     bool hv_up;
+    bool witness_only; /* no hypervisor is wanted */
     char problem[AGENT_WHY];
     struct disks *disks; /* NULL: there are none; no_disks says why */
     char no_disks[AGENT_WHY];
@@ -142,10 +144,14 @@ void agent_tell_troubles(struct agent *a);
 void agent_fence_open(struct agent *a);
 void agent_fence_close(struct agent *a);
 void agent_fence_serve(struct agent_job *j);
+void agent_fence_tell(struct agent_job *j, const struct fence_facts *facts); /* ends the job */
 void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n);
 /* Asked before each operation on a guest. */
 bool agent_fence_allows(struct agent_job *j);
 void agent_fence_job_ends(const struct agent_job *j);
+
+/* witness.c. False: the request needs no hypervisor, and is carried out as on any host. */
+bool agent_witness_serve(struct agent_job *j);
 
 /* disks.c */
 void agent_disk(struct agent_job *j); /* carries out one of the operations of disks.h */

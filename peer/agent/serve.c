@@ -618,5 +618,6 @@ void agent_on_request(struct agent *a, const struct link_message *m, int *fd)
         *fd = -1;
     }
     a->at_once++;
-    go(j);
+    if (!a->witness_only || !agent_witness_serve(j))
+        go(j);
 }

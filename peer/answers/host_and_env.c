@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/host/witness.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 #define WHYS    6
@@ -100,6 +101,10 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
     const struct hostview *h = &v->host;
     bool own = vi_id_equal(&v->id, &d->me.id);
     unsigned n = 0, short_of = 0;
+    if (host_member_witness_only(d, &v->id)) {
+        snprintf(out[0], WHY, "it " HOST_WITNESS_ONLY);
+        return 1;
+    }
     if (h->draining)
         snprintf(out[n++], WHY,
                  h->drained ? "it is drained: none of its guests is left, and it takes none"

@@ -8,6 +8,7 @@
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/answers/member_filter.h"
+#include "peer/host/witness.h"
 
 static bool read_filter(struct rpc_call *call, const struct vi_reader *params,
                         struct member_filter *f)
@@ -36,9 +37,10 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct gos
     char text[MESH_ADDR_TEXT], id[VI_ID_TEXT];
     bool why = m->why.reason != GOSSIP_WHY_NONE, accused = why && !vi_id_is_zero(&m->why.accuser);
     unsigned summary = policy_summary_fields(d, &m->id), keys = authority_member_fields(d, m);
+    bool witness = host_member_witness_only(d, &m->id);
     net_gossip_addr(&a, &m->addr);
     vi_write_map(w, 5U + federation_is_representative(m) + (a.family != 0) + why + accused +
-                        summary + keys);
+                        summary + keys + 2U * witness);
     put_text(w, "id", vi_id_format(&m->id, id));
     put_text(w, "name", m->name);
     put_text(w, "state", gossip_state_text(m->state));
@@ -54,6 +56,10 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct gos
         put_text(w, "accuser", net_member_name(d, &m->why.accuser));
     if (keys)
         authority_write_member(d, w, m);
+    if (witness) {
+        put_bool(w, "witness_only", true);
+        put_text(w, "mode", "witness");
+    }
     if (summary)
         policy_write_summary(d, w, &m->id);
 }

@@ -9,12 +9,19 @@
 #include "peer/base/version.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/doctor/doctor.h"
+#include "peer/host/witness.h"
 
 /* ---- status ---- */
 
 static void write_hypervisor(struct daemon *d, struct vi_writer *w)
 {
     vi_write_str(w, "hypervisor");
+    if (host_witness_only(d)) {
+        vi_write_map(w, 2);
+        put_text(w, "state", "there");
+        put_text(w, "kind", "none");
+        return;
+    }
     vi_write_map(w, host_machine(d)->kind[0] ? 4 : 1);
     put_text(w, "state", host_hypervisor_there(d) ? "there" : "not there");
     if (host_machine(d)->kind[0]) {

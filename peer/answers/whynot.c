@@ -12,6 +12,7 @@
 #include "peer/answers/whynot_wire.h"
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/host/witness.h"
 
 #define MAKING_MOST 8            /* questions at a time; further ones are answered VI_EFULL */
 #define GOOD_FOR    (5 * VI_SEC) /* for so long an answer of the hypervisor is kept */
@@ -125,6 +126,10 @@ int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint
     const struct env *e = NULL;
     if (whynot_question_decode(&q, body, len) || hv_description_decode(&desc, q.description, q.len))
         return VI_EPROTO;
+    if (host_witness_only(d)) {
+        add(&a, "it " HOST_WITNESS_ONLY);
+        return whynot_answer_encode(&a, out, CALL_BODY_MAX);
+    }
     if (desc.n_vifs)
         e = envs_by_id(d, &desc.vifs[0].environment);
     if (!e || !e->open)

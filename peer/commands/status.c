@@ -56,6 +56,7 @@ static void print_warnings(const msgpack_object *status)
 static int do_status(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
+    char kind[16];
     int err;
     if (a->check)
         return watch_check(c);
@@ -70,6 +71,8 @@ static int do_status(struct cli_client *c, struct args *a)
     if (cli_length(cli_get(&r, "warnings")))
         printf("`violin doctor` says what to do about them\n");
     cli_list(&r, status_fields);
+    if (cli_get_text(&r, "hypervisor.kind", kind, sizeof kind) && !strcmp(kind, "none"))
+        printf("this host is only a witness, and runs no guests\n");
     for (const struct cli_field *f = env_moves_fields; f->key; f++)
         if (cli_get_number(&r, f->key, 0) > 0) { /* most hosts never have anything to show here */
             cli_list(&r, env_moves_fields);

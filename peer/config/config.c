@@ -120,8 +120,9 @@ static const struct key keys[] = {
            "Whether other hosts are told of MAC addresses that are seen here but belong to no "
            "guest, as those of an attached LAN or behind a bridge in a guest."),
     K_PART("Guests, images and disks"),
-    K_WORD("hypervisor", hypervisor, "libxl", "libxl|simulated",
-           "What runs the guests. `libxl` is Xen; `simulated` is for tests and demonstrations."),
+    K_WORD("hypervisor", hypervisor, "libxl", "libxl|simulated|none",
+           "What runs the guests. `libxl` is Xen; `simulated` is for tests and demonstrations. "
+           "With `none`, this host runs no guests, and is only a witness for protected ones."),
     K_WORD("watchdog", watchdog, "yes", "yes|no",
            "Whether Xen's watchdog resets this host if it hangs while it runs protected guests. "
            "With `no`, other hosts wait much longer before they start these guests, and can't be "

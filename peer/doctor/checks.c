@@ -172,7 +172,7 @@ static void check_modules(const struct doctor_facts *f, struct findings *out)
     bool unknown = false;
     for (unsigned i = 0; i < DOCTOR_MODULES; i++) {
         const struct doctor_module *m = &doctor_modules[i];
-        if (m->disks && f->simulated)
+        if (f->witness_only || (m->disks && f->simulated))
             continue;
         unknown |= f->modules[i] == ANSWER_UNKNOWN;
         if (f->modules[i] == ANSWER_NO)
@@ -194,7 +194,8 @@ static void check_xen(const struct doctor_facts *f, struct findings *out)
     if (f->xen == ANSWER_NO)
         advise(add(out, "hypervisor", "this isn't dom0 of a running Xen"),
                "There are no guests that Violin could keep.",
-               "`apt install xen-system-amd64`, then reboot, and choose Xen in the boot menu.");
+               "`apt install xen-system-amd64`, then reboot, and choose Xen in the boot menu. "
+               "If this machine is only a witness, set `hypervisor = \"none\"`.");
     if (f->dom0_all == ANSWER_YES)
         add_known(out, "dom0");
 }

@@ -86,6 +86,7 @@ struct doctor_folder {
 
 /* All zero: nothing is known. */
 struct doctor_facts {
+    bool witness_only;     /* no guests are wanted */
     bool simulated;        /* no Xen is wanted */
     char config_file[400]; /* where the settings are from */
     unsigned n_config;     /* settings that are wrong, or don't fit this host */

@@ -348,7 +348,8 @@ static void read_hooks(struct doctor_facts *f, const struct config *c)
 
 void doctor_read(struct doctor_facts *f, const struct config *c, const char *root)
 {
-    f->simulated = !strcmp(c->hypervisor, "simulated");
+    f->witness_only = !strcmp(c->hypervisor, "none");
+    f->simulated = f->witness_only || !strcmp(c->hypervisor, "simulated");
     f->port_number = c->port;
     f->overlay_mtu = (unsigned)c->overlay_mtu;
     f->now = (double)vi_clock_wall() / 1e6;

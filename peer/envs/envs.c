@@ -13,6 +13,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/host/witness.h"
 
 /* Each change adds this much to a definition's version, which is more than the milliseconds since
  * 1970 until the year 2109. Of several creations of one environment the earliest counts, and any
@@ -83,7 +84,7 @@ static void on_opened(void *arg, int err, const char *detail, const struct agent
 
 static void open_env(struct daemon *d, struct env *e)
 {
-    struct opening *o = calloc(1, sizeof *o);
+    struct opening *o = host_witness_only(d) ? NULL : calloc(1, sizeof *o);
     if (!o)
         return;
     o->d = d;

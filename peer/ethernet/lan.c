@@ -25,6 +25,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/host/witness.h"
 
 #define TURN     32            /* frames that are read in one iteration of the loop */
 #define VERIFIES 20            /* signatures verified per second and LAN: strangers may send any */
@@ -479,6 +480,9 @@ void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *
             e->def.name);
     } else if (!iface_name_ok(iface)) {
         rpc_error(call, VI_EINVAL, "`%s` is no interface's name: `ip link` shows them", iface);
+    } else if (host_witness_only(d)) {
+        rpc_error(call, VI_ESTATE, "this host " HOST_WITNESS_ONLY ": attach %s on another one",
+                  e->def.name);
     } else if (!e->open) {
         rpc_error(call, VI_ESTATE, "%s has no bridge on this host yet: try again in a moment",
                   e->def.name);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/host/witness.h"
 
 /* Hosts that one question asks at the same time. Clients that may only read can have several
  * questions open, and must leave room for other calls (CALLS_MAX). */
@@ -219,7 +220,8 @@ static void members(struct daemon *d, struct places_hosts *v, places_hosts_wante
         all[n].id = m.id;
         snprintf(all[n].name, sizeof all[n].name, "%s", m.name);
         all[n].room = 0;
-        all[n++].wanted = wanted && wanted(v->arg, d, &m.id, m.name);
+        all[n].wanted = wanted && wanted(v->arg, d, &m.id, m.name);
+        n += all[n].wanted || !host_member_witness_only(d, &m.id);
     }
     if (n >= VIEWS_MOST) /* otherwise all are asked, in any order */
         best_first(d, all, n);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "peer/base/err.h"
+#include "peer/host/witness.h"
 
 /* After that the latest figures count, however old they are. The source waits for 10 s. */
 #define LOOK_MOST (5 * VI_SEC)
@@ -41,6 +42,10 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     double pct;
     bool leased;
     int err;
+    if (host_witness_only(d)) {
+        snprintf(why, HANDOVER_WHY, "this host " HOST_WITNESS_ONLY);
+        return VI_EREFUSED;
+    }
     if (needs.kb < desc->target_kb) /* what it will really take */
         needs.kb = desc->target_kb;
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &kb, &pct);

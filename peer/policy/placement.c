@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/daemon/rpc_fields.h"
+#include "peer/host/witness.h"
 
 #define LOOK_EVERY (30 * VI_SEC) /* at the other members' settings */
 
@@ -33,7 +34,7 @@ static void look_at_others(struct daemon *d, vi_time now)
     while (gossip_summary_next(d->gossip, now, &pos, &s))
         others += !vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
                   l.packs != policy_packs(d);
-    if (others)
+    if (others && !host_witness_only(d))
         daemon_warn(d, WARN_PLACEMENT,
                     "placement is `%s` here, and different on %u other member(s) of the domain: "
                     "set the same on all",

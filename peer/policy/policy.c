@@ -10,6 +10,7 @@
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/handover/old_copies.h"
+#include "peer/host/witness.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -342,7 +343,10 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
             policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, why, false);
         break;
     case POLICY_FX_SUMMARY:
-        if (fx->len)
+        if (host_witness_only(d))
+            net_gossip_summary(d, (const uint8_t *)HOST_WITNESS_SUMMARY,
+                               strlen(HOST_WITNESS_SUMMARY));
+        else if (fx->len)
             net_gossip_summary(d, fx->data, fx->len);
         break;
     case POLICY_FX_DECISION: say(d, &fx->decision); break;

@@ -140,6 +140,7 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
                                              "cpu_demand_pct",
                                              "memory_total_mib",
                                              "memory_free_mib",
+                                             "witness_only",
                                              "placement",
                                              NULL};
     static const char *const of_envs[] = {"id", "name", "home", "shares", "removed", NULL};

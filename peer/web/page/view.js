@@ -122,7 +122,7 @@ const BADGES = [
   [(h) => h.state === "dead", "unreachable", "bad"], [(h) => h.state === "suspect", "no answer", "warn"],
   [(h) => h.draining === "yes", "being drained", "info"], [(h) => h.draining === "drained", "drained", "info"],
   [(h) => h.mode === "paused", "paused", "info"], [(h) => h.mode === "observe", "observes", "quiet"],
-  [(h) => h.arriving > 0, "receiving", "info"],
+  [(h) => h.arriving > 0, "receiving", "info"], [(h) => h.witness_only, "witness only", "quiet"],
 ];
 
 function updateHost(e, h) {
@@ -144,8 +144,9 @@ function updateHost(e, h) {
   cpu.style.width = `${Math.min(wanted, 100)}%`;
   cpu.className = wanted > 100 ? "bad" : wanted > 80 ? "warn" : "";
   const [ram, cores] = e.querySelectorAll("dd"), known = h.state !== "dead";
-  put(ram, known && h.memoryAll ? `${memory(used)} of ${memory(h.memoryAll)}` : "not known");
-  put(cores, known && h.cpuAll ? `${cpus(h.cpu ?? 0)} of ${cpus(h.cpuAll)}` : "not known");
+  const otherwise = h.witness_only ? "none for guests" : "not known";
+  put(ram, known && h.memoryAll ? `${memory(used)} of ${memory(h.memoryAll)}` : otherwise);
+  put(cores, known && h.cpuAll ? `${cpus(h.cpu ?? 0)} of ${cpus(h.cpuAll)}` : otherwise);
   put(e.querySelector(".count"), known && h.count != null ? `${h.count} guest${h.count === 1 ? "" : "s"}` : "");
 }
 
