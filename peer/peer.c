@@ -17,6 +17,7 @@
 #include "peer/methods.h"
 #include "peer/power/power.h"
 #include "peer/service/service.h"
+#include "peer/standby/standby.h"
 #include "peer/supervisor/supervisor.h"
 #include "peer/wiring.h"
 
@@ -62,6 +63,7 @@ static void turn(struct daemon *d)
         host_guests_turn(d, now);
         handover_disks_turn(d, now);
         host_disks_turn(d, now);
+        standby_turn(d, now);
         envs_turn(d, now);
         places_cpu_turn(d, now);
         host_mode_turn(d);
@@ -211,6 +213,7 @@ static void close_all(struct peer *p)
     service_close(d);
     daemon_rpc_close(d);
     images_close(d);
+    standby_close(d);
     handover_close(d);
     net_stop_listening(d);
     policy_close(d);
@@ -233,6 +236,7 @@ static void close_all(struct peer *p)
 static void free_all(struct daemon *d)
 {
     service_free(d);
+    standby_free(d);
     handover_free(d);
     images_end(d);
     disks_rpc_free(d);

@@ -10,6 +10,7 @@
 #include "peer/answers/answers.h"
 #include "peer/base/err.h"
 #include "peer/power/power.h"
+#include "peer/standby/standby.h"
 
 /* ---- net/: what other peers say and ask ---- */
 
@@ -62,7 +63,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
 static bool expects_stream(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
                            size_t len)
 {
-    return handover_disk_expects(d, from, purpose, len) ||
+    return standby_expects(d, from, purpose, len) || handover_disk_expects(d, from, purpose, len) ||
            handover_expects(d, from, purpose, len) || images_expects(d, from, purpose, len);
 }
 
@@ -70,6 +71,8 @@ static int stream(void *arg, const struct vi_id *peer, const uint8_t *purpose, s
                   bulk_done **done, void **done_arg)
 {
     struct daemon *d = arg;
+    if (standby_expects(d, peer, purpose, len))
+        return standby_stream(d, peer, purpose, done, done_arg);
     if (len == DISK_PURPOSE)
         return handover_disk_stream(d, peer, purpose, done, done_arg);
     if (handover_expects(d, peer, purpose, len))
@@ -136,6 +139,7 @@ static void turned_out(struct daemon *d, const struct vi_id *peer)
     ethernet_member(d, peer, GOSSIP_DEAD);
     envs_participants(d);
     handover_drop_peer(d, peer);
+    standby_drop_peer(d, peer);
 }
 
 static void sign_again(struct daemon *d, bool all)
@@ -307,10 +311,11 @@ int wire(struct daemon *d)
     d->places = places_new();
     d->images = images_state_new(&images_hooks);
     d->streams = handover_streams_new(&handover_hooks);
+    d->standby = standby_new();
     d->orders = policy_orders_new();
     d->power = power_new();
     return d->services && d->net && d->authority && d->host && d->envs && d->ethernet &&
-                   d->places && d->images && d->streams && d->orders && d->power
+                   d->places && d->images && d->streams && d->standby && d->orders && d->power
                ? 0
                : VI_ENOMEM;
 }

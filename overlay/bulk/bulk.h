@@ -13,6 +13,7 @@
 #include "overlay/bulk/stream.h"
 
 #define BULK_STREAMS_MAX 32
+#define BULK_LASTING_MAX 192 /* further incoming streams, for those that stay open for good */
 #define BULK_SILENCE     (60 * VI_SEC) /* a stream is given up if nothing has moved for this long */
 #define BULK_HANDSHAKE   (10 * VI_SEC)
 

@@ -129,13 +129,14 @@ struct bulk *bulk_send_await(struct bulk_server *s, const uint8_t token[BULK_TOK
 static struct bulk *one_too_many(struct bulk_server *s)
 {
     struct bulk *b, *oldest = NULL;
-    unsigned live = 0;
+    unsigned live = 0, unknown = 0;
     LIST_FOREACH (b, &s->streams, link) {
         live += !b->finished;
+        unknown += !b->finished && !b->open;
         if (!b->finished && !b->open)
             oldest = b; /* new ones are added at the head, so the last match is the oldest */
     }
-    return live > BULK_STREAMS_MAX ? oldest : NULL;
+    return unknown > BULK_STREAMS_MAX || live > BULK_STREAMS_MAX + BULK_LASTING_MAX ? oldest : NULL;
 }
 
 static void limit(struct bulk_server *s)

@@ -135,7 +135,8 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
 {
     const struct agent_request *q = &j->q;
     int fd = j->fd, hashes = q->hashes ? take_hashes(j->a, q) : -1;
-    if (!is_stream(fd) || (q->hashes && hashes < 0)) {
+    bool standby = q->method == AGENT_DISK_STANDBY_MIRROR || q->method == AGENT_DISK_STANDBY_SERVE;
+    if (!is_stream(fd) || ((q->hashes || standby) && hashes < 0)) {
         if (hashes >= 0)
             close(hashes);
         *why = "the copy's descriptors are missing, or aren't stream sockets";
@@ -144,6 +145,11 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
     j->fd = -1; /* disks.h: the operation owns it in every case */
     if (q->method == AGENT_DISK_MIRROR)
         return d->ops->mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, on_done, j);
+    if (q->method == AGENT_DISK_STANDBY_MIRROR)
+        return d->ops->standby_mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, on_done,
+                                      j);
+    if (q->method == AGENT_DISK_STANDBY_SERVE)
+        return d->ops->standby_serve(d, &q->handover, &q->disk, fd, hashes, on_done, j);
     return d->ops->serve(d, &q->handover, &q->disk, fd, hashes, on_done, j);
 }
 
@@ -158,6 +164,13 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
                          on_progress, on_done, j);
     case AGENT_DISK_ADOPT: return o->adopt(d, &q->disk, q->name, q->path, on_done, j);
     case AGENT_DISK_REMOVE: return o->remove(d, &q->disk, on_done, j);
+    case AGENT_DISK_STANDBY_MAKE:
+        return o->standby_make(d, &q->handover, &q->disk, q->name, q->sectors, q->generation,
+                               on_done, j);
+    case AGENT_DISK_STANDBY_STEP:
+        return o->standby_step(d, &q->handover, &q->disk, q->step, on_done, j);
+    case AGENT_DISK_STANDBY_MIRROR:
+    case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
     case AGENT_DISK_SERVE: return copy(j, d, why);
     case AGENT_DISK_FINISH: return o->finish(d, &q->handover, &q->disk, on_done, j);

@@ -10,7 +10,7 @@
 #include "xen/disks/host.h"
 
 #define AGENT_ENVS_MAX    512 /* a domain has no more */
-#define AGENT_AT_ONCE_MAX 128
+#define AGENT_AT_ONCE_MAX 256 /* half of them may last, for standby copies */
 #define AGENT_STREAMS_MAX 16
 #define AGENT_RATE        200 /* requests per second; short bursts may be as large */
 #define AGENT_WHY         256

@@ -55,6 +55,10 @@ static const char *const names[AGENT_COUNT] = {
     [AGENT_DISK_SERVE] = "disk.serve",
     [AGENT_DISK_COMPLETE] = "disk.complete",
     [AGENT_DISK_OWN] = "disk.own",
+    [AGENT_DISK_STANDBY_MAKE] = "disk.standby.make",
+    [AGENT_DISK_STANDBY_MIRROR] = "disk.standby.mirror",
+    [AGENT_DISK_STANDBY_SERVE] = "disk.standby.serve",
+    [AGENT_DISK_STANDBY_STEP] = "disk.standby.step",
     [AGENT_DISK_DISCARD] = "disk.discard",
 };
 
@@ -83,6 +87,8 @@ bool agent_request_has_stream(const struct agent_request *q)
     case AGENT_RESTORE:
     case AGENT_UDP_BUFFERS:
     case AGENT_DISK_HASHES:
+    case AGENT_DISK_STANDBY_MIRROR:
+    case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
     case AGENT_DISK_SERVE: return true;
     default: return false;
@@ -121,13 +127,17 @@ static uint32_t fields(const struct agent_request *q)
     case AGENT_ENV_OPEN:
     case AGENT_DETACH:
     case AGENT_DISK_ADOPT:
+    case AGENT_DISK_STANDBY_MIRROR:
+    case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
     case AGENT_DISK_RETIRE:
     case AGENT_DISK_SERVE:
+    case AGENT_DISK_STANDBY_STEP:
     case AGENT_DISK_OWN: return 3;
     case AGENT_SET_SCHED:
     case AGENT_ATTACH:
     case AGENT_DISK_CREATE: return 4;
+    case AGENT_DISK_STANDBY_MAKE:
     case AGENT_DISK_MAKE: return 5;
     default: return 2;
     }
@@ -212,14 +222,20 @@ static void read_disk(struct agent_request *q, struct vi_reader *r)
     if (vi_id_is_zero(&q->disk))
         r->err = VI_EPROTO;
     if (q->method == AGENT_DISK_CREATE || q->method == AGENT_DISK_ADOPT ||
-        q->method == AGENT_DISK_MAKE)
+        q->method == AGENT_DISK_MAKE || q->method == AGENT_DISK_STANDBY_MAKE)
         read_named(q, r);
     switch (q->method) {
     case AGENT_DISK_CREATE: read_image(q, r); break;
     case AGENT_DISK_ADOPT: read_path(q, r); break;
     case AGENT_DISK_MAKE: q->base = vi_read_bool(r); break;
+    case AGENT_DISK_STANDBY_MIRROR:
+    case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
     case AGENT_DISK_SERVE: q->hashes = vi_read_bool(r); break;
+    case AGENT_DISK_STANDBY_STEP:
+        q->step = (enum disk_step)vi_read_uint(r, DISK_STEP_DISCARD);
+        break;
+    case AGENT_DISK_STANDBY_MAKE:
     case AGENT_DISK_RETIRE:
     case AGENT_DISK_OWN:
         q->generation = vi_read_uint(r, UINT64_MAX);

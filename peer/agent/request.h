@@ -49,6 +49,10 @@ enum agent_method {
     AGENT_DISK_SERVE,
     AGENT_DISK_COMPLETE,
     AGENT_DISK_OWN,
+    AGENT_DISK_STANDBY_MAKE,
+    AGENT_DISK_STANDBY_MIRROR,
+    AGENT_DISK_STANDBY_SERVE,
+    AGENT_DISK_STANDBY_STEP,
     AGENT_DISK_DISCARD,
     AGENT_COUNT
 };
@@ -67,11 +71,12 @@ struct agent_request {
     char image[HV_NAME_MAX];      /* IMAGE: a file's name without a path */
     char vdev[16];                /* ATTACH */
     struct vi_id disk;            /* of a disk */
-    struct vi_id handover;        /* the handover that asks */
+    struct vi_id handover;        /* the handover that asks, or a standby copy */
     char name[DISK_NAME];         /* a valid name */
     char path[DISK_PATH];         /* ADOPT: absolute, without `..` */
     uint64_t sectors, generation; /* never 0 */
     bool base, hashes, has_image;
+    enum disk_step step;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
     /* FENCE: `tenures` reads so many valid ones, as long as the message is there */

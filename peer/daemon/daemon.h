@@ -44,6 +44,7 @@ struct daemon {
     struct places *places;
     struct images_daemon *images;
     struct handover_streams *streams; /* handover/ */
+    struct standby *standby;
     struct federation *federation;
     struct envmove_daemon *envmove;
     struct provision_daemon *provision;

@@ -66,7 +66,7 @@ int diskcopy_decode(struct diskcopy *c, const uint8_t *data, size_t len)
     n = vi_read_array(&r, 3);
     if (n == 3) {
         c->here = true;
-        c->kind = (enum disk_kind)vi_read_uint(&r, DISK_OLD);
+        c->kind = (enum disk_kind)vi_read_uint(&r, DISK_STANDBY);
         c->generation = vi_read_uint(&r, UINT64_MAX);
         c->since = (int64_t)vi_read_uint(&r, (uint64_t)LATEST);
     }

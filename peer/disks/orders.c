@@ -410,6 +410,11 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
     else if (user[0])
         rpc_error(call, VI_ESTATE,
                   "%s has it: use `violin disk detach %s` first, or remove the guest", user, name);
+    else if (k->record.kind == DISK_STANDBY && (k->busy || !force))
+        rpc_error(
+            call, VI_ESTATE,
+            "%s is the standby copy of a protected guest: use `violin env unprotect` first%s", name,
+            k->busy ? "" : ". It may be the last copy; to remove it all the same, use --force");
     else if (k->record.kind == DISK_TRUE && !k->record.below[0] && !force)
         rpc_error(call, VI_ESTATE,
                   "%s is the true copy: its data would be lost, and a guest that isn't running may "
@@ -507,6 +512,11 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
                   "%s is an old copy on this host, since its guest has migrated: `violin disk show "
                   "%s` says where the true copy is",
                   name, name);
+    else if (k->record.kind == DISK_STANDBY)
+        rpc_error(
+            call, VI_ESTATE,
+            "%s is a standby copy on this host: `violin disk show %s` says where the true copy is",
+            name, name);
     else if (k->record.kind == DISK_ARRIVING)
         rpc_error(call, VI_ESTATE,
                   "%s isn't complete yet: it is migrating here (see `violin handover list`)", name);

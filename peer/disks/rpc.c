@@ -9,6 +9,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/standby/standby.h"
 
 #define NOT_YET                                                                                    \
     "this host's disks aren't known yet: try again in a moment, or see what `violin status` says"
@@ -130,6 +131,7 @@ const char *disks_kind_text(enum disk_kind kind, int64_t since, bool adopted, ch
     switch (kind) {
     case DISK_TRUE: snprintf(out, cap, "true copy"); break;
     case DISK_ARRIVING: snprintf(out, cap, "arriving"); break;
+    case DISK_STANDBY: snprintf(out, cap, "standby copy"); break;
     case DISK_OLD:
         snprintf(out, cap, "old copy%s%s, kept as a base%s", at[0] ? ", of " : "", at,
                  adopted ? "" : " until its room is needed");
@@ -156,7 +158,7 @@ static bool went(struct daemon *d, const struct disk_info *k, char *out, size_t 
 const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, size_t cap)
 {
     struct handover_view v;
-    bool moves = k->record.kind != DISK_OLD && move_of(d, &k->record.id, &v);
+    bool moves = disk_kind_has_device(k->record.kind) && move_of(d, &k->record.id, &v);
     char far[32] = "";
     size_t at;
     if (went(d, k, out, cap))
@@ -172,15 +174,14 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
                  k->record.kind == DISK_ARRIVING ? "" : ", come", net_member_name(d, &v.peer), far);
     else if (k->record.kind == DISK_ARRIVING)
         snprintf(out + at, cap - at, ", but the migration that it belongs to is no longer known");
+    else if (k->record.kind == DISK_STANDBY && !k->busy)
+        snprintf(out + at, cap - at, ", not connected");
+    else if (k->record.kind == DISK_TRUE)
+        standby_text(d, k, out + at, cap - at);
     return out;
 }
 
 /* ---- shown ---- */
-
-static const char *kind_word(enum disk_kind k)
-{
-    return k == DISK_TRUE ? "true" : k == DISK_ARRIVING ? "arriving" : "old";
-}
 
 unsigned disks_fields(struct daemon *d, const struct disk_info *k)
 {
@@ -195,7 +196,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     put_text(w, "name", k->record.name);
     put_text(w, "id", vi_id_format(&k->record.id, id));
     put_uint(w, "size", k->record.sectors * 512);
-    put_text(w, "kind", kind_word(k->record.kind));
+    put_text(w, "kind", disk_kind_name(k->record.kind));
     put_text(w, "state", disks_state(d, k, state, sizeof state));
     put_uint(w, "generation", k->record.generation);
     put_bool(w, "busy", k->busy);

@@ -1,51 +1,27 @@
-/* The streams that copy a guest's disks from host to host while the guest runs.
- *
- * 1. The source makes a socket pair for each disk and opens the stream DISK_DATA.
- * 2. The destination lets it in, makes a socket pair of its own, and gives one end to its agent,
- *    which writes the disk. It opens DISK_REPLIES, and DISK_HASHES if it builds on an old copy.
- * 3. The source lets those in, and gives the other end of its pair to its agent, which copies the
- *    disk and keeps the copy in sync.
- * 4. To finish, the source's agent closes its end, and the streams end one after another.
+/* Copies a migrating guest's disks while it runs, each over the streams of disk_line.h.
  *
  * If a stream ends too early, the core hears of it as a reason to give up. Whether a copy is
  * complete is only known from the agents. A struct disk_move lives until its last stream has ended
  * and its agent has answered. */
 #include "peer/handover/internal.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/handover/disk_line.h"
 
-#define WAYS 3 /* streams of a disk: enum disk_way */
-
-struct disk_stream {
-    struct disk_line *line;
-    enum disk_way way;
-    bool open;
-    struct dial *dial;  /* if this host has opened it; NULL: it came in */
-    uint64_t bytes;     /* set when it has ended */
-    uint64_t was_bytes; /* one second ago */
-    double limit;       /* KiB/s; 0: not limited yet */
-};
-
-/* One disk that is being copied. */
-struct disk_line {
+struct moving_disk {
     struct disk_move *move;
-    unsigned index;
     struct handover_disk disk;
-    int fd, hash_fd;             /* this process's ends; a stream takes hash_fd over */
-    int agent_fd, agent_hash_fd; /* the agent's ends, until it gets them */
-    bool asked;                  /* the agent is at work */
-    bool settled;                /* the end of its streams means nothing any more */
-    uint64_t in_sync, to_copy;   /* sectors */
-    struct disk_stream stream[WAYS];
-    struct disk_op *op; /* HANDOVER_OP_MIRROR, until this disk has answered it */
+    struct disk_line streams;
+    bool settled;              /* the end of its streams means nothing any more */
+    uint64_t in_sync, to_copy; /* sectors */
+    uint64_t was_bytes;        /* of DISK_DATA, one second ago */
+    double limit;              /* KiB/s; 0: not limited yet */
+    struct disk_op *op;        /* HANDOVER_OP_MIRROR, until this disk has answered it */
 };
 
 /* All disks of one handover. */
@@ -56,13 +32,8 @@ struct disk_move {
     bool source, cancelled;
     unsigned n;
     unsigned refs; /* open streams, questions to the agent, and functions that use it now */
-    struct disk_line line[HANDOVER_DISKS];
+    struct moving_disk line[HANDOVER_DISKS];
 };
-
-static struct disk_stream *stream_of(struct disk_line *l, enum disk_way way)
-{
-    return &l->stream[way - DISK_DATA];
-}
 
 static struct disk_move *find(const struct daemon *d, const struct vi_id *handover)
 {
@@ -75,12 +46,7 @@ static struct disk_move *find(const struct daemon *d, const struct vi_id *handov
 
 /* ---- the life of a move */
 
-static void close_fd(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
+static void on_stream_done(void *arg, enum disk_way way, int err, const char *why);
 
 static struct disk_move *move_new(struct daemon *d, const struct vi_id *handover,
                                   const struct vi_id *peer, const struct handover_guest *g,
@@ -96,15 +62,19 @@ static struct disk_move *move_new(struct daemon *d, const struct vi_id *handover
     m->n = g->n_disks;
     m->refs = 1;
     for (unsigned i = 0; i < m->n; i++) {
-        struct disk_line *l = &m->line[i];
+        struct moving_disk *l = &m->line[i];
+        uint8_t index = (uint8_t)i;
         l->move = m;
-        l->index = i;
         l->disk = g->disks[i];
-        l->fd = l->hash_fd = l->agent_fd = l->agent_hash_fd = -1;
-        for (unsigned k = 0; k < WAYS; k++) {
-            l->stream[k].line = l;
-            l->stream[k].way = DISK_DATA + k;
-        }
+        l->streams = (struct disk_line){.d = d,
+                                        .peer = *peer,
+                                        .source = source,
+                                        .hashes = l->disk.base,
+                                        .bandwidth = (uint64_t)d->cfg.migration_bandwidth * 1024,
+                                        .refs = &m->refs,
+                                        .ended = on_stream_done,
+                                        .arg = l};
+        disk_line_init(&l->streams, handover, &index, 1);
     }
     LIST_INSERT_HEAD(&d->streams->disk_moves, m, link);
     return m;
@@ -114,12 +84,8 @@ static uint64_t bytes_of(const struct disk_move *m)
 {
     uint64_t bytes = 0;
     for (unsigned i = 0; i < m->n; i++)
-        for (unsigned k = 0; k < WAYS; k++) {
-            const struct disk_stream *s = &m->line[i].stream[k];
-            bytes += s->dial   ? net_dial_bytes(s->dial)
-                     : s->open ? bulk_server_bytes(net_bulk(m->d), s)
-                               : s->bytes;
-        }
+        for (enum disk_way way = DISK_DATA; way <= DISK_HASHES; way++)
+            bytes += disk_line_bytes(&m->line[i].streams, way);
     return bytes;
 }
 
@@ -131,19 +97,15 @@ static void release(struct disk_move *m)
     t = handover_transit(m->d, &m->handover);
     if (t)
         t->disk_bytes += bytes_of(m);
-    for (unsigned i = 0; i < m->n; i++) {
-        close_fd(&m->line[i].fd);
-        close_fd(&m->line[i].hash_fd);
-        close_fd(&m->line[i].agent_fd);
-        close_fd(&m->line[i].agent_hash_fd);
-    }
+    for (unsigned i = 0; i < m->n; i++)
+        disk_line_end(&m->line[i].streams);
     LIST_REMOVE(m, link);
     free(m);
 }
 
 /* ---- giving up */
 
-static void mirrored(struct disk_line *l, int err, const char *why)
+static void mirrored(struct moving_disk *l, int err, const char *why)
 {
     struct disk_op *op = l->op;
     l->op = NULL;
@@ -151,21 +113,10 @@ static void mirrored(struct disk_line *l, int err, const char *why)
         disk_op_part(op, err, why);
 }
 
-static void end_line(struct disk_line *l)
+static void end_line(struct moving_disk *l)
 {
-    for (unsigned k = 0; k < WAYS; k++) {
-        struct disk_stream *s = &l->stream[k];
-        if (s->dial)
-            net_dial_cancel(s->dial);
-        else if (s->open)
-            bulk_server_cancel(net_bulk(l->move->d), s);
-    }
-    if (l->fd >= 0)
-        shutdown(l->fd, SHUT_RDWR);
-    close_fd(&l->hash_fd);
-    close_fd(&l->agent_fd);
-    close_fd(&l->agent_hash_fd);
-    if (!l->asked)
+    disk_line_end(&l->streams);
+    if (!l->streams.asked)
         mirrored(l, VI_ECANCELED, "the copy was given up");
 }
 
@@ -215,7 +166,7 @@ void disk_move_settle(struct daemon *d, const struct vi_id *handover)
 
 /* Tells the core once that a disk's copy has failed. The core decides what follows, and ends the
  * other disks' streams with handover_disk_end(). */
-static void broken(struct disk_line *l, const char *what, const char *why)
+static void broken(struct moving_disk *l, const char *what, const char *why)
 {
     struct disk_move *m = l->move;
     struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = m->handover};
@@ -229,82 +180,21 @@ static void broken(struct disk_line *l, const char *what, const char *why)
     (void)handovers_step(m->d->handovers, daemon_now(), &ev);
 }
 
-/* ---- streams ---- */
-
-/* A cut DISK_DATA ends the copy on both hosts. If the destination loses DISK_REPLIES, its agent may
- * still read what has arrived: perhaps the source has every reply that it needs, and only a further
- * reply would fail. */
-static void ended_early(struct disk_stream *s, const char *why)
+static void on_stream_done(void *arg, enum disk_way way, int err, const char *why)
 {
-    struct disk_line *l = s->line;
-    if (l->fd >= 0 && s->way != DISK_HASHES)
-        shutdown(l->fd, l->move->source || s->way == DISK_DATA ? SHUT_RDWR : SHUT_RD);
-    if (l->move->source)
+    struct moving_disk *l = arg;
+    if (l->move->source && err)
         broken(l, "the stream was cut: ", why);
-}
-
-static void on_stream_done(void *arg, int err, const char *why, uint64_t bytes)
-{
-    struct disk_stream *s = arg;
-    struct disk_move *m = s->line->move;
-    s->open = false;
-    s->dial = NULL;
-    s->bytes = bytes;
-    if (err)
-        ended_early(s, why);
-    else if (m->source && s->way != DISK_HASHES)
-        broken(s->line, "the copy has ended early", "");
-    release(m);
-}
-
-static int copy_fd(int fd)
-{
-    return fcntl(fd, F_DUPFD_CLOEXEC, 0);
-}
-
-/* Opens a stream to the other host. It takes fd over. */
-static int dial(struct disk_line *l, enum disk_way way, int fd, char *why, size_t cap)
-{
-    struct disk_move *m = l->move;
-    struct disk_stream *s = stream_of(l, way);
-    uint8_t purpose[DISK_PURPOSE];
-    memcpy(purpose, m->handover.b, VI_ID_SIZE);
-    purpose[VI_ID_SIZE] = (uint8_t)way;
-    purpose[VI_ID_SIZE + 1] = (uint8_t)l->index;
-    if (fd < 0) {
-        snprintf(why, cap, "this process has no file descriptor left");
-        return VI_EIO;
-    }
-    s->dial = net_dial(m->d, &m->peer, purpose, sizeof purpose, fd,
-                       (uint64_t)m->d->cfg.migration_bandwidth * 1024, on_stream_done, s, why, cap);
-    if (!s->dial)
-        return VI_ENOTFOUND;
-    s->open = true;
-    m->refs++;
-    return 0;
-}
-
-static int pairs(struct disk_line *l)
-{
-    int sv[2];
-    if (bulk_pair(sv))
-        return VI_EIO;
-    l->fd = sv[0];
-    l->agent_fd = sv[1];
-    if (!l->disk.base)
-        return 0;
-    if (bulk_pair(sv))
-        return VI_EIO;
-    l->hash_fd = sv[0];
-    l->agent_hash_fd = sv[1];
-    return 0;
+    else if (l->move->source && way != DISK_HASHES)
+        broken(l, "the copy has ended early", "");
+    release(l->move);
 }
 
 /* ---- the source ---- */
 
 static void on_mirrored(void *arg, int err, const char *detail)
 {
-    struct disk_line *l = arg;
+    struct moving_disk *l = arg;
     struct disk_move *m = l->move;
     if (!err)
         l->in_sync = l->disk.sectors;
@@ -317,23 +207,18 @@ static void on_mirrored(void *arg, int err, const char *detail)
 
 static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
 {
-    struct disk_line *l = arg;
+    struct moving_disk *l = arg;
     l->to_copy = to_copy < sectors ? to_copy : sectors;
     l->in_sync = in_sync < sectors ? in_sync : sectors;
 }
 
-/* Gives the disk to the agent once the streams in both directions are open. Earlier, the agent
- * would wait for replies in vain and run into its timeout. */
-static void begin_copy(struct disk_line *l)
+static void begin_copy(struct moving_disk *l)
 {
     struct disk_move *m = l->move;
     struct disks *k = host_disks(m->d)->ops;
-    int fd = l->agent_fd, hashes = l->agent_hash_fd, err;
-    if (l->asked || !stream_of(l, DISK_REPLIES)->open ||
-        (l->disk.base && !stream_of(l, DISK_HASHES)->open))
+    int fd, hashes, err;
+    if (!disk_line_take(&l->streams, &fd, &hashes))
         return;
-    l->asked = true;
-    l->agent_fd = l->agent_hash_fd = -1;
     m->refs++;
     err = k->ops->mirror(k, &m->handover, &l->disk.id, fd, hashes, on_progress, on_mirrored, l);
     if (err)
@@ -354,11 +239,8 @@ void disk_move_mirror(struct daemon *d, const struct handover_effect *fx, struct
     for (unsigned i = 0; i < m->n; i++)
         m->line[i].op = op;
     for (unsigned i = 0; i < m->n && !m->cancelled; i++) {
-        struct disk_line *l = &m->line[i];
-        int err = pairs(l);
-        snprintf(why, sizeof why, "no socket pair can be made for its stream");
-        if (!err)
-            err = dial(l, DISK_DATA, copy_fd(l->fd), why, sizeof why);
+        struct moving_disk *l = &m->line[i];
+        int err = disk_line_dial(&l->streams, why, sizeof why);
         if (!err)
             continue;
         mirrored(l, err, why);
@@ -371,46 +253,36 @@ void disk_move_mirror(struct daemon *d, const struct handover_effect *fx, struct
 
 static void on_served(void *arg, int err, const char *detail)
 {
-    struct disk_line *l = arg;
+    struct moving_disk *l = arg;
     if (err)
         broken(l, "", detail);
     l->settled = true;
     release(l->move);
 }
 
-static int serve(struct disk_line *l)
+static bool serve(struct moving_disk *l)
 {
     struct disk_move *m = l->move;
     struct disks *k = host_disks(m->d)->ops;
     char why[HANDOVER_WHY];
-    int fd, hashes, err = pairs(l);
-    if (err)
-        return -1;
-    fd = l->agent_fd;
-    hashes = l->agent_hash_fd;
-    l->agent_fd = l->agent_hash_fd = -1;
-    l->asked = true;
-    err = k->ops->serve(k, &m->handover, &l->disk.id, fd, hashes, on_served, l);
-    if (err) {
+    int fd, hashes;
+    if (disk_line_dial(&l->streams, why, sizeof why) ||
+        !disk_line_take(&l->streams, &fd, &hashes)) {
+        broken(l, "its replies can't be sent: ", why);
+        return false;
+    }
+    if (k->ops->serve(k, &m->handover, &l->disk.id, fd, hashes, on_served, l)) {
         broken(l, "", "disk management is not available on this host");
-        return -1;
+        return false;
     }
     m->refs++;
-    err = dial(l, DISK_REPLIES, copy_fd(l->fd), why, sizeof why);
-    if (!err && l->disk.base) {
-        fd = l->hash_fd;
-        l->hash_fd = -1;
-        err = dial(l, DISK_HASHES, fd, why, sizeof why);
-    }
-    if (err)
-        broken(l, "its replies can't be sent: ", why);
-    return err ? -1 : copy_fd(l->fd);
+    return true;
 }
 
 /* Lets in DISK_DATA, for a disk that this handover has made here. Returns the descriptor to write
  * it to, or -1. */
 static int let_data_in(struct daemon *d, const struct vi_id *handover, const struct vi_id *peer,
-                       unsigned i, struct disk_stream **s)
+                       unsigned i, bulk_done **done, void **done_arg)
 {
     struct disk_move *m = find(d, handover);
     struct handover_view v;
@@ -423,12 +295,8 @@ static int let_data_in(struct daemon *d, const struct vi_id *handover, const str
         m->refs++;
     if (!m)
         return -1;
-    fd = serve(&m->line[i]);
-    if (fd >= 0) {
-        *s = stream_of(&m->line[i], DISK_DATA);
-        (*s)->open = true;
-        m->refs++;
-    } else
+    fd = serve(&m->line[i]) ? disk_line_let_in(&m->line[i].streams, DISK_DATA, done, done_arg) : -1;
+    if (fd < 0)
         end_line(&m->line[i]);
     release(m);
     return fd;
@@ -436,16 +304,13 @@ static int let_data_in(struct daemon *d, const struct vi_id *handover, const str
 
 /* ---- incoming streams of either host ---- */
 
-/* Returns the stream if this host is the source and waits for it, else NULL. */
-static struct disk_stream *awaited(struct daemon *d, const struct vi_id *handover,
+/* Returns the disk if this host is the source and waits for that stream, else NULL. */
+static struct moving_disk *awaited(struct daemon *d, const struct vi_id *handover,
                                    const struct vi_id *peer, enum disk_way way, unsigned i)
 {
     struct disk_move *m = find(d, handover);
-    struct disk_line *l = m && i < m->n ? &m->line[i] : NULL;
-    if (!l || !m->source || m->cancelled || l->asked || !vi_id_equal(&m->peer, peer) ||
-        stream_of(l, way)->open || (way == DISK_REPLIES ? l->fd : l->hash_fd) < 0)
-        return NULL;
-    return stream_of(l, way);
+    struct moving_disk *l = m && i < m->n ? &m->line[i] : NULL;
+    return l && disk_line_awaits(&l->streams, peer, way) ? l : NULL;
 }
 
 static bool data_expected(struct daemon *d, const struct vi_id *handover, const struct vi_id *peer,
@@ -453,7 +318,8 @@ static bool data_expected(struct daemon *d, const struct vi_id *handover, const 
 {
     struct disk_move *m = find(d, handover);
     return host_disks(d)->ops && handover_expects_disk(d->handovers, handover, peer, i) &&
-           (!m || (!m->source && !m->cancelled && i < m->n && !m->line[i].asked));
+           (!m || (!m->source && !m->cancelled && i < m->n && !m->line[i].streams.asked &&
+                   !m->line[i].settled));
 }
 
 bool handover_disk_expects(struct daemon *d, const struct vi_id *peer, const uint8_t *purpose,
@@ -466,8 +332,7 @@ bool handover_disk_expects(struct daemon *d, const struct vi_id *peer, const uin
     memcpy(handover.b, purpose, VI_ID_SIZE);
     if (way == DISK_DATA)
         return data_expected(d, &handover, peer, purpose[VI_ID_SIZE + 1]);
-    return (way == DISK_REPLIES || way == DISK_HASHES) &&
-           awaited(d, &handover, peer, way, purpose[VI_ID_SIZE + 1]);
+    return awaited(d, &handover, peer, way, purpose[VI_ID_SIZE + 1]);
 }
 
 int handover_disk_stream(struct daemon *d, const struct vi_id *peer, const uint8_t *purpose,
@@ -475,28 +340,18 @@ int handover_disk_stream(struct daemon *d, const struct vi_id *peer, const uint8
 {
     enum disk_way way = purpose[VI_ID_SIZE];
     unsigned i = purpose[VI_ID_SIZE + 1];
-    struct disk_stream *s = NULL;
+    struct moving_disk *l;
     struct vi_id handover;
     int fd;
     memcpy(handover.b, purpose, VI_ID_SIZE);
     if (!handover_disk_expects(d, peer, purpose, DISK_PURPOSE))
         return -1;
     if (way == DISK_DATA)
-        fd = let_data_in(d, &handover, peer, i, &s);
-    else {
-        s = awaited(d, &handover, peer, way, i);
-        fd = way == DISK_REPLIES ? copy_fd(s->line->fd) : s->line->hash_fd;
-        if (way == DISK_HASHES)
-            s->line->hash_fd = -1;
-        s->open = fd >= 0;
-        s->line->move->refs += fd >= 0;
-    }
-    if (fd < 0)
-        return -1;
-    *done = on_stream_done;
-    *done_arg = s;
-    if (way != DISK_DATA)
-        begin_copy(s->line);
+        return let_data_in(d, &handover, peer, i, done, done_arg);
+    l = awaited(d, &handover, peer, way, i);
+    fd = disk_line_let_in(&l->streams, way, done, done_arg);
+    if (fd >= 0)
+        begin_copy(l);
     return fd;
 }
 
@@ -504,7 +359,7 @@ int handover_disk_stream(struct daemon *d, const struct vi_id *peer, const uint8
 
 /* Sectors that were compared with an old copy. The hashes that have arrived say nothing about that:
  * they may be far ahead of the agent. */
-static uint64_t compared(const struct disk_line *l)
+static uint64_t compared(const struct moving_disk *l)
 {
     uint64_t sectors = l->disk.base ? l->in_sync + l->to_copy : 0;
     return sectors < l->disk.sectors ? sectors : l->disk.sectors;
@@ -548,12 +403,11 @@ static void share_bandwidth(struct disk_move *m)
         had[n++] = &t->limit;
     }
     for (unsigned i = 0; i < m->n; i++) {
-        struct disk_stream *s = stream_of(&m->line[i], DISK_DATA);
-        if (!s->dial)
+        dials[n] = disk_line_data(&m->line[i].streams);
+        if (!dials[n])
             continue;
-        dials[n] = s->dial;
-        before[n] = &s->was_bytes;
-        had[n++] = &s->limit;
+        before[n] = &m->line[i].was_bytes;
+        had[n++] = &m->line[i].limit;
     }
     for (unsigned i = 0; i < n; i++) {
         want[i] = wanted(dials[i], before[i], *had[i], capacity);

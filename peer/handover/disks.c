@@ -37,7 +37,8 @@ static int offer_one(struct daemon *d, const struct hv_disk *disk, struct handov
     snprintf(k->name, sizeof k->name, "%s", here->record.name);
     k->sectors = here->record.sectors;
     k->generation = here->record.generation;
-    k->since = here->record.by;
+    /* Zero would rule out an old copy, but a disk that never migrated may have had a standby. */
+    k->since = vi_id_is_zero(&here->record.by) ? disk->id : here->record.by;
     return 0;
 }
 
@@ -70,7 +71,7 @@ static int admit_one(struct daemon *d, const struct handover_disk *k, uint64_t *
 {
     const struct disk_info *here = host_disk(d, &k->id);
     bool adopted = here && here->record.below[0];
-    if (here && here->record.kind != DISK_OLD) {
+    if (here && disk_kind_has_device(here->record.kind)) {
         snprintf(why, cap,
                  here->record.kind == DISK_TRUE ? "the true copy of its disk %s is here already"
                                                 : "another handover is bringing its disk %s here",
@@ -82,9 +83,9 @@ static int admit_one(struct daemon *d, const struct handover_disk *k, uint64_t *
                  here->record.name);
         return VI_EUNSUPPORTED;
     }
-    if (here && here->record.sectors == k->sectors)
-        *base = here->record.by;
-    *sectors += adopted ? 0 : k->sectors;
+    if (here && here->record.sectors == k->sectors) /* hashes find the differences of any copy */
+        *base = k->since;
+    *sectors += adopted || (here && here->record.kind == DISK_STANDBY) ? 0 : k->sectors;
     return 0;
 }
 
@@ -197,6 +198,8 @@ int handover_disk_lacks(struct daemon *d, const uint8_t *body, size_t len, uint8
         return VI_EPROTO;
     for (unsigned i = 0; i < q.n; i++) {
         const struct disk_info *k = host_disk(d, &q.disk[i].id);
+        if (k && k->record.kind == DISK_STANDBY)
+            continue;
         if (!k || k->record.kind != DISK_OLD || vi_id_is_zero(&q.disk[i].since) ||
             !vi_id_equal(&k->record.by, &q.disk[i].since) || k->record.sectors != q.disk[i].sectors)
             lacks += q.disk[i].sectors;

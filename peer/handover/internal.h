@@ -134,8 +134,8 @@ void disk_op_part(struct disk_op *op, int err, const char *why);
  * can't. */
 int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
                         struct handover_guest *g, char *why, size_t cap);
-/* At the destination: may the guest's disks come? bases[i] names the old copy of disk i that is
- * here, by the handover that took the disk away from it; zero: there is none to build on. */
+/* At the destination: may the guest's disks come? bases[i] repeats `since` of disk i if a copy of
+ * it is here to build on, and is zero otherwise. */
 typedef void disks_admitted(void *arg, int err, const char *why,
                             const struct vi_id bases[HANDOVER_DISKS]);
 /* Calls done later, never before it returns; not at all if it returns an error. */
@@ -143,11 +143,6 @@ int handover_disk_admit(struct daemon *d, const struct handover_guest *g, disks_
                         void *arg);
 
 /* disk_streams.c */
-/* The streams of one disk. The source's agent writes into DISK_DATA, and the destination's agent
- * answers in DISK_REPLIES; the two share a socket pair on each host. Where an old copy is built on,
- * the destination says in DISK_HASHES what that holds. */
-enum disk_way { DISK_DATA = 1, DISK_REPLIES, DISK_HASHES };
-
 /* HANDOVER_OP_MIRROR: begins to copy the disks, and answers op once for each of them. */
 void disk_move_mirror(struct daemon *d, const struct handover_effect *fx, struct disk_op *op);
 /* The copies are being finished: from now on a stream that ends is no failure. */

@@ -230,27 +230,27 @@ static int op_discard(struct disks *s, const struct vi_id *handover, const struc
     return plain(s, "disk.discard", handover, id, done, arg);
 }
 
-static int with_generation(struct disks *s, const char *method, const struct vi_id *handover,
-                           const struct vi_id *id, uint64_t generation, hv_done *done, void *arg)
+static int with_number(struct disks *s, const char *method, const struct vi_id *handover,
+                       const struct vi_id *id, uint64_t number, hv_done *done, void *arg)
 {
     struct hv_call q;
     int err = begin_handover(&q, s, method, handover, id, 1, done, arg);
     if (err)
         return err;
-    vi_write_uint(&q.w, generation);
+    vi_write_uint(&q.w, number);
     return agent_call_send(&q, -1);
 }
 
 static int op_retire(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                      uint64_t generation, hv_done *done, void *arg)
 {
-    return with_generation(s, "disk.retire", handover, id, generation, done, arg);
+    return with_number(s, "disk.retire", handover, id, generation, done, arg);
 }
 
 static int op_own(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                   uint64_t generation, hv_done *done, void *arg)
 {
-    return with_generation(s, "disk.own", handover, id, generation, done, arg);
+    return with_number(s, "disk.own", handover, id, generation, done, arg);
 }
 
 static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
@@ -264,6 +264,38 @@ static int op_make(struct disks *s, const struct vi_id *handover, const struct v
     vi_write_uint(&q.w, sectors);
     vi_write_bool(&q.w, base);
     return agent_call_send(&q, -1);
+}
+
+static int op_standby_make(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
+                           const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                           void *arg)
+{
+    struct hv_call q;
+    int err = begin_handover(&q, s, "disk.standby.make", standby, id, 3, done, arg);
+    if (err)
+        return err;
+    vi_write_str(&q.w, name);
+    vi_write_uint(&q.w, sectors);
+    vi_write_uint(&q.w, generation);
+    return agent_call_send(&q, -1);
+}
+
+static int op_standby_mirror(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
+                             int fd, int signs, disks_progress *progress, hv_done *done, void *arg)
+{
+    return copy(s, "disk.standby.mirror", standby, id, fd, signs, progress, done, arg);
+}
+
+static int op_standby_serve(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
+                            int fd, int signs, hv_done *done, void *arg)
+{
+    return copy(s, "disk.standby.serve", standby, id, fd, signs, NULL, done, arg);
+}
+
+static int op_standby_step(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
+                           enum disk_step step, hv_done *done, void *arg)
+{
+    return with_number(s, "disk.standby.step", standby, id, step, done, arg);
 }
 
 static const struct disks_ops remote_ops = {
@@ -280,6 +312,10 @@ static const struct disks_ops remote_ops = {
     .complete = op_complete,
     .own = op_own,
     .discard = op_discard,
+    .standby_make = op_standby_make,
+    .standby_mirror = op_standby_mirror,
+    .standby_serve = op_standby_serve,
+    .standby_step = op_standby_step,
 };
 
 void agent_disks_init(struct agent_client *c)

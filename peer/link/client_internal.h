@@ -6,8 +6,8 @@
 #include "peer/link/fence.h"
 #include "peer/link/link.h"
 
-/* The agent takes 128 calls at the same time. Slot 0 is one more, which is kept for the fence. */
-#define CALLS_MAX 129
+/* The agent takes 256 calls at the same time. Slot 0 is one more, which is kept for the fence. */
+#define CALLS_MAX 257
 
 enum result {
     R_NONE,

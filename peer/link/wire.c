@@ -180,7 +180,7 @@ void link_read_guest(struct vi_reader *r, struct hv_guest *g)
 void link_write_disk(struct vi_writer *w, const struct disk_info *d)
 {
     const struct disk_record *k = &d->record;
-    vi_write_array(w, 10);
+    vi_write_array(w, 11);
     vi_write_id(w, &k->id);
     vi_write_str(w, k->name);
     vi_write_uint(w, k->kind);
@@ -191,16 +191,17 @@ void link_write_disk(struct vi_writer *w, const struct disk_info *d)
     vi_write_str(w, d->device);
     vi_write_bool(w, d->busy);
     vi_write_uint(w, d->since > 0 ? (uint64_t)d->since : 0);
+    vi_write_uint(w, d->hold);
 }
 
 void link_read_disk(struct vi_reader *r, struct disk_info *d)
 {
     struct disk_record *k = &d->record;
     memset(d, 0, sizeof *d);
-    expect_array(r, 10);
+    expect_array(r, 11);
     vi_read_id(r, &k->id);
     vi_read_cstr(r, k->name, sizeof k->name);
-    k->kind = (enum disk_kind)vi_read_uint(r, DISK_OLD);
+    k->kind = (enum disk_kind)vi_read_uint(r, DISK_STANDBY);
     k->sectors = vi_read_uint(r, DISK_SECTORS_MAX);
     k->generation = vi_read_uint(r, UINT64_MAX);
     vi_read_id(r, &k->by);
@@ -208,6 +209,7 @@ void link_read_disk(struct vi_reader *r, struct disk_info *d)
     vi_read_cstr(r, d->device, sizeof d->device);
     d->busy = vi_read_bool(r);
     d->since = (int64_t)vi_read_uint(r, INT64_MAX);
+    d->hold = (enum disk_hold)vi_read_uint(r, DISK_OWN_FAILED);
 }
 
 void link_write_event(struct vi_writer *w, const struct hv_event *e)

@@ -101,7 +101,9 @@ static void make(struct envdisks *t, const struct disk_info *all, unsigned n)
         snprintf(why, sizeof why,
                  "its disk %s is on the host already, as %s; see `violin disk list`",
                  k ? k->record.name : name,
-                 k && k->record.kind == DISK_OLD ? "an old copy" : "one that is arriving");
+                 k && k->record.kind == DISK_OLD       ? "an old copy"
+                 : k && k->record.kind == DISK_STANDBY ? "a standby copy"
+                                                       : "one that is arriving");
         err = k ? VI_ESTATE : 0;
         if (!err) {
             const uint8_t *image =
@@ -171,7 +173,9 @@ static void there(struct envdisks *t, const struct disk_info *all, unsigned n)
             snprintf(why, sizeof why,
                      "its disk %s (%s) is %s on this host, so the guest isn't started", k->vdev,
                      has->record.name,
-                     has->record.kind == DISK_OLD ? "an old copy" : "not complete");
+                     has->record.kind == DISK_OLD       ? "an old copy"
+                     : has->record.kind == DISK_STANDBY ? "a standby copy"
+                                                        : "not complete");
         else
             snprintf(why, sizeof why, "its disk %s isn't on this host; see `violin disk list`",
                      k->vdev);

@@ -5,7 +5,7 @@ import os
 PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/doctor", "peer/supervisor", "peer/agent", "peer/setup",
         "peer/cli", "peer/watch", "peer/web", "peer/commands",
         "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
-        "peer/handover", "peer/federation", "peer/envmove", "peer/provision", "peer/disks", "peer/policy", "peer/power",
+        "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/disks", "peer/policy", "peer/power",
         "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
@@ -34,7 +34,8 @@ PUBLIC = {
     "peer/doctor": {"doctor.h", "hooks.h"}, "peer/watch": {"watch.h"}, "peer/web": {"web.h"},
     "peer/daemon": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
     "peer/net": {"net.h"}, "peer/authority": {"authority.h"}, "peer/host": {"host.h", "witness.h"}, "peer/envs": {"envs.h", "record.h"},
-    "peer/ethernet": {"ethernet.h"}, "peer/places": {"places.h"}, "peer/images": {"images.h"}, "peer/handover": {"handover.h", "old_copies.h"},
+    "peer/ethernet": {"ethernet.h"}, "peer/places": {"places.h"}, "peer/images": {"images.h"}, "peer/handover": {"handover.h", "old_copies.h", "disk_line.h"},
+    "peer/standby": {"standby.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h"}, "peer/provision": {"provision.h"},
     "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
     "peer": {"peer.h"},

@@ -31,13 +31,13 @@
 #define READ_BYTES     (32 * REGION_BYTES)
 #define WHOLE_REGION   1024 /* sectors in a region when the whole disk is copied */
 #define HASHES_AT_ONCE 256
-/* seconds after which something must pass over the stream while the disk is compared */
-#define QUIET_S 10
 
 struct disk_copy {
     char name[DISK_NAME], below[DISK_PATH];
     uint64_t sectors, differed;
     struct nbd *nbd;
+    bool holds;
+    bool frozen; /* it is suspended, because its first leg has failed */
     /* The loop device of the mirror's log, which exists as long as this is open. -1: none. */
     int log_fd;
     char log[DISK_PATH];
@@ -148,7 +148,7 @@ static bool compare(void *arg, const uint8_t *hash)
         c->said = seconds();
         c->told->told(c->told->arg, c->region, c->differed);
     }
-    if (seconds() - c->flushed >= QUIET_S) {
+    if (seconds() - c->flushed >= DISK_QUIET_S) {
         c->flushed = seconds();
         return c->flush(c->arg) == 0;
     }
@@ -181,8 +181,8 @@ static int mirror(struct disk_copy *c, const char *log, char *why, size_t cap)
         err = dm_number(nbd_path(c->nbd), &there, why, cap);
     if (err)
         return err;
-    snprintf(params, sizeof params, "%s 2 %u:%u 0 %u:%u 0 2 handle_errors keep_log", log,
-             major(here), minor(here), major(there), minor(there));
+    snprintf(params, sizeof params, "%s 2 %u:%u 0 %u:%u 0 %s", log, major(here), minor(here),
+             major(there), minor(there), c->holds ? "1 handle_errors" : "2 handle_errors keep_log");
     return dm_table(c->name, "mirror", c->sectors, params, true, why, cap);
 }
 
@@ -216,11 +216,10 @@ static int write_log(struct disk_copy *c, const char *folder, const uint8_t *bit
 
 /* Suspends the device and checks that both legs still work. Only the present table knows of a lost
  * leg, and a new one would not. So no write may come between this check and the new table. */
-static int still_both(struct disk_copy *c, char *why, size_t cap)
+static int still_both(struct disk_copy *c, struct disk_mirror_status *s, char *why, size_t cap)
 {
-    struct disk_mirror_status s;
     int err = dm_suspend(c->name, true, why, cap);
-    if (!err && disk_copy_status(c, &s)) {
+    if (!err && disk_copy_status(c, s)) {
         snprintf(why, cap, "the other host's copy was lost");
         err = VI_EIO;
     }
@@ -234,6 +233,7 @@ static int only_differences(struct disk_copy *c, int hashes, const char *log_fol
 {
     uint64_t regions = disk_regions(c->sectors);
     uint8_t *bits = calloc(1, (size_t)(regions + 7) / 8);
+    struct disk_mirror_status s;
     char log[192];
     dev_t n;
     int err =
@@ -249,7 +249,7 @@ static int only_differences(struct disk_copy *c, int hashes, const char *log_fol
     if (err)
         return err;
     snprintf(log, sizeof log, "disk 2 %u:%u %d", major(n), minor(n), DISK_REGION);
-    err = still_both(c, why, cap);
+    err = still_both(c, &s, why, cap);
     return err ? err : mirror(c, log, why, cap);
 }
 
@@ -265,8 +265,8 @@ static void release(struct disk_copy *c)
 }
 
 int disk_copy_begin(struct disk_copy **out, const char *name, const char *below, uint64_t sectors,
-                    int fd, int hashes, const char *log_folder, const struct disk_compared *told,
-                    char *why, size_t cap)
+                    int fd, int hashes, bool standby, const char *log_folder,
+                    const struct disk_compared *told, char *why, size_t cap)
 {
     struct disk_copy *c = calloc(1, sizeof *c);
     char log[64];
@@ -281,7 +281,7 @@ int disk_copy_begin(struct disk_copy **out, const char *name, const char *below,
     strcpy(c->name, name);
     strcpy(c->below, below);
     c->sectors = sectors;
-    err = nbd_open(&c->nbd, fd, sectors, why, cap);
+    err = nbd_open(&c->nbd, fd, sectors, standby, why, cap);
     if (!err) {
         snprintf(log, sizeof log, hashes < 0 ? "core 1 %d" : "core 2 %d nosync", WHOLE_REGION);
         c->differed = disk_regions(sectors);
@@ -303,12 +303,17 @@ int disk_copy_status(struct disk_copy *c, struct disk_mirror_status *s)
     int err = dm_status(c->name, false, text, sizeof text, why, sizeof why);
     if (!err)
         err = disk_mirror_status_parse(s, text);
-    if (!err && s->own_lost)
+    if (!err && s->own_lost && !c->frozen)
         vi_log(VI_LOG_ERROR, "disk",
                "%s: %s failed while it was mirrored; only the other host may have what the guest "
                "wrote "
                "since",
                c->name, c->below);
+    if (!err && s->own_lost && c->holds) {
+        /* If the second leg were lost as well, the guest would get errors. */
+        c->frozen = c->frozen || !dm_suspend(c->name, false, why, sizeof why);
+        return 0;
+    }
     return err ? err : s->broken ? VI_EIO : 0;
 }
 
@@ -318,24 +323,51 @@ int disk_copy_flush(struct disk_copy *c)
     return nbd_flush(c->nbd, why, sizeof why);
 }
 
+int disk_copy_ping(struct disk_copy *c)
+{
+    return nbd_ping(c->nbd);
+}
+
 uint64_t disk_copy_differed(const struct disk_copy *c)
 {
     return c->differed;
 }
 
-int disk_copy_finish(struct disk_copy *c, char *why, size_t cap)
+/* Suspends the device, and checks that both legs have every write. */
+static int suspend_whole(struct disk_copy *c, char *why, size_t cap)
 {
     struct disk_mirror_status s;
-    int err = dm_suspend(c->name, true, why, cap), again;
+    int err = still_both(c, &s, why, cap);
+    if (err || s.whole)
+        return err;
+    snprintf(why, cap, "the other host's copy isn't complete yet");
+    return VI_EIO;
+}
+
+/* Without keep_log the kernel holds a write or a flush that fails on one leg. The device is
+ * suspended from the check until the new table is there, so no write passes in between. */
+int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
+{
+    char log[64];
+    int err;
+    if (c->holds) /* a suspend that flushes would fail the writes that are held */
+        return nbd_flush(c->nbd, why, cap);
+    err = suspend_whole(c, why, cap);
     if (err)
         return err;
-    err = disk_copy_status(c, &s);
-    if (err || !s.whole) {
-        snprintf(why, cap,
-                 err ? "the other host's copy was lost"
-                     : "the other host's copy isn't complete yet");
-        err = VI_EIO;
-    }
+    snprintf(log, sizeof log, "core 2 %d nosync", WHOLE_REGION);
+    c->holds = true;
+    err = mirror(c, log, why, cap);
+    c->holds = !err;
+    if (c->log_fd >= 0)
+        close(c->log_fd);
+    c->log_fd = -1;
+    return err ? err : nbd_flush(c->nbd, why, cap);
+}
+
+int disk_copy_finish(struct disk_copy *c, char *why, size_t cap)
+{
+    int err = suspend_whole(c, why, cap), again;
     if (!err)
         err = nbd_flush(c->nbd, why, cap);
     if (!err)
@@ -356,6 +388,7 @@ void disk_copy_end(struct disk_copy *c)
         return;
     if (c->nbd)
         nbd_cut(c->nbd); /* otherwise the kernel would wait for the second leg's requests */
-    (void)disk_linear(c->name, c->below, c->sectors, true, why, sizeof why);
+    if (!c->holds)
+        (void)disk_linear(c->name, c->below, c->sectors, true, why, sizeof why);
     release(c);
 }

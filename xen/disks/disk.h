@@ -13,6 +13,9 @@
  * mirror begins with a log that marks only the regions that differ, so that only these are copied.
  * Neither host has to remember what was written since the old copy was made.
  *
+ * The mirror of a standby copy stays. Once it is in sync, it is changed to one that *holds*: if a
+ * leg fails, writes wait in the kernel until the table is `linear` again. That needs no process.
+ *
  * All functions block, some of them for long, so call them in a thread of their own. They return 0,
  * or a vi_err with a sentence in why. */
 #ifndef XEN_DISK_H
@@ -93,8 +96,15 @@ int disk_linear(const char *name, const char *below, uint64_t sectors, bool now,
 /* How many processes or devices have it open. */
 int disk_users(const char *name, unsigned *n, char *why, size_t cap);
 /* Makes the device `linear` again if an earlier process left it as a mirror. Writes that the second
- * leg still lacks are not waited for. */
+ * leg still lacks are not waited for, and those that were held go on. */
 int disk_settle(const char *name, uint64_t sectors, char *why, size_t cap);
+enum disk_hold {
+    DISK_FREE,
+    DISK_HELD,      /* no write is done before the standby has it */
+    DISK_OWN_FAILED /* the same, and this host's own copy has failed */
+};
+/* Is the device a mirror that holds? One that doesn't exist is free. */
+int disk_holds(const char *name, enum disk_hold *hold, char *why, size_t cap);
 /* Makes a loop device on the file. It stays until disk_loop_close(). */
 int disk_loop_open(const char *file, char path[DISK_PATH], char *why, size_t cap);
 int disk_loop_close(const char *path);
@@ -108,6 +118,13 @@ int disk_sectors(const char *path, uint64_t *sectors);
  * fd down. All writes are on the disk when it returns. *written is their size in bytes. fd stays
  * the caller's. */
 int disk_serve(int fd, const char *path, uint64_t *written, char *why, size_t cap);
+/* The same for a standby copy. It also sends what disk_standby_greet() reads over `signs`, and ends
+ * at the first error of the disk. *failed: the copy may lack a write that was answered. */
+int disk_serve_standby(int fd, int signs, const char *path, bool *failed, char *why, size_t cap);
+/* The source's first step with a standby. cached: the guest sends flushes; otherwise the standby
+ * must sync every write. *hashes: the standby has a copy to build on, whose hashes follow on
+ * `signs`. After them a byte comes in each second in which the standby has worked. */
+int disk_standby_greet(int fd, int signs, bool cached, bool *hashes, char *why, size_t cap);
 /* Writes the hashes of all regions of the device or file at path to fd. */
 int disk_tell_hashes(int fd, const char *path, char *why, size_t cap);
 
@@ -123,21 +140,27 @@ struct disk_compared {
     void *arg;
 };
 int disk_copy_begin(struct disk_copy **copy, const char *name, const char *below, uint64_t sectors,
-                    int fd, int hashes, const char *log_folder, const struct disk_compared *told,
-                    char *why, size_t cap);
+                    int fd, int hashes, bool standby, const char *log_folder,
+                    const struct disk_compared *told, char *why, size_t cap);
 /* How far the copy is. VI_EIO: the other leg has failed, and the guest goes on with its own
- * copy. */
+ * copy, unless the mirror holds. If the first leg of such a mirror has failed, the device is
+ * suspended, and that is no error. */
 int disk_copy_status(struct disk_copy *c, struct disk_mirror_status *s);
 /* Flushes the other side's disk, which also keeps the stream alive. Returns 0 when all writes are
  * on that disk, or VI_EIO. */
 int disk_copy_flush(struct disk_copy *c);
+/* Asks the other side for an answer that costs it nothing. Returns 0 or VI_EIO. */
+int disk_copy_ping(struct disk_copy *c);
+/* Makes a mirror that is in sync hold, and flushes the other side. It may hold after an error, too.
+ * Call disk_copy_end() then. */
+int disk_copy_hold(struct disk_copy *c, char *why, size_t cap);
 /* How many regions differed at the beginning. */
 uint64_t disk_copy_differed(const struct disk_copy *c);
 /* Ends the mirror after the guest has stopped writing, when both copies have all writes. Frees c on
  * success. An error means that the other copy isn't complete. The guest's own copy always is. Then
  * call disk_copy_end(). */
 int disk_copy_finish(struct disk_copy *c, char *why, size_t cap);
-/* Gives the copy up: the device becomes `linear` at once. Frees c. */
+/* Gives the copy up: the device becomes `linear` at once, unless it holds. Frees c. */
 void disk_copy_end(struct disk_copy *c);
 
 #endif

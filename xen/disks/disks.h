@@ -21,11 +21,27 @@
 #include "xen/disks/store.h"
 #include "xen/hypervisor.h"
 
+/* Disks that a host mirrors to standbys. It keeps as many standby copies for other hosts. */
+#define DISK_STANDBYS_MAX 64
+
+enum disk_step {
+    /* Makes the mirror of `copy`, which is in sync, hold. On success the standby has synced every
+     * write that the guest was told is done, and no further write is done without it. Only
+     * DISK_STEP_RELEASE and a reboot of the host end that. It may hold after an error, too. */
+    DISK_STEP_HOLD,
+    /* Ends any mirror to a standby, also one of an earlier agent, and lets the writes go on. */
+    DISK_STEP_RELEASE,
+    DISK_STEP_RETIRE,  /* a true copy becomes an old one; VI_ESTATE while a guest uses it */
+    DISK_STEP_PROMOTE, /* cuts the stream of `copy`, and then see disk_store_promote() */
+    DISK_STEP_DISCARD  /* a standby copy becomes an old one */
+};
+
 struct disk_info {
     struct disk_record record; /* record.below: the adopted device or file, or "" */
-    /* path for a guest's configuration; "" for an old copy, which has no device */
+    /* path for a guest's configuration; "" for an old or a standby copy, which has no device */
     char device[DISK_PATH];
     bool busy; /* a guest uses it, or it is being copied */
+    enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
     int64_t since;
 };
@@ -106,6 +122,24 @@ struct disks_ops {
     /* Removes the arriving copy, and ends its serve(). */
     int (*discard)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                    hv_done *done, void *arg);
+
+    /* ---- standby copies; `copy` is the id that the standby has given its copy */
+
+    /* See disk_store_stand_by(). It cuts the stream of another standby copy of the disk. */
+    int (*standby_make)(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                        const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                        void *arg);
+    /* As mirror(), with `signs` from standby_serve(). The caller must cut the streams when nothing
+     * has come over either for some seconds. Both kinds of mirror get VI_ESTATE while the disk
+     * holds. */
+    int (*standby_mirror)(struct disks *s, const struct vi_id *copy, const struct vi_id *id, int fd,
+                          int signs, disks_progress *progress, hv_done *done, void *arg);
+    /* As serve(), until the stream is cut. A copy whose disk fails becomes an old one. */
+    int (*standby_serve)(struct disks *s, const struct vi_id *copy, const struct vi_id *id, int fd,
+                         int signs, hv_done *done, void *arg);
+    /* Steps that name no copy take any id but zero. */
+    int (*standby_step)(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                        enum disk_step step, hv_done *done, void *arg);
 
     /* Ends all operations with VI_ECANCELED and frees s. The devices stay. NULL for the remote
      * implementation, which its client frees. */

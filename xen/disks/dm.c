@@ -125,6 +125,22 @@ int dm_number(const char *path, dev_t *number, char *why, size_t cap)
     return 0;
 }
 
+bool dm_caches(const char *path)
+{
+    char file[80], text[16] = "", why[128];
+    dev_t n;
+    int fd;
+    if (dm_number(path, &n, why, sizeof why))
+        return false;
+    snprintf(file, sizeof file, "/sys/dev/block/%u:%u/queue/write_cache", major(n), minor(n));
+    fd = open(file, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    (void)!read(fd, text, sizeof text - 1);
+    close(fd);
+    return strcmp(text, "write back\n") == 0;
+}
+
 /* ---- disk.h */
 
 int disk_linear(const char *name, const char *below, uint64_t sectors, bool now, char *why,
@@ -193,6 +209,19 @@ int disk_settle(const char *name, uint64_t sectors, char *why, size_t cap)
         return err;
     err = disk_below(name, below, why, cap);
     return err ? err : disk_linear(name, below, sectors, true, why, cap);
+}
+
+int disk_holds(const char *name, enum disk_hold *hold, char *why, size_t cap)
+{
+    struct disk_mirror_status s;
+    char text[256];
+    int err = dm_status(name, true, text, sizeof text, why, cap);
+    *hold = DISK_FREE;
+    if (err || !strstr(text, "handle_errors") || strstr(text, "keep_log"))
+        return err == VI_ENOTFOUND || err == VI_EUNSUPPORTED ? 0 : err;
+    err = dm_status(name, false, text, sizeof text, why, cap);
+    *hold = !err && !disk_mirror_status_parse(&s, text) && s.own_lost ? DISK_OWN_FAILED : DISK_HELD;
+    return err;
 }
 
 int disk_open(const char *name, const char *below, uint64_t sectors, char path[DISK_PATH],

@@ -21,24 +21,23 @@
 #define WRITE_MOST   16 /* regions in one write request */
 #define WINDOW       8  /* requests that may wait for an answer */
 #define STEP         16 /* write requests in one step */
-/* without an answer for this long the stream counts as lost, as for the kernel's nbd */
-#define TIMEOUT_S 10
 
 struct disk_files {
     char path[DISK_PATH];
     uint64_t size, regions, differed;
-    int fd, hashes, file;
+    int fd, file;
     uint64_t handle;
     unsigned open; /* requests without an answer */
     uint8_t *data;
     pthread_mutex_t lock; /* protects what follows */
     uint8_t *marks;
     uint64_t marked;
+    bool unanswered; /* for regions whose marks are cleared */
 };
 
-struct disk_files *disk_files_new(const char *path, uint64_t sectors, int fd, int hashes)
+struct disk_files *disk_files_new(const char *path, uint64_t sectors, int fd, bool standby)
 {
-    const struct timeval wait = {.tv_sec = TIMEOUT_S};
+    const struct timeval wait = {.tv_sec = DISK_PATIENCE_S(standby)};
     struct disk_files *f = calloc(1, sizeof *f);
     if (!f)
         return NULL;
@@ -47,7 +46,6 @@ struct disk_files *disk_files_new(const char *path, uint64_t sectors, int fd, in
     f->size = sectors * 512;
     f->regions = disk_regions(sectors);
     f->fd = fd;
-    f->hashes = hashes;
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait);
     f->file = -1;
@@ -108,6 +106,7 @@ static uint64_t take(struct disk_files *f, uint64_t *first)
     *first = r;
     while (n < WRITE_MOST && r + n < f->regions && is_marked(f, r + n))
         mark(f, r + n++, false);
+    f->unanswered |= n > 0;
     pthread_mutex_unlock(&f->lock);
     return n;
 }
@@ -119,6 +118,15 @@ static uint64_t marked_now(struct disk_files *f)
     n = f->marked;
     pthread_mutex_unlock(&f->lock);
     return n;
+}
+
+bool disk_files_answered(struct disk_files *f)
+{
+    bool all;
+    pthread_mutex_lock(&f->lock);
+    all = !f->marked && !f->unanswered;
+    pthread_mutex_unlock(&f->lock);
+    return all;
 }
 
 /* ---- the stream */
@@ -162,7 +170,12 @@ static bool send_some(struct disk_files *f, unsigned most)
             return false;
         first += n;
     }
-    return answers(f, 0);
+    if (!answers(f, 0))
+        return false;
+    pthread_mutex_lock(&f->lock);
+    f->unanswered = false;
+    pthread_mutex_unlock(&f->lock);
+    return true;
 }
 
 /* ---- files.h */
@@ -172,7 +185,8 @@ static int flush_it(void *arg)
     return disk_files_flush(arg);
 }
 
-int disk_files_begin(struct disk_files *f, const struct disk_compared *told, char *why, size_t cap)
+int disk_files_begin(struct disk_files *f, int hashes, const struct disk_compared *told, char *why,
+                     size_t cap)
 {
     uint8_t *equal = calloc(1, (size_t)(f->regions + 7) / 8);
     int err = equal ? 0 : VI_ENOMEM;
@@ -180,9 +194,8 @@ int disk_files_begin(struct disk_files *f, const struct disk_compared *told, cha
     if (f->file < 0)
         err = VI_ENOTFOUND;
     f->differed = f->regions;
-    if (!err && f->hashes >= 0)
-        err =
-            disk_compare(f->path, f->size / 512, f->hashes, equal, &f->differed, flush_it, f, told);
+    if (!err && hashes >= 0)
+        err = disk_compare(f->path, f->size / 512, hashes, equal, &f->differed, flush_it, f, told);
     if (!err) {
         /* writes since the comparison have marked their regions already */
         pthread_mutex_lock(&f->lock);
@@ -218,13 +231,23 @@ uint64_t disk_files_differed(const struct disk_files *f)
     return f->differed;
 }
 
-int disk_files_finish(struct disk_files *f, char *why, size_t cap)
+static int send_rest(struct disk_files *f, bool last, char *why, size_t cap)
 {
     bool well = true;
     while (well && marked_now(f))
         well = send_some(f, STEP);
-    if (well && !disk_files_flush(f) && ask(f, DISK_DISCONNECT, 0, 0))
+    if (well && !disk_files_flush(f) && (!last || ask(f, DISK_DISCONNECT, 0, 0)))
         return 0;
     snprintf(why, cap, "the other host's copy was lost");
     return VI_EIO;
+}
+
+int disk_files_drain(struct disk_files *f, char *why, size_t cap)
+{
+    return send_rest(f, false, why, cap);
+}
+
+int disk_files_finish(struct disk_files *f, char *why, size_t cap)
+{
+    return send_rest(f, true, why, cap);
 }

@@ -9,20 +9,25 @@
 
 struct disk_files;
 
-/* path is copied; fd and hashes stay the caller's. NULL: out of memory. */
-struct disk_files *disk_files_new(const char *path, uint64_t sectors, int fd, int hashes);
+/* path is copied; fd stays the caller's. NULL: out of memory. */
+struct disk_files *disk_files_new(const char *path, uint64_t sectors, int fd, bool standby);
 void disk_files_free(struct disk_files *f);
 /* Reports a write of len bytes at the offset `at`. May be called from any thread, at any time
  * between new and free. */
 void disk_files_wrote(struct disk_files *f, uint64_t at, size_t len);
+/* Has the other side answered for every write that was reported? From any thread, too. */
+bool disk_files_answered(struct disk_files *f);
 
 /* Call these from one thread that may block. begin compares the file with the other side's hashes,
  * or marks everything if there are none. step sends some of the marked regions, and gives the
  * progress in *s. After an error the stream is unusable. */
-int disk_files_begin(struct disk_files *f, const struct disk_compared *told, char *why, size_t cap);
+int disk_files_begin(struct disk_files *f, int hashes, const struct disk_compared *told, char *why,
+                     size_t cap);
 int disk_files_step(struct disk_files *f, struct disk_mirror_status *s);
 int disk_files_flush(struct disk_files *f);
 uint64_t disk_files_differed(const struct disk_files *f);
+/* Sends all marked regions, and flushes the other side. VI_EIO if that fails. */
+int disk_files_drain(struct disk_files *f, char *why, size_t cap);
 /* Call it when nobody writes to the file any more. Sends the rest, and tells the other side that
  * the copy is complete. VI_EIO if that fails. */
 int disk_files_finish(struct disk_files *f, char *why, size_t cap);

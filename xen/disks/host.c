@@ -143,7 +143,7 @@ void disk_job_later(struct disk_job *j, int err, const char *why)
 static const char *seen_before(const struct disk_host *h, unsigned n, const struct vi_id *id)
 {
     for (unsigned i = 0; i < n; i++)
-        if (vi_id_equal(&h->before[i].record.id, id) && h->before[i].record.kind != DISK_OLD)
+        if (vi_id_equal(&h->before[i].record.id, id))
             return h->before[i].device;
     return "";
 }
@@ -156,9 +156,9 @@ static void look_at_store(struct disk_host *h)
     for (unsigned i = 0; i < n; i++) {
         const struct disk_record *r = disk_store_at(h->store, i);
         char device[DISK_PATH] = "", below[DISK_PATH], why[DISK_WHY] = "";
-        if (r->kind != DISK_OLD)
+        if (disk_kind_has_device(r->kind))
             snprintf(device, sizeof device, "%s", seen_before(h, n_before, &r->id));
-        if (r->kind != DISK_OLD && !device[0] &&
+        if (disk_kind_has_device(r->kind) && !device[0] &&
             disk_store_device(h->store, &r->id, device, below, why, sizeof why)) {
             vi_log(VI_LOG_WARN, "disk", "%s has no device: %s", r->name, why);
             device[0] = '\0';
@@ -221,8 +221,10 @@ static void list_work(struct disk_job *j)
     j->n = n;
     for (unsigned i = 0; i < n; i++) {
         struct disk_info *d = &j->list[i];
+        char why[DISK_WHY];
         d->record = *disk_store_at(h->store, i);
         d->busy = disk_store_used(h->store, &d->record.id);
+        (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
         d->since = disk_store_since(h->store, &d->record.id);
         for (unsigned k = 0; k < h->n_seen; k++) /* only this thread writes it */
             if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
@@ -295,6 +297,19 @@ static void make_work(struct disk_job *j)
                              j->why, sizeof j->why);
 }
 
+void disk_job_make(struct disk_job *j)
+{
+    struct disk_way *w = disk_way_of_standby(j->host, &j->id, true);
+    if (j->sectors == 0 || j->sectors > DISK_SECTORS_MAX)
+        disk_job_later(j, VI_EINVAL, "its size isn't valid");
+    else if (disk_being_made(j->host, &j->id))
+        disk_job_later(j, VI_ESTATE, "it is being made here");
+    else if (w && !vi_id_equal(&w->handover, &j->handover))
+        disk_way_stop_then(w, j, disk_job_make);
+    else
+        disk_job_submit(j, j->work, NULL);
+}
+
 static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                    const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
 {
@@ -305,12 +320,8 @@ static int op_make(struct disks *s, const struct vi_id *handover, const struct v
     snprintf(j->name, sizeof j->name, "%s", name);
     j->sectors = sectors;
     j->base = base;
-    if (sectors == 0 || sectors > DISK_SECTORS_MAX)
-        disk_job_later(j, VI_EINVAL, "its size isn't valid");
-    else if (disk_being_made(j->host, id))
-        disk_job_later(j, VI_ESTATE, "it is being made here");
-    else
-        disk_job_submit(j, make_work, NULL);
+    j->work = make_work;
+    disk_job_make(j);
     return 0;
 }
 
@@ -395,7 +406,8 @@ int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, cha
             d = &h->seen[i];
     if (!d)
         err = VI_ENOTFOUND;
-    else if (d->record.kind == DISK_OLD || (d->record.kind == DISK_ARRIVING && !arriving))
+    else if (!disk_kind_has_device(d->record.kind) ||
+             (d->record.kind == DISK_ARRIVING && !arriving))
         err = VI_ESTATE;
     else if (!d->device[0])
         err = VI_EIO;
@@ -405,7 +417,9 @@ int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, cha
         snprintf(why, cap, "this host has no such disk");
     else if (err)
         snprintf(why, cap, "disk %s %s", d->record.name,
-                 err == VI_EIO                ? "has no device here; the agent's log says why"
+                 err == VI_EIO ? "has no device here; the agent's log says why"
+                 : d->record.kind == DISK_STANDBY
+                     ? "is a standby copy here: its guest is on another host"
                  : d->record.kind == DISK_OLD ? "is an old copy here: its guest has migrated"
                                               : "is still being copied to this host");
     pthread_mutex_unlock(&h->lock);
@@ -533,6 +547,10 @@ static const struct disks_ops ops = {
     .complete = disk_way_complete,
     .own = op_own,
     .discard = op_discard,
+    .standby_make = disk_standby_make,
+    .standby_mirror = disk_way_standby_mirror,
+    .standby_serve = disk_way_standby_serve,
+    .standby_step = disk_standby_step,
     .close = op_close,
 };
 
@@ -573,7 +591,7 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
 }
 
 /* Makes the devices. If an earlier agent has left a mirror, its other end is lost, so it is
- * ended. */
+ * ended. One that holds stays: its standby copy may still count as whole. */
 static void open_devices(struct disk_host *h)
 {
     if (h->files)
@@ -581,8 +599,11 @@ static void open_devices(struct disk_host *h)
     look_at_store(h);
     for (unsigned i = 0; i < h->n_seen && !h->files; i++) {
         char name[DISK_NAME], why[DISK_WHY] = "";
+        enum disk_hold hold;
         disk_device_name(h->seen[i].record.name, name);
-        if (h->seen[i].device[0] && disk_settle(name, h->seen[i].record.sectors, why, sizeof why))
+        if (h->seen[i].device[0] &&
+            (disk_holds(name, &hold, why, sizeof why) ||
+             (hold == DISK_FREE && disk_settle(name, h->seen[i].record.sectors, why, sizeof why))))
             vi_log(VI_LOG_WARN, "disk", "%s: a mirror can't be ended: %s", h->seen[i].record.name,
                    why);
     }

@@ -6,7 +6,7 @@
 
 #include "xen/disks/disks.h"
 
-#define DISK_COPIES_MAX 16 /* mirrors and serves at the same time; one more gets VI_EFULL */
+#define DISK_COPIES_MAX 16 /* migrations' mirrors and serves at once; one more gets VI_EFULL */
 
 struct disk_host_config {
     const char *folder;               /* only root may use it; made if missing */
@@ -21,8 +21,8 @@ struct disk_host_config {
 };
 
 /* Makes the devices of all true copies, which are missing after a boot, and ends mirrors that an
- * earlier agent has left. The loop must run until close() has finished. Returns NULL with a
- * sentence in why if it fails. */
+ * earlier agent has left, unless they hold. The loop must run until close() has finished. Returns
+ * NULL with a sentence in why if it fails. */
 struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg, char *why,
                              size_t cap);
 /* For the hypervisor in the same process: gives the device of a disk. With `arriving`, for a guest
@@ -36,6 +36,11 @@ int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, cha
  * way includes it. Call both from the loop. */
 bool disk_host_named(struct disks *s, const char *name, struct vi_id *id);
 void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len);
+/* For plain files, too: must the writes so far still wait for a standby, before they are done? */
+bool disk_host_waits(struct disks *s, const struct vi_id *id);
+/* A write to a plain file has failed. True: the disk holds, so the writer waits and gets no error.
+ */
+bool disk_host_write_failed(struct disks *s, const struct vi_id *id);
 bool disk_host_find(struct disks *s, const char *device, struct vi_id *id);
 
 #endif

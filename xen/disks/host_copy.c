@@ -10,9 +10,11 @@
  * stream, and then `done` is called. Meanwhile another thread sends the hashes. The result is
  * remembered for complete(), and for a repeated finish().
  *
+ * A standby copy's mirror isn't finished. It is told to hold instead, and runs on.
+ *
  * After a failure the thread takes the copy down and ends. To give a copy up, `stop` is set and
  * both sockets are shut down, which ends whatever the thread is waiting for. The kernel itself
- * fails requests that aren't answered within 10 s. */
+ * fails requests that aren't answered in time. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,11 +24,13 @@
 
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
+#include "xen/disks/internal.h"
 
 #define LOOK_MS 250
 /* Seconds. A mirror in sync sends nothing by itself, and silent streams are taken for dead. */
 #define QUIET_S     10
 #define COMPLETE_MS 30000
+#define WAYS_MAX    (DISK_COPIES_MAX + 2 * DISK_STANDBYS_MAX)
 
 /* ---- the list */
 
@@ -49,6 +53,21 @@ bool disk_way_running(struct disk_host *h, const struct vi_id *id)
 {
     struct disk_way *w = find(h, id);
     return w && w->running;
+}
+
+struct disk_way *disk_way_of_standby(struct disk_host *h, const struct vi_id *id, bool serves)
+{
+    struct disk_way *w = find(h, id);
+    return w && w->running && w->standby && w->serves == serves ? w : NULL;
+}
+
+/* Migrations, mirrors to standbys and standby copies each have places of their own. */
+static bool has_place(const struct disk_way *new)
+{
+    unsigned n = 0;
+    for (const struct disk_way *w = new->host->ways; w; w = w->next)
+        n += w->running && w->standby == new->standby && (!w->standby || w->serves == new->serves);
+    return n < (new->standby ? DISK_STANDBYS_MAX : DISK_COPIES_MAX);
 }
 
 static void close_way(struct disk_way *w)
@@ -119,11 +138,11 @@ static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
     until.tv_sec += until.tv_nsec / 1000000000;
     until.tv_nsec %= 1000000000;
     pthread_mutex_lock(&w->host->lock);
-    if (!w->stop && !w->want_finish && ms)
+    if (!w->stop && !w->want_finish && !w->written && ms)
         pthread_cond_timedwait(&w->wake, &w->host->lock, &until);
     *stop = w->stop;
     *finish = w->want_finish;
-    w->want_finish = false;
+    w->want_finish = w->written = false;
     pthread_mutex_unlock(&w->host->lock);
 }
 
@@ -155,11 +174,31 @@ static int begin(struct mirror *m)
 {
     struct disk_way *w = m->way;
     const struct disk_compared told = {.told = on_compared, .arg = w};
+    bool compares = true;
+    int hashes;
+    if (w->standby && disk_standby_greet(w->fd, w->hashes, w->files || dm_caches(w->path),
+                                         &compares, m->why, sizeof m->why))
+        return VI_EIO;
+    hashes = compares ? w->hashes : -1;
     m->flushed = seconds();
     if (w->files)
-        return disk_files_begin(w->files, &told, m->why, sizeof m->why);
-    return disk_copy_begin(&m->copy, w->device, w->below, w->sectors, w->fd, w->hashes,
+        return disk_files_begin(w->files, hashes, &told, m->why, sizeof m->why);
+    return disk_copy_begin(&m->copy, w->device, w->below, w->sectors, w->fd, hashes, w->standby,
                            w->host->log_folder, &told, m->why, sizeof m->why);
+}
+
+static int keep_alive(struct mirror *m)
+{
+    struct disk_way *w = m->way;
+    char signs[256];
+    if (seconds() - m->flushed < (w->standby ? DISK_QUIET_S : QUIET_S))
+        return 0;
+    m->flushed = seconds();
+    if (w->standby) /* the peer has counted them on their way */
+        (void)recv(w->hashes, signs, sizeof signs, MSG_DONTWAIT);
+    if (w->files)
+        return disk_files_flush(w->files);
+    return w->standby ? disk_copy_ping(m->copy) : disk_copy_flush(m->copy);
 }
 
 static int look(struct mirror *m)
@@ -167,10 +206,8 @@ static int look(struct mirror *m)
     struct disk_way *w = m->way;
     struct disk_mirror_status s;
     int err = w->files ? disk_files_step(w->files, &s) : disk_copy_status(m->copy, &s);
-    if (!err && seconds() - m->flushed >= QUIET_S) {
-        m->flushed = seconds();
-        err = w->files ? disk_files_flush(w->files) : disk_copy_flush(m->copy);
-    }
+    if (!err)
+        err = keep_alive(m);
     if (err)
         snprintf(m->why, sizeof m->why, "the other host's copy was lost");
     else
@@ -193,6 +230,20 @@ static int last_writes(struct mirror *m)
     return err;
 }
 
+static int hold(struct mirror *m)
+{
+    struct disk_way *w = m->way;
+    int err;
+    snprintf(m->why, sizeof m->why, "disk-folder can't be written to");
+    err = w->files ? disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD)
+                   : disk_copy_hold(m->copy, m->why, sizeof m->why);
+    if (!err && w->files)
+        err = disk_files_drain(w->files, m->why, sizeof m->why);
+    if (!err)
+        tell(w, &w->finish_answered);
+    return err;
+}
+
 static void *run_mirror(void *arg)
 {
     struct disk_way *w = arg;
@@ -204,6 +255,8 @@ static void *run_mirror(void *arg)
         if (stop) {
             err = VI_ECANCELED;
             snprintf(m.why, sizeof m.why, "the copy was canceled");
+        } else if (finish && w->standby) {
+            err = hold(&m);
         } else if (finish) {
             /* otherwise the mirror stays as it was until it is taken down */
             over = last_writes(&m) == 0;
@@ -239,9 +292,12 @@ static void *run_serve(void *arg)
     pthread_t hashes;
     uint64_t written = 0;
     char why[DISK_WHY] = "";
-    bool telling = w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;
-    int err = w->hashes >= 0 && !telling ? VI_ENOMEM
-                                         : disk_serve(w->fd, w->path, &written, why, sizeof why);
+    bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;
+    int err = VI_ENOMEM;
+    if (w->standby)
+        err = disk_serve_standby(w->fd, w->hashes, w->path, &w->disk_failed, why, sizeof why);
+    else if (telling || w->hashes < 0)
+        err = disk_serve(w->fd, w->path, &written, why, sizeof why);
     shutdown(w->fd, SHUT_RDWR);
     if (telling) {
         shutdown(w->hashes, SHUT_RDWR);
@@ -303,6 +359,10 @@ static void end_way(struct disk_way *w, int err, const char *why)
     if (err && err != VI_ECANCELED)
         vi_log(VI_LOG_INFO, "disk", "%s: %s ended: %s", w->device[0] ? w->device : "a disk",
                w->serves ? "the copy to this host" : "the copy to the other host", w->result_why);
+    if (w->disk_failed) { /* before a job that waits can make it the true copy */
+        disk_standby_failed(job);
+        job = NULL;
+    }
     answer(&finish, err ? VI_EIO : 0, why); /* the callback may do something that frees w */
     answer(&job, err, why);
     for (; waiting; waiting = next) {
@@ -351,6 +411,8 @@ static void look_at(struct disk_way *w)
         answer(&w->job, 0, "");
     if (answered && finish_err)
         answer(&w->finish, VI_EIO, finish_why);
+    else if (answered && w->standby)
+        answer(&w->finish, 0, "");
     if (ended) {
         pthread_join(w->thread, NULL);
         w->threaded = false;
@@ -360,9 +422,9 @@ static void look_at(struct disk_way *w)
 
 void disk_ways_look(struct disk_host *h)
 {
-    struct disk_way *seen[DISK_COPIES_MAX];
+    struct disk_way *seen[WAYS_MAX];
     unsigned n = 0;
-    for (struct disk_way *w = h->ways; w && n < DISK_COPIES_MAX; w = w->next)
+    for (struct disk_way *w = h->ways; w && n < WAYS_MAX; w = w->next)
         if (w->threaded)
             seen[n++] = w;
     for (unsigned i = 0; i < n;
@@ -372,6 +434,27 @@ void disk_ways_look(struct disk_host *h)
 
 /* ---- the beginning of one */
 
+static int look_up_standby(struct disk_job *j, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+    if (r->kind != DISK_STANDBY || !vi_id_equal(&r->by, &j->handover)) {
+        snprintf(j->why, sizeof j->why, "disk %s: this host doesn't have that standby copy",
+                 r->name);
+        return VI_ESTATE;
+    }
+    disk_device_name(r->name, j->way->device);
+    disk_store_bytes(j->host->store, r, bytes);
+    return (size_t)snprintf(j->way->path, DISK_PATH, "%s", bytes) < DISK_PATH ? 0 : VI_EINVAL;
+}
+
+/* A new mirror would let writes go on that must wait. */
+static bool may_hold(struct disk_job *j)
+{
+    enum disk_hold is;
+    char why[DISK_WHY];
+    return disk_store_holds(j->host->store, &j->id, &is, why, sizeof why) || is != DISK_FREE;
+}
+
 static void look_up(struct disk_job *j)
 {
     struct disk_way *w = j->way;
@@ -380,12 +463,16 @@ static void look_up(struct disk_job *j)
     if (!r) {
         j->err = VI_ENOTFOUND;
         snprintf(j->why, sizeof j->why, "this host has no such disk");
+    } else if (w->serves && w->standby) {
+        j->err = look_up_standby(j, r);
     } else if (w->serves && (r->kind != DISK_ARRIVING || !vi_id_equal(&r->by, &w->handover))) {
         snprintf(j->why, sizeof j->why, "disk %s: this migration hasn't made a copy of it here",
                  r->name);
     } else if (!w->serves && r->kind != DISK_TRUE) {
         snprintf(j->why, sizeof j->why, "disk %s: this host has only an old or unfinished copy",
                  r->name);
+    } else if (may_hold(j)) {
+        snprintf(j->why, sizeof j->why, "disk %s: its writes still wait for a standby", r->name);
     } else {
         w->sectors = r->sectors;
         disk_device_name(r->name, w->device);
@@ -402,7 +489,7 @@ static void looked_up(struct disk_job *j)
         snprintf(j->why, sizeof j->why, "the copy was canceled");
     }
     if (!j->err && w->host->files && !w->serves) {
-        w->files = disk_files_new(w->path, w->sectors, w->fd, w->hashes);
+        w->files = disk_files_new(w->path, w->sectors, w->fd, w->standby);
         j->err = w->files ? 0 : VI_ENOMEM;
     }
     if (!j->err)
@@ -426,6 +513,12 @@ static void wait_for(struct disk_way *w, struct disk_job *j, void (*go)(struct d
     j->go = go;
 }
 
+void disk_way_stop_then(struct disk_way *w, struct disk_job *j, void (*go)(struct disk_job *j))
+{
+    stop(w);
+    wait_for(w, j, go);
+}
+
 static void begin_way(struct disk_job *j)
 {
     struct disk_way *w = j->way, *old = find(j->host, &j->id);
@@ -436,7 +529,7 @@ static void begin_way(struct disk_job *j)
         wait_for(old, j, begin_way);
         return;
     }
-    if ((old && old->running) || h->n_running >= DISK_COPIES_MAX || h->closing) {
+    if ((old && old->running) || !has_place(w) || h->closing) {
         j->way = NULL;
         free_way(w);
         disk_job_later(j,
@@ -444,7 +537,8 @@ static void begin_way(struct disk_job *j)
                        : old && old->running ? VI_ESTATE
                                              : VI_EFULL,
                        old && old->running
-                           ? "another migration is copying it"
+                           ? (old->standby ? "it is being mirrored to a standby"
+                                           : "another migration is copying it")
                            : "this host is copying as many disks as it can; try again later");
         return;
     }
@@ -479,13 +573,15 @@ static struct disk_way *new_way(struct disk_host *h, struct disk_job *j, int fd,
     return w;
 }
 
+enum { SERVES = 1, STANDBY = 2 };
+
 static int start(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
-                 int hashes, bool serves, disks_progress *progress, hv_done *done, void *arg)
+                 int hashes, unsigned how, disks_progress *progress, hv_done *done, void *arg)
 {
     int err;
     struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
     if (j)
-        j->way = new_way((struct disk_host *)s, j, fd, hashes, serves);
+        j->way = new_way((struct disk_host *)s, j, fd, hashes, how & SERVES);
     if (!j || !j->way) {
         close(fd);
         if (hashes >= 0)
@@ -494,6 +590,7 @@ static int start(struct disks *s, const struct vi_id *handover, const struct vi_
             disk_job_later(j, VI_ENOMEM, "out of memory");
         return j ? 0 : err;
     }
+    j->way->standby = how & STANDBY;
     j->progress = progress;
     begin_way(j);
     return 0;
@@ -502,8 +599,15 @@ static int start(struct disks *s, const struct vi_id *handover, const struct vi_
 void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len)
 {
     struct disk_way *w = find((struct disk_host *)s, id);
-    if (w && w->files && !w->serves)
-        disk_files_wrote(w->files, at, len);
+    if (!w || !w->files)
+        return;
+    disk_files_wrote(w->files, at, len);
+    if (!w->standby)
+        return;
+    pthread_mutex_lock(&w->host->lock);
+    w->written = true;
+    pthread_cond_signal(&w->wake);
+    pthread_mutex_unlock(&w->host->lock);
 }
 
 /* ---- disks.h */
@@ -511,25 +615,31 @@ void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_
 int disk_way_mirror(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                     int hashes, disks_progress *progress, hv_done *done, void *arg)
 {
-    return start(s, handover, id, fd, hashes, false, progress, done, arg);
+    return start(s, handover, id, fd, hashes, 0, progress, done, arg);
 }
 
 int disk_way_serve(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                    int hashes, hv_done *done, void *arg)
 {
-    return start(s, handover, id, fd, hashes, true, NULL, done, arg);
+    return start(s, handover, id, fd, hashes, SERVES, NULL, done, arg);
 }
 
-int disk_way_finish(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                    hv_done *done, void *arg)
+int disk_way_standby_mirror(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                            int fd, int signs, disks_progress *progress, hv_done *done, void *arg)
 {
-    int err;
-    struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
-    struct disk_way *w;
-    if (!j)
-        return err;
-    w = of_handover(j->host, handover, id, false);
-    if (!w) {
+    return start(s, copy, id, fd, signs, STANDBY, progress, done, arg);
+}
+
+int disk_way_standby_serve(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                           int fd, int signs, hv_done *done, void *arg)
+{
+    return start(s, copy, id, fd, signs, STANDBY | SERVES, NULL, done, arg);
+}
+
+void disk_way_conclude(struct disk_job *j, bool standby)
+{
+    struct disk_way *w = of_handover(j->host, &j->handover, &j->id, false);
+    if (!w || w->standby != standby) {
         disk_job_later(j, VI_EIO, "it isn't being copied");
     } else if (!w->running) {
         /* result 0: it was finished before */
@@ -543,7 +653,16 @@ int disk_way_finish(struct disks *s, const struct vi_id *handover, const struct 
         pthread_cond_signal(&w->wake);
         pthread_mutex_unlock(&j->host->lock);
     }
-    return 0;
+}
+
+int disk_way_finish(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                    hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
+    if (j)
+        disk_way_conclude(j, false);
+    return err;
 }
 
 static void taken_down(struct disk_job *j)
@@ -562,8 +681,7 @@ int disk_way_unmirror(struct disks *s, const struct vi_id *handover, const struc
         return err;
     w = of_handover(j->host, handover, id, false);
     if (w && w->running) {
-        stop(w);
-        wait_for(w, j, taken_down);
+        disk_way_stop_then(w, j, taken_down);
         return 0;
     }
     if (w)
@@ -637,8 +755,7 @@ void disk_way_end_then(struct disk_job *j, bool alone, void (*go)(struct disk_jo
     if (!w || !w->running || (!alone && !vi_id_equal(&w->handover, &j->handover))) {
         go(j);
     } else if (vi_id_equal(&w->handover, &j->handover)) {
-        stop(w);
-        wait_for(w, j, go);
+        disk_way_stop_then(w, j, go);
     } else {
         disk_job_later(j, VI_ESTATE, "another migration is copying it");
     }

@@ -12,7 +12,7 @@
 #include "xen/images.h"
 
 #define DISK_WHY      256
-#define DISK_JOBS_MAX 256 /* waiting and running operations; one more gets VI_EFULL */
+#define DISK_JOBS_MAX 512 /* waiting and running operations; one more gets VI_EFULL */
 #define ADOPT_MAX     32
 #define ADOPT_PATH    256
 
@@ -34,6 +34,7 @@ struct disk_job {
     char name[DISK_NAME], path[DISK_PATH];
     uint64_t sectors, generation;
     bool base, has_image;
+    enum disk_step step;
     uint8_t hash[HV_HASH_SIZE];
     struct disk_record record; /* create: the new disk's record while it is made */
     struct disk_job *next_making;
@@ -50,7 +51,8 @@ struct disk_job {
 struct disk_way {
     struct disk_way *next;
     struct disk_host *host;
-    bool serves; /* destination's side; otherwise the source's */
+    bool serves;  /* destination's side; otherwise the source's */
+    bool standby; /* of a standby copy, whose id is `handover`; its signs come over `hashes` */
     struct vi_id id, handover;
     int fd, hashes; /* -1: closed */
     bool running, threaded;
@@ -67,8 +69,9 @@ struct disk_way {
     pthread_t thread;
     pthread_cond_t wake;
     /* the rest is protected by the host's lock */
-    bool stop, want_finish;              /* from the loop to the thread */
+    bool stop, want_finish, written;     /* from the loop to the thread */
     bool synced, finish_answered, ended; /* from the thread to the loop */
+    bool disk_failed;                    /* a standby's */
     int err, finish_err;
     char why[DISK_WHY], finish_why[DISK_WHY];
     uint64_t regions, in_sync, differed;
@@ -123,6 +126,9 @@ void disk_job_done(struct disk_job *j);
 void disk_job_later(struct disk_job *j, int err,
                     /* Answers the job with this result in the loop's next iteration. */
                     const char *why);
+/* Has the store's thread make a copy for another host with j->work, once no other standby copy of
+ * the disk is being served. */
+void disk_job_make(struct disk_job *j);
 /* starts a thread that receives no signals */
 int disk_thread(pthread_t *thread, void *(*run)(void *), void *arg);
 
@@ -137,6 +143,16 @@ int disk_way_unmirror(struct disks *s, const struct vi_id *handover, const struc
                       hv_done *done, void *arg);
 int disk_way_complete(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                       hv_done *done, void *arg);
+int disk_way_standby_mirror(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                            int fd, int signs, disks_progress *progress, hv_done *done, void *arg);
+int disk_way_standby_serve(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                           int fd, int signs, hv_done *done, void *arg);
+/* Asks the job's mirror to finish, or to hold if it is a standby's. */
+void disk_way_conclude(struct disk_job *j, bool standby);
+/* Returns the running mirror or serve of a standby copy, or NULL. */
+struct disk_way *disk_way_of_standby(struct disk_host *h, const struct vi_id *id, bool serves);
+/* Ends a running copy, and then calls go. */
+void disk_way_stop_then(struct disk_way *w, struct disk_job *j, void (*go)(struct disk_job *j));
 bool disk_way_running(struct disk_host *h, const struct vi_id *id);
 /* Ends the copy of the disk that the job's handover is making, if there is one, and then calls go.
  * Another handover's copy isn't touched. With `alone` the job then fails with VI_ESTATE. Without it
@@ -147,6 +163,15 @@ void disk_ways_look(struct disk_host *h); /* handles what the copies' threads ha
 void disk_ways_late(struct disk_host *h); /* checks the deadlines of complete() */
 void disk_ways_stop(struct disk_host *h);
 void disk_ways_free(struct disk_host *h);
+
+/* ---- host_standby.c */
+int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                      void *arg);
+int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                      enum disk_step step, hv_done *done, void *arg);
+/* Makes the standby copy of a serve whose disk has failed an old one, and then answers its job. */
+void disk_standby_failed(struct disk_job *j);
 
 /* ---- host_make.c */
 int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,

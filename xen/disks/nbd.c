@@ -5,22 +5,23 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <linux/nbd.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
 #include "xen/disks/internal.h"
 
-#define DEVICES     16 /* devices that the kernel's module has by default */
-#define COMES_UP_MS 20000
-/* without an answer for this long the leg counts as lost, and the guest waits no longer */
-#define TIMEOUT_S 10
+/* Migrations use the devices that the kernel's module has by default, and standby copies those
+ * after them. A broken mirror keeps its device as long as it holds. */
+#define DEVICES      16
+#define MORE_DEVICES 256
+#define COMES_UP_MS  20000
 /* Bytes that may wait to be written to the disk. With more, a slow disk could not answer a flush in
  * time. */
 #define BEHIND_MOST (32 << 20)
@@ -82,6 +83,8 @@ static void *run(void *arg)
 {
     struct nbd *n = arg;
     (void)ioctl(n->fd, NBD_DO_IT); /* returns when the socket or nbd_close() ends it */
+    /* Requests that have no answer yet would wait for their timeout otherwise. */
+    (void)ioctl(n->fd, NBD_CLEAR_SOCK);
     return NULL;
 }
 
@@ -93,18 +96,20 @@ static bool in_use(int number)
 }
 
 /* Takes a free device and gives it our socket. */
-static int take_device(struct nbd *n, int socket, uint64_t sectors)
+static int take_device(struct nbd *n, int socket, uint64_t sectors, bool standby)
 {
-    for (int i = 0; i < DEVICES; i++) {
+    for (int i = standby ? DEVICES : 0; i < DEVICES + (standby ? MORE_DEVICES : 0); i++) {
         if (in_use(i))
             continue;
         snprintf(n->path, sizeof n->path, "/dev/nbd%d", i);
-        n->fd = open(n->path, O_RDWR | O_CLOEXEC);
+        if (access(n->path, F_OK))
+            nbd_add((unsigned)i);
+        n->fd = open(n->path, O_RDWR | O_DIRECT | O_CLOEXEC);
         if (n->fd < 0)
             continue;
         if (!ioctl(n->fd, NBD_SET_BLKSIZE, 512UL) &&
             !ioctl(n->fd, NBD_SET_SIZE_BLOCKS, (unsigned long)sectors) &&
-            !ioctl(n->fd, NBD_SET_TIMEOUT, (unsigned long)TIMEOUT_S) &&
+            !ioctl(n->fd, NBD_SET_TIMEOUT, (unsigned long)DISK_PATIENCE_S(standby)) &&
             !ioctl(n->fd, NBD_SET_FLAGS,
                    (unsigned long)(NBD_FLAG_HAS_FLAGS | NBD_FLAG_SEND_FLUSH)) &&
             !ioctl(n->fd, NBD_SET_SOCK, (unsigned long)socket))
@@ -119,24 +124,26 @@ static int take_device(struct nbd *n, int socket, uint64_t sectors)
  * device before that gives errors. */
 static bool comes_up(const struct nbd *n, uint64_t sectors)
 {
-    const struct timespec pause = {.tv_nsec = 5000000};
+    struct pollfd cut = {.fd = n->socket, .events = POLLRDHUP};
     for (int i = 0; i < COMES_UP_MS / 5; i++) {
         uint64_t bytes = 0;
         if (!ioctl(n->fd, BLKGETSIZE64, &bytes) && bytes == sectors * 512)
             return true;
-        nanosleep(&pause, NULL);
+        if (poll(&cut, 1, 5) > 0) /* it has lost its size again, or is about to */
+            break;
     }
     return false;
 }
 
-int nbd_open(struct nbd **out, int fd, uint64_t sectors, char *why, size_t cap)
+static int connect_device(struct nbd **out, int fd, uint64_t sectors, bool standby, char *why,
+                          size_t cap)
 {
     struct nbd *n = calloc(1, sizeof *n);
     int err = n ? 0 : VI_ENOMEM;
     if (n) {
         n->fd = -1;
         n->socket = fd;
-        err = take_device(n, fd, sectors);
+        err = take_device(n, fd, sectors, standby);
     }
     if (err)
         snprintf(why, cap, "no nbd device is free; load the module nbd");
@@ -152,8 +159,7 @@ int nbd_open(struct nbd **out, int fd, uint64_t sectors, char *why, size_t cap)
     }
     if (!comes_up(n, sectors)) {
         snprintf(why, cap,
-                 "the kernel doesn't set the size of %s; load the module nbd anew (rmmod nbd, "
-                 "modprobe nbd)",
+                 "%s didn't come up: the stream has ended, or the module nbd must be loaded anew",
                  n->path);
         nbd_cut(n);
         nbd_close(n);
@@ -161,6 +167,24 @@ int nbd_open(struct nbd **out, int fd, uint64_t sectors, char *why, size_t cap)
     }
     *out = n;
     return 0;
+}
+
+/* A device looks free until it has come up. A second thread would change its size meanwhile. */
+static pthread_mutex_t choosing = PTHREAD_MUTEX_INITIALIZER;
+
+int nbd_open(struct nbd **out, int fd, uint64_t sectors, bool standby, char *why, size_t cap)
+{
+    int err;
+    pthread_mutex_lock(&choosing);
+    err = connect_device(out, fd, sectors, standby, why, cap);
+    pthread_mutex_unlock(&choosing);
+    return err;
+}
+
+int nbd_ping(struct nbd *n)
+{
+    _Alignas(512) uint8_t sector[512];
+    return disk_read_all_at(n->fd, sector, sizeof sector, 0) ? 0 : VI_EIO;
 }
 
 const char *nbd_path(const struct nbd *n)
@@ -207,6 +231,7 @@ struct server {
     uint64_t size, written, behind;
     bool failed; /* something has failed, so the copy isn't complete, whatever comes next */
     uint8_t *data;
+    struct nbd_watch *watch; /* NULL: a migration */
 };
 
 static bool reply(const struct server *s, const struct disk_request *q, bool well)
@@ -240,6 +265,12 @@ static bool go_behind(struct server *s, uint32_t length)
     return sync_file_range(s->disk, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0;
 }
 
+static void step(struct server *s)
+{
+    if (s->watch)
+        atomic_fetch_add(&s->watch->steps, 1);
+}
+
 /* Returns 1 to continue, 0 when the source has ended the stream, or a vi_err. */
 static int serve_one(struct server *s, char *why, size_t cap)
 {
@@ -253,25 +284,31 @@ static int serve_one(struct server *s, char *why, size_t cap)
         snprintf(why, cap, "the disk's stream has an invalid request");
         return VI_EPROTO;
     }
+    if (q.command == DISK_WRITE && !disk_read_all(s->fd, s->data, q.length))
+        return VI_EIO;
+    step(s);
     switch (q.command) {
     case DISK_DISCONNECT: return 0;
     case DISK_FLUSH: well = fdatasync(s->disk) == 0; break;
     case DISK_WRITE:
-        if (!disk_read_all(s->fd, s->data, q.length))
-            return VI_EIO;
         well = write_at(s, &q) && go_behind(s, q.length);
         s->written += well ? q.length : 0;
         break;
     case DISK_READ: well = disk_read_all_at(s->disk, s->data, q.length, q.offset); break;
     }
     s->failed |= !well;
-    return reply(s, &q, well) ? 1 : VI_EIO;
+    step(s);
+    return reply(s, &q, well) && (well || !s->watch) ? 1 : VI_EIO;
 }
 
-int disk_serve(int fd, const char *path, uint64_t *written, char *why, size_t cap)
+int nbd_serve(int fd, const char *path, struct nbd_watch *watch, uint64_t *written, char *why,
+              size_t cap)
 {
-    struct server s = {
-        .fd = fd, .disk = open(path, O_RDWR | O_CLOEXEC), .data = malloc(DISK_IO_MAX)};
+    struct server s = {.fd = fd,
+                       .disk =
+                           open(path, O_RDWR | O_CLOEXEC | (watch && watch->sync ? O_DSYNC : 0)),
+                       .watch = watch,
+                       .data = malloc(DISK_IO_MAX)};
     uint64_t sectors = 0;
     int err = s.disk < 0 || disk_sectors(path, &sectors) ? VI_ENOTFOUND : s.data ? 1 : VI_ENOMEM;
     s.size = sectors * 512;
@@ -279,13 +316,12 @@ int disk_serve(int fd, const char *path, uint64_t *written, char *why, size_t ca
         snprintf(why, cap, "%s: can't receive the disk here", path);
     while (err == 1)
         err = serve_one(&s, why, cap);
-    if (s.disk >= 0 && fsync(s.disk) && !err) {
-        snprintf(why, cap, "%s: %s", path, strerror(errno));
-        err = VI_EIO;
-    }
+    s.failed |= s.disk >= 0 && fsync(s.disk);
+    if (watch)
+        watch->failed = s.failed;
     /* The kernel reports a write that failed after it was answered only once, in the next flush. So
      * an earlier failure still counts here. */
-    if (s.failed && !err) {
+    if (s.failed && (!err || watch)) {
         snprintf(why, cap, "%s: some of the disk's blocks could not be written or read", path);
         err = VI_EIO;
     }
@@ -297,4 +333,9 @@ int disk_serve(int fd, const char *path, uint64_t *written, char *why, size_t ca
     free(s.data);
     *written = s.written;
     return err;
+}
+
+int disk_serve(int fd, const char *path, uint64_t *written, char *why, size_t cap)
+{
+    return nbd_serve(fd, path, NULL, written, why, cap);
 }

@@ -8,7 +8,17 @@
 
 #define HEAD "violin disk 1"
 
-static const char *const kinds[] = {"true", "arriving", "old"};
+static const char *const kinds[] = {"true", "arriving", "old", "standby"};
+
+const char *disk_kind_name(enum disk_kind kind)
+{
+    return kinds[kind];
+}
+
+bool disk_kind_has_device(enum disk_kind kind)
+{
+    return kind == DISK_TRUE || kind == DISK_ARRIVING;
+}
 
 bool disk_name_ok(const char *name)
 {
@@ -41,7 +51,7 @@ static bool path_ok(const char *path)
 
 static bool sensible(const struct disk_record *r)
 {
-    return disk_name_ok(r->name) && !vi_id_is_zero(&r->id) && (unsigned)r->kind <= DISK_OLD &&
+    return disk_name_ok(r->name) && !vi_id_is_zero(&r->id) && (unsigned)r->kind <= DISK_STANDBY &&
            r->sectors > 0 && r->sectors <= DISK_SECTORS_MAX && r->generation > 0 &&
            path_ok(r->below) && (r->kind == DISK_TRUE || !vi_id_is_zero(&r->by));
 }

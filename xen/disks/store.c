@@ -366,6 +366,8 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     char name[DISK_NAME], bytes[DISK_PATH * 2];
     bool file;
     int err;
+    if (r && r->kind == DISK_STANDBY)
+        return said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
     if (!r || r->kind == DISK_OLD) {
         snprintf(why, cap,
                  r ? "disk %s is an old copy here: its guest has migrated"
@@ -410,7 +412,8 @@ static int release(const struct disk_store *s, const struct disk_record *r, char
     bool known;
     disk_store_bytes(s, r, bytes);
     if (s->plain)
-        return locked(bytes) ? said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
+        return locked(bytes) ? said(why, cap, VI_ESTATE, r, "a guest still uses it")
+                             : disk_store_set_file_hold(s, &r->id, DISK_FREE);
     disk_device_name(r->name, name);
     err = disk_below(name, below, why, cap);
     if (err == VI_ENOTFOUND || err == VI_EUNSUPPORTED)
@@ -526,12 +529,16 @@ static bool is_made(const struct disk_store *s, const struct file *f, uint64_t s
            (uint64_t)st.st_size == sectors * 512;
 }
 
-int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                    const char *name, uint64_t sectors, bool base, char *why, size_t cap)
+/* Makes a copy that another host will fill. `as` has its id, kind, size, generation and maker. */
+static int make(struct disk_store *s, const struct disk_record *as, const char *name, bool base,
+                char *why, size_t cap)
 {
+    const struct vi_id *id = &as->id;
+    uint64_t sectors = as->sectors;
     const struct disk_record *there = disk_store_find(s, id);
     struct disk_record r;
     struct file f = file_of(id, ".img");
+    bool again = there && there->kind == as->kind && vi_id_equal(&there->by, &as->by);
     int err;
     memset(&r, 0, sizeof r);
     if (there)
@@ -539,12 +546,12 @@ int disk_store_make(struct disk_store *s, const struct vi_id *handover, const st
     snprintf(r.name, sizeof r.name, "%s", there ? there->name : disk_name_ok(name) ? name : "disk");
     if (there && there->kind == DISK_TRUE)
         return said(why, cap, VI_EEXIST, &r, "this host already has the disk that is in use");
-    if (there && there->kind == DISK_ARRIVING && !vi_id_equal(&there->by, handover))
+    if (there && there->kind == DISK_ARRIVING && !again)
         return said(why, cap, VI_ESTATE, &r, "another migration is bringing it here");
     if ((base || (there && there->below[0])) && (!there || there->sectors != sectors))
         return said(why, cap, VI_EINVAL, &r, "the old copy here is gone or has another size");
-    if (there && there->kind == DISK_ARRIVING && (r.below[0] || is_made(s, &f, sectors)))
-        return 0; /* this handover has made it before */
+    if (again && (r.below[0] || is_made(s, &f, sectors)))
+        return 0;
     if (there && there->kind == DISK_OLD && (err = release(s, there, why, cap)) != 0)
         return err; /* its guest has migrated, but is still here */
     if (!there && named(s, r.name))
@@ -555,14 +562,22 @@ int disk_store_make(struct disk_store *s, const struct vi_id *handover, const st
     if (!there && named(s, r.name))
         return said(why, cap, VI_EEXIST, &r, "a disk with this name or id exists already");
     r.id = *id;
-    r.by = *handover;
-    r.kind = DISK_ARRIVING;
+    r.by = as->by;
+    r.kind = as->kind;
     r.sectors = sectors;
-    r.generation = 1;
+    r.generation = as->generation;
     err = put(s, &r, why, cap);
     if (!err && !base && !r.below[0])
         err = allocate(s, &r, why, cap);
     return err;
+}
+
+int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
+                    const char *name, uint64_t sectors, bool base, char *why, size_t cap)
+{
+    const struct disk_record as = {
+        .id = *id, .kind = DISK_ARRIVING, .sectors = sectors, .generation = 1, .by = *handover};
+    return make(s, &as, name, base, why, cap);
 }
 
 int disk_store_own(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -570,7 +585,7 @@ int disk_store_own(struct disk_store *s, const struct vi_id *handover, const str
 {
     const struct disk_record *there = disk_store_find(s, id);
     struct disk_record r;
-    if (!there || !vi_id_equal(&there->by, handover) || there->kind == DISK_OLD) {
+    if (!there || !vi_id_equal(&there->by, handover) || !disk_kind_has_device(there->kind)) {
         snprintf(why, cap, "this migration has brought no such disk");
         return VI_ENOTFOUND;
     }
@@ -604,10 +619,131 @@ int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const
 {
     const struct disk_record *r = disk_store_find(s, id);
     int err;
-    if (!r || r->kind == DISK_OLD || !vi_id_equal(&r->by, handover))
+    if (!r || !disk_kind_has_device(r->kind) || !vi_id_equal(&r->by, handover))
         return 0;
     err = release(s, r, why, cap);
     if (!err)
         forget(s, r);
     return err;
+}
+
+/* ---- for standby copies */
+
+static bool has_bytes(const struct disk_store *s, const struct disk_record *r)
+{
+    struct file f = file_of(&r->id, ".img");
+    return r->below[0] || is_made(s, &f, r->sectors);
+}
+
+int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
+                        const char *name, uint64_t sectors, uint64_t generation, char *why,
+                        size_t cap)
+{
+    const struct disk_record as = {
+        .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
+    const struct disk_record *r = disk_store_find(s, id);
+    int err = make(s, &as, name, r && r->sectors == sectors && has_bytes(s, r), why, cap);
+    r = disk_store_find(s, id);
+    if (err && r && r->kind == DISK_STANDBY && !has_bytes(s, r))
+        forget(s, r);
+    return err;
+}
+
+static bool synced(const struct disk_store *s, const struct disk_record *r)
+{
+    char path[DISK_PATH * 2];
+    bool well;
+    int fd;
+    disk_store_bytes(s, r, path);
+    fd = open(path, O_RDONLY | O_CLOEXEC);
+    well = fd >= 0 && fsync(fd) == 0;
+    if (fd >= 0)
+        close(fd);
+    return well;
+}
+
+int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
+                       char *why, size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, id);
+    struct disk_record r;
+    if (there && there->kind == DISK_TRUE)
+        return 0;
+    if (!there || there->kind != DISK_STANDBY || !vi_id_equal(&there->by, copy)) {
+        snprintf(why, cap, "this host doesn't have that standby copy of the disk");
+        return VI_ENOTFOUND;
+    }
+    r = *there;
+    if (!has_bytes(s, &r) || !synced(s, &r))
+        return said(why, cap, VI_EIO, &r, "its standby copy is damaged, or can't be synced");
+    r.kind = DISK_TRUE;
+    r.generation++;
+    return put(s, &r, why, cap);
+}
+
+int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,
+                      size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, id);
+    struct disk_record r;
+    int err;
+    if (!there || (there->kind != from && there->kind != DISK_OLD))
+        return 0;
+    r = *there;
+    r.kind = DISK_OLD;
+    if (from == DISK_TRUE) /* no handover took it away, and an old copy needs an id here */
+        r.by = *id;
+    err = there->kind == from ? put(s, &r, why, cap) : 0;
+    return err || from != DISK_TRUE ? err : release(s, &r, why, cap);
+}
+
+/* The file is empty, unless the disk has failed. */
+enum disk_hold disk_store_file_hold(const struct disk_store *s, const struct vi_id *id)
+{
+    struct file f = file_of(id, ".held");
+    struct stat st;
+    if (fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
+        return errno == ENOENT ? DISK_FREE : DISK_HELD;
+    return st.st_size ? DISK_OWN_FAILED : DISK_HELD;
+}
+
+int disk_store_set_file_hold(const struct disk_store *s, const struct vi_id *id,
+                             enum disk_hold hold)
+{
+    struct file f = file_of(id, ".held");
+    int fd, err;
+    if (hold == DISK_FREE)
+        return unlinkat(s->fd, f.name, 0) && errno != ENOENT ? VI_EIO : 0;
+    fd = openat(s->fd, f.name, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0)
+        return VI_EIO;
+    err = hold == DISK_OWN_FAILED && ftruncate(fd, 1) ? VI_EIO : 0;
+    close(fd);
+    return err;
+}
+
+int disk_store_holds(struct disk_store *s, const struct vi_id *id, enum disk_hold *hold, char *why,
+                     size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, id);
+    char name[DISK_NAME];
+    *hold = r && s->plain ? disk_store_file_hold(s, id) : DISK_FREE;
+    if (!r || s->plain)
+        return 0;
+    disk_device_name(r->name, name);
+    return disk_holds(name, hold, why, cap);
+}
+
+int disk_store_unhold(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, id);
+    char name[DISK_NAME];
+    enum disk_hold hold;
+    int err = disk_store_holds(s, id, &hold, why, cap);
+    if (err || hold == DISK_FREE)
+        return err;
+    if (s->plain)
+        return disk_store_set_file_hold(s, id, DISK_FREE);
+    disk_device_name(r->name, name);
+    return disk_settle(name, r->sectors, why, cap);
 }

@@ -21,7 +21,9 @@ enum disk_kind {
     DISK_ARRIVING, /* being made by a handover; not usable yet */
     /* Left by a handover at the source. No guest starts from it. It saves copying when the guest
      * comes back, and is removed when room is needed. */
-    DISK_OLD
+    DISK_OLD,
+    /* Follows the true copy on another host. It has no device, and keeps its room. */
+    DISK_STANDBY
 };
 
 struct disk_record {
@@ -31,7 +33,7 @@ struct disk_record {
     enum disk_kind kind;
     uint64_t sectors, generation;
     /* The handover that made this copy, or that took the guest away from it. Zero: an operator made
-     * the disk here. */
+     * the disk here. A standby copy has its own id here, and keeps it when its kind changes. */
     struct vi_id by;
     /* The adopted block device or raw file. "": the bytes are in a file of the folder. */
     char below[DISK_PATH];
@@ -42,6 +44,9 @@ struct disk_record {
 int disk_record_encode(const struct disk_record *r, char *out, size_t cap);
 int disk_record_decode(struct disk_record *r, const char *text, size_t len);
 bool disk_name_ok(const char *name);
+/* "true", "arriving", "old" or "standby" */
+const char *disk_kind_name(enum disk_kind kind);
+bool disk_kind_has_device(enum disk_kind kind);
 /* The device mapper's name for the disk's device, as disk_copy_begin() wants it. */
 void disk_device_name(const char *name, char out[DISK_NAME]);
 
@@ -70,7 +75,7 @@ void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
                       char path[DISK_PATH * 2]);
 
 /* Gives the path of a copy's device, and of what is below it. The device is made if it is missing,
- * as after a boot. VI_ESTATE for an old copy. */
+ * as after a boot. VI_ESTATE for an old or a standby copy. */
 int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DISK_PATH],
                       char below[DISK_PATH], char *why, size_t cap);
 
@@ -91,8 +96,8 @@ int disk_store_adopt(struct disk_store *s, const struct vi_id *id, const char *n
 int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
 
 /* For handovers: HANDOVER_OP_MAKE, OWN, RETIRE and DISCARD. make makes an arriving copy, with
- * `base` from the old copy that is here. own makes an arriving copy the true one, retire makes the
- * true copy an old one, and discard removes an arriving copy. */
+ * `base` from the old or standby copy that is here. own makes an arriving copy the true one, retire
+ * makes the true copy an old one, and discard removes an arriving copy. */
 int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                     const char *name, uint64_t sectors, bool base, char *why, size_t cap);
 int disk_store_own(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -101,5 +106,26 @@ int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const 
                       uint64_t generation, char *why, size_t cap);
 int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                        char *why, size_t cap);
+
+/* For standby copies. stand_by makes the standby copy `copy`, from the old or standby copy that is
+ * here, if any. promote syncs that copy and makes it the true one, unless the true one is here.
+ * demote makes an old copy of one of the kind `from`, and leaves any other alone. */
+int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
+                        const char *name, uint64_t sectors, uint64_t generation, char *why,
+                        size_t cap);
+int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
+                       char *why, size_t cap);
+int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,
+                      size_t cap);
+
+/* Do the disk's writes wait for a standby? unhold lets them go on without it. */
+int disk_store_holds(struct disk_store *s, const struct vi_id *id, enum disk_hold *hold, char *why,
+                     size_t cap);
+int disk_store_unhold(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
+/* Plain files have no table in the kernel, so a file in the folder says whether they hold. Any
+ * thread may read and set it at any time. */
+enum disk_hold disk_store_file_hold(const struct disk_store *s, const struct vi_id *id);
+int disk_store_set_file_hold(const struct disk_store *s, const struct vi_id *id,
+                             enum disk_hold hold);
 
 #endif

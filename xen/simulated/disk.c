@@ -5,7 +5,10 @@
  * rest follows from these. For each block a table has the number of the latest write, and of the
  * one that was begun last. The latter is saved before the block is written. So if the process is
  * killed in between, the block may have either of the two. The table is a file beside the guest's,
- * UUID.DISK.writes. */
+ * UUID.DISK.writes.
+ *
+ * Writes to a disk that holds stay begun until its standby has them, and the guest begins no more
+ * meanwhile. So the table says exactly which writes the guest was told are done. */
 #include "xen/simulated/internal.h"
 
 #include <errno.h>
@@ -34,6 +37,7 @@ struct sim_disk {
     int fd, table_fd;
     uint32_t blocks, number;
     unsigned errors;
+    bool waits; /* for writes that are begun */
     double due; /* writes that are due, with a fraction */
     struct entry *table;
 };
@@ -78,7 +82,7 @@ static bool save_table(const struct sim_disk *d)
     return pwrite(d->table_fd, d->table, size, 0) == (ssize_t)size;
 }
 
-/* Finds out whether an interrupted write has reached the disk. */
+/* Finds out whether an interrupted write has reached the disk. If so, it still waits. */
 static void settle(struct sim_disk *d, uint32_t block)
 {
     struct entry *e = &d->table[block];
@@ -86,7 +90,7 @@ static void settle(struct sim_disk *d, uint32_t block)
     if (e->done == e->intended)
         return;
     if (read_block(d, block, data) && block_is(d, block, e->intended, data))
-        e->done = e->intended;
+        d->waits = true;
     else
         e->intended = e->done;
     save_entry(d, block);
@@ -124,7 +128,7 @@ static bool fill_table(struct sim_disk *d, const struct sim_written *written)
         d->table[b].done = d->table[b].intended = written->numbers[b];
     for (uint32_t b = 0; b < d->blocks; b++) {
         settle(d, b);
-        d->number = d->table[b].done > d->number ? d->table[b].done : d->number;
+        d->number = d->table[b].intended > d->number ? d->table[b].intended : d->number;
     }
     return save_table(d);
 }
@@ -246,22 +250,45 @@ void sim_disks_close_all(struct sim *s)
 
 /* ---- writing */
 
+static void write_done(struct sim_disk *d, uint32_t block)
+{
+    d->table[block].done = d->table[block].intended;
+    if (!save_entry(d, block))
+        d->errors++;
+}
+
+static bool still_waits(struct sim *s, struct sim_disk *d)
+{
+    if (!d->waits || disk_host_waits(s->disks, &d->id))
+        return d->waits;
+    for (uint32_t b = 0; b < d->blocks; b++)
+        if (d->table[b].done != d->table[b].intended)
+            write_done(d, b);
+    d->waits = false;
+    return false;
+}
+
 static void write_one(struct sim *s, struct sim_disk *d)
 {
     uint32_t block = vi_rng_below(&s->rng, d->blocks);
     uint64_t data[WORDS];
+    if (d->table[block].done != d->table[block].intended)
+        return;
     d->table[block].intended = ++d->number;
     fill(data, &d->id, block, d->number);
     if (!save_entry(d, block) ||
         pwrite(d->fd, data, SIM_BLOCK, (off_t)block * SIM_BLOCK) != SIM_BLOCK) {
-        d->errors++;
+        if (disk_host_write_failed(s->disks, &d->id))
+            d->waits = true;
+        else
+            d->errors++;
         settle(d, block);
         return;
     }
     disk_host_wrote(s->disks, &d->id, (uint64_t)block * SIM_BLOCK, SIM_BLOCK);
-    d->table[block].done = d->number;
-    if (!save_entry(d, block))
-        d->errors++;
+    d->waits = d->waits || disk_host_waits(s->disks, &d->id);
+    if (!d->waits)
+        write_done(d, block);
 }
 
 void sim_disks_write(struct sim *s)
@@ -271,7 +298,8 @@ void sim_disks_write(struct sim *s)
     s->wrote_at = now;
     for (struct sim_disk *d = s->open_disks; d; d = d->next) {
         struct sim_guest *g = sim_model_by_uuid(s->model, &d->guest);
-        if (!g || g->state != HV_RUNNING || !g->cfg.load.writes || !d->blocks) {
+        if (!g || g->state != HV_RUNNING || still_waits(s, d) || !g->cfg.load.writes ||
+            !d->blocks) {
             d->due = 0;
             continue;
         }
@@ -295,9 +323,9 @@ void sim_disks_verify(struct sim *s, const struct vi_id *guest, unsigned *blocks
             continue;
         *errors += d->errors;
         for (uint32_t b = 0; b < d->blocks; b++) {
-            uint32_t number = d->table[b].done;
+            uint32_t number = d->table[b].intended;
             bool got = read_block(d, b, data);
-            *blocks += number > 0;
+            *blocks += d->table[b].done > 0;
             /* a block that the guest hasn't written may have anything except another place's
              * block */
             *bad +=
@@ -313,7 +341,7 @@ size_t sim_disk_table(struct sim *s, const struct sim_guest *g, unsigned i, uint
             continue;
         for (uint32_t b = 0; b < d->blocks; b++)
             for (unsigned k = 0; k < 4; k++)
-                out[b * 4 + k] = (uint8_t)(d->table[b].done >> 8 * k);
+                out[b * 4 + k] = (uint8_t)(d->table[b].intended >> 8 * k);
         return (size_t)d->blocks * 4;
     }
     return 0;

@@ -177,8 +177,8 @@ static void copy(struct host *from, struct host *to, bool told, struct line *l, 
         pthread_create(&t.thread, NULL, tell, &t);
     }
     pthread_create(&s.thread, NULL, serve, &s);
-    err = disk_copy_begin(&c, from->dm, from->loop, from->sectors, l->here, hashes[0], "/tmp", NULL,
-                          o->why, sizeof o->why);
+    err = disk_copy_begin(&c, from->dm, from->loop, from->sectors, l->here, hashes[0], false,
+                          "/tmp", NULL, o->why, sizeof o->why);
     while (!err && !st.whole && now() - began < give_up) {
         nap(0.2);
         err = disk_copy_status(c, &st);

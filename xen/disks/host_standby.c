@@ -1,0 +1,114 @@
+/* The agent's operations on standby copies, other than moving their bytes. See disks.h. */
+#include <stdio.h>
+
+#include "peer/base/log.h"
+#include "xen/disks/host_internal.h"
+
+static unsigned other_copies(const struct disk_job *j)
+{
+    const struct disk_record *r;
+    unsigned n = 0;
+    for (unsigned i = 0; (r = disk_store_at(j->host->store, i)); i++)
+        n += r->kind == DISK_STANDBY && !vi_id_equal(&r->id, &j->id);
+    return n;
+}
+
+static void make_work(struct disk_job *j)
+{
+    if (other_copies(j) < DISK_STANDBYS_MAX) {
+        j->err = disk_store_stand_by(j->host->store, &j->handover, &j->id, j->name, j->sectors,
+                                     j->generation, j->why, sizeof j->why);
+        return;
+    }
+    j->err = VI_EFULL;
+    snprintf(j->why, sizeof j->why, "this host has %d standby copies already, which is the limit",
+             DISK_STANDBYS_MAX);
+}
+
+int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                      void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, copy, id, done, arg, &err);
+    if (!j)
+        return err;
+    j->work = make_work;
+    j->generation = generation;
+    j->sectors = sectors;
+    snprintf(j->name, sizeof j->name, "%s", name);
+    disk_job_make(j);
+    return 0;
+}
+
+static void step_work(struct disk_job *j)
+{
+    struct disk_store *s = j->host->store;
+    if (j->step == DISK_STEP_RELEASE)
+        j->err = disk_store_unhold(s, &j->id, j->why, sizeof j->why);
+    else if (j->step == DISK_STEP_PROMOTE)
+        j->err = disk_store_promote(s, &j->handover, &j->id, j->why, sizeof j->why);
+    else
+        j->err =
+            disk_store_demote(s, &j->id, j->step == DISK_STEP_RETIRE ? DISK_TRUE : DISK_STANDBY,
+                              j->why, sizeof j->why);
+}
+
+/* Looks again after a stream has ended, because another one may have waited for that, too. */
+static void cut_and_step(struct disk_job *j)
+{
+    bool promotes = j->step == DISK_STEP_PROMOTE;
+    struct disk_way *w =
+        disk_way_of_standby(j->host, &j->id, promotes || j->step == DISK_STEP_DISCARD);
+    if (w && (!promotes || vi_id_equal(&w->handover, &j->handover)))
+        disk_way_stop_then(w, j, cut_and_step);
+    else
+        disk_job_submit(j, step_work, NULL);
+}
+
+int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                      enum disk_step step, hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, copy, id, done, arg, &err);
+    if (!j)
+        return err;
+    j->step = step;
+    if (step == DISK_STEP_HOLD)
+        disk_way_conclude(j, true);
+    else
+        cut_and_step(j);
+    return 0;
+}
+
+static void failed_work(struct disk_job *j)
+{
+    if (disk_store_demote(j->host->store, &j->id, DISK_STANDBY, j->why, sizeof j->why))
+        vi_log(VI_LOG_ERROR, "disk", "a standby copy that has failed can't be given up: %s",
+               j->why);
+    j->err = VI_EIO;
+    snprintf(j->why, sizeof j->why, "the disk below the standby copy has failed");
+}
+
+void disk_standby_failed(struct disk_job *j)
+{
+    disk_job_submit(j, failed_work, NULL);
+}
+
+/* ---- plain files */
+
+bool disk_host_waits(struct disks *s, const struct vi_id *id)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    struct disk_way *w = disk_way_of_standby(h, id, false);
+    enum disk_hold hold = disk_store_file_hold(h->store, id);
+    return hold == DISK_OWN_FAILED ||
+           (hold == DISK_HELD && !(w && w->files && disk_files_answered(w->files)));
+}
+
+bool disk_host_write_failed(struct disks *s, const struct vi_id *id)
+{
+    const struct disk_store *store = ((struct disk_host *)s)->store;
+    return disk_store_file_hold(store, id) != DISK_FREE &&
+           !disk_store_set_file_hold(store, id, DISK_OWN_FAILED);
+}

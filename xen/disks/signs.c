@@ -1,0 +1,90 @@
+/* What the two ends of a standby copy's mirror say beside nbd's requests. See disk.h.
+ *
+ * Each begins with one byte. The standby's signs of life have a stream and a thread of their own,
+ * so that they go on while a slow disk keeps the server from answering. */
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/thread.h"
+#include "xen/disks/internal.h"
+
+#define SIGN_MS 1000
+
+static bool say(int fd, bool yes)
+{
+    uint8_t byte = yes;
+    return disk_write_all(fd, &byte, 1);
+}
+
+static bool hear(int fd, bool *yes)
+{
+    uint8_t byte = 0;
+    bool well = disk_read_all(fd, &byte, 1) && byte <= 1;
+    *yes = byte == 1;
+    return well;
+}
+
+int disk_standby_greet(int fd, int signs, bool cached, bool *hashes, char *why, size_t cap)
+{
+    if (say(fd, !cached) && hear(signs, hashes))
+        return 0;
+    snprintf(why, cap, "the standby didn't accept the mirror");
+    return VI_EIO;
+}
+
+struct signs {
+    int fd;
+    const char *path;
+    struct nbd_watch watch;
+};
+
+/* A file that was only allocated is copied faster as a whole. A wrong answer only costs time. */
+static bool has_data(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool has = fd >= 0 && (lseek(fd, 0, SEEK_DATA) >= 0 || errno != ENXIO);
+    if (fd >= 0)
+        close(fd);
+    return has;
+}
+
+static void *run_signs(void *arg)
+{
+    struct signs *s = arg;
+    struct pollfd ended = {.fd = s->fd};
+    char why[128];
+    unsigned before = 0;
+    bool base = has_data(s->path),
+         well = say(s->fd, base) && !(base && disk_tell_hashes(s->fd, s->path, why, sizeof why));
+    while (well && poll(&ended, 1, SIGN_MS) <= 0) {
+        unsigned steps = atomic_load(&s->watch.steps);
+        if (steps != before || steps % 2)
+            well = say(s->fd, true);
+        before = steps;
+    }
+    shutdown(s->fd, SHUT_RDWR);
+    return NULL;
+}
+
+int disk_serve_standby(int fd, int signs, const char *path, bool *failed, char *why, size_t cap)
+{
+    struct signs s = {.fd = signs, .path = path};
+    pthread_t thread;
+    uint64_t written;
+    int err = hear(fd, &s.watch.sync) ? vi_thread_start(&thread, run_signs, &s) : VI_EIO;
+    *failed = false;
+    if (err) {
+        snprintf(why, cap, "the mirror didn't begin: %s", vi_strerror(err));
+        return err;
+    }
+    err = nbd_serve(fd, path, &s.watch, &written, why, cap);
+    shutdown(signs, SHUT_RDWR);
+    pthread_join(thread, NULL);
+    *failed = s.watch.failed;
+    return err;
+}
