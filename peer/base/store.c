@@ -262,6 +262,16 @@ void store_close(struct store *s)
     free(s);
 }
 
+static bool forget_life(const char *path)
+{
+    sqlite3 *db;
+    bool ok =
+        sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK &&
+        sqlite3_exec(db, "DELETE FROM meta WHERE name = 'n.life'", NULL, NULL, NULL) == SQLITE_OK;
+    sqlite3_close(db);
+    return ok;
+}
+
 int store_copy(struct store *s, const char *to)
 {
     sqlite3_stmt *st = prepare(s, "VACUUM INTO ?");
@@ -271,7 +281,33 @@ int store_copy(struct store *s, const char *to)
     sqlite3_bind_text(st, 1, to, -1, SQLITE_STATIC);
     r = sqlite3_step(st);
     sqlite3_finalize(st);
-    return r == SQLITE_DONE ? 0 : failed(s, "can't be copied");
+    return r == SQLITE_DONE && forget_life(to) ? 0 : failed(s, "can't be copied");
+}
+
+uint64_t store_life(struct store *s)
+{
+    int64_t life = store_number(s, "life", 0);
+    if (!life) {
+        randombytes_buf(&life, sizeof life);
+        life |= 1;
+        (void)store_set_number(s, "life",
+                               life); /* else the next start has another, which is safe */
+    }
+    return (uint64_t)life;
+}
+
+int store_begin(struct store *s)
+{
+    return finish_write(s, prepare(s, "BEGIN IMMEDIATE"));
+}
+
+int store_end(struct store *s, int err)
+{
+    if (!err)
+        err = finish_write(s, prepare(s, "COMMIT"));
+    if (err)
+        sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL);
+    return err;
 }
 
 void store_journal_id(const struct store *s, struct vi_id *id)

@@ -31,6 +31,14 @@ int store_copy(struct store *s, const char *to);
 /* A random id that is made with the database. It tells a journal that was lost from one that is
  * empty. */
 void store_journal_id(const struct store *s, struct vi_id *id);
+/* A random number, not 0, that stays as long as the database forgets nothing. A copy gets another
+ * one when it is used, since it lacks what was stored after it was made. */
+uint64_t store_life(struct store *s);
+
+/* The changes between these two reach the disk together, with one sync. If `err` isn't 0, none
+ * does, and store_end() returns it. Call store_end() also if store_begin() has failed. */
+int store_begin(struct store *s);
+int store_end(struct store *s, int err);
 
 /* ---- the handover journal: records of one handover in the order they were written ---- */
 int store_journal_put(struct store *s, const struct vi_id *handover, const void *record,
@@ -61,6 +69,9 @@ enum store_kind {
     STORE_MAKING = 31,          /* an environment whose guests are being made */
     STORE_LEFT_DISK = 32,       /* the environment of an old copy of such a guest's disk */
     STORE_MOVED = 33,           /* a guest that Violin has migrated: peer/power/moved.h */
+    STORE_REGISTER = 40,        /* that this host witnesses: policy/survive/wire.h */
+    STORE_STAKE = 41,           /* this host's part in a protected guest: the same */
+    STORE_RECIPE = 42,          /* what that guest is started from: peer/protect/recipe.h */
     STORE_FEDERATION = 20,      /* a domain that ours is or was federated with */
     STORE_FEDERATION_VIEW = 21, /* where to reach that domain */
     STORE_FEDERATION_KEYS = 22, /* what that domain said about its keys */

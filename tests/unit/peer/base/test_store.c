@@ -434,11 +434,52 @@ static void test_history_age(void **unused)
     store_close(s);
 }
 
+static void test_together(void **unused)
+{
+    struct store *s = must_open();
+    struct vi_id kept = {{1}}, undone = {{2}};
+    char value[4];
+    size_t len;
+    (void)unused;
+    assert_int_equal(store_begin(s), 0);
+    assert_int_equal(store_put(s, STORE_STAKE, &undone, "a", 1), 0);
+    assert_int_equal(store_end(s, VI_EIO), VI_EIO);
+    assert_int_equal(store_begin(s), 0);
+    assert_int_equal(store_put(s, STORE_STAKE, &kept, "b", 1), 0);
+    assert_int_equal(store_end(s, 0), 0);
+    store_close(s);
+    s = must_open();
+    assert_int_equal(store_get(s, STORE_STAKE, &kept, value, sizeof value, &len), 0);
+    assert_int_equal(store_get(s, STORE_STAKE, &undone, value, sizeof value, &len), VI_ENOTFOUND);
+    store_close(s);
+}
+
+/* A witness that was restored from a backup has forgotten its later promises. */
+static void test_a_copy_has_another_life(void **unused)
+{
+    struct store *s = must_open();
+    uint64_t life = store_life(s);
+    char copy[sizeof file + 8];
+    (void)unused;
+    snprintf(copy, sizeof copy, "%s.copy", file);
+    assert_int_equal(store_copy(s, copy), 0);
+    store_close(s);
+    s = must_open();
+    assert_true(life && store_life(s) == life);
+    store_close(s);
+    assert_int_equal(rename(copy, file), 0);
+    s = must_open();
+    assert_true(store_life(s) != life);
+    store_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_journal, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_records, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_together, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_copy_has_another_life, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_two_connections, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failing_write, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_damaged_newer_unwritable, set_up, tear_down),
