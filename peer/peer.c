@@ -15,7 +15,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/methods.h"
-#include "peer/power/power.h"
+#include "peer/protect/protect.h"
 #include "peer/service/service.h"
 #include "peer/standby/standby.h"
 #include "peer/supervisor/supervisor.h"
@@ -42,7 +42,7 @@ static vi_time earliest(struct daemon *d)
                    host_guests_deadline(d),   policy_next_turn(d),        handover_deadline(d),
                    ethernet_deadline(d),      ethernet_lan_deadline(d),   federation_deadline(d),
                    envmove_deadline(d),       provision_next_turn(d),     images_deadline(d),
-                   net_twins_deadline(d),     daemon_now() + VI_SEC};
+                   net_twins_deadline(d),     protect_deadline(d),        daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < sizeof t / sizeof *t; i++)
         if (t[i] < min)
@@ -72,6 +72,7 @@ static void turn(struct daemon *d)
         envmove_turn(d, now);
         provision_turn(d, now);
         images_turn(d, now);
+        protect_turn(d, now); /* it may let a handover go on */
         handover_turn(d, now);
     }
     net_gossip_turn(d, now);
@@ -132,7 +133,7 @@ static void on_signal(uv_signal_t *s, int number)
     if (number == SIGHUP)
         service_ask_reload(p->d);
     else
-        daemon_stop(p->d, 0);
+        protect_stop(p->d);
 }
 
 /* ---- opening and closing ---- */
@@ -175,6 +176,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
         err = provision_open(d, why, cap);
     if (!err)
         err = handover_open(d, why, cap);
+    if (!err)
+        err = protect_open(d, why, cap);
     if (!err)
         err = net_listen(d, why, cap);
     if (!err)
@@ -237,6 +240,7 @@ static void free_all(struct daemon *d)
 {
     service_free(d);
     standby_free(d);
+    protect_free(d);
     handover_free(d);
     images_end(d);
     disks_rpc_free(d);

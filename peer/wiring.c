@@ -9,7 +9,7 @@
 
 #include "peer/answers/answers.h"
 #include "peer/base/err.h"
-#include "peer/power/power.h"
+#include "peer/protect/protect.h"
 #include "peer/standby/standby.h"
 
 /* ---- net/: what other peers say and ask ---- */
@@ -22,6 +22,7 @@ static void message(struct daemon *d, const struct vi_id *from, unsigned channel
     case MESH_CHANNEL_HANDOVER: handover_message(d, from, data, len); break;
     case MESH_CHANNEL_ENVMOVE: envmove_message(d, from, data, len); break;
     case MESH_CHANNEL_FEDERATION: federation_message(d, from, data, len); break;
+    case MESH_CHANNEL_SURVIVE: protect_message(d, from, data, len); break;
     default: /* a channel of a later version */ break;
     }
 }
@@ -51,6 +52,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
     case CALL_WHOSE: return provision_whose(d, from, body, len, power_starts, out);
+    case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);
     case CALL_NEWS: return answers_news_answer(d, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
@@ -193,11 +195,14 @@ static void recover_moves(struct daemon *d)
     host_set_recovered(d);
     handover_records_end(d);
     provision_resume(d);
+    protect_boot(d);
 }
 
 static unsigned by_handovers(const struct daemon *d, uint64_t *kb, double *pct)
 {
-    return handover_promised(d->handovers, kb, pct);
+    unsigned arriving = handover_promised(d->handovers, kb, pct);
+    *kb += protect_promised_kb(d);
+    return arriving;
 }
 
 static uint64_t disk_room_promised(const struct daemon *d, const struct vi_id *but)
@@ -213,6 +218,7 @@ static bool is_moving(const struct daemon *d, const struct vi_id *guest)
 
 static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
+    protect_guests_listed(d, guests, n);
     envs_pin_heads(d, guests, n);
     power_pin(d, guests, n);
 }
@@ -267,7 +273,8 @@ static const struct envs_hooks envs_hooks = {
 
 /* ---- images/ ---- */
 
-static const struct images_hooks images_hooks = {.kept_guest = provision_next_description};
+static const struct images_hooks images_hooks = {.kept_guest = provision_next_description,
+                                                 .protected_guest = protect_needs_image};
 
 /* ---- handover/ ---- */
 
@@ -293,6 +300,7 @@ static void stayed(struct daemon *d, const struct handover_guest *g)
 static const struct handover_hooks handover_hooks = {
     .describe = provision_describe_kept,
     .admit = policy_admit,
+    .allows = protect_allows,
     .arrived = arrived,
     .given = given,
     .kept = stayed,

@@ -38,7 +38,7 @@
 #define MESH_TRY_AGAIN    (100 * VI_MSEC) /* when something that found no memory is tried again */
 #define MESH_CHANNEL_JOIN 5
 #define MESH_CHANNEL_PATH 6
-#define MESH_CHANNEL_LAST 8
+#define MESH_CHANNEL_LAST 9
 /* Is this one of the owner's channels? */
 static inline bool mesh_channel_ok(uint8_t channel)
 {
@@ -51,9 +51,9 @@ static inline bool mesh_channel_ok(uint8_t channel)
 _Static_assert(40 + 8 + MESH_OVERHEAD + MESH_RELAY_HEAD + MESH_OVERHEAD + 1 + MESH_PAYLOAD_FITS <=
                    1280,
                "headers of IPv6 and UDP, the relay's, and the message");
-#define MESH_PATH_MAX   60 /* most bytes of a path message */
-#define MESH_SOURCES    256
-#define MESH_BUCKETS    1024
+#define MESH_PATH_MAX 60 /* most bytes of a path message */
+#define MESH_SOURCES  256
+#define MESH_BUCKETS  1024
 
 enum { MESH_KIND_MEMBER = 0, MESH_KIND_ADMISSION = 1 };
 
@@ -214,7 +214,7 @@ struct mesh {
     vi_time due, now; /* now: the time of the present step */
     struct vi_id relays[MESH_RELAYS];
     unsigned n_relays;
-    struct mesh_addr self;   /* our own address, which we tell others */
+    struct mesh_addr self; /* our own address, which we tell others */
     struct mesh_addr also[MESH_ALSO_MOST];
     vi_time nat_at;          /* when a peer last saw us at another address; 0: never */
     struct mesh_pair *pairs; /* room for MESH_PAIRS, allocated when the first packet is relayed */

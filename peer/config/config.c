@@ -134,6 +134,9 @@ static const struct key keys[] = {
     K_WORD("start-guests", start_guests, "yes", "yes|no",
            "Whether this host, after a reboot, starts the guests that Violin made, and those that "
            "Violin had migrated to it."),
+    K_WHOLE("protect-tenure", protect_tenure, 12, 4, 120, "s",
+            "How long protected guests run on while this host doesn't reach their witnesses. If "
+            "the host dies, they are started elsewhere after 1.85 times as long."),
     K_WHOLE("migration-bandwidth", migration_bandwidth, 0, 0, 100000, "MiB/s",
             "Highest speed at which each migrating guest is sent. 0 means no limit."),
     K_TEXT("outside-bridge", outside_bridge, "",

@@ -49,6 +49,7 @@ struct config {
     char disk_adopt[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_disk_adopt;
     char start_guests[CONFIG_TEXT];
+    long protect_tenure; /* seconds */
     /* policy */
     char mode[CONFIG_TEXT];
     char placement[CONFIG_TEXT];

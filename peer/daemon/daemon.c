@@ -135,6 +135,9 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_START] = "start",
                                                [WARN_NAMESAKE] = "namesake",
                                                [WARN_GIVEN] = "given",
+                                               [WARN_HALTED] = "halted",
+                                               [WARN_EXPOSED] = "unprotected",
+                                               [WARN_WATCHDOG] = "watchdog",
                                                [WARN_CONFIG] = "settings",
                                                [WARN_RESTART] = "settings"};
     return name[which] ? name[which] : "other";

@@ -33,6 +33,7 @@ struct daemon {
     struct datapath *datapath;   /* ethernet/ */
     struct handovers *handovers; /* handover/ */
     struct policy *policy;       /* policy/ */
+    struct survive *survive;     /* protect/ */
 
     /* Each folder's own state. Only that folder knows what is in it. */
     struct services *services; /* daemon/ */
@@ -51,8 +52,10 @@ struct daemon {
     struct disk_orders *disk_orders; /* disks/ */
     struct operator_orders *orders;  /* policy/ */
     struct power *power;
-    struct whynot *whynot; /* answers/ */
-    struct news *news;     /* answers/ */
+    struct protect *protect;
+    struct whynot *whynot;              /* answers/ */
+    struct news *news;                  /* answers/ */
+    struct protection_surveys *surveys; /* answers/ */
     struct service *service;
 };
 
@@ -100,6 +103,9 @@ enum warning {
     WARN_START,      /* a guest that ran here before a reboot can't be started */
     WARN_NAMESAKE,   /* such a guest isn't started, because another host has one of its name */
     WARN_GIVEN,      /* a guest runs here that belongs to another host, and is paused */
+    WARN_HALTED,     /* a protected guest may not run, or can't be started */
+    WARN_EXPOSED,    /* a protected guest would not outlive this host */
+    WARN_WATCHDOG,   /* this host has protected guests, and no watchdog */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */
     WARNINGS

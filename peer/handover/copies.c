@@ -166,8 +166,7 @@ static void run_on(struct daemon *d, struct rivalry *r, const struct hv_guest *g
                                       g->name));
     if (!host_owns(d, &g->uuid)) {
         r->stands_in.took = r->stands_in.since != 0;
-        host_owner_set(d, &g->uuid, &d->me.id,
-                       host_guest_epoch(d, &g->uuid) + !r->stands_in.took);
+        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid) + !r->stands_in.took);
     }
     host_copy_forget(d, &g->uuid);
     r->used = r->stands_in.since != 0;
@@ -221,6 +220,7 @@ static void about_copy(struct daemon *d, struct rivalry *r, const struct hv_gues
                        const struct whose_found *f)
 {
     struct host_copy c = *host_copy(d, &g->uuid);
+    const struct env *e = envs_of_guest(d, g);
     if (f->state == WHOSE_GIVEN && !vi_id_equal(&f->to, &d->me.id)) {
         c.host = f->to;
         (void)host_copy_set(d, &c);
@@ -229,6 +229,11 @@ static void about_copy(struct daemon *d, struct rivalry *r, const struct hv_gues
     /* Hosts that only name each other don't have it either. */
     if ((f->state != WHOSE_NONE && f->state != WHOSE_GIVEN) || r->stated) {
         r->gone = 0;
+        return;
+    }
+    /* An original that is protected may be about to start on its standby. */
+    if (e && e->protection.on && vi_id_equal(&c.original, &g->uuid)) {
+        r->silent = true; /* an operator may let it run */
         return;
     }
     if (!r->gone)
@@ -320,7 +325,9 @@ static void look_at(struct daemon *d, const struct hv_guest *g)
     struct vi_id peer;
     uint8_t mac[6];
     bool first = false, has;
+    /* The witnesses of a protected guest have said that this is the original. */
     if (g->incoming || handover_has_guest(d->handovers, &g->uuid) ||
+        (!c && host_guest_protected(d, &g->uuid)) ||
         (!c && (g->state != HV_RUNNING || !host_owns(d, &g->uuid))))
         return;
     has = rival(d, g, mac, &peer, &first);

@@ -592,12 +592,20 @@ void handover_message(struct daemon *d, const struct vi_id *from, const uint8_t 
         step(d, &ev);
 }
 
+void handover_witnessed(struct daemon *d, const struct handover_event *ev)
+{
+    (void)handovers_step(d->handovers, daemon_now(), ev);
+}
+
 /* ---- opening ---- */
 
 int handover_open(struct daemon *d, char *why, size_t cap)
 {
-    struct handover_config c = {
-        .self = d->me.id, .arg = d, .key_of = net_key_of, .fault = daemon_fault};
+    struct handover_config c = {.self = d->me.id,
+                                .arg = d,
+                                .key_of = net_key_of,
+                                .fault = daemon_fault,
+                                .allows = d->streams->hooks->allows};
     store_journal_id(d->store, &c.journal);
     memcpy(c.sign_key, d->me.ed_sk, sizeof c.sign_key);
     d->handovers = handovers_new(&c, &d->rng, daemon_now());

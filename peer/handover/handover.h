@@ -18,6 +18,9 @@ struct handover_hooks {
      * is just finding out how much room it has. */
     int (*admit)(struct daemon *d, const struct handover_guest *g, const struct vi_id *from,
                  vi_time offered, const struct hv_description *desc, char why[HANDOVER_WHY]);
+    /* handover_config.allows */
+    bool (*allows)(void *d, const struct vi_id *id, const struct vi_id *guest,
+                   enum handover_gate gate);
     /* Completes the description for the next host by what a guest that Violin made is made from. */
     void (*describe)(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
     /* At the destination: the guest belongs to this host now. */
@@ -69,6 +72,8 @@ void handover_close(struct daemon *d);
 void handover_free(struct daemon *d);
 
 void handover_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len);
+/* What a protected guest's witnesses have allowed or decided. */
+void handover_witnessed(struct daemon *d, const struct handover_event *ev);
 /* Does a handover wait for this stream of a guest's memory? Its purpose is the handover's id. */
 bool handover_expects(struct daemon *d, const struct vi_id *peer, const uint8_t *purpose,
                       size_t len);

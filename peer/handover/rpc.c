@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
+#include "policy/survive/survive.h"
 
 /* ---- looking ---- */
 
@@ -145,6 +146,7 @@ void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *par
     struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE};
     struct handover_view v;
     struct vi_writer *w;
+    struct survive_view stake;
     char id[64], action[32];
     if (!rpc_param_text(call, *params, "id", true, id, sizeof id) ||
         !rpc_param_text(call, *params, "action", true, action, sizeof action))
@@ -156,6 +158,14 @@ void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *par
     if (!find_one(d, id, &v)) {
         rpc_error(call, VI_ENOTFOUND,
                   "there is no handover `%s`; `violin handover list` shows them", id);
+        return;
+    }
+    if (v.undecided && survive_find(d->survive, &v.guest->uuid, &stake)) {
+        rpc_error(
+            call, VI_ESTATE,
+            "%s is protected, so its witnesses decide; if they are gone for good, use `violin "
+            "env unprotect ENVIRONMENT --force` first",
+            v.guest->name);
         return;
     }
     ev.id = v.id;

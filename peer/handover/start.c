@@ -256,6 +256,12 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
                  g->name);
         return VI_EUNSUPPORTED;
     }
+    if (host_guest_protected(d, guest) && (net_is_foreign(d, peer) || places_is_older(d, peer))) {
+        snprintf(why, cap, "%s is protected, and %s %s", g->name, net_member_name(d, peer),
+                 net_is_foreign(d, peer) ? "is in another domain"
+                                         : "has an older Violin: upgrade it first");
+        return VI_EUNSUPPORTED;
+    }
     b = calloc(1, sizeof *b);
     if (!b)
         return VI_ENOMEM;

@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/doctor/doctor.h"
+#include "policy/survive/survive.h"
 
 #define LIST_EVERY (1 * VI_SEC)
 
@@ -201,6 +202,15 @@ bool host_pinned(const struct daemon *d, const char *name)
 const struct host_guests *host_guests(const struct daemon *d)
 {
     return &d->host->guests;
+}
+
+const struct survive_entry *host_guest_protected(const struct daemon *d, const struct vi_id *uuid)
+{
+    struct survive_view v;
+    return survive_find(d->survive, uuid, &v) && !v.free && v.role != SURVIVE_STANDBY &&
+                   v.role != SURVIVE_DISMISSED
+               ? v.entry
+               : NULL;
 }
 
 void host_look_again(struct daemon *d)

@@ -43,7 +43,7 @@ struct owned_guest {
 
 /* Who promises room to guests that aren't here yet, as a mask. */
 enum {
-    HOST_BY_HANDOVER = 1,  /* they arrive */
+    HOST_BY_HANDOVER = 1,  /* they arrive, or are taken over from a host that died */
     HOST_BY_LEASE = 2,     /* kept for an environment that moves here */
     HOST_BY_PROVISION = 4, /* they are about to be made, or started */
     HOST_BY_ANY = 7,
@@ -82,6 +82,9 @@ const struct hv_guest *host_guest_named(const struct daemon *d, const char *name
 uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid);
 /* Does the configuration forbid the guest to migrate? */
 bool host_pinned(const struct daemon *d, const char *name);
+/* The entry in the witnesses' register, if they decide whether this host may run the guest; else
+ * NULL. The pointer is valid until the event loop's next iteration. */
+const struct survive_entry *host_guest_protected(const struct daemon *d, const struct vi_id *uuid);
 /* Asks for a new list of guests in the loop's next iteration, since something has changed. */
 void host_look_again(struct daemon *d);
 /* The figures of guests and machine are of this time or later. */

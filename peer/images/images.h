@@ -12,6 +12,8 @@ struct images_hooks {
     /* Goes through the guests that this host keeps, running or not, since their images must stay.
      * *pos begins at 0; the result is NULL after the last one. */
     const struct hv_description *(*kept_guest)(const struct daemon *d, unsigned *pos);
+    /* The name of a protected guest that this host may have to start from the image, or NULL. */
+    const char *(*protected_guest)(const struct daemon *d, const uint8_t hash[IMAGE_HASH]);
 };
 
 /* ---- what is here (images.c) ---- */

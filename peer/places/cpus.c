@@ -116,14 +116,25 @@ void places_cpu_turn(struct daemon *d, vi_time now)
         }
 }
 
+static bool is_of_older(const struct daemon *d, const struct gossip_summary *s)
+{
+    struct policy_load l;
+    return !vi_id_equal(&s->id, &d->me.id) && !policy_summary_decode(&l, s->bytes, s->len) &&
+           l.total_kb && !l.cpu;
+}
+
+bool places_is_older(const struct daemon *d, const struct vi_id *host)
+{
+    struct gossip_summary s;
+    return gossip_summary_get(d->gossip, daemon_now(), host, &s) && is_of_older(d, &s);
+}
+
 const char *places_older_host(struct daemon *d)
 {
     struct gossip_summary s;
-    struct policy_load l;
     size_t pos = 0;
     while (gossip_summary_next(d->gossip, daemon_now(), &pos, &s))
-        if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
-            l.total_kb && !l.cpu)
+        if (is_of_older(d, &s))
             return net_member_name(d, &s.id);
     return NULL;
 }
@@ -173,6 +184,8 @@ const char *places_unsuited(void *arg, const struct vi_id *guest, const struct v
     *slow_clock = false;
     if (!g)
         return NULL;
+    if (places_is_older(d, host) && host_guest_protected(d, guest))
+        return "it is protected, and that host has an older Violin";
     if (!suits(&g->cpu, &o, d->places->why, sizeof d->places->why))
         return d->places->why;
     *slow_clock = slower_there(host_machine(d), g, o.tsc);

@@ -120,6 +120,8 @@ int places_cpu_answer(struct daemon *d, uint8_t *out);
 void places_cpu_turn(struct daemon *d, vi_time now);
 /* The name of a living member that runs the previous release, or NULL. */
 const char *places_older_host(struct daemon *d);
+/* Is this member known to be such a one? */
+bool places_is_older(const struct daemon *d, const struct vi_id *host);
 /* Of struct policy_config: can a guest of this host run on that one? */
 const char *places_unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
                             bool *slow_clock);

@@ -63,6 +63,10 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         snprintf(why, HANDOVER_WHY, "its environment isn't known here");
         return VI_ENOTFOUND;
     }
+    if (host_guest_protected(d, &g->uuid)) {
+        snprintf(why, HANDOVER_WHY, "this host still waits for the word of the guest's witnesses");
+        return VI_EAGAIN;
+    }
     err = environments_here(d, g, from, desc, why);
     if (err)
         return err;

@@ -141,6 +141,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->running = g->state == HV_RUNNING && !g->incoming;
     p->frozen = host_is_moving(d, &g->uuid);
     p->disk_kb = host_disk_kb(d, g);
+    p->has_standby = p->disk_kb && host_guest_protected(d, &g->uuid);
     p->extra_kb = g->extra_kb;
     p->movable = g->movable && !host_pinned(d, g->name);
     snprintf(p->why_not, sizeof p->why_not, "%s",

@@ -13,6 +13,7 @@
 
 #include "peer/base/err.h"
 #include "peer/handover/handover.h"
+#include "policy/survive/survive.h"
 
 /* ---- answering ---- */
 
@@ -162,7 +163,8 @@ static struct whose_wanted *wanted_of(struct daemon *d, const struct vi_id *gues
 int provision_who_has(struct daemon *d, const struct vi_id *guest, const struct vi_id *named,
                       struct vi_id *host, bool *same)
 {
-    struct whose_wanted *w = wanted_of(d, guest, true);
+    bool may = survive_may_start(d->survive, daemon_now(), guest);
+    struct whose_wanted *w = may ? wanted_of(d, guest, true) : NULL;
     if (w && w->proofs) /* the guest is to be started once more */
         *w = (struct whose_wanted){.used = true, .guest = *guest, .since = daemon_now()};
     if (!w)

@@ -77,6 +77,8 @@ struct policy_guest {
     bool running;
     bool frozen; /* a handover is under way, so the policy must not touch it */
     bool movable;
+    /* Its disks have a standby copy, which a migration interrupts. Load is no reason for that. */
+    bool has_standby;
     uint64_t disk_kb;  /* size of its disks that migrate with it */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
     char why_not[96];

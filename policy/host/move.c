@@ -83,6 +83,8 @@ static double seconds_of(const struct policy *p, const struct guest_state *g)
 const char *policy_rather_stays(struct policy *p, vi_time now, const struct guest_state *g)
 {
     const char *why = policy_stays(p, now, g);
+    if (!why && g->in.has_standby)
+        why = "it is protected, and its disks would have no standby copy while it migrates";
     if (!why && g->in.disk_kb && seconds_of(p, g) > (double)p->cfg.horizon / 1e6)
         why = "copying its disks would take longer than a move may take to pay off";
     return why;

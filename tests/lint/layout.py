@@ -6,7 +6,7 @@ PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/doctor", "pe
         "peer/cli", "peer/watch", "peer/web", "peer/commands",
         "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
         "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/disks", "peer/policy", "peer/power",
-        "peer/answers", "peer/service"]
+        "peer/protect", "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
@@ -38,6 +38,7 @@ PUBLIC = {
     "peer/standby": {"standby.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h"}, "peer/provision": {"provision.h"},
     "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
+    "peer/protect": {"protect.h"},
     "peer": {"peer.h"},
 }
 

@@ -1,0 +1,104 @@
+/* The state of protect/, and what its files share. */
+#ifndef PEER_PROTECT_INTERNAL_H
+#define PEER_PROTECT_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "peer/link/fence.h"
+#include "peer/protect/protect.h"
+#include "peer/protect/recipe.h"
+#include "peer/standby/standby.h"
+
+/* A guest that this host protects, is about to, or stands by for. Callbacks get a pointer to it, so
+ * it stays while `busy` or `working`. */
+struct ward {
+    LIST_ENTRY(ward) link;
+    struct daemon *d;
+    struct vi_id guest;
+    uint64_t hash; /* of the recipe; 0: there is none */
+    struct recipe recipe;
+
+    /* One step at a time describes the guest, or prepares this host as its standby. */
+    bool busy;
+    vi_time again; /* the next step may begin */
+    bool refused;  /* the last one has failed in a way that waiting doesn't mend */
+    char why[SURVIVE_WHY];
+
+    /* own.c and warn.c */
+    vi_time needed_at, began;
+    bool impossible;
+    bool said_holds;
+
+    /* fitness.c */
+    struct vi_id copy;
+    bool checked, prepared; /* for that copy */
+    bool inherited;         /* that copy was named by an earlier process */
+    struct vi_id owner;     /* zero: this host doesn't stand by */
+    unsigned order;
+    bool fits;
+    bool expected; /* this host takes part in the guest's environments, because it may come */
+
+    /* work.c */
+    bool working;
+    vi_time work_began;
+    struct vi_id peer;
+    uint64_t epoch;
+};
+
+struct protect {
+    LIST_HEAD(, ward) wards;
+    uint64_t life;
+    bool changed; /* something that the core's hooks tell */
+    uint64_t mirror_changes;
+    bool drained;
+    bool fence_known;
+    struct fence_facts fence;
+    vi_time next_look;
+    vi_time stop_by; /* 0: Violin isn't being stopped */
+    /* Why the hypervisor can't describe each guest of host_guests(); "": it can. */
+    char indescribable[HV_GUESTS_MAX][sizeof((struct hv_guest){0}).why_not];
+};
+
+/* protect.c */
+int protect_step(struct daemon *d, const struct survive_event *ev);
+
+/* wards.c */
+struct ward *ward_find(const struct daemon *d, const struct vi_id *guest);
+/* Finds or makes it. NULL: out of memory. */
+struct ward *ward_get(struct daemon *d, const struct vi_id *guest);
+/* Stores an encoded recipe, and makes it the ward's. */
+int ward_set_recipe(struct ward *w, const uint8_t *data, size_t len);
+/* Ends a step. After an error the next one waits a little. */
+void ward_step_ended(struct ward *w, int err, const char *why);
+/* A step: gets the recipe with this hash from that host. */
+void ward_fetch(struct ward *w, const struct vi_id *host, uint64_t hash);
+struct standby_disks ward_disks(const struct ward *w);
+const char *ward_name(const struct daemon *d, const struct vi_id *guest);
+void wards_load(struct daemon *d);
+/* Forgets those that nobody needs any more. */
+void wards_sweep(struct daemon *d, vi_time now);
+
+/* own.c */
+/* The guest's environment, if this host should protect the guest; else NULL. */
+const struct env *protect_ordered(struct daemon *d, const struct hv_guest *g);
+void protect_look_at_guests(struct daemon *d, vi_time now);
+void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out);
+
+/* hosts.c and fitness.c: hooks of the core */
+unsigned protect_witnesses(void *arg, const struct vi_id *env, struct vi_id *out);
+unsigned protect_standbys(void *arg, const struct vi_id *guest, struct vi_id *out);
+enum survive_fitness protect_fitness(void *arg, const struct survive_view *v,
+                                     char why[SURVIVE_WHY]);
+
+/* work.c */
+void protect_work(struct daemon *d, const struct survive_effect *fx);
+
+/* warn.c */
+void protect_warn(struct daemon *d, vi_time now);
+
+static inline bool protect_owns(const struct survive_view *v)
+{
+    return v->role == SURVIVE_OWNER || v->role == SURVIVE_TAKING;
+}
+
+#endif

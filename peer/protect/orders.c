@@ -1,0 +1,51 @@
+/* What an operator orders about this host's protected guests. */
+#include "peer/protect/internal.h"
+
+#include <stdio.h>
+
+/* Returns for how many of the environment's guests the core has taken the event. */
+static int order_each(struct daemon *d, const struct vi_id *env, enum survive_event_kind kind,
+                      const char *done)
+{
+    struct survive_view v;
+    unsigned pos = 0;
+    int n = 0;
+    while (survive_next(d->survive, &pos, &v)) {
+        struct survive_event ev = {.kind = kind, .id = v.entry->guest};
+        const char *name = ward_name(d, &ev.id);
+        if (!vi_id_equal(&v.entry->env, env) || protect_step(d, &ev) || !protect_owns(&v))
+            continue;
+        daemon_history(d, daemon_event(d, "protect", name, "%s %s", name, done));
+        n++;
+    }
+    return n;
+}
+
+int protect_rehearse(struct daemon *d, const struct vi_id *env, char why[PROTECT_WHY])
+{
+    struct protect_report r;
+    unsigned pos = 0;
+    while (protect_report_next(d, &pos, &r))
+        if (vi_id_equal(&r.env, env) && (!r.holds || host_is_moving(d, &r.guest))) {
+            snprintf(why, PROTECT_WHY, "%.40s isn't ready for it: %.170s", r.name,
+                     r.holds ? "it is migrating" : r.missing);
+            return VI_ESTATE;
+        }
+    return order_each(d, env, SURVIVE_EV_REHEARSE,
+                      "is left to its standby: an operator rehearses the death of this host");
+}
+
+int protect_release(struct daemon *d, const struct vi_id *env, char why[PROTECT_WHY])
+{
+    struct survive_view v;
+    unsigned pos = 0;
+    while (survive_next(d->survive, &pos, &v))
+        if (protect_owns(&v) && vi_id_equal(&v.entry->env, env) &&
+            !vi_id_equal(&v.entry->owner.host, &d->me.id)) {
+            snprintf(why, PROTECT_WHY, "a witness says that %s has taken %s over",
+                     net_member_name(d, &v.entry->owner.host), ward_name(d, &v.entry->guest));
+            return VI_ESTATE;
+        }
+    return order_each(d, env, SURVIVE_EV_RELEASE,
+                      "may run without its witnesses, by an operator's order");
+}

@@ -1,0 +1,251 @@
+/* This host's own guests: which of them should be protected and can be, what they are started from,
+ * and what the core must know about them. */
+#include "peer/protect/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/wire.h"
+
+/* A guest that somebody has just started may yet turn out to be a copy of another host's. */
+#define SETTLED_MS        3000
+#define DESCRIBED_AT_ONCE 4
+
+/* ---- which guests ---- */
+
+void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        strcpy(d->protect->indescribable[i], guests[i].movable ? "" : guests[i].why_not);
+}
+
+const struct env *protect_ordered(struct daemon *d, const struct hv_guest *g)
+{
+    const struct env *e = envs_of_guest(d, g);
+    return e && e->protection.on && !g->incoming && g->state != HV_SHUTDOWN &&
+                   host_owns(d, &g->uuid) && !host_copy(d, &g->uuid)
+               ? e
+               : NULL;
+}
+
+/* NULL: its devices don't stand in the way. */
+static const char *device_against(struct daemon *d, const struct hv_guest *g, bool disks)
+{
+    unsigned writable = 0;
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        if (g->disks[i].kind == HV_DISK_LOCAL)
+            return "it has a disk that only this host knows; `violin disk adopt` takes it over";
+        writable += g->disks[i].kind == HV_DISK_MOVABLE;
+    }
+    if (writable > HANDOVER_DISKS)
+        return "it has more than 4 writable disks";
+    if (writable && !disks)
+        return "it has a writable disk, which needs a second copy: use `violin env protect` with "
+               "`--disks`";
+    for (unsigned i = 1; i < g->n_vifs; i++)
+        if (!envs_by_bridge(d, g->vifs[i].bridge) &&
+            (i > 1 || strcmp(g->vifs[i].bridge, d->cfg.outside_bridge) != 0))
+            return "it has a network interface outside of environments; only the second one may "
+                   "be, on the bridge that `outside-bridge` names";
+    return NULL;
+}
+
+bool protect_impossible(struct daemon *d, const struct hv_guest *g, bool disks,
+                        char why[PROTECT_WHY])
+{
+    const struct hv_guest *listed = host_guest(d, &g->uuid);
+    const char *against = device_against(d, g, disks);
+    if (!against && listed)
+        against = d->protect->indescribable[listed - host_guests(d)->guest];
+    snprintf(why, PROTECT_WHY, "%s", against ? against : "");
+    return why[0];
+}
+
+/* ---- their recipes ---- */
+
+/* A hash of what may change about a guest while it runs, or when it comes to another host. */
+static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
+{
+    uint8_t bytes[1280];
+    struct vi_writer w;
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_write_str(&w, g->name);
+    for (unsigned i = 0; i < g->n_vifs; i++) {
+        vi_write_bin(&w, g->vifs[i].mac, sizeof g->vifs[i].mac);
+        vi_write_str(&w, g->vifs[i].bridge);
+    }
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        const struct disk_info *disk = host_disk(d, &g->disks[i].id);
+        vi_write_str(&w, g->disks[i].vdev);
+        vi_write_bin(&w, g->disks[i].hash, HV_HASH_SIZE);
+        vi_write_id(&w, &g->disks[i].id);
+        vi_write_uint(&w, disk ? disk->record.generation : 0);
+    }
+    return recipe_hash(bytes, w.len);
+}
+
+/* Completes what the hypervisor has said. False: the lists of guests or disks are behind it. */
+static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *r)
+{
+    struct hv_description *desc = &r->description;
+    provision_describe_kept(d, &g->uuid, desc);
+    if (desc->boot_kb) /* its present memory may be too little to boot with */
+        desc->target_kb = desc->boot_kb;
+    desc->boot_kb = desc->wanted_kb = 0;
+    r->kb = desc->target_kb + g->extra_kb;
+    r->made_of = made_of(d, g);
+    for (unsigned i = 0; i < desc->n_vifs && i < g->n_vifs; i++) {
+        const struct env *e = envs_by_bridge(d, g->vifs[i].bridge);
+        desc->vifs[i].environment = e ? e->def.id : (struct vi_id){0};
+    }
+    for (unsigned i = 0; i < desc->n_disks; i++) {
+        const struct disk_info *disk = host_disk(d, &desc->disks[i].id);
+        struct handover_disk *k = &r->disk[r->n_disks];
+        if (desc->disks[i].kind != HV_DISK_MOVABLE)
+            continue;
+        if (!disk || disk->record.kind != DISK_TRUE || r->n_disks++ == HANDOVER_DISKS)
+            return false;
+        snprintf(k->name, sizeof k->name, "%s", disk->record.name);
+        k->sectors = disk->record.sectors;
+        k->generation = disk->record.generation;
+    }
+    return desc->n_vifs == g->n_vifs;
+}
+
+static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
+{
+    struct ward *w = arg;
+    const struct hv_guest *g = host_guest(w->d, &w->guest);
+    uint8_t bytes[RECIPE_MAX];
+    struct recipe r = {0};
+    int len;
+    if (!err)
+        r.description = *desc;
+    if (!err && (!g || host_is_moving(w->d, &w->guest) || !complete(w->d, g, &r)))
+        err = VI_EAGAIN;
+    if (!err) {
+        len = recipe_encode(&r, bytes);
+        err = len < 0 ? len : ward_set_recipe(w, bytes, (size_t)len);
+        detail = "its description can't be stored";
+    }
+    ward_step_ended(w, err, detail);
+    w->d->protect->next_look = 0;
+}
+
+static void describe(struct ward *w, const struct hv_guest *g)
+{
+    struct hypervisor *h = host_hypervisor(w->d);
+    const struct ward *other;
+    unsigned busy = 0;
+    LIST_FOREACH (other, &w->d->protect->wards, link)
+        busy += other->busy && vi_id_is_zero(&other->owner);
+    if (!w->busy && busy < DESCRIBED_AT_ONCE && daemon_now() >= w->again)
+        w->busy = h->ops->describe(h, g->domid, &g->uuid, on_described, w) == 0;
+}
+
+/* ---- every second ---- */
+
+static void enrol(struct daemon *d, const struct hv_guest *g)
+{
+    struct survive_event ev = {.kind = SURVIVE_EV_PROTECT, .id = g->uuid};
+    if (!d->protect->fence_known || d->protect->fence.orphans ||
+        host_guest_for(d, &g->uuid) < SETTLED_MS || protect_step(d, &ev))
+        return;
+    /* This makes the guest Violin's, so that xendomains neither saves nor starts it. */
+    if (!host_owner_find(d, &g->uuid))
+        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid));
+}
+
+static void look_at(struct daemon *d, const struct hv_guest *g, const struct env *e)
+{
+    struct ward *w = ward_get(d, &g->uuid);
+    struct survive_view v;
+    bool staked = survive_find(d->survive, &g->uuid, &v), described;
+    char why[PROTECT_WHY];
+    if (!w || g->state != HV_RUNNING || host_is_moving(d, &g->uuid) ||
+        (staked && v.role != SURVIVE_OWNER))
+        return;
+    described = w->hash && w->recipe.made_of == made_of(d, g);
+    /* A standby with an outdated recipe would start the guest without a disk that it has now. */
+    w->impossible = device_against(d, g, e->protection.disks) ||
+                    (!described && (w->refused || protect_impossible(d, g, true, why)));
+    if (!described && !protect_impossible(d, g, e->protection.disks, why))
+        describe(w, g);
+    else if (!staked && !w->impossible)
+        enrol(d, g);
+}
+
+/* After a long absence all witnesses that this host knows may be gone. If the guest's Ethernet
+ * shows it on another host with a later epoch, this host has lost it all the same. */
+static void look_elsewhere(struct daemon *d, const struct survive_entry *e)
+{
+    struct survive_event ev = {.kind = SURVIVE_EV_ELSEWHERE, .id = e->guest};
+    struct switch_place at;
+    unsigned pos = 0;
+    while (switch_place_next(d->vswitch, &e->env, &pos, &at))
+        if (vi_id_equal(&at.guest, &e->guest) && at.epoch > e->epoch &&
+            !vi_id_equal(&at.peer, &d->me.id)) {
+            ev.peer = at.peer;
+            (void)protect_step(d, &ev);
+            return;
+        }
+}
+
+void protect_look_at_guests(struct daemon *d, vi_time now)
+{
+    struct survive_view v;
+    unsigned pos = 0;
+    if (host_guests_unknown(d) || !host_recovered(d))
+        return;
+    for (unsigned i = 0; i < host_guests(d)->n; i++) {
+        const struct env *e = protect_ordered(d, &host_guests(d)->guest[i]);
+        if (e)
+            look_at(d, &host_guests(d)->guest[i], e);
+    }
+    while (survive_next(d->survive, &pos, &v))
+        if (protect_owns(&v) && v.lack == SURVIVE_LACKS_TENURE &&
+            now - v.since > 2 * v.entry->lease)
+            look_elsewhere(d, v.entry);
+}
+
+/* ---- for the core ---- */
+
+static bool lacks_disk(const struct ward *w)
+{
+    for (unsigned i = 0; i < w->recipe.n_disks; i++) {
+        const struct disk_info *disk = host_disk(w->d, &w->recipe.disk[i].id);
+        if (!disk || disk->record.kind != DISK_TRUE)
+            return true;
+    }
+    return false;
+}
+
+/* Environments by their priority, and in each the head first. */
+static unsigned start_order(const struct env *e, const struct hv_description *desc)
+{
+    bool head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment);
+    unsigned steps = SURVIVE_ORDER_LAST / 2;
+    return (ENV_PRIORITY_MAX - e->priority) * steps / ENV_PRIORITY_MAX * 2 + !head;
+}
+
+void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out)
+{
+    struct daemon *d = arg;
+    const struct ward *w = ward_find(d, guest);
+    const struct hv_guest *g = host_guest(d, guest);
+    const struct env *e =
+        w && w->hash ? envs_by_id(d, &w->recipe.description.vifs[0].environment) : NULL;
+    out->disks = w && w->recipe.n_disks;
+    out->known = !host_guests_unknown(d) && (!out->disks || host_disks(d)->known);
+    out->here = g && g->state != HV_SHUTDOWN;
+    if (!e)
+        return;
+    out->wanted = e->protection.on && !w->impossible && !host_copy(d, guest) &&
+                  (!g || !g->n_vifs || envs_of_guest(d, g) == e);
+    out->disk_failed = g ? standby_own_failed(d, guest) : lacks_disk(w);
+    out->env = e->def.id;
+    out->witnesses = e->protection.witnesses;
+    out->order = start_order(e, &w->recipe.description);
+    out->epoch = host_guest_epoch(d, guest);
+    out->recipe = w->hash;
+}

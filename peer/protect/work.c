@@ -1,0 +1,238 @@
+/* Does the core's work on a guest, each as a chain of steps that may be repeated from the start.
+ *
+ *   start   promote the disks → look for the guest → make it → announce it → let it run
+ *   evict   end its mirror → look for the guest → destroy it → retire its disks
+ *
+ * An error ends the chain, and the core asks again. */
+#include "peer/protect/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define UNREACHABLE "this host's hypervisor can't be reached"
+
+static void on_work_done(void *arg, int err, const char *detail)
+{
+    struct ward *w = arg;
+    struct survive_event ev = {.kind = SURVIVE_EV_DONE, .id = w->guest, .err = err, .why = detail};
+    w->working = false;
+    host_look_again(w->d);
+    host_disks_changed(w->d);
+    (void)protect_step(w->d, &ev);
+}
+
+/* Ends the work if there is an error. */
+static bool has_failed(struct ward *w, int err, const char *detail)
+{
+    if (err)
+        on_work_done(w, err, detail);
+    return err != 0;
+}
+
+typedef void disks_work(struct daemon *d, const struct standby_disks *disks, hv_done *done,
+                        void *arg);
+
+static void with_disks(struct ward *w, disks_work *work, hv_done *then)
+{
+    struct standby_disks disks = ward_disks(w);
+    work(w->d, &disks, then, w);
+}
+
+/* The daemon's list may be a second old, which isn't good enough to make or destroy a guest. */
+static void look_for_guest(struct ward *w, hv_list_done *then)
+{
+    struct hypervisor *h = host_hypervisor(w->d);
+    (void)has_failed(w, h->ops->list(h, then, w), UNREACHABLE);
+}
+
+static const struct hv_guest *guest_among(const struct ward *w, const struct hv_guest *guests,
+                                          unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (vi_id_equal(&guests[i].uuid, &w->guest))
+            return &guests[i];
+    return NULL;
+}
+
+/* ---- start ---- */
+
+static void announce(struct ward *w)
+{
+    const struct hv_description *desc = &w->recipe.description;
+    unsigned announced = 0;
+    for (unsigned i = 0; i < desc->n_vifs; i++) {
+        struct transfer t = {.guest = w->guest,
+                             .env = desc->vifs[i].environment,
+                             .from = w->peer,
+                             .to = w->d->me.id,
+                             .epoch = w->epoch};
+        if (announced & 1U << i || vi_id_is_zero(&t.env))
+            continue;
+        for (unsigned k = i; k < desc->n_vifs; k++)
+            if (vi_id_equal(&desc->vifs[k].environment, &t.env)) {
+                memcpy(t.macs[t.n_macs++], desc->vifs[k].mac, 6);
+                announced |= 1U << k;
+            }
+        ethernet_taken_over(w->d, &t);
+    }
+}
+
+/* From now on this host keeps the guest like one that has migrated here. */
+static void keep(struct ward *w)
+{
+    const struct hv_description *desc = &w->recipe.description;
+    struct handover_guest g = {.uuid = w->guest,
+                               .env = desc->vifs[0].environment,
+                               .kb = w->recipe.kb,
+                               .boot_kb = desc->target_kb,
+                               .n_disks = w->recipe.n_disks};
+    int len = hv_description_encode(desc, g.description, sizeof g.description);
+    if (len < 0)
+        return; /* power/ describes it by itself in a moment */
+    g.description_len = (size_t)len;
+    memcpy(g.disks, w->recipe.disk, sizeof g.disks);
+    provision_guest_arrived(w->d, &g);
+    power_guest_arrived(w->d, &g);
+}
+
+static void on_runs(void *arg, int err, const char *detail)
+{
+    struct ward *w = arg;
+    const char *name = ward_name(w->d, &w->guest);
+    struct event *ev;
+    if (has_failed(w, err, detail))
+        return;
+    ev = daemon_event(w->d, "protect", name, "%s is started again on %s", name, w->d->me.name);
+    event_word(ev, "to", w->d->me.name);
+    event_number(ev, "start_s", (double)(daemon_now() - w->work_began) / VI_SEC);
+    daemon_history(w->d, ev);
+    keep(w);
+    on_work_done(w, 0, "");
+}
+
+static void on_made(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
+{
+    struct ward *w = arg;
+    struct hypervisor *h = host_hypervisor(w->d);
+    (void)kb;
+    if (has_failed(w, err, detail))
+        return;
+    host_copy_forget(w->d, &w->guest); /* somebody may have started one here before */
+    announce(w);
+    (void)has_failed(w, h->ops->unpause(h, domid, &w->guest, on_runs, w), UNREACHABLE);
+}
+
+static void make_guest(void *arg, int err, const char *detail)
+{
+    struct ward *w = arg;
+    struct hypervisor *h = host_hypervisor(w->d);
+    if (!has_failed(w, err, detail))
+        (void)has_failed(w, h->ops->create(h, &w->recipe.description, on_made, w), UNREACHABLE);
+}
+
+/* A domain that doesn't run may be half made, or hold memory that is older than the disks. */
+static void on_listed_for_start(void *arg, int err, const struct hv_guest *guests, unsigned n)
+{
+    struct ward *w = arg;
+    struct hypervisor *h = host_hypervisor(w->d);
+    const struct hv_guest *g = err ? NULL : guest_among(w, guests, n);
+    if (!g)
+        make_guest(w, err, UNREACHABLE);
+    else if (g->state == HV_RUNNING)
+        on_runs(w, 0, "");
+    else
+        (void)has_failed(w, h->ops->destroy(h, g->domid, &w->guest, make_guest, w), UNREACHABLE);
+}
+
+static void on_promoted(void *arg, int err, const char *detail)
+{
+    if (!has_failed(arg, err, detail))
+        look_for_guest(arg, on_listed_for_start);
+}
+
+static void start(struct ward *w, const struct vi_id *copy)
+{
+    struct standby_disks disks = ward_disks(w);
+    struct daemon *d = w->d;
+    const char *name = ward_name(d, &w->guest);
+    if (has_failed(w, w->hash ? 0 : VI_ENOTFOUND, "this host has lost its description"))
+        return;
+    if (!host_owns(d, &w->guest) || host_guest_epoch(d, &w->guest) < w->epoch) {
+        struct event *ev =
+            daemon_event(d, "protect", name, "%s takes %s over from %s, which has fallen silent",
+                         d->me.name, name, net_member_name(d, &w->peer));
+        event_word(ev, "from", net_member_name(d, &w->peer));
+        event_word(ev, "to", d->me.name);
+        daemon_history(d, ev);
+        host_owner_set(d, &w->guest, &d->me.id, w->epoch);
+    }
+    w->epoch = host_guest_epoch(d, &w->guest);
+    w->impossible = false;
+    standby_promote(d, &disks, copy, on_promoted, w);
+}
+
+/* ---- evict ---- */
+
+static void on_destroyed(void *arg, int err, const char *detail)
+{
+    if (!has_failed(arg, err, detail))
+        with_disks(arg, standby_retire, on_work_done);
+}
+
+static void on_listed_for_eviction(void *arg, int err, const struct hv_guest *guests, unsigned n)
+{
+    struct ward *w = arg;
+    struct hypervisor *h = host_hypervisor(w->d);
+    const struct hv_guest *g = err ? NULL : guest_among(w, guests, n);
+    if (!g)
+        on_destroyed(w, err, UNREACHABLE);
+    else
+        (void)has_failed(w, h->ops->destroy(h, g->domid, &w->guest, on_destroyed, w), UNREACHABLE);
+}
+
+static void on_unmirrored(void *arg, int err, const char *detail)
+{
+    if (!has_failed(arg, err, detail))
+        look_for_guest(arg, on_listed_for_eviction);
+}
+
+/* A domain can't be destroyed while its writes wait, so the mirror ends first. The fence has paused
+ * the guest, which therefore never learns that they are done. */
+static void evict(struct ward *w)
+{
+    struct daemon *d = w->d;
+    const char *name = ward_name(d, &w->guest);
+    if (host_owns(d, &w->guest)) {
+        struct event *ev = daemon_event(
+            d, "protect", name, "%s was taken over by %s: what is left of it here is removed", name,
+            net_member_name(d, &w->peer));
+        event_word(ev, "from", d->me.name);
+        event_word(ev, "to", net_member_name(d, &w->peer));
+        daemon_history(d, ev);
+        power_guest_given(d, &w->guest);
+        host_owner_learn(d, &w->guest, &w->peer, w->epoch);
+    }
+    w->said_holds = false;
+    with_disks(w, standby_unmirror, on_unmirrored);
+}
+
+void protect_work(struct daemon *d, const struct survive_effect *fx)
+{
+    struct survive_event later = {.kind = SURVIVE_EV_DONE, .id = fx->guest, .err = VI_EAGAIN};
+    struct ward *w = ward_get(d, &fx->guest);
+    /* A copy that is still being made would be left over. */
+    if (!w || (w->busy && fx->kind == SURVIVE_FX_DISCARD)) {
+        (void)protect_step(d, &later);
+        return;
+    }
+    w->working = true;
+    w->work_began = daemon_now();
+    w->peer = fx->peer;
+    w->epoch = fx->epoch;
+    switch (fx->kind) {
+    case SURVIVE_FX_START: start(w, &fx->copy); break;
+    case SURVIVE_FX_EVICT: evict(w); break;
+    case SURVIVE_FX_UNMIRROR: with_disks(w, standby_unmirror, on_work_done); break;
+    default: with_disks(w, standby_discard, on_work_done); break;
+    }
+}
