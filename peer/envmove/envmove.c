@@ -133,7 +133,7 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
     struct daemon *d = arg;
     const struct env *e = envs_by_id(d, id);
     unsigned n = 0;
-    for (unsigned i = 0; e && i < FEDERATION_DOMAINS; i++) {
+    for (unsigned i = 0; e && !e->protection.on && i < FEDERATION_DOMAINS; i++) {
         const struct federation_domain *f = federation_domain_at(d, i);
         const struct federation_summary *s = &f->view.summary;
         if (!f->used || f->trust.withdrawn || !f->view.version ||
@@ -191,7 +191,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .current_kb = g->current_kb,
                                           .target_kb = g->target_kb,
                                           .movable = g->movable && !host_pinned(d, g->name) &&
-                                                     !envs_joined_by(d, g) &&
+                                                     !e->protection.on && !envs_joined_by(d, g) &&
                                                      !places_rules_pinned(d, e, &g->uuid),
                                           .running = g->state == HV_RUNNING};
         federation_domain_key(&guests[n++].home, e->def.home);

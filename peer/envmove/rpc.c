@@ -367,6 +367,11 @@ void envmove_do_env_move(void *arg, struct rpc_call *call, struct vi_reader *par
     if (!e)
         rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
                   name);
+    else if (e->protection.on && strcmp(domain, d->me.cert.domain))
+        rpc_error(call, VI_ESTATE,
+                  "%s is protected, and its witnesses and standbys can't follow it to another "
+                  "domain: use `violin env unprotect %s` first",
+                  name, name);
     else if (!strcmp(domain, d->me.cert.domain))
         rpc_error(call, VI_EINVAL,
                   "%s is this domain; use the command on a host of the domain where the guests are",

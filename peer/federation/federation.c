@@ -564,6 +564,8 @@ const char *federation_refuses_env(struct daemon *d, const struct env *e, const 
     const struct federation_summary *s = f ? &f->view.summary : NULL;
     if (!f)
         return "this domain is not federated with it";
+    if (e->protection.on)
+        return "the environment is protected, so it stays in this domain";
     if (!env_allows(&e->def, domain))
         return "the environment may not be there; allow it with `violin env allow`";
     if (!f->heard || daemon_now() - f->heard > FEDERATION_STALE)
