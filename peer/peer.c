@@ -252,6 +252,7 @@ static void free_all(struct daemon *d)
     places_free(d);
     ethernet_free(d);
     answers_news_free(d);
+    answers_protection_free(d);
     envs_free(d);
     host_free(d);
     authority_free(d);

@@ -55,6 +55,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);
     case CALL_NEWS: return answers_news_answer(d, body, len, out);
+    case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
     case CALL_RENEW: return authority_renew_answer(d, from, body, len, out);
     case CALL_REVOKED: authority_told(d, body, len); return 0;

@@ -40,6 +40,15 @@ void answers_do_env_remove(void *arg, struct rpc_call *call, struct vi_reader *p
 /* protection_orders.c */
 void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_env_unprotect(void *arg, struct rpc_call *call, struct vi_reader *params);
+void answers_do_env_rehearse(void *arg, struct rpc_call *call, struct vi_reader *params);
+/* protection_show.c: which guests would outlive their host. */
+void answers_do_protection(void *arg, struct rpc_call *call, struct vi_reader *params);
+/* protection_tell.c: a member asks that of this host (CALL_PROTECTION). Returns the answer's
+ * length, or an error. */
+int answers_protection_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                              size_t len, uint8_t *out);
+/* protection_survey.c: call this when no answers of other hosts can come any more. */
+void answers_protection_free(struct daemon *d);
 
 /* guest.c: explains a guest, an environment or a host. */
 void answers_do_explain(void *arg, struct rpc_call *call, struct vi_reader *params);

@@ -1,5 +1,5 @@
 /* The control socket's methods that list, show, create, limit and remove environments. */
-#include "peer/answers/internal.h"
+#include "peer/answers/protection.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, 65536);
+    struct vi_writer *w = rpc_begin(call, ENV_MAX * 256);
     char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT];
     uint32_t n = 0;
     (void)params;
@@ -23,7 +23,7 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
         const struct env *e = envs_at(d, i);
         if (!e->used)
             continue;
-        vi_write_map(w, 7U + e->removed);
+        vi_write_map(w, 8U + e->removed);
         put_text(w, "name", e->def.name);
         put_text(w, "id", vi_id_format(&e->def.id, id));
         put_text(w, "bridge", env_bridge_name(&e->def.id, bridge));
@@ -31,6 +31,7 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
         put_text(w, "home", e->def.home);
         put_uint(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));
         put_uint(w, "guests", e->local_guests);
+        protection_write_order(w, e);
         if (e->removed)
             put_bool(w, "removed", true);
     }
@@ -55,7 +56,9 @@ static void write_env_people(struct daemon *d, struct vi_writer *w, const struct
             vi_write_str(w, host_guests(d)->guest[i].name);
 }
 
-static void answer_env(struct daemon *d, struct rpc_call *call, const struct env *e)
+/* s: how its protection stands; may be NULL. */
+static void answer_env(struct daemon *d, struct rpc_call *call, const struct env *e,
+                       const struct protection_survey *s)
 {
     struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
     char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT], vif[64];
@@ -63,7 +66,8 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
         return;
     env_bridge_name(&e->def.id, bridge);
     snprintf(vif, sizeof vif, "vif = ['bridge=%s']", bridge);
-    vi_write_map(w, 13U + e->removed + DAEMON_SWITCH_FIELDS + DAEMON_RULES_FIELDS);
+    vi_write_map(w, 14U + e->removed + e->protection.on + (s != NULL) + DAEMON_SWITCH_FIELDS +
+                        DAEMON_RULES_FIELDS);
     if (e->removed)
         put_bool(w, "removed", true);
     put_text(w, "name", e->def.name);
@@ -79,7 +83,28 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     answers_datapath_write_env(d, w, e);
     ethernet_lan_write_env(d, w, e);
     provision_write_env(d, w, e);
+    protection_write_order(w, e);
+    if (e->protection.on)
+        put_uint(w, "witnesses", e->protection.witnesses);
+    if (s) {
+        vi_write_str(w, "protection");
+        protection_write(w, s);
+    }
     rpc_end(call);
+}
+
+static void surveyed(const struct protection_survey *s)
+{
+    answer_env(s->d, s->call, envs_by_id(s->d, &s->env), s);
+}
+
+static void show_env(struct daemon *d, struct rpc_call *call, const struct env *e)
+{
+    struct protection_survey plan = {.d = d, .call = call, .done = surveyed, .env = e->def.id};
+    if (e->protection.on && protection_may_survey(d))
+        protection_survey(&plan);
+    else
+        answer_env(d, call, e, NULL);
 }
 
 struct env *answers_env_named(struct daemon *d, struct rpc_call *call, struct vi_reader *params)
@@ -99,7 +124,7 @@ void answers_do_env_show(void *arg, struct rpc_call *call, struct vi_reader *par
 {
     const struct env *e = answers_env_named(arg, call, params);
     if (e)
-        places_names_ask(arg, call, e, answer_env);
+        places_names_ask(arg, call, e, show_env);
 }
 
 void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *params)
@@ -119,7 +144,7 @@ void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *p
     if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
     else
-        answer_env(d, call, envs_by_name(d, name));
+        answer_env(d, call, envs_by_name(d, name), NULL);
 }
 
 void answers_do_env_limit(void *arg, struct rpc_call *call, struct vi_reader *params)
@@ -135,7 +160,7 @@ void answers_do_env_limit(void *arg, struct rpc_call *call, struct vi_reader *pa
     if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
     else
-        answer_env(d, call, envs_by_name(d, name));
+        answer_env(d, call, envs_by_name(d, name), NULL);
 }
 
 /* An order to remove must name one environment. Answers the call if it doesn't. */

@@ -1,5 +1,5 @@
 /* `violin explain`: why a guest has this much memory and CPU, and why it is on this host. */
-#include "peer/answers/internal.h"
+#include "peer/answers/protection.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -102,7 +102,7 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     unsigned pos = 0, n = 0;
     if (!w)
         return;
-    vi_write_map(w, 8);
+    vi_write_map(w, 9);
     put_text(w, "guest", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
     put_text(w, "environment", e->def.name);
@@ -110,6 +110,7 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     write_numbers(d, w, g);
     write_decisions(d, w, &g->uuid);
     write_advice(w, g);
+    protection_write_own(d, w, &g->uuid);
     while (policy_choice_next(d->policy, &g->uuid, &pos, &peer, &text))
         n++;
     vi_write_str(w, "hosts");

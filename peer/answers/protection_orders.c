@@ -1,37 +1,157 @@
-/* The control socket's methods that protect an environment, and end its protection. */
-#include "peer/answers/internal.h"
+/* The control socket's methods that protect an environment, end its protection, and rehearse a
+ * host's death. */
+#include "peer/answers/protection.h"
+
+#include <stdio.h>
+#include <string.h>
 
 #include "peer/base/err.h"
 
-static void set(struct daemon *d, struct rpc_call *call, struct vi_reader *params,
-                const struct env_protection *p)
+#define GUESTS_NAMED 2 /* in a refusal */
+
+static void refuse_guests(const struct protection_survey *s, const struct env *e)
 {
-    struct env *e = answers_env_named(d, call, params);
+    char text[GUESTS_NAMED * (PROTECT_WHY + 2 * HV_NAME_MAX + 16)] = "";
+    for (unsigned i = 0; i < s->n_guests && i < GUESTS_NAMED; i++) {
+        const struct protection_guest *g = &s->guest[i];
+        size_t at = strlen(text);
+        snprintf(text + at, sizeof text - at, ". %s on %s: %s", g->is.name,
+                 net_member_name(s->d, &g->host), g->is.missing);
+    }
+    rpc_error(s->call, VI_EUNSUPPORTED, "%u guest(s) of %s can't be protected%s", s->n_guests,
+              e->def.name, text);
+}
+
+/* Answers the call if a host of another domain takes part. Its guests' names aren't known here. */
+static bool refuse_foreign(struct daemon *d, struct rpc_call *call, const struct env *e)
+{
+    for (unsigned i = 0; i < e->n_participants; i++)
+        if (net_is_foreign(d, &e->participants[i])) {
+            rpc_error(call, VI_EUNSUPPORTED,
+                      "%s can't be protected while it has guests in another domain, as on %s: use "
+                      "`violin env move %s %s` there",
+                      e->def.name, net_member_name(d, &e->participants[i]), e->def.name,
+                      e->def.home);
+            return true;
+        }
+    return false;
+}
+
+static void checked(const struct protection_survey *s)
+{
+    struct env *e = envs_by_id(s->d, &s->env);
+    struct protection_verdict v;
+    struct vi_writer *w;
     char why[300];
     int err;
-    if (!e)
+    if (s->n_guests) {
+        refuse_guests(s, e);
         return;
-    err = envs_protect(d, e, p, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s", why);
-    else
-        rpc_answer_nothing(call);
+    }
+    err = envs_protect(s->d, e, &s->wanted, why, sizeof why);
+    if (err) {
+        rpc_error(s->call, err, "%s", why);
+        return;
+    }
+    w = rpc_begin(s->call, 4096);
+    if (!w)
+        return;
+    protection_judge(s, e, &v);
+    vi_write_map(w, 4);
+    put_text(w, "name", e->def.name);
+    protection_write_order(w, e);
+    put_uint(w, "witnesses", e->protection.witnesses);
+    protection_write_missing(w, &v);
+    rpc_end(s->call);
 }
 
 void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
-    uint64_t disks = 0, witnesses = ENV_WITNESSES;
-    if (!rpc_param_uint(call, *params, "disks", 1, &disks) ||
+    struct protection_survey plan = {.d = arg, .call = call, .done = checked};
+    const struct env *e = answers_env_named(arg, call, params);
+    uint64_t disks = 0, witnesses = e && e->protection.on ? e->protection.witnesses : ENV_WITNESSES;
+    char why[300];
+    if (!e || !rpc_param_uint(call, *params, "disks", 1, &disks) ||
         !rpc_param_uint(call, *params, "witnesses", UINT16_MAX, &witnesses))
         return;
-    if (env_witnesses_valid(witnesses))
-        set(arg, call, params, &(struct env_protection){true, disks == 1, (unsigned)witnesses});
-    else
+    plan.ask = disks ? PROTECTION_CHECK_DISKS : PROTECTION_CHECK;
+    plan.env = e->def.id;
+    plan.wanted =
+        (struct env_protection){.on = true, .disks = disks == 1, .witnesses = (unsigned)witnesses};
+    if (!env_witnesses_valid(witnesses))
         rpc_error(call, VI_EINVAL, "`%u` is not a number of witnesses: use 3 or 5",
                   (unsigned)witnesses);
+    else if (envs_may_protect(arg, e, why, sizeof why))
+        rpc_error(call, VI_EAUTH, "%s", why);
+    else if (!refuse_foreign(arg, call, e))
+        protection_survey(&plan);
 }
 
 void answers_do_env_unprotect(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
-    set(arg, call, params, &(struct env_protection){.on = false});
+    struct env *e = answers_env_named(arg, call, params);
+    char why[PROTECT_WHY] = "";
+    struct vi_writer *w;
+    uint64_t force = 0;
+    int result;
+    if (!e || !rpc_param_uint(call, *params, "force", 1, &force))
+        return;
+    result = envs_protect(arg, e, &(struct env_protection){.on = false}, why, sizeof why);
+    /* The hosts that may sign can be among those that are gone for good. */
+    if (force && (!result || result == VI_EAUTH))
+        result = protect_release(arg, &e->def.id, why);
+    if (result < 0) {
+        rpc_error(call, result, "%s", why);
+        return;
+    }
+    w = rpc_begin(call, 256);
+    if (!w)
+        return;
+    vi_write_map(w, 3);
+    put_text(w, "name", e->def.name);
+    protection_write_order(w, e);
+    put_uint(w, "released", (unsigned)result);
+    rpc_end(call);
+}
+
+static void rehearses(const struct protection_survey *s)
+{
+    enum protection_reply reply = s->n_hosts ? s->host[0].reply : PROTECTION_SILENT;
+    const char *host = net_member_name(s->d, &s->only);
+    struct vi_writer *w;
+    if (reply == PROTECTION_SILENT)
+        rpc_error(
+            s->call, VI_ETIMEDOUT,
+            "%s doesn't answer: `violin env protection` shows whether the rehearsal has begun",
+            host);
+    else if (reply == PROTECTION_OLDER)
+        rpc_error(s->call, VI_EVERSION,
+                  "%s runs an older release, which protects no guest: upgrade Violin there", host);
+    else if (s->host[0].refusal[0])
+        rpc_error(s->call, VI_EREFUSED, "%s doesn't rehearse its death: %s", host,
+                  s->host[0].refusal);
+    else if ((w = rpc_begin(s->call, RPC_RESULT_MAX)) != NULL) {
+        vi_write_map(w, 2);
+        put_text(w, "host", host);
+        protection_write_guests(w, s);
+        rpc_end(s->call);
+    }
+}
+
+void answers_do_env_rehearse(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    struct protection_survey plan = {
+        .d = d, .call = call, .done = rehearses, .ask = PROTECTION_REHEARSE, .only = d->me.id};
+    const struct env *e = answers_env_named(d, call, params);
+    char host[DAEMON_NAME];
+    if (!e || !rpc_param_name(call, *params, "host", host, sizeof host) ||
+        (host[0] && net_member_by_name(d, call, host, &plan.only)))
+        return;
+    plan.env = e->def.id;
+    if (e->protection.on)
+        protection_survey(&plan);
+    else
+        rpc_error(call, VI_ESTATE, "%s is not protected: use `violin env protect %s` first",
+                  e->def.name, e->def.name);
 }

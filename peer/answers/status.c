@@ -1,5 +1,5 @@
 /* The control socket's methods that show this host's status, guests, events and trace. */
-#include "peer/answers/internal.h"
+#include "peer/answers/protection.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -76,7 +76,7 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
         warnings += daemon_warning(d, i)[0] != 0;
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         n_guests += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
-    vi_write_map(w, 16U + (net_own_address(d)->family != 0) + (host_machine(d)->kind[0] != 0) +
+    vi_write_map(w, 17U + (net_own_address(d)->family != 0) + (host_machine(d)->kind[0] != 0) +
                         policy_drain_fields(d) + policy_placement_fields(d));
     put_text(w, "version", VIOLIN_VERSION);
     put_text(w, "host", d->me.name);
@@ -98,6 +98,7 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
     envmove_counts(d, w);
     put_uint(w, "suggestions", answers_todo_count(d));
     write_mesh(d, w);
+    protection_write_status(d, w);
     vi_write_str(w, "warnings");
     vi_write_array(w, warnings);
     for (unsigned i = 0; i < WARNINGS; i++)

@@ -93,7 +93,7 @@ const struct manual_section manual_after[] = {
                  "See what would happen without a host, and then empty it for maintenance:\n"
                  "`violin plan --without host1`\n"
                  "`violin drain host1 --deadline 2h --wait`"},
-    {"See also", "`violin.conf`(5), `xl`(1), `xl.cfg`(5)"},
+    {"See also", "`violin.conf`(5), `violin-protection`(7), `xl`(1), `xl.cfg`(5)"},
     {NULL, NULL}};
 
 const struct manual_section manual_config_before[] = {

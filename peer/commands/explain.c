@@ -254,8 +254,10 @@ static int do_explain(struct cli_client *c, struct args *a)
     if (a->on)
         cli_put(&p, "on", a->on);
     err = cli_call(c, "explain", &p, &r);
-    if (err == CLI_FAILED && !a->json && !a->host && !a->on)
+    if (err == CLI_FAILED && !a->json && !a->host && !a->on) {
+        cli_explain_protection(c, a->arg[0]);
         cli_print_moves(c, a->arg[0]); /* it may have been here, and people ask why it left */
+    }
     if (err)
         return err;
     if (a->json)
@@ -264,11 +266,16 @@ static int do_explain(struct cli_client *c, struct args *a)
         print_why_not(&r);
     else if (cli_get(&r, "guest")) {
         print_guest(&r);
+        cli_print_guest_protection(cli_get(&r, "protection"));
         cli_print_moves(c, a->arg[0]);
     } else if (cli_get(&r, "takes"))
         print_host(&r);
-    else
+    else {
+        char env[160];
+        cli_get_text(&r, "environment", env, sizeof env);
         print_env(&r);
+        cli_explain_protection(c, env);
+    }
     return 0;
 }
 

@@ -11,8 +11,8 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_plan_commands[], cli_history_commands[], cli_events_commands[], cli_migrate_commands[],
     cli_handover_commands[], cli_drain_commands[], cli_env_commands[], cli_env_create_commands[],
     cli_env_apply_commands[], cli_env_rules_commands[], cli_env_protect_commands[],
-    cli_env_move_commands[], cli_image_commands[], cli_disk_commands[], cli_keys_commands[],
-    cli_domains_commands[];
+    cli_env_protection_commands[], cli_env_rehearse_commands[], cli_env_move_commands[],
+    cli_image_commands[], cli_disk_commands[], cli_keys_commands[], cli_domains_commands[];
 
 /* host.c: the commands about the authority's key that work without a peer */
 int cli_do_export(const struct cli_context *x, struct args *a);
@@ -46,5 +46,24 @@ int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
 void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool head,
                    unsigned first, unsigned guests, bool check);
 extern const struct cli_field cli_move_fields[]; /* env/move.c: a migration to another domain */
+
+/* env/protect.c: calls env.protect. witnesses: "3", "5" or NULL. */
+int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
+                         msgpack_object *r);
+
+/* env/protection.c */
+enum { CLI_PROTECTED_GUESTS = 1, CLI_PROTECTED_HOSTS = 2 };
+/* Prints an answer of the method `protection`: how each environment stands, and the tables that the
+ * mask `parts` names. */
+void cli_print_protection(const msgpack_object *r, unsigned parts);
+/* Asks for it, and prints it below a command's own output; nothing if nothing is protected. */
+void cli_add_protection(struct cli_client *c, unsigned parts);
+/* The same, only for the environment or guest of this name. */
+void cli_explain_protection(struct cli_client *c, const char *name);
+void cli_print_guest_protection(const msgpack_object *guest); /* may be NULL */
+void cli_print_missing(const msgpack_object *env);
+/* Waits a moment, and calls `protection` for one environment. Returns as cli_call(). */
+int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r);
+bool cli_text_is(const msgpack_object *map, const char *key, const char *text);
 
 #endif

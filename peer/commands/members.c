@@ -159,6 +159,7 @@ static int do_why(struct cli_client *c, const struct args *a, const struct cli_p
 static int do_members(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
+    int err;
     if (a->state && strcmp(a->state, "alive") != 0 && strcmp(a->state, "suspect") != 0 &&
         strcmp(a->state, "dead") != 0 && strcmp(a->state, "left") != 0)
         return cli_usage("`%s` is not a state: use alive, suspect, dead or left", a->state);
@@ -176,8 +177,11 @@ static int do_members(struct cli_client *c, struct args *a)
     }
     if (a->why_doubted)
         return do_why(c, a, &p);
-    return cli_ask(c, a, "members", &p, member_fields,
-                   a->state ? "no members in this state" : "no members");
+    err = cli_ask(c, a, "members", &p, member_fields,
+                  a->state ? "no members in this state" : "no members");
+    if (!err && !a->json && !a->state && !a->n)
+        cli_add_protection(c, CLI_PROTECTED_HOSTS);
+    return err;
 }
 
 const struct cli_command cli_members_commands[] = {

@@ -43,6 +43,14 @@ static const struct cli_field env_moves_fields[] = {
     {"env_moves.leases", "  with room reserved here", CLI_COUNT},
     {"env_moves.split", "  that left guests in two domains", CLI_COUNT},
     {NULL, NULL, CLI_TEXT}};
+static const struct cli_field protection_fields[] = {
+    {"protection.holding", "protected guests", CLI_COUNT},
+    {"protection.guests", "  of", CLI_COUNT},
+    {"protection.watchdog", "  watchdog", CLI_YESNO},
+    {"protection.wait_s", "  restart elsewhere after", CLI_SECONDS},
+    {"protection.witness_for", "witness for guests", CLI_COUNT},
+    {"protection.standby_for", "standby for guests", CLI_COUNT},
+    {NULL, NULL, CLI_TEXT}};
 
 /* They come first: an operator who types `violin status` mostly wants to know what is wrong. */
 static void print_warnings(const msgpack_object *status)
@@ -81,6 +89,11 @@ static int do_status(struct cli_client *c, struct args *a)
     if (cli_get_number(&r, "suggestions", 0) > 0)
         printf("the policy suggests %.0f change(s): `violin todo` shows them\n",
                cli_get_number(&r, "suggestions", 0));
+    if (cli_get_number(&r, "protection.environments", 0) > 0) {
+        printf("\n");
+        cli_list(&r, protection_fields);
+        cli_add_protection(c, 0);
+    }
     return CLI_OK;
 }
 

@@ -69,6 +69,31 @@ static void read_members(struct doctor_facts *f, const msgpack_object *r)
     doctor_read_interface(f, address);
 }
 
+/* The peer only warns of its own guests. An environment needs all of its hosts. */
+static void read_protection(struct doctor_facts *f, const msgpack_object *r)
+{
+    const msgpack_object *envs = cli_get(r, "environments");
+    for (uint32_t i = 0; i < cli_length(envs) && f->n_warnings < DOCTOR_LINES; i++) {
+        const msgpack_object *e = &envs->via.array.ptr[i], *missing = cli_get(e, "missing");
+        struct finding *x = &f->warning[f->n_warnings];
+        char name[64], text[400];
+        if (cli_is_true(e, "holds"))
+            continue;
+        f->n_warnings++;
+        *x = (struct finding){.check = "environment",
+                              .effect =
+                                  "Its guests may not be restarted elsewhere if their host dies."};
+        cli_get_text(e, "name", name, sizeof name);
+        cli_get_text(e, "summary", text, sizeof text);
+        snprintf(x->what, sizeof x->what, "%s %s", name, text);
+        for (uint32_t k = 0; k < cli_length(missing); k++)
+            cli_add(x->what, sizeof x->what, "; %s",
+                    cli_format_value(&missing->via.array.ptr[k], CLI_TEXT, text, sizeof text));
+        snprintf(x->remedy, sizeof x->remedy,
+                 "`violin env protection %s` says what each guest lacks.", name);
+    }
+}
+
 /* Doesn't complain: that nobody answers is a finding. */
 static void ask_peer(struct doctor_facts *f, const char *path)
 {
@@ -82,6 +107,9 @@ static void ask_peer(struct doctor_facts *f, const char *path)
     else {
         f->peer = PEER_RUNS;
         read_status(f, &r);
+        if (cli_get_number(&r, "protection.environments", 0) > 0 &&
+            !cli_call(&c, "protection", NULL, &r))
+            read_protection(f, &r);
         if (cli_call(&c, "doctor", NULL, &r))
             snprintf(f->members_why, sizeof f->members_why,
                      "the running peer is of an earlier version, or another doctor asks it");

@@ -118,6 +118,21 @@ def with_a_newer_xen():
 
 
 @test
+def protection_waits_for_it():
+    """the release before is named, isn't disturbed by the order, and its guests run on"""
+    warned = old.status()["warnings"]
+    wait_for("it takes part", lambda: old.name in new.json("env", "show", "e")["hosts"], 60)
+    waits, older = new.json("env", "protect", "e")["missing"]
+    assert "protection waits" in waits and f"upgrade Violin on {old.name}" in waits and f"older release runs on {old.name}" in older
+    assert [h["state"] for h in new.json("env", "protection")["hosts"]] == ["answers", "older version"]
+    assert "older release" in new.violin("env", "rehearse", "e", old.name, "--yes", check=False).stderr
+    new.violin("env", "priority", "e", "60")
+    wait_for("later records reach it", lambda: old.json("env", "show", "e")["priority"] == 60, 60)
+    assert set(old.status()["warnings"]) <= set(warned) and lab.where("a") == [new] and lab.where("b") == [old]
+    new.violin("env", "unprotect", "e")
+
+
+@test
 def environments_that_both_know():
     """the release before knows 64 at most: while it is in the domain, no more are created"""
     while len(new.json("env", "list")) < 64:

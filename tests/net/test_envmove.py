@@ -198,6 +198,15 @@ def whole():
 
 
 @test
+def not_protected_from_afar():
+    """neither domain can protect guests that are away from home"""
+    wait_for("its home knows where they are", lambda: any("venus" in h for h in earth[0].json("env", "show", "pair")["hosts"]), 60)
+    for at, why in ((earth[0], "guests in another domain"), (venus[0], "only that domain protects it")):
+        r = at.violin("env", "protect", "pair", check=False, timeout=60)
+        assert r.returncode == 1 and why in r.stderr, r
+
+
+@test
 def not_stopped_from_afar():
     """env stop says that guests in the other domain are left as they are, and what to do"""
     r = earth[0].violin("env", "stop", "pair", check=False, timeout=60)

@@ -17,6 +17,7 @@ struct plan {
     unsigned differ, missing, extra;   /* guests; extra ones have higher numbers than wanted */
     char differing[160], running[160]; /* names; running: extra ones that only --force removes */
     bool shares, strict, priority;     /* the environment's own differ from the file's */
+    bool protection;                   /* so does its protection */
     double has_shares, has_priority;
 };
 
@@ -65,6 +66,19 @@ static void look_at(struct plan *n, const msgpack_object *job, const struct envf
         n->missing += !n->there[i];
 }
 
+static bool wants_protection(const struct envfile *f)
+{
+    return f->protect[0] && strcmp(f->protect, "no");
+}
+
+static bool protection_differs(const msgpack_object *env, const struct envfile *f)
+{
+    if (!wants_protection(f))
+        return f->protect[0] && cli_get(env, "witnesses");
+    return !cli_text_is(env, "protect", f->protect) ||
+           (f->witnesses[0] && !cli_text_is(env, "witnesses", f->witnesses));
+}
+
 /* Compares what belongs to the environment itself. */
 static int look_at_env(struct cli_client *c, struct plan *n, const struct envfile *f)
 {
@@ -78,6 +92,7 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     n->has_shares = cli_get_number(&r, "shares", 0);
     n->has_priority = cli_get_number(&r, "priority", 0);
     n->shares = n->has_shares != (double)f->shares;
+    n->protection = protection_differs(&r, f);
     n->strict = cli_is_true(&r, "strict") != f->strict;
     n->priority = f->priority != ENVFILE_UNSAID && n->has_priority != (double)f->priority;
     return 0;
@@ -99,7 +114,7 @@ static bool exists(struct cli_client *c, const char *name, int *err)
 static bool changes(const struct plan *n)
 {
     return n->create || n->head || n->missing || n->extra || n->differ || n->more_head ||
-           n->shares || n->strict || n->priority;
+           n->shares || n->strict || n->priority || n->protection;
 }
 
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
@@ -109,11 +124,11 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         printf("{\"environment\": \"%s\", \"create\": %s, \"head\": %s, \"make\": %u, \"remove\": "
                "%u, \"differ\": %u, "
                "\"shares_differ\": %s, \"strict_differs\": %s, \"priority_differs\": %s, "
-               "\"as_it_says\": %s, \"done\": %s}\n",
+               "\"protection_differs\": %s, \"as_it_says\": %s, \"done\": %s}\n",
                f->name, n->create ? "true" : "false", n->head ? "true" : "false", n->missing,
                n->extra, n->differ, n->shares ? "true" : "false", n->strict ? "true" : "false",
-               n->priority ? "true" : "false", changes(n) ? "false" : "true",
-               did ? "true" : "false");
+               n->priority ? "true" : "false", n->protection ? "true" : "false",
+               changes(n) ? "false" : "true", did ? "true" : "false");
         return;
     }
     if (n->create)
@@ -137,6 +152,9 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
     if (n->priority)
         printf("%s: its priority %s %llu, it was %.0f\n", f->name, did ? "is" : "would be",
                (unsigned long long)f->priority, n->has_priority);
+    if (n->protection)
+        printf("%s: its protection %s%s\n", f->name, would,
+               wants_protection(f) ? "ordered" : "ended");
     if (n->differ)
         printf("%s: these guests were made of something else than the file says, and stay so: %s\n",
                f->name, n->differing);
@@ -192,6 +210,21 @@ static int set_priority(struct cli_client *c, const struct envfile *f)
     return cli_call(c, "env.priority", &p, &r);
 }
 
+static int set_protection(struct cli_client *c, const struct args *a, const struct envfile *f)
+{
+    struct cli_params p;
+    msgpack_object r;
+    int err;
+    cli_one_param(&p, "name", f->name);
+    if (!wants_protection(f))
+        return cli_call(c, "env.unprotect", &p, &r);
+    err = cli_order_protection(c, f->name, !strcmp(f->protect, "disks"),
+                               f->witnesses[0] ? f->witnesses : NULL, &r);
+    if (!err && !a->json)
+        cli_print_missing(&r);
+    return err;
+}
+
 /* Asks whether the images are known and a head could be made. Nothing is changed. */
 static int ask_check(struct cli_client *c, const struct envfile *f, const struct plan *n)
 {
@@ -211,6 +244,7 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
     if (err)
         return err;
     n.head = n.create && f->head;
+    n.protection = n.create && wants_protection(f);
     n.missing = n.create ? (unsigned)f->guests : 0;
     if (!n.create) {
         cli_write_env(&p, f, true, false, 1, 0, false);
@@ -234,6 +268,8 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         err = fill_up(c, a, f, &n);
     if (!err && n.priority)
         err = set_priority(c, f);
+    if (!err && n.protection)
+        err = set_protection(c, a, f);
     if (!err)
         print_plan(&n, f, a->json, true);
     return err ? err : n.differ || n.shares || n.strict ? CLI_FAILED : CLI_OK;
@@ -357,7 +393,9 @@ const struct cli_command cli_env_apply_commands[] = {
          "`image`, `copy`, `disk`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, "
          "`network`, `on-poweroff`, `on-reboot`, `on-crash`, `shares`, `priority`, `strict` and "
          "`spread` (yes or no). They mean what the options of `violin env create` mean; "
-         "`command-line` is `--append`.",
+         "`command-line` is `--append`.\n"
+         "`protect` (no, yes or disks) and `witnesses` (3 or 5) do what `violin env protect` and "
+         "`env unprotect` do. Without them the protection stays as it is.",
      .options = options,
      .fails = "the peer refused, or the environment still differs from the file",
      .ask = do_apply},

@@ -7,15 +7,23 @@ static const struct cli_field env_fields[] = {
     {"name", "NAME", CLI_TEXT},     {"id", "ID", CLI_SHORT_ID},
     {"bridge", "BRIDGE", CLI_TEXT}, {"shares", "SHARES", CLI_COUNT},
     {"hosts", "HOSTS", CLI_COUNT},  {"guests", "GUESTS HERE", CLI_COUNT},
-    {"home", "HOME", CLI_TEXT},     {NULL, NULL, CLI_TEXT}};
-static const struct cli_field env_show_fields[] = {
-    {"name", "name", CLI_TEXT},      {"id", "id", CLI_TEXT},
-    {"home", "home", CLI_TEXT},      {"removed", "removed", CLI_YESNO},
-    {"shares", "shares", CLI_COUNT}, {"priority", "priority", CLI_COUNT},
-    {"strict", "strict", CLI_YESNO}, {"mtu", "MTU", CLI_COUNT},
-    {"bridge", "bridge", CLI_TEXT},  {"vif", "line for its guests", CLI_TEXT},
-    {"hosts", "hosts", CLI_TEXT},    {"guests", "guests here", CLI_TEXT},
+    {"home", "HOME", CLI_TEXT},     {"protect", "PROTECT", CLI_TEXT},
     {NULL, NULL, CLI_TEXT}};
+static const struct cli_field env_show_fields[] = {{"name", "name", CLI_TEXT},
+                                                   {"id", "id", CLI_TEXT},
+                                                   {"home", "home", CLI_TEXT},
+                                                   {"removed", "removed", CLI_YESNO},
+                                                   {"shares", "shares", CLI_COUNT},
+                                                   {"priority", "priority", CLI_COUNT},
+                                                   {"strict", "strict", CLI_YESNO},
+                                                   {"mtu", "MTU", CLI_COUNT},
+                                                   {"bridge", "bridge", CLI_TEXT},
+                                                   {"vif", "line for its guests", CLI_TEXT},
+                                                   {"hosts", "hosts", CLI_TEXT},
+                                                   {"guests", "guests here", CLI_TEXT},
+                                                   {"protect", "protect", CLI_TEXT},
+                                                   {"witnesses", "  witnesses", CLI_COUNT},
+                                                   {NULL, NULL, CLI_TEXT}};
 static const struct cli_field mac_fields[] = {
     {"mac", "MAC", CLI_TEXT},        {"name", "GUEST", CLI_TEXT},
     {"host", "HOST", CLI_TEXT},      {"epoch", "EPOCH", CLI_COUNT},
@@ -80,6 +88,10 @@ void cli_env_print(const struct args *a, const msgpack_object *env)
     }
     cli_list(env, env_show_fields);
     cli_print_numbers(cli_get(env, "limits"), "limits: ");
+    if (cli_get(env, "protection")) {
+        printf("\n");
+        cli_print_protection(cli_get(env, "protection"), CLI_PROTECTED_GUESTS);
+    }
     cli_print_rules(env);
     env_table(env, "conflicts", conflict_fields);
     env_table(env, "macs", mac_fields);
@@ -92,8 +104,11 @@ void cli_env_print(const struct args *a, const msgpack_object *env)
 
 static int do_list(struct cli_client *c, struct args *a)
 {
-    return cli_ask(c, a, "env.list", NULL, env_fields,
-                   "no environments: `violin env create NAME` makes one");
+    int err = cli_ask(c, a, "env.list", NULL, env_fields,
+                      "no environments: `violin env create NAME` makes one");
+    if (!err && !a->json)
+        cli_add_protection(c, 0);
+    return err;
 }
 
 static int do_show(struct cli_client *c, struct args *a)

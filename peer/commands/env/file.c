@@ -10,7 +10,7 @@
 #include "peer/base/text.h"
 #include "peer/config/config.h"
 
-enum kind { TEXT, WHOLE, MEMORY, YESNO, HEAD, DISK, ACTION, TYPE };
+enum kind { TEXT, WHOLE, MEMORY, YESNO, HEAD, DISK, ACTION, TYPE, PROTECT, WITNESSES };
 
 /* `at` is where the value is in struct envfile; for a DISK it is its enum envfile_kind. */
 
@@ -43,6 +43,8 @@ static const struct key {
     {"priority", WHOLE, AT(priority), 0, 100},
     {"strict", YESNO, AT(strict), 0, 0},
     {"spread", YESNO, AT(spread), 0, 0},
+    {"protect", PROTECT, AT(protect), 0, 0},
+    {"witnesses", WITNESSES, AT(witnesses), 0, 0},
 };
 #define KEYS (sizeof keys / sizeof *keys)
 
@@ -165,6 +167,8 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
 {
     static const char *const actions[] = {"destroy", "restart", "preserve", NULL};
     static const char *const types[] = {"pvh", "hvm", NULL};
+    static const char *const protections[] = {"no", "yes", "disks", NULL};
+    static const char *const witnesses[] = {"3", "5", NULL};
     char *at = (char *)f + k->at;
     switch (k->kind) {
     case TEXT: break;
@@ -178,6 +182,10 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     case HEAD: return set_head(f, value);
     case ACTION: return choice(value, actions, at);
     case TYPE: return choice(value, types, at);
+    case PROTECT:
+        return choice(config_yes(value) < 0 ? value : protections[config_yes(value)], protections,
+                      at);
+    case WITNESSES: return choice(value, witnesses, at);
     case DISK: return VI_EINVAL;
     }
     snprintf(at, ENVFILE_TEXT, "%s", value);
@@ -189,7 +197,9 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
     static const char *const allowed[] = {[YESNO] = "yes or no",
                                           [HEAD] = "yes, no or the name of a host",
                                           [ACTION] = "destroy, restart or preserve",
-                                          [TYPE] = "pvh or hvm"};
+                                          [TYPE] = "pvh or hvm",
+                                          [PROTECT] = "no, yes or disks",
+                                          [WITNESSES] = "3 or 5"};
     const struct key *k = find_key(key, why, cap);
     char range[80];
     if (!k)
@@ -218,6 +228,14 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
     return VI_EINVAL;
 }
 
+static bool has_writable_disk(const struct envfile *f)
+{
+    for (unsigned i = 0; i < f->n_disks; i++)
+        if (f->disk[i].kind != ENVFILE_IMAGE)
+            return true;
+    return false;
+}
+
 int envfile_check(const struct envfile *f, char *why, size_t cap)
 {
     const char *bad = NULL;
@@ -233,6 +251,10 @@ int envfile_check(const struct envfile *f, char *why, size_t cap)
         bad = "`max-memory` must not be less than `memory`";
     else if (f->spread && f->guests > ENVFILE_SPREAD)
         bad = "`spread` is for at most 16 guests";
+    else if (!strcmp(f->protect, "yes") && has_writable_disk(f))
+        bad = "the guests have writable disks, which need standby copies: set `protect = disks`";
+    else if (f->witnesses[0] && !f->protect[0])
+        bad = "`witnesses` is for a protected environment: set `protect`, too";
     if (!bad)
         return 0;
     snprintf(why, cap, "%s", bad);

@@ -23,6 +23,8 @@
  *   priority = 50              0 to 100
  *   strict = no                yes or no
  *   spread = no                yes: no two of the guests run on one host; at most 16 guests
+ *   protect = no               no, yes or disks; as it is if it is left out
+ *   witnesses = 3              3 or 5
  *
  * A guest has at most 4 of image, copy and disk together. They are xvda, xvdb, ... in the order of
  * the file. */
@@ -53,6 +55,7 @@ struct envfile {
     uint64_t guests, memory, max_memory, vcpus, weight, shares; /* max_memory 0: twice memory */
     uint64_t priority;                                          /* or ENVFILE_UNSAID */
     bool head, strict, spread;
+    char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
     char head_host[ENVFILE_TEXT];
     char type[ENVFILE_TEXT], kernel[ENVFILE_TEXT], ramdisk[ENVFILE_TEXT];
     unsigned n_disks;

@@ -3,40 +3,130 @@
 
 #include "peer/commands/internal.h"
 
-static int do_protect(struct cli_client *c, struct args *a)
+#define SAY_AGAIN_S 10 /* while `--wait` sees no further guest protected */
+
+int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
+                         msgpack_object *r)
 {
     struct cli_params p;
-    bool five = a->witnesses && !strcmp(a->witnesses, "5");
-    if (a->witnesses && !five && strcmp(a->witnesses, "3"))
-        return cli_usage("`%s` is not a number of witnesses: use 3 or 5", a->witnesses);
     cli_params_init(&p);
-    vi_write_map(&p.w, 3);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put_number(&p, "disks", a->disks);
-    cli_put_number(&p, "witnesses", five ? 5 : 3);
-    return cli_order(c, a, "env.protect", &p);
+    vi_write_map(&p.w, witnesses ? 3 : 2);
+    cli_put(&p, "name", env);
+    cli_put_number(&p, "disks", disks);
+    if (witnesses)
+        cli_put_number(&p, "witnesses", strcmp(witnesses, "5") ? 3 : 5);
+    return cli_call(c, "env.protect", &p, r);
+}
+
+static int wait_until_it_holds(struct cli_client *c, const struct args *a)
+{
+    double said_at = cli_seconds_now(), most = 0;
+    for (;;) {
+        const msgpack_object *envs, *env;
+        msgpack_object r;
+        bool over;
+        int err = cli_poll_protection(c, a->arg[0], &r);
+        if (err)
+            return err;
+        envs = cli_get(&r, "environments");
+        if (!cli_length(envs))
+            return CLI_FAILED;
+        env = envs->via.array.ptr;
+        over = cli_is_true(env, "holds") || cli_text_is(env, "protect", "no");
+        if (!a->json && (over || cli_get_number(env, "holding", 0) > most ||
+                         cli_seconds_now() - said_at > SAY_AGAIN_S)) {
+            cli_print_protection(&r, over ? CLI_PROTECTED_GUESTS : 0);
+            fflush(stdout);
+            most = cli_get_number(env, "holding", 0);
+            said_at = cli_seconds_now();
+        }
+        if (over && a->json)
+            cli_json(&r, true);
+        if (over)
+            return cli_is_true(env, "holds") ? CLI_OK : CLI_FAILED;
+    }
+}
+
+static int do_protect(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    int err;
+    if (a->witnesses && strcmp(a->witnesses, "3") && strcmp(a->witnesses, "5"))
+        return cli_usage("`%s` is not a number of witnesses: use 3 or 5", a->witnesses);
+    err = cli_order_protection(c, a->arg[0], a->disks, a->witnesses, &r);
+    if (err)
+        return err;
+    if (!a->json) {
+        printf("%s will be protected by %.0f witnesses%s\n", a->arg[0],
+               cli_get_number(&r, "witnesses", 0),
+               a->disks ? ", with standby copies of its disks"
+                        : "; guests with writable disks would need `--disks`");
+        cli_print_missing(&r);
+        fflush(stdout);
+    }
+    if (a->wait)
+        return wait_until_it_holds(c, a);
+    if (a->json)
+        cli_json(&r, true);
+    else
+        printf("`violin env protection %s` shows when the protection holds\n", a->arg[0]);
+    return CLI_OK;
 }
 
 static int do_unprotect(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
-    cli_one_param(&p, "name", a->arg[0]);
-    return cli_order(c, a, "env.unprotect", &p);
+    msgpack_object r;
+    int err;
+    cli_params_init(&p);
+    vi_write_map(&p.w, 2);
+    cli_put(&p, "name", a->arg[0]);
+    cli_put_number(&p, "force", a->force);
+    err = cli_call(c, "env.unprotect", &p, &r);
+    if (!err && a->json)
+        cli_json(&r, true);
+    if (err || a->json)
+        return err;
+    if (cli_text_is(&r, "protect", "no"))
+        printf("%s is no longer protected\n", a->arg[0]);
+    else
+        printf("this host may not change environments, so %s will be protected again when there "
+               "are enough witnesses\n",
+               a->arg[0]);
+    if (a->force)
+        printf("%.0f guest(s) of this host no longer need their witnesses\n",
+               cli_get_number(&r, "released", 0));
+    return CLI_OK;
 }
 
 static const struct cli_option protect_options[] = {
     CLI_FLAG("disks", 0, disks, "Keep a standby copy of each writable disk on another host."),
-    CLI_CHOICE("witnesses", 0, "N", witnesses, "Use 3 witnesses (the default) or 5.", "3 5"),
+    CLI_CHOICE("witnesses", 0, "N", witnesses,
+               "Use 3 or 5 witnesses. The default is 3, or as many as the environment has.", "3 5"),
+    CLI_FLAG("wait", 'w', wait, "Show the progress until the protection holds for all guests."),
+    {0}};
+
+static const struct cli_option unprotect_options[] = {
+    CLI_FLAG("force", 'F', force,
+             "Also let this host's guests run without asking their witnesses. Use it only if the "
+             "other hosts are gone for good: if they are merely cut off, a guest runs twice."),
     {0}};
 
 const struct cli_command cli_env_protect_commands[] = {
     {.name = "env protect",
      .args = "ENV",
      .what = "Restart an environment's guests elsewhere when their host dies.",
+     .text = "A majority of three or five hosts, the witnesses, decides who may run each guest. A "
+             "host that doesn't reach them pauses its protected guests, and a host that hangs is "
+             "reset by Xen's watchdog, with all of its guests.\n"
+             "The command refuses if a guest can't be protected, and says why. Guests that are "
+             "started later are protected, too. See violin-protection(7).",
      .options = protect_options,
      .ask = do_protect},
     {.name = "env unprotect",
      .args = "ENV",
      .what = "End an environment's protection.",
+     .text = "The guests run on. The standby copies of their disks become old copies.",
+     .options = unprotect_options,
      .ask = do_unprotect},
     {.name = NULL}};

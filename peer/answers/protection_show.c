@@ -1,0 +1,214 @@
+/* The method `protection`, and what other methods say about protected guests. */
+#include "peer/answers/protection.h"
+
+static void put_since(struct vi_writer *w, vi_time lasting)
+{
+    if (lasting)
+        put_number(w, "since", (double)(vi_clock_wall() - lasting) / 1e6);
+}
+
+static void put_wait(struct vi_writer *w, vi_time wait)
+{
+    if (wait)
+        put_number(w, "wait_s", (double)wait / 1e6);
+}
+
+/* Those of n hosts whose bits are in the mask. */
+static void put_hosts(struct daemon *d, struct vi_writer *w, const char *key,
+                      const struct vi_id *host, unsigned n, unsigned mask)
+{
+    vi_write_str(w, key);
+    vi_write_array(w, (uint32_t)__builtin_popcount(mask & ((1U << n) - 1)));
+    for (unsigned i = 0; i < n; i++)
+        if (mask >> i & 1)
+            vi_write_str(w, net_member_name(d, &host[i]));
+}
+
+static void write_guest(struct daemon *d, struct vi_writer *w, const struct protection_guest *g)
+{
+    const struct protect_report *r = &g->is;
+    const struct env *e = envs_by_id(d, &r->env);
+    char uuid[VI_UUID_TEXT];
+    vi_write_map(w, 9U + (e != NULL) + (r->lasting != 0) + (r->wait != 0) + (r->missing[0] != 0));
+    put_text(w, "name", r->name);
+    put_text(w, "uuid", vi_uuid_format(&r->guest, uuid));
+    if (e)
+        put_text(w, "environment", e->def.name);
+    put_text(w, "host", net_member_name(d, &g->host));
+    put_bool(w, "running", g->running);
+    put_bool(w, "holds", r->holds);
+    put_bool(w, "no_room", r->no_room);
+    put_since(w, r->lasting);
+    put_wait(w, r->wait);
+    put_hosts(d, w, "witnesses", r->witness, r->n_witnesses, ~0U);
+    put_hosts(d, w, "silent_witnesses", r->witness, r->n_witnesses, ~r->answering);
+    put_hosts(d, w, "standbys", r->standby, r->n_standbys, ~0U);
+    if (r->missing[0])
+        put_text(w, "missing", r->missing);
+}
+
+void protection_write_guests(struct vi_writer *w, const struct protection_survey *s)
+{
+    vi_write_str(w, "guests");
+    vi_write_array(w, s->n_guests);
+    for (unsigned i = 0; i < s->n_guests; i++)
+        write_guest(s->d, w, &s->guest[i]);
+}
+
+void protection_write_own(struct daemon *d, struct vi_writer *w, const struct vi_id *guest)
+{
+    struct protect_report r;
+    vi_write_str(w, "protection");
+    for (unsigned pos = 0; protect_report_next(d, &pos, &r);)
+        if (vi_id_equal(&r.guest, guest)) {
+            struct protection_guest g = protection_own(d, &r);
+            write_guest(d, w, &g);
+            return;
+        }
+    vi_write_map(w, 1);
+    put_bool(w, "holds", false);
+}
+
+/* ---- hosts ---- */
+
+/* The protected guests of one host. */
+struct tally {
+    unsigned guests, holding, no_room;
+};
+
+static void count(struct tally *t, const struct protect_report *r)
+{
+    t->guests++;
+    t->holding += r->holds;
+    t->no_room += r->no_room;
+}
+
+#define HOST_FIELDS 7
+static void put_host(struct vi_writer *w, const struct protect_host *h, const struct tally *t)
+{
+    put_uint(w, "guests", t->guests);
+    put_uint(w, "holding", t->holding);
+    put_uint(w, "no_room", t->no_room);
+    put_bool(w, "watchdog", h->watchdog);
+    put_number(w, "wait_s", (double)h->wait / 1e6);
+    put_uint(w, "witness_for", h->witnesses);
+    put_uint(w, "standby_for", h->stands_by);
+}
+
+static void write_host(struct vi_writer *w, const struct protection_survey *s,
+                       const struct protection_host *h)
+{
+    static const char *const replies[] = {[PROTECTION_SILENT] = "silent",
+                                          [PROTECTION_ANSWERS] = "answers",
+                                          [PROTECTION_OLDER] = "older version"};
+    struct tally t = {0};
+    char id[VI_ID_TEXT];
+    for (unsigned i = 0; i < s->n_guests; i++)
+        if (vi_id_equal(&s->guest[i].host, &h->id))
+            count(&t, &s->guest[i].is);
+    vi_write_map(w, h->reply == PROTECTION_ANSWERS ? 3 + HOST_FIELDS : 3);
+    put_text(w, "host", net_member_name(s->d, &h->id));
+    put_text(w, "id", vi_id_format(&h->id, id));
+    put_text(w, "state", replies[h->reply]);
+    if (h->reply == PROTECTION_ANSWERS)
+        put_host(w, &h->is, &t);
+}
+
+static unsigned protected_envs(const struct daemon *d)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < ENV_MAX; i++)
+        n += envs_at(d, i)->protection.on;
+    return n;
+}
+
+void protection_write_status(struct daemon *d, struct vi_writer *w)
+{
+    struct protect_report r;
+    struct protect_host h;
+    struct tally t = {0};
+    protect_host(d, &h);
+    for (unsigned pos = 0; protect_report_next(d, &pos, &r);)
+        count(&t, &r);
+    vi_write_str(w, "protection");
+    vi_write_map(w, 1 + HOST_FIELDS);
+    put_uint(w, "environments", protected_envs(d));
+    put_host(w, &h, &t);
+}
+
+/* ---- environments ---- */
+
+void protection_write_order(struct vi_writer *w, const struct env *e)
+{
+    put_text(w, "protect", e->protection.disks ? "disks" : e->protection.on ? "yes" : "no");
+}
+
+void protection_write_missing(struct vi_writer *w, const struct protection_verdict *v)
+{
+    vi_write_str(w, "missing");
+    vi_write_array(w, v->n_missing);
+    for (unsigned i = 0; i < v->n_missing; i++)
+        vi_write_str(w, v->missing[i]);
+}
+
+static void write_env(struct vi_writer *w, const struct protection_survey *s, const struct env *e)
+{
+    struct protection_verdict v;
+    char id[VI_ID_TEXT];
+    protection_judge(s, e, &v);
+    vi_write_map(w, 9U + (v.lasting != 0) + (v.wait != 0));
+    put_text(w, "name", e->def.name);
+    put_text(w, "id", vi_id_format(&e->def.id, id));
+    protection_write_order(w, e);
+    put_text(w, "state", v.state);
+    put_bool(w, "holds", v.holds);
+    put_uint(w, "guests", v.guests);
+    put_uint(w, "holding", v.holding);
+    put_since(w, v.lasting);
+    put_wait(w, v.wait);
+    put_text(w, "summary", v.summary);
+    protection_write_missing(w, &v);
+}
+
+void protection_write(struct vi_writer *w, const struct protection_survey *s)
+{
+    const struct env *named = envs_by_id(s->d, &s->env);
+    vi_write_map(w, 4);
+    vi_write_str(w, "environments");
+    vi_write_array(w, named ? 1 : protected_envs(s->d));
+    for (unsigned i = 0; i < ENV_MAX; i++)
+        if (named ? envs_at(s->d, i) == named : envs_at(s->d, i)->protection.on)
+            write_env(w, s, envs_at(s->d, i));
+    protection_write_guests(w, s);
+    vi_write_str(w, "hosts");
+    vi_write_array(w, s->n_hosts);
+    for (unsigned i = 0; i < s->n_hosts; i++)
+        write_host(w, s, &s->host[i]);
+    put_uint(w, "unasked", s->unasked);
+}
+
+static void answer(const struct protection_survey *s)
+{
+    struct vi_writer *w = rpc_begin(s->call, RPC_RESULT_MAX);
+    if (!w)
+        return;
+    protection_write(w, s);
+    rpc_end(s->call);
+}
+
+void answers_do_protection(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct protection_survey plan = {.d = arg, .call = call, .done = answer};
+    char name[DAEMON_NAME];
+    if (!rpc_param_name(call, *params, "name", name, sizeof name))
+        return;
+    if (name[0]) {
+        const struct env *e = answers_env_named(plan.d, call, params);
+        if (!e)
+            return;
+        plan.env = e->def.id;
+    } else if (!protected_envs(plan.d)) {
+        plan.only = plan.d->me.id; /* a domain that protects nothing pays nothing for it */
+    }
+    protection_survey(&plan);
+}

@@ -1,0 +1,187 @@
+/* `violin env protection`, and what other commands print about protected guests. */
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/commands/internal.h"
+
+#define LINE 700
+
+static const struct cli_field guest_columns[] = {
+    {"name", "GUEST", CLI_TEXT},
+    {"host", "HOST", CLI_TEXT},
+    {"holds", "PROTECTED", CLI_YESNO},
+    {"since", "SINCE", CLI_TIME | CLI_SPARE},
+    {"wait_s", "RESTART AFTER", CLI_SECONDS | CLI_SPARE},
+    {"witnesses", "WITNESSES", CLI_TEXT},
+    {"silent_witnesses", "SILENT", CLI_TEXT | CLI_SPARE},
+    {"standbys", "STANDBYS", CLI_TEXT},
+    {NULL, NULL, CLI_TEXT}};
+static const struct cli_field guest_lines[] = {{"holds", "protected", CLI_YESNO},
+                                               {"since", "  since", CLI_TIME},
+                                               {"wait_s", "  restart after", CLI_SECONDS},
+                                               {"witnesses", "  witnesses", CLI_TEXT},
+                                               {"silent_witnesses", "  silent witnesses", CLI_TEXT},
+                                               {"standbys", "  standbys", CLI_TEXT},
+                                               {"missing", "  missing", CLI_TEXT},
+                                               {NULL, NULL, CLI_TEXT}};
+static const struct cli_field host_columns[] = {
+    {"host", "HOST", CLI_TEXT},
+    {"state", "STATE", CLI_TEXT},
+    {"holding", "PROTECTED", CLI_COUNT},
+    {"guests", "OF", CLI_COUNT},
+    {"no_room", "NO ROOM FOR", CLI_COUNT | CLI_SPARE},
+    {"witness_for", "WITNESS FOR", CLI_COUNT},
+    {"standby_for", "STANDBY FOR", CLI_COUNT},
+    {"watchdog", "WATCHDOG", CLI_YESNO},
+    {"wait_s", "RESTART AFTER", CLI_SECONDS | CLI_SPARE},
+    {NULL, NULL, CLI_TEXT}};
+
+bool cli_text_is(const msgpack_object *map, const char *key, const char *text)
+{
+    char has[160];
+    return cli_get_text(map, key, has, sizeof has) && !strcmp(has, text);
+}
+
+void cli_print_missing(const msgpack_object *env)
+{
+    const msgpack_object *list = cli_get(env, "missing");
+    char line[LINE] = "  ";
+    for (uint32_t i = 0; i < cli_length(list); i++) {
+        cli_format_value(&list->via.array.ptr[i], CLI_TEXT, line + 2, sizeof line - 2);
+        cli_line(line, 4);
+    }
+}
+
+/* Adds `before` and a field to the line, if the map has that field. */
+static void add(char line[LINE], const char *before, const msgpack_object *map, const char *key,
+                enum cli_format f)
+{
+    char text[LINE];
+    if (cli_get(map, key))
+        cli_add(line, LINE, "%s%s", before,
+                cli_format_value(cli_get(map, key), f, text, sizeof text));
+}
+
+static void print_env(const msgpack_object *env, const msgpack_object *guests, unsigned most)
+{
+    char line[LINE] = "", name[160];
+    unsigned lacking = 0;
+    cli_get_text(env, "name", name, sizeof name);
+    add(line, "", env, "name", CLI_TEXT);
+    add(line, " ", env, "summary", CLI_TEXT);
+    add(line, "; since ", env, "since", CLI_TIME);
+    cli_line(line, 4);
+    cli_print_missing(env);
+    for (uint32_t i = 0; i < cli_length(guests); i++) {
+        const msgpack_object *g = &guests->via.array.ptr[i];
+        if (!cli_get(g, "missing") || !cli_text_is(g, "environment", name) || ++lacking > most)
+            continue;
+        line[0] = '\0';
+        add(line, "  ", g, "name", CLI_TEXT);
+        add(line, " on ", g, "host", CLI_TEXT);
+        add(line, ": ", g, "missing", CLI_TEXT);
+        cli_line(line, 4);
+    }
+    if (lacking > most)
+        printf("  `violin env protection %s` shows %u more\n", name, lacking - most);
+}
+
+void cli_print_protection(const msgpack_object *r, unsigned parts)
+{
+    const msgpack_object *envs = cli_get(r, "environments"), *guests = cli_get(r, "guests");
+    for (uint32_t i = 0; i < cli_length(envs); i++)
+        print_env(&envs->via.array.ptr[i], guests, parts & CLI_PROTECTED_GUESTS ? UINT32_MAX : 3);
+    if ((parts & CLI_PROTECTED_GUESTS) && cli_length(guests)) {
+        printf("\n");
+        cli_table(guests, guest_columns, "");
+    }
+    if ((parts & CLI_PROTECTED_HOSTS) && cli_length(cli_get(r, "hosts"))) {
+        printf("\n");
+        cli_table(cli_get(r, "hosts"), host_columns, "");
+    }
+}
+
+/* A peer of the previous release doesn't have the method. */
+static bool ask_all(struct cli_client *c, msgpack_object *r)
+{
+    fflush(stdout); /* a silent host takes seconds */
+    return !cli_call_quietly(c, "protection", NULL, r) && cli_length(cli_get(r, "environments"));
+}
+
+void cli_add_protection(struct cli_client *c, unsigned parts)
+{
+    msgpack_object r;
+    if (!ask_all(c, &r))
+        return;
+    printf("\n");
+    cli_print_protection(&r, parts);
+}
+
+void cli_explain_protection(struct cli_client *c, const char *name)
+{
+    const msgpack_object *envs, *guests;
+    msgpack_object r;
+    if (!ask_all(c, &r))
+        return;
+    envs = cli_get(&r, "environments");
+    guests = cli_get(&r, "guests");
+    for (uint32_t i = 0; i < cli_length(envs); i++)
+        if (cli_text_is(&envs->via.array.ptr[i], "name", name))
+            print_env(&envs->via.array.ptr[i], guests, UINT32_MAX);
+    for (uint32_t i = 0; i < cli_length(guests); i++)
+        if (cli_text_is(&guests->via.array.ptr[i], "name", name) ||
+            cli_text_is(&guests->via.array.ptr[i], "uuid", name))
+            cli_print_guest_protection(&guests->via.array.ptr[i]);
+}
+
+void cli_print_guest_protection(const msgpack_object *guest)
+{
+    if (!guest)
+        return;
+    printf("\n");
+    cli_list(guest, guest_lines);
+}
+
+int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r)
+{
+    struct cli_params p;
+    int err;
+    cli_one_param(&p, "name", env);
+    c->quiet = true;
+    do {
+        cli_pause(300);
+        c->code = 0;
+        err = cli_call(c, "protection", &p, r);
+    } while (err == CLI_FAILED && c->code == VI_EFULL);
+    c->quiet = false;
+    return err == CLI_FAILED && c->code ? cli_print_error(c) : err;
+}
+
+static int do_protection(struct cli_client *c, struct args *a)
+{
+    struct cli_params p;
+    msgpack_object r;
+    int err;
+    if (a->n)
+        cli_one_param(&p, "name", a->arg[0]);
+    err = cli_call(c, "protection", a->n ? &p : NULL, &r);
+    if (err)
+        return err;
+    if (a->json)
+        cli_json(&r, true);
+    else if (cli_length(cli_get(&r, "environments")))
+        cli_print_protection(&r, CLI_PROTECTED_GUESTS | CLI_PROTECTED_HOSTS);
+    else
+        printf("no environment is protected: `violin env protect NAME` protects one\n");
+    return CLI_OK;
+}
+
+const struct cli_command cli_env_protection_commands[] = {
+    {.name = "env protection",
+     .args = "[ENV]",
+     .what = "Show which guests would outlive their host, and what is missing.",
+     .text = "It asks the domain's hosts about one environment, or about all protected ones. A "
+             "guest is PROTECTED if another host would restart it if its own died now. RESTART "
+             "AFTER is the time from that death until the guest is started.",
+     .ask = do_protection},
+    {.name = NULL}};

@@ -1,0 +1,28 @@
+/* What hosts ask and tell each other about protected guests. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/answers/protection_wire.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const struct vi_id first;
+    struct protection_question q, q_again;
+    struct protection_page p, again;
+    uint8_t out[CALL_BODY_MAX];
+    int n;
+    if (!protection_question_decode(&q, data, size)) {
+        n = protection_question_encode(&q, out, sizeof out);
+        if (n < 0 || protection_question_decode(&q_again, out, (size_t)n) ||
+            memcmp(&q, &q_again, sizeof q))
+            abort();
+    }
+    if (!protection_page_decode(&p, &first, data, size)) {
+        n = protection_page_encode(&p, out, sizeof out);
+        if (n < 0 || protection_page_decode(&again, &first, out, (size_t)n) ||
+            again.more != (p.more || again.n < p.n))
+            abort();
+    }
+    return 0;
+}
