@@ -94,6 +94,27 @@ static void host_labels(FILE *out, const char *metric, const msgpack_object *hos
     label(out, ",", "peer", host, "id");
 }
 
+/* Pairs of a label and the field that has its value. */
+static const char *const member_labels[] = {"host", "name", "peer", "id", NULL};
+
+/* Writes n gauges, each for those rows that have its field. */
+static void write_figures(FILE *out, const msgpack_object *rows, const struct figure *figures,
+                          size_t n, const char *const *labels)
+{
+    for (const struct figure *f = figures; f < figures + n; f++) {
+        head(out, f->name, "gauge", f->help);
+        for (uint32_t i = 0; i < cli_length(rows); i++) {
+            const msgpack_object *row = &rows->via.array.ptr[i];
+            if (!cli_get(row, f->key))
+                continue;
+            fputs(f->name, out);
+            for (unsigned k = 0; labels[k]; k += 2)
+                label(out, k ? "," : "{", labels[k], row, labels[k + 1]);
+            sample(out, cli_get_number(row, f->key, 0) * f->unit);
+        }
+    }
+}
+
 static void write_members(FILE *out, const msgpack_object *members)
 {
     char state[16];
@@ -107,17 +128,7 @@ static void write_members(FILE *out, const msgpack_object *members)
         host_labels(out, "violin_host_up", m, "name");
         sample(out, !strcmp(state, "alive"));
     }
-    for (unsigned k = 0; k < sizeof of_members / sizeof *of_members; k++) {
-        const struct figure *f = &of_members[k];
-        head(out, f->name, "gauge", f->help);
-        for (uint32_t i = 0; i < cli_length(members); i++) {
-            const msgpack_object *m = &members->via.array.ptr[i];
-            if (!cli_get(m, f->key))
-                continue;
-            host_labels(out, f->name, m, "name");
-            sample(out, cli_get_number(m, f->key, 0) * f->unit);
-        }
-    }
+    write_figures(out, members, of_members, sizeof of_members / sizeof *of_members, member_labels);
 }
 
 /* ---- guests ---- */
@@ -204,6 +215,34 @@ static bool write_guests(FILE *out, const msgpack_object *hosts)
     }
     free(all);
     return true;
+}
+
+/* ---- protection ---- */
+
+static void write_protection(FILE *out, const msgpack_object *r)
+{
+    static const char *const by_env[] = {"environment", "name", "id", "id", NULL};
+    static const char *const by_guest[] = {"guest", "name", "environment", "environment",
+                                           "uuid",  "uuid", NULL};
+    static const char *const by_host[] = {"host", "host", "peer", "id", NULL};
+    static const struct figure env = {"violin_environment_protected",
+                                      "Whether the environment's protection holds.", "holds", 1};
+    static const struct figure guest[] = {
+        {"violin_guest_protected", "Whether the guest would outlive its host.", "holds", 1},
+        {"violin_guest_protection_changed_timestamp_seconds",
+         "When the guest's protection began or ceased to hold.", "since", 1},
+        {"violin_guest_restart_wait_seconds",
+         "Time from its host's death until the guest is started elsewhere.", "wait_s", 1}};
+    static const struct figure host[] = {
+        {"violin_host_watchdog", "Whether a watchdog resets the host if it hangs.", "watchdog", 1},
+        {"violin_host_guests_without_room",
+         "Protected guests of the host that no other host could take.", "no_room", 1},
+        {"violin_host_witnessed_guests", "Guests that the host is a witness for.", "witness_for",
+         1},
+        {"violin_host_standby_guests", "Guests that the host is a standby for.", "standby_for", 1}};
+    write_figures(out, cli_get(r, "environments"), &env, 1, by_env);
+    write_figures(out, cli_get(r, "guests"), guest, sizeof guest / sizeof *guest, by_guest);
+    write_figures(out, cli_get(r, "hosts"), host, sizeof host / sizeof *host, by_host);
 }
 
 /* ---- warnings and migrations ---- */
@@ -318,6 +357,8 @@ bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_c
         write_members(out, m->members);
     if (m->guests && !write_guests(out, cli_get(m->guests, "hosts")))
         return false;
+    if (m->protection && cli_length(cli_get(m->protection, "environments")))
+        write_protection(out, m->protection);
     if (m->news) {
         write_news(out, cli_get(m->news, "hosts"));
         write_counts(out, c);

@@ -41,9 +41,9 @@ static double seconds(clockid_t clock)
 
 /* ---- asking ---- */
 
-enum question { STATUS, MEMBERS, ENVIRONMENTS, GUESTS, NEWS, QUESTIONS };
-static const char *const methods[QUESTIONS] = {"status", "members", "env.list", "domain.guests",
-                                               "domain.news"};
+enum question { STATUS, MEMBERS, ENVIRONMENTS, GUESTS, NEWS, PROTECTION, QUESTIONS };
+static const char *const methods[QUESTIONS] = {"status",        "members",     "env.list",
+                                               "domain.guests", "domain.news", "protection"};
 
 struct round {
     struct cli_client client[QUESTIONS]; /* each keeps its answer */
@@ -146,8 +146,8 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
     static const char *const of_envs[] = {"id", "name", "home", "shares", "removed", NULL};
     static const char *const *const only[QUESTIONS] = {
         [STATUS] = of_status, [MEMBERS] = of_members, [ENVIRONMENTS] = of_envs};
-    static const char *const names[QUESTIONS] = {"status", "members", "environments", "guests",
-                                                 "news"};
+    static const char *const names[QUESTIONS] = {"status", "members", "environments",
+                                                 "guests", "news",    "protection"};
     fprintf(out, "{\"at\":%.3f", seconds(CLOCK_REALTIME));
     if (r->why)
         fprintf(out, ",\"error\":\"%s\"", r->why);
@@ -168,7 +168,7 @@ static struct text write_part(const struct snapshot *s, const struct round *r,
                               enum snapshot_part part)
 {
     const struct metrics_of m = {result(r, STATUS), result(r, MEMBERS), result(r, GUESTS),
-                                 result(r, NEWS)};
+                                 result(r, NEWS), result(r, PROTECTION)};
     struct text t = {.p = NULL};
     FILE *out = open_memstream(&t.p, &t.len);
     bool good = out != NULL;

@@ -55,7 +55,17 @@ def attention_comes_first():
     assert levels == sorted(levels, key=["bad", "warn", "info"].index) and levels.count("bad") == 2, levels
     text = browser.run("return document.querySelector('main').innerText")
     assert text.index("node07 can't be reached") < text.index("Migrating now") < text.index("node01") and "dom0_mem=2048M" in text, text[:1500]
-    assert browser.run("return document.title").startswith("(5) lab.example.org")
+    assert browser.run("return document.title").startswith("(6) lab.example.org")
+
+
+@test
+def protection():
+    """each protected environment says whether it holds, by whom, and what is missing; the metrics say the same"""
+    open_page(1280, 900)
+    cards = dict(browser.run("return [...document.querySelectorAll('#protected li')].map((e) => [e.className, e.innerText])"))
+    assert "is protected" in cards["holds"] and "Witnesses: node01, node04, node09" in cards["holds"], cards
+    assert mock.HOSTILE[0] in cards[""] and "being copied to node02" in cards[""], cards
+    assert re.findall(r"^violin_environment_protected{.*} (.*)", get("metrics"), re.M) == ["0", "1"]
 
 
 @test

@@ -104,6 +104,19 @@ class Domain:
                           "past": [p for p in self.past if p["from"] == h["name"] and time.time() - p["at"] < since_s]})
         return {"hosts": found, "silent": ["node13"], "unasked": 0}
 
+    def protection(self):
+        """The first environment lacks something for its first guest; the second one is protected."""
+        names = list(ENVIRONMENTS)[:2]
+        guests = [{**g, "holds": True, "since": self.began - 7200, "wait_s": 22.1, "witnesses": ["node01", "node04", "node09"], "standbys": ["node02"]}
+                  for g in self.guests if g["environment"] in names]
+        guests[0] |= {"holds": False, "missing": "its disks are being copied to node02 (40 %)"}
+        summaries = [f"should be protected, but 1 of {ENVIRONMENTS[names[0]]} guest(s) are not",
+                     "is protected: the domain could carry the guests of any one host, and would restart them after 22 s"]
+        return {"environments": [{"name": e, "id": "%032x" % n, "holds": n > 0, "since": self.began - 7200, "summary": summaries[n], "missing": []}
+                                 for n, e in enumerate(names)],
+                "guests": guests, "unasked": 0,
+                "hosts": [{"host": h["name"], "id": h["id"], "watchdog": True, "no_room": 0, "witness_for": 3, "standby_for": 2} for h in self.hosts]}
+
     def answer(self, method, params):
         with self.lock:
             self.asked[method] = self.asked.get(method, 0) + 1

@@ -47,6 +47,15 @@ groups:
           summary: "Guest {{ $labels.guest }} has lacked memory or CPU for half an hour."
           description: "`violin explain {{ $labels.guest }}` on its host says why nothing is done."
 
+      - alert: ViolinProtectionFails
+        expr: min by (environment, id) (violin_environment_protected) == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Guests of {{ $labels.environment }} would not outlive their host."
+          description: "`violin env protection {{ $labels.environment }}` says what is missing."
+
       - alert: ViolinMemoryRunsOut
         expr: >
           sum by (instance) (violin_host_memory_free_bytes and on (host, peer) violin_host_up == 1)

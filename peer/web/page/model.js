@@ -110,6 +110,27 @@ function environmentsOf(answer, guests) {
   return [...found.values()].sort(byName);
 }
 
+// Each protected environment, with the hosts that protect its guests, and what is missing.
+function protectionOf(answer)
+{
+    return (answer.protection?.environments ?? [])
+        .map((e) => {
+            const guests = answer.protection.guests.filter((g) => g.environment === e.name);
+            const hosts = (role) =>
+                names([...new Set(guests.flatMap((g) => g[role])) ].sort(order), 8);
+            const lacking = guests.filter((g) => g.missing)
+                                .slice(0, 5)
+                                .map((g) => `${g.name} on ${g.host}: ${g.missing}`);
+            return {
+                ...e,
+                witnesses : hosts("witnesses"),
+                standbys : hosts("standbys"),
+                missing : [...e.missing, ...lacking ]
+            };
+        })
+        .sort(byName);
+}
+
 // ---- what needs attention ----
 
 const names = (list, most = 4) =>
@@ -141,6 +162,9 @@ function attention(answer, hosts, guests, moves) {
     if (m.undecided) add("bad", m.guest, `is suspended between ${m.from} and ${m.to}, and waits for your decision.`, "violin handover list", m.why);
   ofHosts(hosts, add);
   ofGuests(guests, add);
+  for (const e of answer.protection?.environments ?? [])
+      if (!e.holds)
+          add("warn", e.name, `${e.summary}.`, `violin env protection ${e.name}`);
   const suggest = hosts.filter((h) => h.news?.suggestions);
   const suggestions = suggest.reduce((n, h) => n + h.news.suggestions, 0);
   if (suggestions)
@@ -157,15 +181,19 @@ export function combine(answer) {
   const hosts = hostsOf(answer);
   const guests = guestsOf(hosts);
   const moves = migrating(answer.news);
+  const protection = new Map((answer.protection?.guests ?? []).map((g) => [g.uuid, g]));
+  for (const g of guests)
+      g.protection = protection.get(g.uuid);
   return {
-    at: answer.at,
-    status: answer.status ?? {},
-    unasked: answer.guests?.unasked ?? 0,
-    hosts,
-    guests,
-    moves: moves.filter((m) => !m.undecided),
-    environments: environmentsOf(answer, guests),
-    past: pastDay(answer.at),
-    issues: attention(answer, hosts, guests, moves),
+      at : answer.at,
+      status : answer.status ?? {},
+      unasked : answer.guests?.unasked ?? 0,
+      hosts,
+      guests,
+      moves : moves.filter((m) => !m.undecided),
+      environments : environmentsOf(answer, guests),
+      protection : protectionOf(answer),
+      past : pastDay(answer.at),
+      issues : attention(answer, hosts, guests, moves),
   };
 }

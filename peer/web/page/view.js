@@ -116,6 +116,25 @@ function showMoves(moves) {
   });
 }
 
+// ---- protection ----
+
+const date = new Intl.DateTimeFormat(
+    undefined, {dateStyle : "medium", timeStyle : "short", hourCycle : "h23"});
+
+function showProtection(environments)
+{
+    $("protection").hidden = !environments.length;
+    const facts = (e) => [e.since && `Since ${date.format(e.since * 1000)}.`,
+                          e.witnesses && `Witnesses: ${e.witnesses}.`,
+                          e.standbys && `Standbys: ${e.standbys}.`]
+                             .filter(Boolean)
+                             .join(" ");
+    keep($("protected"), environments, (e) => [e.id, e.summary, facts(e), ...e.missing].join("\n"),
+         (e) => make(
+             e.holds ? "li.holds" : "li", make("p", make("bdi.name", e.name), ` ${e.summary}.`),
+             make("p.note", facts(e)), ...e.missing.map((text) => make("p.note", ...prose(text)))));
+}
+
 // ---- hosts ----
 
 const BADGES = [
@@ -196,8 +215,16 @@ function showPast(m) {
 let sorted = "name", downwards = false, wholeList = false;
 
 const SORTS = {
-  name: (g) => g.name, environment: (g) => g.environment ?? "", host: (g) => g.host, memory: (g) => -g.memory_mib, cpu: (g) => -g.wants_pct,
-  note: (g) => (g.short_of || g.old ? 0 : g.moving ? 1 : !g.running ? 2 : g.movable ? 4 : 3),
+    name : (g) => g.name,
+    environment : (g) => g.environment ?? "",
+    host : (g) => g.host,
+    memory : (g) => -g.memory_mib,
+    cpu : (g) => -g.wants_pct,
+    note : (g) => (g.short_of || g.old || g.protection?.holds === false ? 0
+                   : g.moving                                           ? 1
+                   : !g.running                                         ? 2
+                   : g.movable                                          ? 4
+                                                                        : 3),
 };
 
 function inOrder(guests) {
@@ -213,6 +240,9 @@ function stateOf(g) {
   if (g.moving) return ["migrates", "info"];
   if (g.short_of) return [`lacks ${g.short_of}`, "warn"];
   if (!g.running) return ["doesn't run", "quiet"];
+  if (g.protection)
+      return g.protection.holds ? [ `protected by ${g.protection.standbys.join(", ")}`, "quiet" ]
+                                : [ "not protected", "warn" ];
   return g.movable ? ["", "quiet"] : [`stays here: ${g.why_not}`, "quiet"];
 }
 
@@ -278,6 +308,7 @@ function render() {
   showIssues(model.issues);
   showMoves(model.moves);
   showHosts(model.hosts);
+  showProtection(model.protection);
   showPast(model);
   showEnvironments(model);
   showGuests(model);
