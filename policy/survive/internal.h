@@ -89,7 +89,8 @@ struct stake {
 
     /* owner.c, seats.c and standbys.c */
     struct survive_facts facts;
-    vi_time seen_at; /* the guest was here */
+    vi_time stands_since, next_probe; /* see is_stranded() */
+    vi_time seen_at;                  /* the guest was here */
     vi_time resigns_until, next_seats, next_invitation;
     bool resigned, released;
     bool mirror_left; /* there may be a mirror that belongs to no invitation */
@@ -105,6 +106,7 @@ struct stake {
 
     /* migration.c */
     struct invitation heir;
+    bool accepted; /* the heir has answered the offer */
     bool yielding, withdrawing, disinherited;
     bool waits; /* the handover `waiter` stands at `gate` */
     struct vi_id waiter;
@@ -144,6 +146,7 @@ struct survive {
         vi_time waits_since; /* for a good answer; VI_NEVER: it has come */
     } fence;
     vi_time next_save;
+    bool store_fails;
     unsigned n_stakes, n_witnessed, n_pending;
     struct stake *stake[SURVIVE_STAKES];
     struct witnessed *witnessed[SURVIVE_REGISTERS]; /* by name */
@@ -286,6 +289,8 @@ void taker_settled(struct survive *s, struct stake *k);
 void migration_tend(struct survive *s, struct stake *k);
 /* Is a handover of the guest under way that depends on this stake? */
 bool migration_is_open(const struct stake *k);
+/* Has this host said GO to that one, and not heard yet what came of it? */
+bool migration_awaits(const struct survive *s, const struct stake *k, const struct vi_id *host);
 /* Has the heir's handover written OWNED, so that it keeps its copy until the register decides? */
 bool migration_has_guest(const struct survive *s, const struct stake *k);
 

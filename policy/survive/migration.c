@@ -52,7 +52,8 @@ static bool is_open(const struct survive *s, const struct stake *k, const struct
         return !registered || (has_chosen_heir(k, handover) && !standbys_mirrored(k) &&
                                k->heir.fitness >= SURVIVE_CROWDED);
     case HANDOVER_GATE_GO:
-        return !registered || (has_chosen_heir(k, handover) && e->state == SURVIVE_GIVEN);
+        return !registered || (has_chosen_heir(k, handover) && e->state == SURVIVE_GIVEN &&
+                               k->accepted && k->heir.fitness >= SURVIVE_CROWDED);
     case HANDOVER_GATE_RESUME: return !vi_id_equal(&k->note.heir.id, handover);
     case HANDOVER_GATE_RUN:
         return !vi_id_equal(&k->note.inherits, handover) ||
@@ -93,7 +94,7 @@ static void set_heir(struct survive *s, struct stake *k, const struct survive_co
 {
     k->note.heir = *heir;
     k->dirty = true;
-    k->yielding = k->withdrawing = false;
+    k->accepted = k->yielding = k->withdrawing = false;
     invitation_begin(s, &k->heir, heir);
     wake_at(s, s->now);
 }
@@ -107,18 +108,35 @@ static void name_heir(struct survive *s, struct stake *k)
         set_heir(s, k, &(struct survive_copy){v.peer, v.id});
 }
 
+/* The guest is suspended or gone, and the handover waits for the heir's word. An heir that has gone
+ * on without GO says none. */
+static bool waits_for_heir(const struct handover_view *v)
+{
+    return v->state == HANDOVER_SOURCE_SUSPENDED || v->state == HANDOVER_SOURCE_SYNCED;
+}
+
+bool migration_awaits(const struct survive *s, const struct stake *k, const struct vi_id *host)
+{
+    struct handover_view v;
+    return vi_id_equal(host, &k->note.heir.host) &&
+           state_of(s, &k->note.heir.id, &v) == HANDOVER_SOURCE_GO;
+}
+
 /* NULL: the migration may go on. */
 static const char *reason_to_stay(const struct survive *s, const struct stake *k,
                                   const struct handover_view *v)
 {
     vi_time patience = PATIENCE_TENURES * s->cfg.tenure;
+    /* After GO, and after a reboot, the handover has no timer of its own. */
+    bool endless =
+        v->state == HANDOVER_SOURCE_GO || (waits_for_heir(v) && k->note.role == SURVIVE_TAKING);
     if (owner_parks(s, k))
         return "Violin is being stopped here or on the guest's witnesses";
     if (k->heir.fitness == SURVIVE_UNFIT)
         return "the guest is protected, and the destination could not start it again";
     if (k->chosen && k->quorum_at - k->heir.heard > patience)
         return "the destination does not answer";
-    if (k->withdrawing || (v->state == HANDOVER_SOURCE_GO && s->now - v->since > patience))
+    if (k->withdrawing || (endless && s->now - v->since > patience))
         return "the destination has not taken the guest, and its witnesses have given it back";
     return NULL;
 }
@@ -130,7 +148,13 @@ static void tend_heir(struct survive *s, struct stake *k)
     bool ended = v.over || state == HANDOVER_SOURCE_RESUMING || state == HANDOVER_SOURCE_ABORTED;
     const char *stays = ended ? NULL : reason_to_stay(s, k, &v);
     bool withdrawn;
-    k->yielding |= state == HANDOVER_SOURCE_GO;
+    if (!k->accepted && state != HANDOVER_SOURCE_OFFERED) {
+        /* It may have lost its store before the offer came, and would run the guest unfenced. */
+        k->accepted = true;
+        invitation_begin(s, &k->heir, &k->note.heir);
+    }
+    k->yielding |=
+        state == HANDOVER_SOURCE_GO || (waits_for_heir(&v) && s->now - v.since > s->cfg.tenure);
     k->withdrawing |= ended || stays;
     withdrawn = k->withdrawing && k->chosen && vi_id_is_zero(&k->note.entry.heir.host);
     if (withdrawn && ended)

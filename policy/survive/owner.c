@@ -173,13 +173,33 @@ static void found(struct survive *s, struct stake *k)
     register_found(s, k, &e);
 }
 
+/* Does the guest stand still for want of a record that can't be stored? That may be a handover's,
+ * so the store is tried from time to time. */
+static bool is_stranded(struct survive *s, struct stake *k)
+{
+    bool stands = k->note.role == SURVIVE_TAKING && !k->role_saved;
+    stands |= k->facts.known && (k->facts.suspended || !k->facts.here) && !k->working;
+    if (!stands)
+        k->stands_since = s->now;
+    if (s->now - k->stands_since <= s->cfg.tenure)
+        return false;
+    if (s->now >= k->next_probe) {
+        k->next_probe = s->now + s->cfg.tenure;
+        k->dirty = true;
+    }
+    return s->store_fails && (k->note.role == SURVIVE_TAKING || migration_is_open(k));
+}
+
 /* Is the guest better off with a standby? If none has taken it after some time, this host tries
  * again, unless its disk is lost. */
 static bool resigns(struct survive *s, struct stake *k)
 {
     const struct survive_entry *e = &k->note.entry;
-    if (k->note.free || e->state != SURVIVE_RUNS || !is_self(s, &e->owner.host) ||
-        !survive_has_standby(e))
+    if (k->note.free || !needs_fence(e->state) || !is_self(s, &e->owner.host))
+        return false;
+    if (is_stranded(s, k))
+        return true;
+    if (e->state != SURVIVE_RUNS || !survive_has_standby(e))
         return false;
     if (k->note.role == SURVIVE_TAKING && k->failures > STARTS_TRIED) {
         k->failures = 1;

@@ -31,7 +31,10 @@ static int load_stake(struct survive *s, const struct survive_event *ev)
     k = stake_add(s, &note);
     if (!k)
         return VI_EFULL;
-    k->dirty = false;
+    /* A store that was restored may be older than the guest's last tenure. */
+    k->dirty = note.life != s->cfg.life;
+    if (k->dirty && note.stamp.serial > 1)
+        k->note.free = false;
     k->role_saved = true;
     k->mirror_left = is_owner(k);
     invitation_begin(s, &k->heir, &note.heir);
@@ -109,6 +112,7 @@ bool records_save(struct survive *s)
         err = s->cfg.hooks.save(s->cfg.hooks.arg, records, n);
     }
     free(records);
+    s->store_fails = err != 0;
     if (err) {
         s->next_save = s->now + s->beat;
         wake_at(s, s->next_save);

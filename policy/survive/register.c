@@ -172,9 +172,10 @@ static bool claims(struct survive *s, struct stake *k, struct survive_entry *e)
     return is_owner(k) ? is_self(s, &e->owner.host) : taker_claims(s, k, e);
 }
 
+/* A host that can't store its new role could take the guest, but not start it. */
 static bool may_prepare(const struct survive *s, const struct stake *k)
 {
-    return s->fence.known && (!is_owner(k) || (k->facts.known && !k->resigned));
+    return s->fence.known && (is_owner(k) ? k->facts.known && !k->resigned : !s->store_fails);
 }
 
 static bool is_outbid(const struct stake *k)
@@ -188,6 +189,7 @@ static void prepare(struct survive *s, struct stake *k)
         k->highest = k->note.stamp.ballot;
     k->ballot = (struct survive_ballot){k->highest.round + 1, vi_rng_u64(s->rng)};
     k->highest = k->ballot;
+    k->dirty |= !is_owner(k); /* to find out whether the store works */
     stake_enter(s, k, k->note.role, SURVIVE_PREPARING);
 }
 

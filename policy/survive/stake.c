@@ -27,10 +27,11 @@ struct stake *stake_add(struct survive *s, const struct survive_note *note)
     if (!k)
         return NULL;
     k->note = *note;
+    k->note.life = s->cfg.life;
     k->dirty = true;
     k->told = k->fenced = UNFENCED;
     k->open_at = VI_NEVER;
-    k->seen_at = k->since = k->owner_heard = s->now;
+    k->seen_at = k->stands_since = k->since = k->owner_heard = s->now;
     k->lack = SURVIVE_LACKS_ENTRY;
     register_new_round(s, k);
     s->stake[s->n_stakes++] = k;
@@ -59,7 +60,7 @@ void stake_enter(struct survive *s, struct stake *k, enum survive_role role,
     k->note.role = role;
     k->dirty = true;
     k->failures = 0;
-    k->seen_at = k->since = k->work_at = s->now;
+    k->seen_at = k->stands_since = k->since = k->work_at = s->now;
     k->why[0] = '\0';
     reach(s, points[role]);
 }

@@ -109,7 +109,8 @@ static int release(struct survive *s, struct stake *k)
 
 static int found_elsewhere(struct survive *s, struct stake *k, const struct vi_id *host)
 {
-    if (!is_owner(k) || k->phase != SURVIVE_WATCHING || k->note.free || k->until > s->now)
+    if (!is_owner(k) || k->phase != SURVIVE_WATCHING || k->note.free || k->until > s->now ||
+        migration_awaits(s, k, host))
         return VI_ESTATE;
     k->note.entry.owner = (struct survive_copy){.host = *host};
     k->note.entry.epoch++;

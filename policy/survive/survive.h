@@ -117,6 +117,7 @@ struct survive_facts {
     bool known;  /* else the other fields say nothing */
     bool wanted; /* it should be protected, and can be */
     bool here;   /* the hypervisor has it, in whatever state */
+    bool suspended;
     bool disks;
     bool disk_failed; /* a writable disk of it has failed on this host, or is missing */
     struct vi_id env;

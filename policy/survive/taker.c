@@ -166,7 +166,7 @@ vi_time taker_delay(const struct survive *s, const struct stake *k)
     if (is_owner(k) || rank < 0 || migration_has_guest(s, k))
         return 0;
     /* An heir may have the guest with its memory, so it comes first. */
-    return (vi_id_is_zero(&e->heir.host) ? 0 : 2 * s->retry) + rank * s->retry +
+    return (vi_id_is_zero(&e->heir.host) ? 0 : 3 * s->retry) + rank * s->retry +
            2 * s->retry * e->order / SURVIVE_ORDER_LAST;
 }
 

@@ -315,6 +315,7 @@ size_t survive_note_encode(const struct survive_note *n, uint8_t out[SURVIVE_REC
     struct vi_writer w;
     begin_record(&w, out, &n->stamp, &n->entry);
     vi_write_id(&w, &n->name);
+    vi_write_uint(&w, n->life);
     vi_write_uint(&w, n->role);
     vi_write_bool(&w, n->free);
     vi_write_id(&w, &n->boot);
@@ -334,6 +335,7 @@ int survive_note_decode(struct survive_note *n, const uint8_t *data, size_t len)
     if (!open_record(&r, &n->stamp, &n->entry))
         return VI_EVERSION;
     vi_read_id(&r, &n->name);
+    n->life = vi_read_uint(&r, UINT64_MAX);
     n->role = (enum survive_role)vi_read_uint(&r, SURVIVE_DISMISSED);
     n->free = vi_read_bool(&r);
     vi_read_id(&r, &n->boot);

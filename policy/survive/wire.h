@@ -59,6 +59,7 @@ struct survive_memory {
 /* What a host stores of its stake. */
 struct survive_note {
     struct vi_id name; /* of the register */
+    uint64_t life;     /* of the store */
     enum survive_role role;
     bool free;
     struct vi_id boot;        /* in which this host last had the guest */
