@@ -40,8 +40,10 @@ struct ward {
 
     /* work.c */
     bool working;
+    enum survive_effect_kind work;
+    uint64_t ticket; /* its place in the queue; 0: it has begun */
     vi_time work_began;
-    struct vi_id peer;
+    struct vi_id peer, start_from;
     uint64_t epoch;
 };
 
@@ -50,10 +52,11 @@ struct protect {
     uint64_t life;
     bool changed; /* something that the core's hooks tell */
     uint64_t mirror_changes;
+    uint64_t tickets;
     bool drained;
     bool fence_known;
     struct fence_facts fence;
-    vi_time next_look;
+    vi_time next_look, next_warning;
     vi_time stop_by; /* 0: Violin isn't being stopped */
     /* Why the hypervisor can't describe each guest of host_guests(); "": it can. */
     char indescribable[HV_GUESTS_MAX][sizeof((struct hv_guest){0}).why_not];
@@ -92,6 +95,7 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v,
 
 /* work.c */
 void protect_work(struct daemon *d, const struct survive_effect *fx);
+void protect_work_turn(struct daemon *d);
 
 /* warn.c */
 void protect_warn(struct daemon *d, vi_time now);

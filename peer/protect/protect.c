@@ -146,7 +146,8 @@ static void look(struct daemon *d, vi_time now)
     }
     protect_look_at_guests(d, now);
     wards_sweep(d, now);
-    protect_warn(d, now);
+    if (!p->stop_by)
+        protect_warn(d, now);
     p->changed |= !LIST_EMPTY(&p->wards) || p->stop_by;
 }
 
@@ -179,6 +180,7 @@ void protect_turn(struct daemon *d, vi_time now)
         while (survive_effect(d->survive, &fx))
             perform(d, &fx);
     }
+    protect_work_turn(d);
     stop_if_ready(d, now);
 }
 

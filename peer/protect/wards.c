@@ -6,8 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STEP_AGAIN (2 * VI_SEC)
-#define UNNEEDED   (5 * VI_SEC)
+#define STEP_AGAIN        (2 * VI_SEC)
+#define FORGOTTEN_AT_ONCE 4 /* each syncs the store */
+#define UNNEEDED          (5 * VI_SEC)
 
 /* ---- the list ---- */
 
@@ -85,6 +86,7 @@ static bool is_gone(const struct daemon *d, const struct vi_id *host)
 
 void wards_sweep(struct daemon *d, vi_time now)
 {
+    unsigned forgotten = 0;
     struct ward *next;
     for (struct ward *w = LIST_FIRST(&d->protect->wards); w; w = next) {
         struct survive_view v;
@@ -101,6 +103,8 @@ void wards_sweep(struct daemon *d, vi_time now)
         (void)store_delete(d->store, STORE_RECIPE, &w->guest);
         LIST_REMOVE(w, link);
         free(w);
+        if (++forgotten == FORGOTTEN_AT_ONCE)
+            return;
     }
 }
 

@@ -2,10 +2,11 @@
 #include "peer/protect/internal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 /* A protection takes some seconds to begin, also after a migration or a restart. */
 #define WORTH_A_WARNING (8 * VI_SEC)
+/* Each new text of a warning is an event, and this one has figures that change. */
+#define REWORDED_AFTER (15 * VI_SEC)
 
 static void record_change(struct daemon *d, const struct protect_report *r)
 {
@@ -17,28 +18,34 @@ static void record_change(struct daemon *d, const struct protect_report *r)
                                       r->holds ? "protected" : "not protected now: ", r->missing));
 }
 
-/* The warning has no figure that changes, because each new text is an event. */
-static void warn_of_gaps(struct daemon *d)
+/* Returns how many guests should be protected. */
+static unsigned warn_of_gaps(struct daemon *d, vi_time now)
 {
     struct protect_report r, first = {0};
     unsigned pos = 0, all = 0, gaps = 0;
-    struct protect_host host;
-    char others[48] = "", *percent;
+    char others[48] = "";
     while (protect_report_next(d, &pos, &r)) {
         all++;
         record_change(d, &r);
         if (!r.holds && r.lasting > WORTH_A_WARNING && !gaps++)
             first = r;
     }
+    if (gaps && now < d->protect->next_warning)
+        return all;
+    d->protect->next_warning = gaps ? now + REWORDED_AFTER : 0;
     if (gaps > 1)
         snprintf(others, sizeof others, " (nor would %u more)", gaps - 1);
-    if (strstr(first.missing, " %)") && (percent = strrchr(first.missing, '(')))
-        percent[-1] = '\0';
     daemon_warn(d, WARN_EXPOSED, gaps ? "%s would not outlive this host%s: %s" : NULL, first.name,
                 others, first.missing);
+    return all;
+}
+
+static void warn_of_watchdog(struct daemon *d, bool needed)
+{
+    struct protect_host host;
     protect_host(d, &host);
     daemon_warn(d, WARN_WATCHDOG,
-                all && d->protect->fence_known && !host.watchdog
+                needed && d->protect->fence_known && !host.watchdog
                     ? "this host has no watchdog (%s): if it dies, its protected guests are "
                       "started elsewhere only after %.0f s"
                     : NULL,
@@ -70,7 +77,7 @@ void protect_warn(struct daemon *d, vi_time now)
 {
     struct survive_view v;
     unsigned pos = 0;
-    warn_of_gaps(d);
+    warn_of_watchdog(d, warn_of_gaps(d, now) > 0);
     while (survive_next(d->survive, &pos, &v))
         if (warn_of_halt(d, now, &v))
             return;

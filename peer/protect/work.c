@@ -10,6 +10,10 @@
 #include <string.h>
 
 #define UNREACHABLE "this host's hypervisor can't be reached"
+/* Each work syncs the store a few times. All guests of a dead host at once would keep the event
+ * loop from renewing tenures, and the first of them from running. */
+#define WORKS_AT_ONCE 4
+#define STUCK         (30 * VI_SEC) /* then a work doesn't hold the others up any more */
 
 static void on_work_done(void *arg, int err, const char *detail)
 {
@@ -150,7 +154,7 @@ static void on_promoted(void *arg, int err, const char *detail)
         look_for_guest(arg, on_listed_for_start);
 }
 
-static void start(struct ward *w, const struct vi_id *copy)
+static void start(struct ward *w)
 {
     struct standby_disks disks = ward_disks(w);
     struct daemon *d = w->d;
@@ -168,7 +172,7 @@ static void start(struct ward *w, const struct vi_id *copy)
     }
     w->epoch = host_guest_epoch(d, &w->guest);
     w->impossible = false;
-    standby_promote(d, &disks, copy, on_promoted, w);
+    standby_promote(d, &disks, &w->start_from, on_promoted, w);
 }
 
 /* ---- evict ---- */
@@ -216,23 +220,57 @@ static void evict(struct ward *w)
     with_disks(w, standby_unmirror, on_unmirrored);
 }
 
-void protect_work(struct daemon *d, const struct survive_effect *fx)
+/* ---- the queue ---- */
+
+static void begin_work(struct ward *w)
 {
-    struct survive_event later = {.kind = SURVIVE_EV_DONE, .id = fx->guest, .err = VI_EAGAIN};
-    struct ward *w = ward_get(d, &fx->guest);
-    /* A copy that is still being made would be left over. */
-    if (!w || (w->busy && fx->kind == SURVIVE_FX_DISCARD)) {
-        (void)protect_step(d, &later);
-        return;
-    }
-    w->working = true;
+    struct survive_view v;
+    w->ticket = 0;
     w->work_began = daemon_now();
-    w->peer = fx->peer;
-    w->epoch = fx->epoch;
-    switch (fx->kind) {
-    case SURVIVE_FX_START: start(w, &fx->copy); break;
+    switch (w->work) {
+    case SURVIVE_FX_START:
+        if (survive_find(w->d->survive, &w->guest, &v) && (v.free || v.until > w->work_began))
+            start(w);
+        else
+            on_work_done(w, VI_EAGAIN, "its witnesses don't answer any more");
+        break;
     case SURVIVE_FX_EVICT: evict(w); break;
     case SURVIVE_FX_UNMIRROR: with_disks(w, standby_unmirror, on_work_done); break;
     default: with_disks(w, standby_discard, on_work_done); break;
     }
+}
+
+void protect_work_turn(struct daemon *d)
+{
+    struct ward *w, *next = NULL;
+    unsigned under_way = 0;
+    LIST_FOREACH (w, &d->protect->wards, link) {
+        under_way += w->working && !w->ticket && daemon_now() - w->work_began < STUCK;
+        /* A copy that is still being made would be left over by a discard. */
+        if (w->ticket && !(w->busy && w->work == SURVIVE_FX_DISCARD) &&
+            (!next || w->ticket < next->ticket))
+            next = w;
+    }
+    if (!next || under_way >= WORKS_AT_ONCE)
+        return;
+    begin_work(next);
+    d->protect->changed = true; /* the next turn comes at once */
+}
+
+void protect_work(struct daemon *d, const struct survive_effect *fx)
+{
+    struct survive_event failed = {.kind = SURVIVE_EV_DONE, .id = fx->guest, .err = VI_ENOMEM};
+    struct ward *w = ward_get(d, &fx->guest);
+    if (!w) {
+        (void)protect_step(d, &failed);
+        return;
+    }
+    w->working = true;
+    w->work = fx->kind;
+    w->ticket = ++d->protect->tickets;
+    w->peer = fx->peer;
+    w->start_from = fx->copy;
+    w->epoch = fx->epoch;
+    if (fx->kind == SURVIVE_FX_UNMIRROR) /* the guest's writes wait for it */
+        begin_work(w);
 }
