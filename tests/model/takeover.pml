@@ -187,7 +187,7 @@ inline remove_all(h)
 #define AS_OWNER(h) \
 	:: d_step { IN_CHARGE(h) && holder != OF(h) && OWNS(entry, h) -> PREPARE(h, entry) } \
 	:: d_step { IN_CHARGE(h) && !OWNS(entry, h) -> FORGET(h); BECOME(h, SURVIVE_EVICTED) } \
-	:: d_step { role[h] == SURVIVE_TAKING && sure[h] && MAY_START(h) -> dom[h] = LIVE; BECOME(h, SURVIVE_OWNER) } \
+	:: d_step { role[h] == SURVIVE_TAKING && sure[h] && MAY_START(h) && !INHERITS(h) -> dom[h] = LIVE; BECOME(h, SURVIVE_OWNER) } \
 	:: d_step { MAY_WRITE(h) && MAY_LIST(h) && view[h] == OF(h) -> WRITE(h, view[h] | target[h] << 2) } \
 	:: d_step { IN_CHARGE(h) && sure[h] && LISTED(view[h]) -> WRITE(h, view[h] & ~LISTING) } \
 	:: d_step { IN_CHARGE(h) && mirror[h] && MAY_UNMIRROR(h) -> UNMIRROR(h) }
@@ -231,7 +231,8 @@ end:	do
 	:: d_step { source == SUSPENDED && dest == COMPLETE && sure[0] && view[0] & GIVEN -> source = GO }
 	:: d_step { source == GO && dest == COMPLETE -> dest = OWNED }
 	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && IS_HEIR && (entry & GIVEN || LEASE_OVER && dest != JOINED) -> PREPARE(1, OF(1)) }
-	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && OWNS(entry, 1) -> dest = OVER; dom[1] = LIVE; BECOME(1, SURVIVE_OWNER) }
+	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && OWNS(entry, 1) -> dest = OWNED; BECOME(1, SURVIVE_TAKING) }
+	:: d_step { role[1] == SURVIVE_TAKING && dest == OWNED && sure[1] -> dest = OVER; dom[1] = LIVE; BECOME(1, SURVIVE_OWNER) }
 	/* The source may give up at any step, even after GO, if it gets the heir out of the entry. */
 	:: d_step { MIGRATING(0) -> source = ABORTED }
 	:: d_step { source == ABORTED && sure[0] && view[0] & HEIR -> WRITE(0, OF(0)) }

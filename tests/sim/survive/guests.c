@@ -1,0 +1,96 @@
+/* Guests that run and write numbered records, and the mirrors that carry them. The promises that
+ * must hold at every moment are checked here. */
+#include "tests/sim/survive/world.h"
+
+#define COPYING_FOR (1500 * VI_MSEC)
+#define STALLED_FOR (5 * VI_SEC) /* then a mirror breaks */
+
+bool sv_runs(const struct sv_place *p)
+{
+    return p->domain == SV_LIVE && !p->pauses;
+}
+
+void sv_mirror_begin(struct sv_host *h, unsigned g, struct sv_host *to, const struct vi_id *id,
+                     bool migrates)
+{
+    struct sv_mirror *m = &h->place[g].mirror;
+    vi_time now = sv_now(h->w);
+    if (m->flow == SV_NO_MIRROR && h->place[g].disk.mark == SV_TRUE)
+        *m = (struct sv_mirror){SV_COPYING, migrates, to, *id, now + COPYING_FOR, now};
+}
+
+void sv_mirror_break(struct sv_mirror *m)
+{
+    m->flow = m->flow >= SV_WHOLE && !m->migrates ? SV_HOLDS : SV_NO_MIRROR;
+}
+
+/* Returns the copy that a write would reach now, or NULL. */
+static struct sv_disk *far_end(struct sv_host *h, unsigned g)
+{
+    struct sv_place *p = &h->place[g];
+    struct sv_mirror *m = &p->mirror;
+    vi_time now = sv_now(h->w);
+    struct sv_disk *far;
+    bool connected;
+    if (m->flow != SV_COPYING && m->flow != SV_WHOLE)
+        return NULL;
+    far = &m->to->place[g].disk;
+    connected = sv_connected(h, m->to);
+    if (p->disk.failed || now - m->passed_at > STALLED_FOR ||
+        (connected && (!far->accepts || far->failed || !vi_id_equal(&far->id, &m->id)))) {
+        sv_trace(h, "the mirror of guest %u breaks", g);
+        sv_mirror_break(m);
+        h->has_news = true;
+        return NULL;
+    }
+    if (!connected)
+        return NULL;
+    m->passed_at = now;
+    if (m->flow == SV_COPYING) {
+        m->flow = now >= m->whole_at ? SV_WHOLE : SV_COPYING;
+        far->writes = m->flow == SV_WHOLE ? p->disk.writes : SV_TORN;
+    }
+    return far;
+}
+
+/* False: the write waits, or has failed. */
+static bool writes(struct sv_host *h, unsigned g, struct sv_disk *far)
+{
+    struct sv_guest *guest = &h->w->guest[g];
+    struct sv_place *p = &h->place[g];
+    if (p->disk.failed)
+        return false;
+    if (p->disk.mark != SV_TRUE)
+        sv_broken(h->w, "guest %u runs on host %u without the true disk", g, h->n);
+    if (p->disk.writes != guest->writes)
+        sv_broken(h->w, "guest %u lacks an acknowledged write on host %u", g, h->n);
+    if (p->mirror.flow == SV_HOLDS || (p->mirror.flow == SV_WHOLE && !far))
+        return false;
+    p->disk.writes = ++guest->writes;
+    if (p->mirror.flow == SV_WHOLE)
+        far->writes = guest->writes;
+    return true;
+}
+
+void sv_guests_run(struct sv_host *h)
+{
+    struct sv_world *w = h->w;
+    for (unsigned g = 0; g < w->n_guests; g++) {
+        struct sv_guest *guest = &w->guest[g];
+        struct sv_place *p = &h->place[g];
+        struct sv_disk *far = p->mirror.flow ? far_end(h, g) : NULL;
+        if (!sv_runs(p))
+            continue;
+        if (guest->at && guest->at != h && sv_runs(&guest->at->place[g]))
+            sv_broken(w, "guest %u runs twice, on hosts %u and %u", g, guest->at->n, h->n);
+        if (p->memory != guest->steps)
+            sv_broken(w, "guest %u goes on from old memory on host %u", g, h->n);
+        guest->at = h;
+        p->memory = ++guest->steps;
+        if (guest->disks && !writes(h, g, far))
+            continue;
+        if (guest->served_at && sv_now(w) - guest->served_at > guest->longest_gap)
+            guest->longest_gap = sv_now(w) - guest->served_at;
+        guest->served_at = sv_now(w);
+    }
+}
