@@ -238,6 +238,7 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->disks = w && w->recipe.n_disks;
     out->known = !host_guests_unknown(d) && (!out->disks || host_disks(d)->known);
     out->here = g && g->state != HV_SHUTDOWN;
+    out->suspended = g && g->state == HV_SUSPENDED;
     if (!e)
         return;
     out->wanted = e->protection.on && !w->impossible && !host_copy(d, guest) &&

@@ -364,6 +364,7 @@ void dest_unpause_decided(struct handovers *s, struct handover *h, bool keep)
 void dest_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep, const char *why)
 {
     bool idle = h->wait == WAIT_NONE && !h->persist_failed && !h->gives_back;
+    h->told |= !keep; /* the source learns it from the witnesses, if it ever comes back */
     if (h->state == HANDOVER_DEST_LOST && idle) {
         h->undecided = false;
         dest_decided(s, now, h, keep, why);

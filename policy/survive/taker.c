@@ -36,7 +36,9 @@ static bool has_taken(const struct survive *s, const struct stake *k)
 /* note.entry is one that a quorum has. */
 static void check_inheritance(const struct survive *s, struct stake *k)
 {
-    if (!vi_id_is_zero(&k->note.inherits) && !is_heir(s, k) && !has_taken(s, k))
+    /* A late invitation may have made this stake after the host had ended the protection. */
+    bool ended = k->note.entry.state == SURVIVE_ENDED;
+    if (!vi_id_is_zero(&k->note.inherits) && (ended || (!is_heir(s, k) && !has_taken(s, k))))
         k->disinherited = true;
 }
 
