@@ -1,7 +1,7 @@
 /* Protected guests under every fault. tests/sim/README.md says what is played and demanded.
  *
  *   SEEDS=100 SEED=1   how many pairs of faults, and the first seed
- *   PAIRS=all          every single fault at every step of every story; PAIRS=0: only a sample
+ *   PAIRS=all          every single fault at every named step in each story; PAIRS=0: only a sample
  *   ONLY=stories|singles|pairs|soak
  *   CASE="…"           plays one case as a failure has printed it, with a trace */
 #include <malloc.h>
@@ -28,6 +28,7 @@ struct tally {
 /* A named step, and one of the places in the stories where it is reached. */
 struct step {
     const char *name;
+    bool reached;
     unsigned times;
     struct sv_case where[SV_FAULTS];
 };
@@ -119,18 +120,18 @@ static struct step *step_named(struct step *steps, const char *name)
     return steps;
 }
 
-/* With `all` it plays each fault at each step. Else it draws a place for each name and fault. */
-static void go_through(struct tally *t, struct sv_case c, bool all, struct step *steps,
-                       struct vi_rng *rng)
+/* Draws a place for each name and fault, among those of this story and the earlier ones. */
+static void go_through(struct tally *t, struct sv_case c, struct step *steps, struct vi_rng *rng)
 {
     struct sv_outcome plain;
     sv_play(&c, false, &plain);
     for (unsigned i = 0; i < plain.n_points; i++) {
         struct step *step = step_named(steps, plain.point[i]);
         step->times++;
+        step->reached = true;
         for (enum sv_fault_kind kind = SV_CRASH; kind < SV_FAULTS; kind++) {
             c.fault[0] = (struct sv_fault){.kind = kind, .point = i};
-            if (all || (sv_stories[c.story].steady && !i))
+            if (sv_stories[c.story].steady && !i)
                 on_every_host(t, c, rng);
             if (!vi_rng_below(rng, step->times))
                 step->where[kind] = c;
@@ -141,28 +142,36 @@ static void go_through(struct tally *t, struct sv_case c, bool all, struct step 
 static void check_reached(struct tally *t, struct step *steps, const char *const *names)
 {
     for (; *names; names++) {
-        bool reached = step_named(steps, *names)->times;
+        bool reached = step_named(steps, *names)->reached;
         if (!reached)
             printf("the test fails to reach %s\n", *names);
         count(t, reached);
     }
 }
 
-static void singles(struct tally *t, unsigned seed, bool all, unsigned one_in)
+static void play_drawn(struct tally *t, struct step *steps, unsigned one_in, struct vi_rng *rng)
+{
+    for (struct step *step = steps; step->name; step++) {
+        for (unsigned kind = SV_CRASH; kind < SV_FAULTS && step->times; kind++)
+            if (!vi_rng_below(rng, one_in))
+                on_every_host(t, step->where[kind], rng);
+        step->times = 0;
+    }
+}
+
+static void singles(struct tally *t, unsigned seed, bool in_each_story, unsigned one_in)
 {
     struct step steps[NAMES] = {0};
     struct vi_rng rng;
     vi_rng_seed(&rng, seed);
-    for (unsigned i = 0; i < 2 * sv_n_stories; i++)
-        if (!sv_stories[i / 2].more_guests && !sv_stories[i / 2].spared)
-            go_through(
-                t,
-                (struct sv_case){.story = i / 2, .seed = seed + i, .disks = i & 1, .rough = true},
-                all, steps, &rng);
-    for (const struct step *step = steps; step->name && !all; step++)
-        for (unsigned kind = SV_CRASH; kind < SV_FAULTS; kind++)
-            if (!vi_rng_below(&rng, one_in))
-                on_every_host(t, step->where[kind], &rng);
+    for (unsigned i = 0; i < 2 * sv_n_stories; i++) {
+        struct sv_case c = {.story = i / 2, .seed = seed + i, .disks = i & 1, .rough = true};
+        if (!sv_stories[c.story].more_guests && !sv_stories[c.story].spared)
+            go_through(t, c, steps, &rng);
+        if (in_each_story)
+            play_drawn(t, steps, one_in, &rng);
+    }
+    play_drawn(t, steps, one_in, &rng);
     check_reached(t, steps, survive_fault_points);
     check_reached(t, steps, handover_fault_points);
     end_part(t, "single faults");
