@@ -26,11 +26,14 @@ static bool is_heir(const struct survive *s, const struct stake *k)
     return survive_copy_is(&k->note.entry.heir, &s->cfg.self, &k->note.inherits);
 }
 
-/* An earlier attempt of this host has left it in the entry as the owner. */
+/* An earlier attempt of this host has left it in the entry as the owner. A handover that the
+ * journal doesn't have was lost with a former store. */
 static bool has_taken(const struct survive *s, const struct stake *k)
 {
+    struct handover_view v;
     return survive_copy_is(&k->note.entry.owner, &s->cfg.self, &k->note.copy) ||
-           survive_copy_is(&k->note.entry.owner, &s->cfg.self, &k->note.inherits);
+           (survive_copy_is(&k->note.entry.owner, &s->cfg.self, &k->note.inherits) &&
+            handover_find(s->cfg.handovers, &k->note.inherits, &v));
 }
 
 /* note.entry is one that a quorum has. */

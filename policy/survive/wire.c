@@ -62,10 +62,16 @@ static bool read_nil(struct vi_reader *r)
     return true;
 }
 
+/* Another host may have sent the highest count. One more would make a record unreadable. */
+static void write_count(struct vi_writer *w, uint64_t count)
+{
+    vi_write_uint(w, count < COUNT_MOST ? count : COUNT_MOST);
+}
+
 static void write_ballot(struct vi_writer *w, const struct survive_ballot *b)
 {
     vi_write_array(w, 2);
-    vi_write_uint(w, b->round);
+    write_count(w, b->round);
     vi_write_uint(w, b->nonce);
 }
 
@@ -80,7 +86,7 @@ static void write_stamp(struct vi_writer *w, const struct survive_stamp *stamp)
 {
     vi_write_array(w, 2);
     write_ballot(w, &stamp->ballot);
-    vi_write_uint(w, stamp->serial);
+    write_count(w, stamp->serial);
 }
 
 static void read_stamp(struct vi_reader *r, struct survive_stamp *stamp)
@@ -119,7 +125,7 @@ static void write_entry(struct vi_writer *w, const struct survive_entry *e)
     vi_write_id(w, &e->guest);
     vi_write_id(w, &e->env);
     vi_write_uint(w, e->state);
-    vi_write_uint(w, e->epoch);
+    write_count(w, e->epoch);
     write_copy(w, &e->owner);
     write_copy(w, &e->heir);
     for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
