@@ -252,8 +252,9 @@ check-many: faults
 	$(Q)MANY=64 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 many \
 	    "$(PYTHON) tests/net/test_many.py"
 check-long: need-all
-	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks,$(SIMS))"
-	$(Q)$(MAKE) $(BUILD)/tests/weeks
+	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
+	$(Q)$(MAKE) $(BUILD)/tests/weeks $(BUILD)/tests/survive
+	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
 	$(Q)$(RUN) --timeout 43200 weeks "env SEEDS=100 DAYS=7 $(BUILD)/tests/weeks"
 	$(Q)$(MAKE) model
 	$(Q)$(MAKE) mutants

@@ -18,10 +18,11 @@ struct play {
     struct sv_world *w;
     struct sv_outcome *out;
     enum stage stage[2];
-    struct sv_host *doomed; /* by SV_KILL_AT */
+    const struct sv_act *postponed; /* by SV_AT_POINT */
     vi_time struck_at, killed_at;
     bool mending;   /* a fault that strikes from now on ends by itself */
     bool promised;  /* the guests were called protected when the only fault struck */
+    bool harmless;  /* the only fault struck a host that neither had the guest nor was getting it */
     bool destroyed; /* a store or a disk */
 };
 
@@ -44,6 +45,8 @@ static void strike(void *arg, struct world *engine, uint64_t i)
 
     p->stage[i] = STRUCK;
     p->promised = !p->out->struck++ && p->story.steady && sv_is_protected(p->w, 0);
+    p->harmless = p->out->struck == 1 && p->story.ending == SV_UNDISTURBED && !h->place->domain &&
+                  h->place->disk.mark != SV_ARRIVING;
     p->destroyed |= f->kind == SV_STORE_LOST || f->kind == SV_DISK_FAILS;
     sv_strike(h, f->kind);
     h->dying &= h->core != NULL;
@@ -53,12 +56,14 @@ static void strike(void *arg, struct world *engine, uint64_t i)
                  mend, p, i);
 }
 
-static void kill_host(void *arg, struct world *engine, uint64_t n)
+static void do_postponed(void *arg, struct world *engine, uint64_t i)
 {
-    struct sv_world *w = arg;
+    struct play *p = arg;
+    struct sv_host *h = &p->w->host[p->story.act[i].host];
     (void)engine;
-    sv_do(w, &(struct sv_act){SV_KILL, (unsigned)n, 0});
-    w->host[n].frozen = w->host[n].dying = false;
+    sv_do(p->w, &p->story.act[i]);
+    if (p->story.act[i].deed == SV_KILL)
+        h->frozen = h->dying = false;
 }
 
 /* A host that is struck at its own point does nothing of what the rest of its step decides. */
@@ -80,10 +85,13 @@ static void reached(void *arg, struct sv_host *h, const char *point)
             h->dying |= f->kind <= SV_STORE_LOST;
         }
     }
-    if (p->doomed && !strcmp(point, p->story.point[p->c->disks])) {
-        p->doomed->frozen = p->doomed->dying = true;
-        world_at(w->engine, sv_now(w), kill_host, w, p->doomed->n);
-        p->doomed = NULL;
+    if (p->postponed && !strcmp(point, p->story.point[p->c->disks])) {
+        struct sv_host *victim = &w->host[p->postponed->host];
+        if (p->postponed->deed == SV_KILL)
+            victim->frozen = victim->dying = true;
+        p->destroyed |= p->postponed->deed == SV_WIPE;
+        world_at(w->engine, sv_now(w), do_postponed, p, (uint64_t)(p->postponed - p->story.act));
+        p->postponed = NULL;
     }
     if (p->out->n_points < SV_POINTS)
         p->out->point[p->out->n_points++] = point;
@@ -103,7 +111,7 @@ static const char *is_down(const struct play *p, unsigned g)
 
 static bool is_lost(const struct play *p, unsigned g)
 {
-    return p->destroyed && !sv_serves(p->w, g) && !must_run(p, g);
+    return p->destroyed && !p->harmless && !sv_serves(p->w, g) && !must_run(p, g);
 }
 
 static const char *is_untidy(const struct play *p, unsigned g)
@@ -136,7 +144,7 @@ static void check_restart(struct play *p, const struct sv_guest *guest)
     vi_time took = guest->started_at - p->killed_at;
     if (took > p->out->takeover)
         p->out->takeover = took;
-    if (took > TAKEOVER_WITHIN && guest->order == 0)
+    if (took > TAKEOVER_WITHIN)
         sv_broken(w, "the takeover took %.1f s", (double)took / VI_SEC);
     for (const struct sv_guest *o = w->guest; o < w->guest + w->n_guests; o++)
         if (o->at == guest->at && o->order < guest->order && o->started_at >= guest->started_at)
@@ -183,7 +191,7 @@ static void set_stage(struct play *p, bool trace)
     }
     for (unsigned g = 0; g < w->n_guests; g++) {
         w->guest[g].wanted = story->act[0].deed != SV_PROTECT;
-        w->guest[g].order = (w->n_guests - 1 - g) / 4;
+        w->guest[g].order = SURVIVE_ORDER_LAST - g / 4;
         sv_create(w->host, g, p->c->disks ^ (g & 1));
     }
     await(p, is_untidy, 30);
@@ -195,7 +203,7 @@ static void set_stage(struct play *p, bool trace)
 static void mend_all(struct play *p)
 {
     struct sv_world *w = p->w;
-    p->doomed = NULL;
+    p->postponed = NULL;
     p->mending = true;
     for (unsigned i = 0; i < 2; i++)
         if (p->stage[i] == STRUCK)
@@ -203,7 +211,8 @@ static void mend_all(struct play *p)
     for (struct sv_host *h = w->host; h < w->host + w->n_hosts; h++) {
         while (h->stop_by && !w->broken[0])
             sv_run(w, VI_SEC);
-        h->crowded = h->drained = h->starts_fail = false;
+        h->store_full -= h->filled;
+        h->filled = h->crowded = h->drained = h->starts_fail = false;
         if (h->core)
             sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_DRAINED});
     }
@@ -217,8 +226,10 @@ static void act_out(struct play *p)
     sv_run(w, 0);
     for (const struct sv_act *act = p->story.act; act->deed && !w->broken[0]; act++) {
         sv_trace(&w->host[act->host % SV_ALL], "ACT %d", act->deed);
-        if (act->deed == SV_KILL_AT)
-            p->doomed = &w->host[act->host];
+        if (act->deed == SV_AT_POINT) {
+            p->postponed = ++act;
+            continue;
+        }
         if (act->deed == SV_KILL)
             p->killed_at = sv_now(w);
         sv_do(w, act);

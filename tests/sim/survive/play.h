@@ -29,7 +29,8 @@ enum sv_deed {
     SV_END_GUESTS, /* a drawn story has only those above */
     SV_FAIL_STARTS,
     SV_KILL,
-    SV_KILL_AT, /* at the story's `point` */
+    SV_AT_POINT, /* the next act waits for the story's `point` */
+    SV_FILL_STORE,
     SV_REVIVE,
     SV_ISOLATE,
     SV_REJOIN,

@@ -40,14 +40,24 @@ const struct sv_story sv_stories[] = {
     {"short cut", 3, SV_KEEPS_MEMORY, 0, .act = {{SV_ISOLATE, 0, 15}, {SV_REJOIN, 0, 10}}},
     {"long cut", 3, SV_RESTARTED, SV_ALL, .act = {{SV_ISOLATE, 0, 35}, {SV_REJOIN, 0, 10}}},
     {"start fails", 4, SV_RESTARTED, SV_ALL, .act = {{SV_FAIL_STARTS, 1, 0}, {SV_KILL, 0, 70}}},
-    {"source dies", 4, SV_KEEPS_MEMORY, 3, {{SV_KILL_AT, 0, 0}, {SV_MIGRATE, 3, 40}},
+    {"source dies", 4, SV_KEEPS_MEMORY, 3,
+     {{SV_AT_POINT, 0, 0}, {SV_KILL, 0, 0}, {SV_MIGRATE, 3, 40}},
      .point = {"handover.restored.journalled", "handover.complete.journalled"}},
     {"heir dies", 4, SV_KEEPS_MEMORY, 0,
-     {{SV_KILL_AT, 3, 0}, {SV_MIGRATE, 3, 40}, {SV_REVIVE, 3, 15}},
+     {{SV_AT_POINT, 0, 0}, {SV_KILL, 3, 0}, {SV_MIGRATE, 3, 40}, {SV_REVIVE, 3, 15}},
      .point = {"handover.owned.journalled", "handover.owned.journalled"}},
     {"heir reboots", 3, SV_KEEPS_MEMORY, 0,
-     {{SV_KILL_AT, 2, 0}, {SV_MIGRATE, 2, 9}, {SV_REVIVE, 2, 35}},
+     {{SV_AT_POINT, 0, 0}, {SV_KILL, 2, 0}, {SV_MIGRATE, 2, 9}, {SV_REVIVE, 2, 35}},
      .point = {"handover.owned.journalled", "handover.owned.journalled"}},
+    {"heir loses its store", 4, SV_KEEPS_MEMORY, 3,
+     {{SV_AT_POINT, 0, 0}, {SV_WIPE, 3, 0}, {SV_MIGRATE, 3, 15}},
+     .point = {"handover.offer.sent", "handover.offer.sent"}},
+    {"source's store is full", 4, SV_KEEPS_MEMORY, 3,
+     {{SV_AT_POINT, 0, 0}, {SV_FILL_STORE, 0, 0}, {SV_MIGRATE, 3, 50}},
+     .point = {"handover.restored.journalled", "handover.complete.journalled"}},
+    {"unprotect while migrating", 3, SV_UNDISTURBED, 2,
+     .act = {{SV_MIGRATE, 2, 0.5}, {SV_UNPROTECT, 0, 15}}},
+    {"stop while migrating", 3, SV_UNDISTURBED, 0, .act = {{SV_MIGRATE, 2, 0.5}, {SV_STOP, 0, 30}}},
     {"witnesses replaced", 6, SV_RESTARTED_IN_TIME, SV_ALL,
      .act = {{SV_KILL, 2, 50}, {SV_KILL, 3, 50}, {SV_KILL, 0, 30}}},
     {"two hosts and a witness", 3, SV_RESTARTED_IN_TIME, 1, {{SV_KILL, 0, 30}, {SV_REVIVE, 0, 10}},
@@ -96,7 +106,7 @@ static void cancel_handovers(struct sv_host *h)
 static void do_to_host(struct sv_host *h, enum sv_deed deed)
 {
     bool listens = sv_connected(h, h);
-    if (listens && (deed == SV_CANCEL || deed == SV_STOP))
+    if (listens && deed == SV_CANCEL)
         cancel_handovers(h);
     if (listens && deed == SV_STOP) {
         h->stop_by = sv_now(h->w) + STOPS_WITHIN;
@@ -114,6 +124,10 @@ static void do_to_host(struct sv_host *h, enum sv_deed deed)
     case SV_REVIVE:
         h->off = h->off - h->killed + (deed == SV_KILL);
         h->killed = deed == SV_KILL;
+        break;
+    case SV_FILL_STORE:
+        h->filled = true;
+        h->store_full++;
         break;
     case SV_FREEZE: sv_strike(h, SV_HANG); break;
     case SV_THAW: sv_mend(h, SV_HANG); break;

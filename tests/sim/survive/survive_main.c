@@ -3,6 +3,7 @@
  *   SEEDS=100 SEED=1   how many pairs of faults, and the first seed
  *   PAIRS=all          every single fault at every named step in each story; PAIRS=0: only a sample
  *   ONLY=stories|singles|pairs|soak
+ *   FAILURES=100       it ends after so many
  *   CASE="…"           plays one case as a failure has printed it, with a trace */
 #include <malloc.h>
 #include <sodium.h>
@@ -12,14 +13,14 @@
 
 #include "tests/sim/survive/play.h"
 
-#define TABLE        "tests/model/survive-transitions"
-#define NAMES        128
-#define SHOWN_MOST   400
+#define TABLE "tests/model/survive-transitions"
+#define NAMES 128
+
 #define PAIRS_A_SEED 4
 #define CASE_NUMBERS 14
 
 struct tally {
-    unsigned passed, failed;
+    unsigned passed, failed, failures_most;
     unsigned cases, struck, takeovers, resets, lost; /* of the present part */
     struct sv_steps steps;
     struct sv_outcome outcome; /* of the latest case */
@@ -39,6 +40,12 @@ static void count(struct tally *t, bool good)
     t->failed += !good;
 }
 
+static int verdict(const struct tally *t)
+{
+    printf("survive: %u passed, %u failed\n", t->passed, t->failed);
+    return t->failed > 0;
+}
+
 static void show(const struct sv_case *c, const struct sv_outcome *o)
 {
     printf("CASE=\"%u %u %d %d", c->story, c->seed, c->disks, c->rough);
@@ -55,8 +62,10 @@ static void play(struct tally *t, const struct sv_case *c, bool trace)
     struct sv_outcome *o = &t->outcome;
     sv_play(c, trace, o);
     count(t, !o->broken[0]);
-    if (o->broken[0] && t->failed <= SHOWN_MOST)
+    if (o->broken[0])
         show(c, o);
+    if (t->failed >= t->failures_most)
+        exit(verdict(t));
     t->cases++;
     t->struck += o->struck;
     t->takeovers += o->takeovers;
@@ -281,7 +290,7 @@ int main(void)
     unsigned first = number("SEED", 1), seeds = number("SEEDS", 100);
     bool sample = is_set_to("PAIRS", "0"), whole = plays("all parts") && !sample && seeds >= 100;
     char *one = getenv("CASE");
-    struct tally t = {0};
+    struct tally t = {.failures_most = number("FAILURES", 100)};
     mallopt(M_MMAP_THRESHOLD, 32 << 20); /* each case makes and frees the same large things */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     setvbuf(stdout, NULL, _IOLBF, 0);
@@ -290,7 +299,7 @@ int main(void)
     if (one)
         replay(&t, one);
     if (plays("stories"))
-        stories(&t, first, 1 + seeds / 50);
+        stories(&t, first, 1 + (seeds < 1000 ? seeds / 50 : 19));
     if (plays("singles"))
         singles(&t, first, is_set_to("PAIRS", "all"), sample ? 20 : 1);
     if (plays("pairs")) {
@@ -299,9 +308,8 @@ int main(void)
         end_part(&t, "pairs of faults");
     }
     if (plays("soak"))
-        count(&t, sv_soak(first, 1 + seeds / 25));
+        count(&t, sv_soak(first, 1 + (seeds < 1500 ? seeds / 25 : 59)));
     check_steps(&t, sv_roles, SV_ROLES, t.steps.role, whole);
     check_steps(&t, sv_phases, SV_PHASES, t.steps.phase, whole);
-    printf("survive: %u passed, %u failed\n", t.passed, t.failed);
-    return t.failed > 0;
+    return verdict(&t);
 }

@@ -90,7 +90,7 @@ struct sv_host {
     struct vi_id id;
     bool no_hypervisor, no_watchdog,
         released; /* released: of the release that knows no protection */
-    bool crowded, drained, starts_fail, killed;
+    bool crowded, drained, starts_fail, killed, filled;
     /* These count what wants the host to be so. sv_apply() makes it so. */
     unsigned off, hung, agent_hung, crashed, paused, stopped, deaf, mute, store_full;
     unsigned line_cut; /* it does not hear the host before it */
