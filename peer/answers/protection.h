@@ -58,6 +58,8 @@ void protection_survey(const struct protection_survey *plan);
 bool protection_may_survey(struct daemon *d); /* or are too many under way? */
 
 /* protection_tell.c */
+/* As protect_host(), but `wait` is 0 on a host that is only a witness. */
+struct protect_host protection_own_host(const struct daemon *d);
 /* One of this host's reports, as it is told to others. */
 struct protection_guest protection_own(struct daemon *d, const struct protect_report *r);
 

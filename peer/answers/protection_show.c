@@ -83,14 +83,19 @@ static void count(struct tally *t, const struct protect_report *r)
     t->no_room += r->no_room;
 }
 
-#define HOST_FIELDS 7
+static unsigned host_fields(const struct protect_host *h)
+{
+    return h->wait ? 7 : 5;
+}
+
 static void put_host(struct vi_writer *w, const struct protect_host *h, const struct tally *t)
 {
     put_uint(w, "guests", t->guests);
     put_uint(w, "holding", t->holding);
     put_uint(w, "no_room", t->no_room);
-    put_bool(w, "watchdog", h->watchdog);
-    put_number(w, "wait_s", (double)h->wait / 1e6);
+    if (h->wait)
+        put_bool(w, "watchdog", h->watchdog);
+    put_wait(w, h->wait);
     put_uint(w, "witness_for", h->witnesses);
     put_uint(w, "standby_for", h->stands_by);
 }
@@ -106,7 +111,7 @@ static void write_host(struct vi_writer *w, const struct protection_survey *s,
     for (unsigned i = 0; i < s->n_guests; i++)
         if (vi_id_equal(&s->guest[i].host, &h->id))
             count(&t, &s->guest[i].is);
-    vi_write_map(w, h->reply == PROTECTION_ANSWERS ? 3 + HOST_FIELDS : 3);
+    vi_write_map(w, h->reply == PROTECTION_ANSWERS ? 3 + host_fields(&h->is) : 3);
     put_text(w, "host", net_member_name(s->d, &h->id));
     put_text(w, "id", vi_id_format(&h->id, id));
     put_text(w, "state", replies[h->reply]);
@@ -125,13 +130,12 @@ static unsigned protected_envs(const struct daemon *d)
 void protection_write_status(struct daemon *d, struct vi_writer *w)
 {
     struct protect_report r;
-    struct protect_host h;
+    struct protect_host h = protection_own_host(d);
     struct tally t = {0};
-    protect_host(d, &h);
     for (unsigned pos = 0; protect_report_next(d, &pos, &r);)
         count(&t, &r);
     vi_write_str(w, "protection");
-    vi_write_map(w, 1 + HOST_FIELDS);
+    vi_write_map(w, 1 + host_fields(&h));
     put_uint(w, "environments", protected_envs(d));
     put_host(w, &h, &t);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/host/witness.h"
 
 /* Keeps the first guests behind q->after, in their order. What is added first about a guest stays.
  */
@@ -27,6 +28,15 @@ static void add(struct protection_page *p, const struct protection_question *q,
         return;
     memmove(&p->guest[at + 1], &p->guest[at], (p->n - 1 - at) * sizeof *g);
     p->guest[at] = *g;
+}
+
+struct protect_host protection_own_host(const struct daemon *d)
+{
+    struct protect_host h;
+    protect_host(d, &h);
+    if (host_witness_only(d))
+        h.wait = 0;
+    return h;
 }
 
 struct protection_guest protection_own(struct daemon *d, const struct protect_report *r)
@@ -135,7 +145,7 @@ int answers_protection_answer(struct daemon *d, const struct vi_id *from, const 
     struct protection_page p = {.n = 0};
     if (protection_question_decode(&q, body, len))
         return VI_EPROTO;
-    protect_host(d, &p.host);
+    p.host = protection_own_host(d);
     if (host_guests_unknown(d))
         snprintf(p.refusal, sizeof p.refusal, "%s", host_guests_unknown(d));
     else if (q.ask == PROTECTION_REHEARSE)

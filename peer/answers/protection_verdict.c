@@ -103,7 +103,8 @@ static void count_guests(const struct protection_survey *s, const struct env *e,
             failed = r->lasting;
     }
     v->holds = e->protection.on && !v->n_missing && v->holding == v->guests;
-    v->lasting = !v->holds ? failed : v->guests ? held : 0;
+    if (e->protection.on && v->guests)
+        v->lasting = v->holds ? held : failed;
 }
 
 static void sum_up(struct protection_verdict *v, const struct hosts *h, bool on)

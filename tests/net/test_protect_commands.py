@@ -137,6 +137,7 @@ def no_room_elsewhere():
 
 @test
 def more_than_a_page():
+    """a host tells of all its guests, also if that takes several datagrams"""
     for name in MANY:
         lab.guest(h2, name, bridge=shop, memory=32, maxmem=32, used=16)
     wait_for("all are told, in order", lambda: [g["name"] for g in stands(h1, "holds")["guests"]] == ["client", *MANY, "till"], 120)
@@ -160,6 +161,7 @@ def a_stopped_host():
 
 @test
 def from_a_file():
+    """`env apply` orders, changes and ends a protection, and leaves it alone if the file doesn't mention it"""
     def apply(text, *options):
         return json.loads(h1.violin("env", "apply", "-", "--json", *options, input=web + text).stdout)["protection_differs"]
 
