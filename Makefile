@@ -238,7 +238,7 @@ mutants: need $(SIMS)
 # guests that move between both releases.
 .PHONY: check-upgrade
 RELEASED := f6a4215
-check-upgrade: need $(BUILD)/violin
+check-upgrade: need-upgrade $(BUILD)/violin
 	$(Q)mkdir -p $(BUILD)/released/source
 	$(Q)git archive $(RELEASED) | tar x -C $(BUILD)/released/source
 	$(Q)$(MAKE) -C $(BUILD)/released/source BUILD=$(abspath $(BUILD))/released all
