@@ -107,22 +107,9 @@ static void show_env(struct daemon *d, struct rpc_call *call, const struct env *
         answer_env(d, call, e, NULL);
 }
 
-struct env *answers_env_named(struct daemon *d, struct rpc_call *call, struct vi_reader *params)
-{
-    char name[128];
-    struct env *e;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name))
-        return NULL;
-    e = envs_by_name(d, name);
-    if (!e)
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
-                  name);
-    return e;
-}
-
 void answers_do_env_show(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
-    const struct env *e = answers_env_named(arg, call, params);
+    const struct env *e = envs_named(arg, call, params);
     if (e)
         places_names_ask(arg, call, e, show_env);
 }

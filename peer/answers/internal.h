@@ -3,6 +3,7 @@
 #define PEER_ANSWERS_INTERNAL_H
 
 #include "peer/answers/answers.h"
+#include "peer/envs/named.h"
 
 /* names.c */
 /* What a name can stand for, as a mask. */
@@ -14,11 +15,6 @@ unsigned answers_name_means(struct daemon *d, const char *text, const char **nam
 /* Answers the call with an error: the name stands for several things, and these prefixes tell them
  * apart. */
 void answers_name_ambiguous(struct rpc_call *call, const char *name, unsigned means);
-
-/* environments.c */
-/* The environment that the parameter `name` means. NULL: the call has been answered with an error.
- */
-struct env *answers_env_named(struct daemon *d, struct rpc_call *call, struct vi_reader *params);
 
 /* env_ethernet.c */
 #define DAEMON_SWITCH_FIELDS 6 /* of answers_switch_write_env() */

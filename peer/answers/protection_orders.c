@@ -68,7 +68,7 @@ static void checked(const struct protection_survey *s)
 void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct protection_survey plan = {.d = arg, .call = call, .done = checked};
-    const struct env *e = answers_env_named(arg, call, params);
+    const struct env *e = envs_named(arg, call, params);
     uint64_t disks = 0, witnesses = e && e->protection.on ? e->protection.witnesses : ENV_WITNESSES;
     char why[300];
     if (!e || !rpc_param_uint(call, *params, "disks", 1, &disks) ||
@@ -89,7 +89,7 @@ void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *
 
 void answers_do_env_unprotect(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
-    struct env *e = answers_env_named(arg, call, params);
+    struct env *e = envs_named(arg, call, params);
     char why[PROTECT_WHY] = "";
     struct vi_writer *w;
     uint64_t force = 0;
@@ -143,7 +143,7 @@ void answers_do_env_rehearse(void *arg, struct rpc_call *call, struct vi_reader 
     struct daemon *d = arg;
     struct protection_survey plan = {
         .d = d, .call = call, .done = rehearses, .ask = PROTECTION_REHEARSE, .only = d->me.id};
-    const struct env *e = answers_env_named(d, call, params);
+    const struct env *e = envs_named(d, call, params);
     char host[DAEMON_NAME];
     if (!e || !rpc_param_name(call, *params, "host", host, sizeof host) ||
         (host[0] && net_member_by_name(d, call, host, &plan.only)))

@@ -207,7 +207,7 @@ void answers_do_protection(void *arg, struct rpc_call *call, struct vi_reader *p
     if (!rpc_param_name(call, *params, "name", name, sizeof name))
         return;
     if (name[0]) {
-        const struct env *e = answers_env_named(plan.d, call, params);
+        const struct env *e = envs_named(plan.d, call, params);
         if (!e)
             return;
         plan.env = e->def.id;

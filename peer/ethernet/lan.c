@@ -25,6 +25,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/envs/named.h"
 #include "peer/host/witness.h"
 
 #define TURN     32            /* frames that are read in one iteration of the loop */
@@ -445,19 +446,6 @@ void ethernet_lan_close(struct daemon *d)
 
 /* ---- commands ---- */
 
-static struct env *env_asked(struct daemon *d, struct rpc_call *call, struct vi_reader *params)
-{
-    char name[128];
-    struct env *e;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name))
-        return NULL;
-    e = envs_by_name(d, name);
-    if (!e)
-        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`: `violin env list` shows them",
-                  name);
-    return e;
-}
-
 void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
@@ -465,7 +453,7 @@ void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *
     struct env *e;
     struct lan *l;
     if (!rpc_param_text(call, *params, "interface", true, iface, sizeof iface) ||
-        !(e = env_asked(d, call, params)))
+        !(e = envs_named(d, call, params)))
         return;
     l = lan_of(d, &e->def.id);
     if (l) {
@@ -499,7 +487,7 @@ void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *
 void ethernet_do_env_detach(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    struct env *e = env_asked(d, call, params);
+    struct env *e = envs_named(d, call, params);
     struct lan *l = e ? lan_of(d, &e->def.id) : NULL;
     struct vi_writer *w;
     if (!e)

@@ -33,7 +33,7 @@ PUBLIC = {
     "peer/cli": {"cli.h", "client.h", "command.h", "print.h", "terminal.h"}, "peer/commands": set(),
     "peer/doctor": {"doctor.h", "hooks.h"}, "peer/watch": {"watch.h"}, "peer/web": {"web.h"},
     "peer/daemon": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
-    "peer/net": {"net.h"}, "peer/authority": {"authority.h"}, "peer/host": {"host.h", "witness.h"}, "peer/envs": {"envs.h", "record.h"},
+    "peer/net": {"net.h"}, "peer/authority": {"authority.h"}, "peer/host": {"host.h", "witness.h"}, "peer/envs": {"envs.h", "named.h", "record.h"},
     "peer/ethernet": {"ethernet.h"}, "peer/places": {"places.h"}, "peer/images": {"images.h"}, "peer/handover": {"handover.h", "old_copies.h", "disk_line.h"},
     "peer/standby": {"standby.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h"}, "peer/provision": {"provision.h"},
