@@ -34,6 +34,9 @@
 #define FRESHEST 64      /* summaries to choose from; more than can be sent */
 #define AGE_MAX  VI_HOUR /* ages are sent in milliseconds, and are cut at this */
 
+#define SPARED    2200 /* about the bytes that a sparing interval saves */
+#define OWED_MOST (10 * SPARED)
+
 static bool shown(const struct gossip *g, const struct gossip_entry *e)
 {
     return e->used &&
@@ -113,13 +116,14 @@ static void digest_all(struct digest *d)
 static unsigned by_age(const struct gossip *g, bool stalest, uint32_t *out, unsigned most)
 {
     const struct gossip_store *s = &g->store;
+    uint32_t own = gossip_store_find(g, 0, &g->cfg.id);
     unsigned n = 0;
 
     for (uint32_t i = 0; i < s->n; i++) {
         const struct gossip_entry *e = &s->e[i];
         unsigned k;
 
-        if (e->kind || !shown(g, e) || (stalest && vi_id_equal(&e->key, &g->cfg.id)))
+        if (!e->used || e->kind || (stalest && (i == own || g->now < e->ask_at)))
             continue;
         for (k = n;
              k > 0 && (stalest ? e->born < s->e[out[k - 1]].born : e->born > s->e[out[k - 1]].born);
@@ -134,14 +138,27 @@ static unsigned by_age(const struct gossip *g, bool stalest, uint32_t *out, unsi
     return n;
 }
 
+/* A member that makes no new summaries would stay among the stalest for ever, and keep others out.
+ * So the longer a summary is overdue, the longer it isn't asked for again. */
+static void digest_stalest(struct digest *d, bool sparing)
+{
+    struct gossip *g = d->g;
+
+    d->n = by_age(g, true, d->in, (STALEST - d->n_unknown) / (sparing ? 3 : 1));
+    for (unsigned k = 0; k < d->n; k++) {
+        struct gossip_entry *e = &g->store.e[d->in[k]];
+
+        e->ask_at = g->now + (g->now - e->born - OLD) / 2;
+    }
+}
+
 static void digest_newest_records(struct digest *d)
 {
     const struct gossip_store *s = &d->g->store;
     unsigned most = d->n + NEWEST;
 
-    for (uint32_t i = s->newest; i != GOSSIP_NONE && d->n < most; i = s->e[i].next)
-        if (s->e[i].kind)
-            d->in[d->n++] = i;
+    for (uint32_t i = s->newest; i != GOSSIP_NONE && s->e[i].kind && d->n < most; i = s->e[i].next)
+        d->in[d->n++] = i;
 }
 
 static void digest_slice(struct digest *d)
@@ -188,8 +205,10 @@ static bool put_value(struct gossip *g, struct gossip_out *o, const struct gossi
     gossip_put_u32(o, (uint32_t)(age / VI_MSEC));
     gossip_put_u16(o, (uint16_t)e->len);
     gossip_put(o, e->bytes, e->len);
-    if (!o->full)
+    if (!o->full) {
+        g->store.owed += e->kind ? o->len - before : 0;
         return true;
+    }
     o->full = false;
     o->len = before;
     return false;
@@ -215,12 +234,25 @@ static bool values_add(struct values *v, uint32_t i)
 
 /* ---- an interval ----------------------------------------------------------------------------- */
 
-static void send_freshest(struct gossip *g, uint32_t to)
+/* In a large domain hundreds of records may change at once. Fewer summaries are exchanged then. */
+static bool spares(struct gossip *g)
 {
-    struct values v = {.g = g, .to = to, .left = g->cfg.store_datagrams};
+    struct gossip_store *s = &g->store;
+
+    if (!gossip_is_large(g) || s->owed < SPARED)
+        return false;
+    s->owed = (s->owed < OWED_MOST ? s->owed : OWED_MOST) - SPARED;
+    return true;
+}
+
+static void send_freshest(struct gossip *g, uint32_t to, bool sparing)
+{
+    struct values v = {.g = g, .to = to, .left = sparing ? 1 : g->cfg.store_datagrams};
     uint32_t list[FRESHEST];
     unsigned n = by_age(g, false, list, FRESHEST);
 
+    /* In a large domain each probe needs a handshake. One datagram less pays for it. */
+    v.left -= gossip_is_large(g) && v.left > 1;
     for (unsigned k = 0; k < n && values_add(&v, list[k]); k++)
         ;
     values_flush(&v);
@@ -242,6 +274,18 @@ static void send_want(struct gossip *g, uint32_t to, const struct want *w)
     gossip_send(g, gossip_id(&g->m[to]), &g->m[to].word->st.addr, &o);
 }
 
+int gossip_refresh(struct gossip *g, const struct vi_id *id)
+{
+    uint32_t i = gossip_find(g, id);
+    struct want w = {.n = 1};
+
+    if (i == GOSSIP_NONE || i == GOSSIP_SELF || !gossip_is_up(&g->m[i]))
+        return VI_EINVAL;
+    memcpy(w.tag[0] + 1, id->b, GOSSIP_PREFIX);
+    send_want(g, i, &w);
+    return 0;
+}
+
 static void send_slice(struct gossip *g, uint32_t to)
 {
     struct digest d = {.g = g, .to = to};
@@ -254,7 +298,7 @@ static void ask_for_slices(struct gossip *g)
 {
     static const struct want any;
     uint32_t of[SLICES];
-    unsigned n = gossip_pick(g, NULL, SLICES, of);
+    unsigned n = gossip_partners(g, SLICES, of);
 
     for (unsigned k = 0; k < n; k++)
         send_want(g, of[k], &any);
@@ -270,15 +314,17 @@ void gossip_store_tick(struct gossip *g)
     s->slices = SLICES;
     s->wanted = WANTED;
     gossip_store_drop_over(g);
-    if (gossip_pick(g, NULL, 1, &d.to) != 1)
+    if (gossip_partners(g, 1, &d.to) != 1)
         return;
     all = s->records + s->summaries <= DIGEST_MAX;
     if (all) {
         digest_all(&d);
     } else {
-        send_freshest(g, d.to);
+        bool sparing = spares(g);
+
+        send_freshest(g, d.to, sparing);
         digest_unknown(&d);
-        d.n = by_age(g, true, d.in, STALEST - d.n_unknown);
+        digest_stalest(&d, sparing);
         digest_newest_records(&d);
     }
     digest_send(&d, all);

@@ -7,6 +7,9 @@
 
 /* ---- configuration --------------------------------------------------------------------------- */
 
+#define RECORDS           8192
+#define RECORDS_OF_A_HOST 3 /* two lists of its environments, and its presence in a federation */
+
 void gossip_config_domain(struct gossip_config *c)
 {
     *c = (struct gossip_config){
@@ -32,8 +35,8 @@ void gossip_config_domain(struct gossip_config *c)
         .aside_failures = 3,
         .aside_answers = 16,
         .dead_keep = 24 * VI_HOUR,
-        .max_members = 12000,
-        .max_records = 8192,
+        .max_members = GOSSIP_MEMBERS_MAX,
+        .max_records = RECORDS + RECORDS_OF_A_HOST * GOSSIP_MEMBERS_MAX,
         .max_per_origin = 2048,
     };
 }
@@ -43,6 +46,7 @@ void gossip_config_federation(struct gossip_config *c)
     gossip_config_domain(c);
     c->probe_interval = 3 * VI_SEC;
     c->timeout_min = c->timeout_max = 1500 * VI_MSEC;
+    c->max_records = RECORDS;
     c->alpha = 4;
     c->gossip_interval = 500 * VI_MSEC;
     c->gossip_fanout = 4;
@@ -391,6 +395,8 @@ static void hint(struct gossip *g, const struct vi_id *id, bool reachable)
 {
     uint32_t i = gossip_find(g, id);
 
+    if (i == GOSSIP_NONE && reachable)
+        gossip_seed_reached(g, id);
     if (i == GOSSIP_NONE || i == GOSSIP_SELF)
         return;
     if (!reachable)
@@ -418,6 +424,7 @@ static int own_event(struct gossip *g, const struct gossip_event *ev)
         return gossip_store_set_summary(g, ev->summary.bytes, ev->summary.len);
     case GOSSIP_EV_SET_RECORD: return set_record(g, ev);
     case GOSSIP_EV_FORGET: return forget(g, &ev->peer);
+    case GOSSIP_EV_REFRESH: return gossip_refresh(g, &ev->peer);
     case GOSSIP_EV_RECHECK: recheck(g); return 0;
     default: return VI_EINVAL;
     }

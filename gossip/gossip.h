@@ -20,13 +20,15 @@
 #include "peer/base/id.h"
 #include "peer/base/rng.h"
 
-#define GOSSIP_WIRE         1    /* the version that is sent, in the first byte of every datagram */
-#define GOSSIP_WIRE_OLDEST  1    /* the oldest version that is understood */
-#define GOSSIP_DATAGRAM_MAX  1200 /* bytes that are accepted, as the previous release sends them */
-#define GOSSIP_DATAGRAM_FITS 1150 /* bytes that are sent: they fit any path */
-#define GOSSIP_NAME_MAX     32   /* bytes without NUL */
-#define GOSSIP_META_MAX     32
-#define GOSSIP_CERT_MAX     576
+#define GOSSIP_WIRE          1 /* the version that is sent, in the first byte of every datagram */
+#define GOSSIP_WIRE_OLDEST   1 /* the oldest version that is understood */
+#define GOSSIP_DATAGRAM_MAX  1200  /* bytes that are accepted, as the previous release sends them */
+#define GOSSIP_DATAGRAM_FITS 1150  /* bytes that are sent: they fit any path */
+#define GOSSIP_NAME_MAX      32    /* bytes without NUL */
+#define GOSSIP_MEMBERS_MAX   12000 /* of a domain, with the dead */
+#define GOSSIP_LARGE         1000  /* with more hosts, a host keeps sessions with only some */
+#define GOSSIP_META_MAX      32
+#define GOSSIP_CERT_MAX      576
 /* family 1 byte, port 2, IP address 4 or 16; the core only copies them */
 #define GOSSIP_ADDR_MAX    19
 #define GOSSIP_SUMMARY_MAX 64
@@ -160,7 +162,8 @@ enum gossip_event_kind {
     GOSSIP_EV_SET_RECORD,  /* a record of our own, or one from the owner's store after a restart */
     GOSSIP_EV_FORGET,      /* remove a revoked member and everything that it published */
     /* admit() accepts more certificates than before: request those that it refused again. */
-    GOSSIP_EV_RECHECK
+    GOSSIP_EV_RECHECK,
+    GOSSIP_EV_REFRESH /* ask this member itself for its latest summary */
 };
 
 struct gossip_event {
@@ -171,7 +174,7 @@ struct gossip_event {
             const uint8_t *data;
             size_t len;
         } datagram;
-        struct vi_id peer; /* REACHABLE, UNREACHABLE, FORGET */
+        struct vi_id peer; /* REACHABLE, UNREACHABLE, FORGET, REFRESH */
         struct {
             struct vi_id id;
             struct gossip_addr addr;
@@ -308,6 +311,8 @@ bool gossip_member_next(const struct gossip *g, size_t *pos, struct gossip_membe
 bool gossip_member_find(const struct gossip *g, const struct vi_id *id, struct gossip_member *out);
 /* Counts the members that are alive or suspected, this peer included. */
 uint32_t gossip_alive(const struct gossip *g);
+/* Are these more than GOSSIP_LARGE? */
+bool gossip_is_large(const struct gossip *g);
 
 struct gossip_summary {
     struct vi_id id;
@@ -322,8 +327,13 @@ bool gossip_summary_next(const struct gossip *g, vi_time now, size_t *pos,
 /* The same in a random order that `drawn` decides, each summary once. Valid until the next step. */
 struct gossip_round {
     size_t at, step, left;
+    vi_time fresh;
 };
 void gossip_round(const struct gossip *g, uint64_t drawn, struct gossip_round *r);
+/* A round in which all summaries that are at most `fresh` old come before the others. It must be
+ * drawn with one `now`. */
+void gossip_round_fresh(const struct gossip *g, uint64_t drawn, vi_time fresh,
+                        struct gossip_round *r);
 bool gossip_summary_drawn(const struct gossip *g, vi_time now, struct gossip_round *r,
                           struct gossip_summary *out);
 bool gossip_summary_get(const struct gossip *g, vi_time now, const struct vi_id *id,
@@ -348,11 +358,14 @@ bool gossip_record_get(const struct gossip *g, uint8_t kind, const struct vi_id 
     X(tx_bytes)                                                                                    \
     X(tx_store_bytes)                                                                              \
     X(rx)                                                                                          \
-    X(rx_bytes) X(rx_malformed) X(rx_version) X(rx_unknown) X(rx_forged) X(rx_stale) X(probes)     \
-        X(probes_failed) X(indirect) X(relays) X(relays_full) X(suspected) X(refuted) X(died)      \
-            X(self_accused) X(aside) X(guard_lag) X(guard_silence) X(syncs) X(syncs_different)     \
-                X(records_refused) X(records_full) X(members_full) X(seeds_full) X(sends_dropped)  \
-                    X(no_memory)
+    X(rx_bytes)                                                                                    \
+    X(rx_malformed)                                                                                \
+    X(rx_version)                                                                                  \
+    X(rx_unknown)                                                                                  \
+    X(rx_forged) X(rx_stale) X(probes) X(probes_failed) X(indirect) X(relays) X(relays_full)       \
+        X(suspected) X(refuted) X(died) X(self_accused) X(aside) X(guard_lag) X(guard_silence)     \
+            X(syncs) X(syncs_different) X(records_refused) X(records_full) X(members_full)         \
+                X(seeds_full) X(sends_dropped) X(no_memory)
 struct gossip_counters {
 #define X(name) uint64_t name;
     GOSSIP_COUNTERS(X)

@@ -14,6 +14,7 @@
 #define GOSSIP_TIERS      32 /* how often a rumour may be sent at most */
 #define GOSSIP_PULLS      64 /* recent requests that are remembered */
 #define GOSSIP_BUCKETS_N  256
+#define GOSSIP_CIRCLE     16
 #define GOSSIP_SELF       0 /* this peer's own index in the table */
 /* bits of a summary's version that count up; the bits above are the incarnation */
 #define GOSSIP_COUNTER_BITS 20
@@ -94,20 +95,29 @@ struct gossip_entry {
     uint16_t check;
     uint64_t version;
     vi_time born;
+    vi_time ask_at; /* a summary isn't listed among the stalest before this */
     size_t len;
     uint8_t *bytes;
-    uint32_t prev, next; /* a list, newest first */
+    uint32_t prev, next; /* a list: the records, newest first, then the summaries */
 };
 
 struct gossip_store {
     struct gossip_entry *e;
     uint32_t n, cap, free_head, newest, oldest;
     uint32_t records, summaries, cursor;
+    uint32_t of_origins[256]; /* how many records there are, by their origin's first byte */
     /* how many more slices and requested datagrams may be sent in this interval */
     unsigned slices, wanted;
+    size_t owed; /* bytes of records that were sent, and that summaries have yet to make up for */
     vi_time lacking; /* this peer asks for slices until then, because it lacked a record */
     struct gossip_idmap map;
     uint32_t counter; /* counts our own summaries in this incarnation */
+};
+
+struct gossip_circle {
+    uint32_t member[GOSSIP_CIRCLE]; /* GOSSIP_SELF: the seat is free */
+    unsigned turn, renewed;
+    vi_time renew_at;
 };
 
 struct gossip {
@@ -171,6 +181,7 @@ struct gossip {
     unsigned next_pulled;
 
     struct gossip_store store;
+    struct gossip_circle circle;
 
     struct gossip_effect *fx; /* a ring buffer */
     size_t fx_cap, fx_head, fx_len, fx_sends;
@@ -224,6 +235,10 @@ void gossip_member_effect(struct gossip *g, uint32_t i, enum gossip_state was,
 /* Chooses up to n different living members at random. Suspected ones are chosen only if no other is
  * left. */
 unsigned gossip_pick(struct gossip *g, const struct vi_id *not_this, unsigned n, uint32_t *out);
+
+/* circle.c */
+/* Chooses up to n members, at most GOSSIP_CIRCLE, to exchange news with. */
+unsigned gossip_partners(struct gossip *g, unsigned n, uint32_t *out);
 
 /* rumour.c */
 void gossip_rumours_init(struct gossip *g);
@@ -283,6 +298,7 @@ void gossip_sync_tick(struct gossip *g);
 void gossip_join_tick(struct gossip *g);
 void gossip_retry_lost(struct gossip *g); /* tries all dead members soon, one after the other */
 int gossip_seed_add(struct gossip *g, const struct vi_id *id, const struct gossip_addr *addr);
+void gossip_seed_reached(struct gossip *g, const struct vi_id *id);
 void gossip_send_hash(struct gossip *g, uint32_t to);
 /* asks two other members for a newer statement */
 void gossip_ask_about(struct gossip *g, uint32_t i);
@@ -309,6 +325,7 @@ int gossip_store_set_summary(struct gossip *g, const uint8_t *bytes, size_t len)
 
 /* exchange.c */
 void gossip_store_tick(struct gossip *g);
+int gossip_refresh(struct gossip *g, const struct vi_id *id);
 void gossip_on_digest(struct gossip *g, uint32_t from, struct gossip_cur *c);
 void gossip_on_values(struct gossip *g, uint32_t from, struct gossip_cur *c);
 void gossip_on_want(struct gossip *g, uint32_t from, struct gossip_cur *c);

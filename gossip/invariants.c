@@ -192,17 +192,19 @@ static bool rumours_are_in_their_tiers(const struct gossip *g)
 static bool entries_are_listed_once(const struct gossip *g)
 {
     const struct gossip_store *s = &g->store;
-    uint32_t records = 0, summaries = 0, before = GOSSIP_NONE;
+    uint32_t records = 0, summaries = 0, before = GOSSIP_NONE, of_origins[256] = {0};
 
     for (uint32_t i = s->newest; i != GOSSIP_NONE; i = s->e[i].next) {
         if (!s->e[i].used || s->e[i].prev != before || records + summaries >= s->n ||
-            gossip_idmap_find(&s->map, s->e[i].tag) != i)
+            gossip_idmap_find(&s->map, s->e[i].tag) != i || (s->e[i].kind && summaries))
             return false;
+        of_origins[s->e[i].origin.b[0]] += s->e[i].kind != 0;
         records += s->e[i].kind != 0;
         summaries += s->e[i].kind == 0;
         before = i;
     }
-    return s->oldest == before && records == s->records && summaries == s->summaries;
+    return s->oldest == before && records == s->records && summaries == s->summaries &&
+           !memcmp(of_origins, s->of_origins, sizeof of_origins);
 }
 
 static bool summaries_are_of_who_is_up(const struct gossip *g)

@@ -116,13 +116,22 @@ void gossip_round(const struct gossip *g, uint64_t drawn, struct gossip_round *r
 {
     size_t n = g->store.n;
 
-    *r = (struct gossip_round){.step = 1, .left = n};
+    *r = (struct gossip_round){.step = 1, .left = n, .fresh = -VI_NEVER};
     if (n < 2)
         return;
     r->at = (size_t)(drawn % n);
     r->step = 1 + (size_t)(drawn / n % (n - 1));
     while (gcd(n, r->step) != 1)
         r->step++; /* at most n - 1 */
+}
+
+/* Goes around twice. The last lap has the summaries that aren't fresh. */
+void gossip_round_fresh(const struct gossip *g, uint64_t drawn, vi_time fresh,
+                        struct gossip_round *r)
+{
+    gossip_round(g, drawn, r);
+    r->fresh = fresh;
+    r->left *= 2;
 }
 
 bool gossip_summary_drawn(const struct gossip *g, vi_time now, struct gossip_round *r,
@@ -132,7 +141,7 @@ bool gossip_summary_drawn(const struct gossip *g, vi_time now, struct gossip_rou
         const struct gossip_entry *e = &g->store.e[r->at];
 
         r->at = (r->at + r->step) % g->store.n;
-        if (!e->used || e->kind)
+        if (!e->used || e->kind || (now - e->born <= r->fresh) != (r->left > g->store.n))
             continue;
         r->left--;
         show_summary(e, now, out);

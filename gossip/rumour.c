@@ -191,7 +191,7 @@ void gossip_gossip_tick(struct gossip *g)
     unsigned n = g->cfg.gossip_fanout < 16 ? g->cfg.gossip_fanout : 16;
 
     g->next_gossip = g->now + g->cfg.gossip_interval;
-    n = gossip_pick(g, NULL, n, to);
+    n = gossip_partners(g, n, to);
     for (unsigned k = 0; k < n && g->rumours; k++) {
         uint8_t buf[GOSSIP_DATAGRAM_MAX];
         struct gossip_out o;

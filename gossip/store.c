@@ -1,5 +1,5 @@
 /* Summaries and records. Summaries are kind 0, one for each member, and unsigned. Records are kinds
- * 1 and above, and the owner's accept() judges them. They are in a list, newest first, and found by
+ * 1 and above, and the owner's accept() judges them. They are in a list, and found by
  * kind and the first bytes of the key. */
 #include "gossip/internal.h"
 
@@ -52,6 +52,7 @@ static void unlink_entry(struct gossip_store *s, uint32_t i)
 {
     struct gossip_entry *e = &s->e[i];
 
+    s->of_origins[e->origin.b[0]] -= e->kind != 0;
     if (e->prev != GOSSIP_NONE)
         s->e[e->prev].next = e->next;
     else
@@ -62,17 +63,16 @@ static void unlink_entry(struct gossip_store *s, uint32_t i)
         s->oldest = e->prev;
 }
 
-static void link_newest(struct gossip_store *s, uint32_t i)
+/* Summaries change all the time. They go to the end, where they don't hide the newest records. */
+static void link_entry(struct gossip_store *s, uint32_t i)
 {
     struct gossip_entry *e = &s->e[i];
 
-    e->prev = GOSSIP_NONE;
-    e->next = s->newest;
-    if (s->newest != GOSSIP_NONE)
-        s->e[s->newest].prev = i;
-    else
-        s->oldest = i;
-    s->newest = i;
+    s->of_origins[e->origin.b[0]] += e->kind != 0;
+    e->prev = e->kind ? GOSSIP_NONE : s->oldest;
+    e->next = e->kind ? s->newest : GOSSIP_NONE;
+    *(e->prev == GOSSIP_NONE ? &s->newest : &s->e[e->prev].next) = i;
+    *(e->next == GOSSIP_NONE ? &s->oldest : &s->e[e->next].prev) = i;
 }
 
 static void drop(struct gossip *g, uint32_t i)
@@ -159,7 +159,8 @@ static int room_for(struct gossip *g, const struct gossip_entry *in, const uint8
 
     if (!in->kind) /* summaries are bounded by the number of members */
         return s->summaries < g->cfg.max_members ? 0 : VI_EFULL;
-    for (uint32_t i = 0; i < s->n; i++)
+    /* Counting for each new record would take a host that joins a large domain seconds. */
+    for (uint32_t i = 0; s->of_origins[in->origin.b[0]] >= g->cfg.max_per_origin && i < s->n; i++)
         mine += s->e[i].used && s->e[i].kind && vi_id_equal(&s->e[i].origin, &in->origin);
     if ((s->records < g->cfg.max_records && mine < g->cfg.max_per_origin) ||
         make_room(g, in, bytes))
@@ -207,7 +208,7 @@ static int add(struct gossip *g, const struct gossip_entry *in, uint8_t *bytes)
         g->store.free_head = i;
         return VI_ENOMEM;
     }
-    link_newest(&g->store, i);
+    link_entry(&g->store, i);
     if (in->kind)
         g->store.records++;
     else
@@ -265,6 +266,7 @@ int gossip_store_put(struct gossip *g, const struct gossip_entry *in, const uint
     } else {
         struct gossip_entry *e = &g->store.e[i];
 
+        unlink_entry(&g->store, i);
         free(e->bytes);
         e->bytes = copy;
         e->len = put.len;
@@ -272,8 +274,8 @@ int gossip_store_put(struct gossip *g, const struct gossip_entry *in, const uint
         e->version = put.version;
         e->origin = put.origin;
         e->born = put.born;
-        unlink_entry(&g->store, i);
-        link_newest(&g->store, i);
+        e->ask_at = 0;
+        link_entry(&g->store, i);
     }
     if (err) {
         g->count.no_memory += err == VI_ENOMEM;

@@ -101,6 +101,14 @@ void gossip_join_tick(struct gossip *g)
     g->join_gap = 2 * g->join_gap < g->cfg.sync_interval ? 2 * g->join_gap : g->cfg.sync_interval;
 }
 
+/* Few of hundreds of seeds may live, as after a power cut. One that has a session does. */
+void gossip_seed_reached(struct gossip *g, const struct vi_id *id)
+{
+    for (unsigned k = 0; !g->norder && k < g->nseeds; k++)
+        if (vi_id_equal(&g->seed[k].id, id))
+            send_join(g, id, &g->seed[k].addr);
+}
+
 void gossip_on_join(struct gossip *g, const struct vi_id *from)
 {
     uint8_t buf[GOSSIP_DATAGRAM_MAX];
@@ -232,7 +240,8 @@ void gossip_ask_about(struct gossip *g, uint32_t i)
 {
     uint16_t part = g->m[i].part;
     uint32_t to[2];
-    unsigned n = gossip_pick(g, gossip_id(&g->m[i]), 2, to);
+    unsigned n =
+        gossip_is_large(g) ? gossip_partners(g, 2, to) : gossip_pick(g, gossip_id(&g->m[i]), 2, to);
 
     for (unsigned k = 0; k < n; k++)
         send_list(g, to[k], part, part, 1);
