@@ -147,6 +147,12 @@ void net_gossip_lag(struct daemon *d, vi_time lag)
     (void)gossip_step(d->gossip, daemon_now(), &ev);
 }
 
+void net_gossip_refresh(struct daemon *d, const struct vi_id *peer)
+{
+    struct gossip_event ev = {.kind = GOSSIP_EV_REFRESH, .peer = *peer};
+    (void)gossip_step(d->gossip, daemon_now(), &ev);
+}
+
 void net_gossip_summary(struct daemon *d, const uint8_t *bytes, size_t len)
 {
     struct gossip_event ev = {.kind = GOSSIP_EV_SET_SUMMARY};
@@ -216,13 +222,31 @@ static void remember_peer(struct daemon *d, const struct vi_id *id)
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 
+static void write_unstored(void *arg)
+{
+    struct daemon *d = arg;
+    for (unsigned i = 0; i < d->net->n_unstored; i++)
+        remember_peer(d, &d->net->unstored[i]);
+}
+
+/* A host that starts learns of hundreds of members a second, and can't wait for the disk for each.
+ */
+static void remember_peers(struct daemon *d)
+{
+    if (d->net->n_unstored && store_together(d->store, write_unstored, d))
+        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    d->net->n_unstored = 0;
+}
+
 static void member_changed(struct daemon *d, const struct gossip_effect *fx)
 {
     net_members_changed(d, fx);
     if (fx->change == GOSSIP_CONFIRMED)
         return;
     if (fx->change == GOSSIP_UP || fx->change == GOSSIP_CHANGED)
-        remember_peer(d, &fx->id);
+        d->net->unstored[d->net->n_unstored++] = fx->id;
+    if (d->net->n_unstored == NET_UNSTORED)
+        remember_peers(d);
     d->net->hooks->member(d, fx);
 }
 
@@ -252,6 +276,7 @@ void net_gossip_turn(struct daemon *d, vi_time now)
         case GOSSIP_FX_FOREIGN: net_twins_foreign(d, &copy); break;
         }
     }
+    remember_peers(d);
 }
 
 /* Members of earlier runs are tried like seeds, so that a whole domain finds itself again after a
@@ -261,6 +286,7 @@ void net_gossip_turn(struct daemon *d, vi_time now)
 struct known {
     struct daemon *d;
     uint32_t left, want;
+    bool many; /* handshakes with all would fill the mesh's table, and keep probes out */
 };
 
 static bool count_known(void *arg, const struct vi_id *key, const void *value, size_t len)
@@ -292,7 +318,8 @@ static bool known_peer(void *arg, const struct vi_id *key, const void *value, si
     cert_peer_id(&id, c.ed);
     if (!vi_id_equal(&id, key))
         return true;
-    mesh_io_connect(d->mesh, &id, c.x, &a);
+    if (chosen || !k->many)
+        mesh_io_connect(d->mesh, &id, c.x, &a);
     net_seeds_known(d, &id, &a);
     if (chosen)
         net_gossip_seed(d, &id, &a);
@@ -303,5 +330,6 @@ void net_gossip_known_peers(struct daemon *d)
 {
     struct known k = {.d = d, .want = KNOWN_TRIED};
     (void)store_each(d->store, STORE_PEER, count_known, &k);
+    k.many = k.left > GOSSIP_LARGE;
     (void)store_each(d->store, STORE_PEER, known_peer, &k);
 }

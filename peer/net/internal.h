@@ -56,6 +56,8 @@ struct checkup_probe {
 #define CHECKUP_PROBES  16
 #define CHECKUP_MEMBERS 32 /* that are asked at once */
 
+#define NET_UNSTORED 256
+
 struct net {
     const struct net_hooks *hooks;
     struct udp_sockets udp;
@@ -67,6 +69,8 @@ struct net {
     bool advertised;           /* own_addr is from the setting `advertise` */
     bool v6;                   /* the sockets can send to IPv6 addresses */
     vi_time next_address, next_routes;
+    struct vi_id unstored[NET_UNSTORED]; /* members that have come or changed in this turn */
+    unsigned n_unstored;
     vi_time refused_at; /* this host or another one has refused the other's certificate; 0: no */
     struct mesh_addr uplink[MESH_ALSO_MOST + 1]; /* own addresses at network cards */
     struct mesh_addr outside[2]; /* the source addresses of the default routes, IPv4 and IPv6 */

@@ -85,6 +85,8 @@ int net_gossip_record(struct daemon *d, unsigned kind, const struct vi_id *key,
                       size_t len);
 /* Sets this host's load summary, which travels with the gossip. */
 void net_gossip_summary(struct daemon *d, const uint8_t *bytes, size_t len);
+/* Asks a member for its latest summary. */
+void net_gossip_refresh(struct daemon *d, const struct vi_id *peer);
 
 /* ---- members ---- */
 

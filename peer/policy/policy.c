@@ -31,13 +31,24 @@ static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct polic
     return gossip_summary_get(d->gossip, now, id, &s) && one_peer(d, &s, out);
 }
 
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+{
+    const struct daemon *d = arg;
+    struct gossip_summary s;
+    while (gossip_summary_next(d->gossip, now, pos, &s))
+        if (one_peer(d, &s, out))
+            return true;
+    return false;
+}
+
 static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsigned most)
 {
     struct daemon *d = arg;
     struct gossip_round r;
     struct gossip_summary s;
     unsigned n = 0;
-    gossip_round(d->gossip, most < gossip_alive(d->gossip) ? vi_rng_u64(&d->rng) : 0, &r);
+    gossip_round_fresh(d->gossip, most < gossip_alive(d->gossip) ? vi_rng_u64(&d->rng) : 0,
+                       POLICY_FRESH, &r);
     while (n < most && gossip_summary_drawn(d->gossip, now, &r, &s))
         n += one_peer(d, &s, &peers[n]);
     return n;
@@ -71,6 +82,7 @@ static struct policy_config configured(struct daemon *d)
         p.bandwidth_kbps = (double)c->migration_bandwidth * 1024;
     p.peers = peers_of;
     p.peer = peer_of;
+    p.next_peer = next_peer;
     p.unsuited = places_unsuited;
     p.peers_arg = d;
     return p;
@@ -350,6 +362,7 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         else if (fx->len)
             net_gossip_summary(d, fx->data, fx->len);
         break;
+    case POLICY_FX_REFRESH: net_gossip_refresh(d, &fx->peer); break;
     case POLICY_FX_DECISION: say(d, &fx->decision); break;
     }
 }
@@ -478,13 +491,10 @@ static bool summary_of(struct daemon *d, const struct vi_id *peer, struct policy
                        vi_time *age)
 {
     struct gossip_summary s;
-    size_t pos = 0;
-    while (gossip_summary_next(d->gossip, daemon_now(), &pos, &s))
-        if (vi_id_equal(&s.id, peer)) {
-            *age = s.age;
-            return policy_summary_decode(l, s.bytes, s.len) == 0;
-        }
-    return false;
+    if (!gossip_summary_get(d->gossip, daemon_now(), peer, &s))
+        return false;
+    *age = s.age;
+    return policy_summary_decode(l, s.bytes, s.len) == 0;
 }
 
 unsigned policy_summary_fields(struct daemon *d, const struct vi_id *peer)

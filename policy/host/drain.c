@@ -174,8 +174,10 @@ void policy_consider_drain(struct policy *p, vi_time now)
         }
         policy_needs_of(g, &needs);
         to = destination(p, now, g, &needs, chosen, none);
+        if (to < 0 && none[0] && policy_seek(p, now, g, &needs, NULL))
+            to = destination(p, now, g, &needs, chosen, none);
         if (to < 0) {
-            if (none[0])
+            if (none[0] && !policy_seek_waits(p, now))
                 keep(p, now, g, none);
             continue;
         }

@@ -25,6 +25,8 @@
 #define POLICY_PROBE   128 /* most bytes of a probe's question or answer */
 #define POLICY_KEPT    16  /* decisions that are kept for each guest */
 #define POLICY_CHOICES 16  /* hosts that are kept for each guest from its last choice */
+/* A host whose summary is older than this is no destination. */
+#define POLICY_FRESH (30 * VI_SEC)
 
 struct policy_peer;
 
@@ -48,11 +50,13 @@ struct policy_config {
     unsigned moves_per_hour, arrivals_max;
     double bandwidth_kbps; /* KiB per second that a migration is expected to carry */
     /* The other hosts that are alive. peers() fills in up to `most` of them, drawn at random if
-     * there are more, and returns how many. peer() finds one, or returns false. They are only
-     * called when a guest should migrate, so that an evaluation costs no more in a large domain.
-     * NULL: this host is alone. */
+     * there are more and the fresh ones first, and returns how many. peer() finds one, or returns
+     * false. They are only called when a guest should migrate, so that an evaluation costs no more
+     * in a large domain. NULL: this host is alone. */
     unsigned (*peers)(void *arg, vi_time now, struct policy_peer *out, unsigned most);
     bool (*peer)(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out);
+    /* Lists all of them, from *pos = 0 on; false at the end. NULL: peers() gives all, and fresh. */
+    bool (*next_peer)(void *arg, vi_time now, size_t *pos, struct policy_peer *out);
     /* Returns NULL if a guest of this host can run on that one, or why it can't. The text is valid
      * until the next call. *slow_clock: it can, but would read the time more slowly there. NULL:
      * all hosts are alike. */
@@ -215,6 +219,7 @@ enum policy_effect_kind {
     POLICY_FX_PROBE,
     POLICY_FX_MOVE,    /* migrate `guest` to `peer`; answer with POLICY_EV_MOVED */
     POLICY_FX_SUMMARY, /* publish `data` as this host's summary */
+    POLICY_FX_REFRESH, /* ask `peer` for its latest summary */
     POLICY_FX_DECISION
 };
 

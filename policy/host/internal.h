@@ -145,6 +145,10 @@ struct policy {
     struct policy_env envs[POLICY_ENVS];
     /* looked: how many hosts were requested in this step; 0: none yet */
     unsigned n_peers, looked;
+    unsigned replaced; /* hosts of a full list that have given way to others in this step */
+    unsigned searches; /* seek.c: in this step */
+    vi_time sought_at; /* when hosts were last asked for new summaries */
+    bool seeking;      /* a choice waits for these */
     struct policy_peer peers[POLICY_PEERS];
     vi_time forecast_at, forecast_seen;
     double forecast_var;
@@ -185,9 +189,16 @@ double policy_shares_of(const struct policy *p, const struct guest_state *g);
 
 /* look.c: policy_look() fills p->peers with up to `most` other hosts as they are now. They are
  * valid until the next step, or until more are requested. policy_look_at() finds one host, and adds
- * it if it isn't among these. It returns NULL if the host isn't alive or there is no room. */
+ * it if it isn't among these. It returns NULL if the host isn't alive. */
 void policy_look(struct policy *p, vi_time now, unsigned most);
 const struct policy_peer *policy_look_at(struct policy *p, vi_time now, const struct vi_id *host);
+/* seek.c: policy_seek() adds hosts that fit the guest to p->peers, and returns whether it found
+ * any. `only`: just that host, or NULL for any. If there is no destination after that,
+ * policy_seek_waits() tells whether new summaries are under way. Then the choice is repeated soon.
+ */
+bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
+                 const struct policy_needs *needs, const struct vi_id *only);
+bool policy_seek_waits(struct policy *p, vi_time now);
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
                     const struct policy_guest *in);
 /* a forecast looks this far back, and is valid for as long, in seconds */

@@ -14,11 +14,16 @@ void policy_look(struct policy *p, vi_time now, unsigned most)
 
 const struct policy_peer *policy_look_at(struct policy *p, vi_time now, const struct vi_id *host)
 {
+    struct policy_peer found;
+    unsigned at;
     for (unsigned i = 0; i < p->n_peers; i++)
         if (vi_id_equal(&p->peers[i].id, host))
             return &p->peers[i];
-    if (!p->cfg.peer || p->n_peers == POLICY_PEERS || vi_id_equal(host, &p->self) ||
-        !p->cfg.peer(p->cfg.peers_arg, now, host, &p->peers[p->n_peers]))
+    if (!p->cfg.peer || vi_id_equal(host, &p->self) ||
+        !p->cfg.peer(p->cfg.peers_arg, now, host, &found))
         return NULL;
-    return &p->peers[p->n_peers++];
+    /* The end of a full list has its oldest summaries. */
+    at = p->n_peers < POLICY_PEERS ? p->n_peers++ : POLICY_PEERS - 1 - p->replaced++ % POLICY_PEERS;
+    p->peers[at] = found;
+    return &p->peers[at];
 }

@@ -23,9 +23,8 @@
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
 
-#define PROBE_TIME  (5 * VI_SEC)
-#define SUMMARY_OLD (30 * VI_SEC)
-#define BACK_OFF    (20 * VI_SEC)
+#define PROBE_TIME (5 * VI_SEC)
+#define BACK_OFF   (20 * VI_SEC)
 /* a guest for which no host has room is left out for this long, so that others are tried */
 #define NO_PLACE (20 * VI_SEC)
 #define PAUSE_S  1.0
@@ -348,7 +347,7 @@ void policy_note(struct guest_state *g, const struct vi_id *peer, const char *te
 const char *policy_peer_full(const struct policy *p, const struct policy_peer *peer,
                              const struct policy_needs *needs)
 {
-    if (peer->age > SUMMARY_OLD)
+    if (peer->age > POLICY_FRESH)
         return "its summary is too old";
     if (peer->load.draining)
         return "it is being drained";
@@ -478,6 +477,10 @@ void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
         look_for(p, now, g, only, POLICY_PEERS);
         n = fitting(p, now, g, only, fit);
     }
+    if (n < PROBES && policy_seek(p, now, g, &c->needs, only))
+        n = fitting(p, now, g, only, fit);
+    if (n == 0 && policy_seek_waits(p, now))
+        return;
     if (n == 0) {
         if (!mends[0])
             g->no_place_until = now + NO_PLACE;
@@ -721,7 +724,7 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest,
     for (unsigned i = 0; i < n; i++) {
         const struct policy_peer *q = &peers[i];
         const char *against;
-        if (q->age > SUMMARY_OLD || q->load.free_kb < needs.kb)
+        if (q->age > POLICY_FRESH || q->load.free_kb < needs.kb)
             continue;
         drained |= q->load.draining;
         if (q->load.draining)

@@ -304,6 +304,8 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     const struct policy_snapshot *s = &ev->snapshot;
     bool glance = p->glances > 0 && now - p->evaluated_at < p->cfg.period;
     vi_time from = p->hurried_from;
+    bool seeking = p->seeking;
+    p->seeking = false;
     p->hurried_from = 0;
     p->room_at = now;
     p->load.arrivals = s->arrivals;
@@ -317,6 +319,8 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         p->next = from;
         if (p->load.draining)
             policy_consider_drain(p, now);
+        else if (seeking)
+            policy_consider_move(p, now);
         publish(p);
         return;
     }
@@ -391,7 +395,7 @@ static void arrived(struct policy *p, vi_time now, const struct policy_event *ev
 
 void policy_step(struct policy *p, vi_time now, const struct policy_event *ev)
 {
-    p->n_peers = p->looked = 0;
+    p->n_peers = p->looked = p->replaced = p->searches = 0;
     switch (ev->kind) {
     case POLICY_EV_EVALUATE: evaluate(p, now, ev); break;
     case POLICY_EV_PROBED: policy_probed(p, now, ev); break;

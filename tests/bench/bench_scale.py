@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """bench_scale.py: the policy at scale, whole peers on virtual time (`violin-sim scale`): hot hosts relieved in a domain of
-500 hosts with 5,000 guests and in 100 domains of 100 hosts, 200 of 500 hosts overloaded at once, noise; and what a peer sends
-and computes, by size. Default settings everywhere. SEEDS=3 (of 1,000 and more hosts one); QUICK=1 is for development."""
+500 hosts with 5,000 guests, in one of 10,000 hosts and in 100 domains of 100 hosts,
+200 of 500 hosts overloaded at once, noise; and what a peer sends
+and computes, by size. Default settings everywhere. SEEDS=3 (of 1,000 and more hosts one); QUICK=1 is for development.
+CASES="NAME…" runs only these. It fails if the domain of 10,000 hosts misses one of its AIMS."""
 import concurrent.futures, os, subprocess, sys, time
 
 here = os.path.dirname(os.path.abspath(__file__))
@@ -14,17 +16,22 @@ SIM = os.path.join(ROOT, "build", "violin-sim")
 UNITS = {"resolved_s": "s", "first_leaves_s": "s", "moves_before": "guests", "moves": "guests", "most_moves_of_a_host": "guests",
          "returns": "guests", "destination_fullest_pct": "%", "destinations_over_range": "hosts", "destinations_over": "hosts",
          "most_arrivals": "guests", "unserved_most_pct": "%", "evaluation_median_ns": "ns", "evaluation_p99_ns": "ns",
-         "choosing_median_ns": "ns", "summary_age_p50_s": "s", "summary_age_p99_s": "s"}
+         "choosing_median_ns": "ns", "summary_age_p50_s": "s", "summary_age_p99_s": "s", "fresh_summaries": "hosts",
+         "memory_gb": "GB"}
 HOT = ("resolved_s", "first_leaves_s", "moves", "most_moves_of_a_host", "returns", "destination_fullest_pct",
        "destinations_over_range", "destinations_over", "unserved_most_pct")
 COST = ("evaluation_median_ns", "evaluation_p99_ns", "choosing_median_ns", "summary_age_p50_s", "summary_age_p99_s", "membership_bytes_per_host_s", "summaries_bytes_per_host_s",
-        "federation_bytes_per_host_s", "calls_bytes_per_host_s", "bytes_per_host_s", "busy_bytes_per_host_s")
+        "fresh_summaries", "sessions_bytes_per_host_s", "federation_bytes_per_host_s", "calls_bytes_per_host_s", "bytes_per_host_s", "busy_bytes_per_host_s")
 SHORT = ["--before", 65, "--after", 30]
+LARGE = ["--hosts", 500, "--layers", 20, "--before", 90, "--after", 30]
+AIMS = {"resolved_s": 19.9, "bytes_per_host_s": 10000, "busy_bytes_per_host_s": 10000, "memory_gb": 16}
 CASES = [ # name, options, figures, seeds
     ("hosts-50", ["--hosts", 50, *SHORT], HOT + COST, SEEDS),
     ("hosts-100", ["--hosts", 100, *SHORT], HOT + COST, SEEDS),
     ("hosts-500", ["--hosts", 500, *SHORT], HOT + COST, SEEDS),
     ("hosts-1000", ["--hosts", 1000, "--before", 150, "--after", 30], HOT + COST, 1), # so long until all have all records
+    ("hosts-10000", LARGE, HOT + COST + ("memory_gb",), 1),
+    ("hosts-10000-full", [*LARGE, "--hot", 1, "--roomy", 10], HOT, 1),
     ("hosts-500-herd", ["--hosts", 500, "--hot", 200, "--hot-guests", 4, "--before", 65, "--after", 60], HOT + ("most_arrivals",), SEEDS),
     ("domains-10x100", ["--domains", 10, "--hosts", 100, "--hot", 3, "--hot-domains", 5, *SHORT], HOT + COST, SEEDS),
     ("domains-100x100", ["--domains", 100, "--hosts", 100, "--hot", 3, "--hot-domains", 10, *SHORT], HOT + COST, 1),
@@ -33,6 +40,8 @@ CASES = [ # name, options, figures, seeds
 ]
 if QUICK:
     CASES = [c for c in CASES if c[0] in ("hosts-50", "noise-at-50")]
+if os.environ.get("CASES"):
+    CASES = [c for c in CASES if c[0] in os.environ["CASES"].split()]
 report = Report("scale")
 report.notes["definitions"] = {
     "system": "violin: every host a node with the program's cores, 4 CPUs, 10 guests of 256 MiB that want a fifth of a CPU each "
@@ -47,6 +56,9 @@ report.notes["definitions"] = {
     "choosing_median_ns": "of those evaluations that looked for another host, when some are hot",
     "bytes_per_host_s": "sent by a host, with UDP's, IPv4's and the mesh's heads; summaries: bounded (gossip/README.md); with them "
                         "the hosts' records, and what a domain says to its hosts of each other domain",
+    "sessions_bytes_per_host_s": "handshakes and upkeep of sessions within a domain, estimated; part of bytes_per_host_s",
+    "hosts-10000": "500 whole peers and 19 mirror images of each (tests/sim/README.md); counts of guests and hosts are those of "
+                   "the whole peers; full: only one host in 50 has room",
     "summary_age": "of all others' at all hosts, when the hosts get hot",
     "moves_before": "noise: moves of 600 guests in 90 s",
 }
@@ -72,7 +84,10 @@ def main():
         report.add(name, "violin", "wall_s", "s", [d[1] for d in done])
     report.write()
     flat()
-    return 0
+    missed = [r for r in report.rows if r["case"] == "hosts-10000" and r["metric"] in AIMS and not 0 <= r["median"] <= AIMS[r["metric"]]]
+    for r in missed:
+        print(f"hosts-10000: {r['metric']} is {r['median']}, and should be 0 to {AIMS[r['metric']]}")
+    return 1 if missed else 0
 
 
 def flat():

@@ -19,7 +19,8 @@ int command_trace(int argc, char **argv);
     "violin-sim scale [--seed N] [--domains N] [--hosts N] [--guests N] [--hot N] [--hot-domains " \
     "N] [--hot-guests N]\n"                                                                        \
     "                        [--base CPUS] [--wants CPUS] [--noise CPUS] [--before S] [--after "   \
-    "S] [--period S] [--events]"
+    "S] [--period S]\n"                                                                            \
+    "                        [--layers N] [--roomy N] [--events]"
 #define COMMAND_TRACE_USAGE                                                                        \
     "violin-sim trace [FILE|-] [--system violin] [--case mean|pack] [--mean 0.5] [--seed N]\n"     \
     "                        [--hosts 800] [--memory] [--guests 1052]   (without FILE: a "         \

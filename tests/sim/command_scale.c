@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
+#include "gossip/gossip.h"
 #include "tests/sim/peers/scale.h"
 
 static bool option(struct scale_config *c, const char *name, const char *v)
@@ -20,6 +22,10 @@ static bool option(struct scale_config *c, const char *name, const char *v)
         c->domains = (unsigned)x;
     else if (!strcmp(name, "--hosts") && x >= 2 && x <= 1000)
         c->hosts = (unsigned)x;
+    else if (!strcmp(name, "--layers") && x >= 1 && x <= VIOLIN_LAYERS)
+        c->layers = (unsigned)x;
+    else if (!strcmp(name, "--roomy"))
+        c->roomy = (unsigned)x;
     else if (!strcmp(name, "--guests") && x >= 1 && x <= 40)
         c->guests = (unsigned)x;
     else if (!strcmp(name, "--hot"))
@@ -47,6 +53,7 @@ static bool option(struct scale_config *c, const char *name, const char *v)
 
 static void print(const struct scale_result *r)
 {
+    struct rusage used;
     double sum = 0;
 
     printf("unserved_most_pct %.0f\nresolved_s %.1f\nfirst_leaves_s %.2f\nmoves_before %u\nmoves "
@@ -59,6 +66,8 @@ static void print(const struct scale_result *r)
         printf("%s_bytes_per_host_s %.1f\n", violin_channels[k], r->bytes[k]);
         sum += r->bytes[k];
     }
+    getrusage(RUSAGE_SELF, &used);
+    printf("fresh_summaries %.0f\nmemory_gb %.2f\n", r->fresh, (double)used.ru_maxrss * 1024 / 1e9);
     printf("bytes_per_host_s %.1f\nbusy_bytes_per_host_s %.1f\nevaluation_median_ns "
            "%.0f\nevaluation_p99_ns %.0f\nchoosing_median_ns %.0f\n"
            "summary_age_p50_s %.1f\nsummary_age_p99_s %.1f\ntrace %016llx\n",
@@ -82,6 +91,14 @@ int command_scale(int argc, char **argv)
             fprintf(stderr, "usage: " COMMAND_SCALE_USAGE "\n");
             return 2;
         }
+    if (c.layers > 1 &&
+        (c.domains > 1 || c.hosts * c.layers > GOSSIP_MEMBERS_MAX || c.before < VI_MIN)) {
+        fprintf(stderr,
+                "violin-sim: `--layers` needs one domain of at most %d hosts in all, and "
+                "`--before` of at least 60\n",
+                GOSSIP_MEMBERS_MAX);
+        return 2;
+    }
     if (!scale_run(&c, &r)) {
         fprintf(stderr, "violin-sim: no memory\n");
         return 2;

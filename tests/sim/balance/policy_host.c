@@ -162,6 +162,7 @@ void ph_take_effects(struct policy_host *h)
         case POLICY_FX_MEMORY: t->memories++, t->memory = *fx; break;
         case POLICY_FX_PROBE: t->probe[t->probes++ % 4] = *fx; break;
         case POLICY_FX_MOVE: t->moves++, t->move = *fx; break;
+        case POLICY_FX_REFRESH: t->refreshes++, t->refresh = *fx; break;
         case POLICY_FX_SUMMARY: t->summaries++, t->summary = *fx; break;
         case POLICY_FX_DECISION:
             t->decisions++;

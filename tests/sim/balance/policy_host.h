@@ -13,6 +13,8 @@
 struct ph_tally {
     unsigned weights, memories, probes, moves, summaries, decisions, of_kind[POLICY_FAILED + 1];
     struct policy_effect weight, memory, move, probe[4], summary; /* the latest of each */
+    unsigned refreshes;
+    struct policy_effect refresh;
     struct policy_decision decision[POLICY_FAILED + 1];
 };
 

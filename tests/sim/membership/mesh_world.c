@@ -135,6 +135,7 @@ static void put(struct node *n, const struct mesh_effect *fx)
     if (w.flying == FLIGHT || w.dead[n - w.n] || vi_rng_below(&w.rng, 100) < w.loss)
         return;
     w.flying++;
+    w.bytes += fx->len + 28;
     p->at = w.now + w.delay + 5 * VI_MSEC + (vi_time)vi_rng_below(&w.rng, VI_MSEC);
     p->from = translate_out(n, &fx->addr);
     p->to = fx->addr;

@@ -59,6 +59,7 @@ struct mesh_world {
     struct node n[NODES];
     struct packet flight[FLIGHT];
     size_t flying;
+    size_t bytes; /* sent by all, with the headers of UDP and IPv4 */
     unsigned loss;
     vi_time delay; /* besides 5 ms */
     bool blocked[NODES][NODES], dead[NODES];

@@ -8,6 +8,8 @@
 
 #define CPUS       4
 #define LOOK_EVERY (100 * VI_MSEC)
+#define GROW_AT    (15 * VI_SEC) /* by then all hosts have measured their guests */
+#define BUSY       .8            /* part of its CPU that is wanted of a host without room */
 #define NOISE_STEP (10 * VI_SEC)
 
 void scale_config_init(struct scale_config *c, uint64_t seed)
@@ -15,6 +17,7 @@ void scale_config_init(struct scale_config *c, uint64_t seed)
     *c = (struct scale_config){.seed = seed,
                                .domains = 1,
                                .hosts = 500,
+                               .layers = 1,
                                .guests = 10,
                                .hot = 5,
                                .hot_domains = 1,
@@ -88,6 +91,11 @@ static bool make(struct pw_scenario *s, const struct scale_config *c)
         x->use[0].kb = 150 * PW_MIB;
         stages(x, c, x->domain < c->hot_domains && host < c->hot && of / c->hosts < c->hot_guests,
                &r);
+        if (c->roomy && host >= c->hot + c->roomy) {
+            x->n_stages = 2; /* guests are dealt out by their first stage, which lasts a second */
+            x->stage[0] = (struct pw_stage){c->base, c->base};
+            x->stage[1] = (struct pw_stage){BUSY * CPUS / c->guests, INFINITY};
+        }
     }
     return true;
 }
@@ -212,7 +220,9 @@ static bool play(struct violin *v, struct pw_world *w, const struct scale_config
     vi_time settled = c->before * 2 / 3, end = c->before + c->after;
     struct watch x;
     double p99;
-    bool ok = watch_open(&x, w, out, c->before) && violin_run(v, settled);
+    bool ok = watch_open(&x, w, out, c->before) &&
+              (c->layers == 1 || (violin_run(v, GROW_AT) && violin_grow(v))) &&
+              violin_run(v, settled);
 
     x.print = c->events;
 
@@ -221,7 +231,7 @@ static bool play(struct violin *v, struct pw_world *w, const struct scale_config
     (void)all_bytes(v, out->bytes, (double)(c->before - settled) / 1e6 * w->s->n_hosts);
     if (c->measure)
         (void)violin_evaluations(v, false, &out->ns_median, &out->ns_p99);
-    ok = ok && violin_ages(v, &out->age_s, &out->age_p99_s);
+    ok = ok && violin_ages(v, &out->age_s, &out->age_p99_s, &out->fresh);
     violin_count_reset(v);
     for (vi_time t = c->before + LOOK_EVERY; ok && t <= end; t += LOOK_EVERY) {
         ok = violin_run(v, t);
@@ -252,6 +262,7 @@ bool scale_run(const struct scale_config *c, struct scale_result *out)
 
     *out = (struct scale_result){.first_leaves_s = -1, .resolved_s = -1};
     violin_config_init(&vc, c->seed);
+    vc.layers = c->layers;
     vc.measure = c->measure;
     ok = make(&s, c);
     w = ok ? pw_new(&s, false) : NULL;

@@ -7,7 +7,10 @@
 struct scale_config {
     uint64_t seed;
     unsigned domains, hosts,
-        guests; /* hosts of a domain; guests of a host, each an environment of its own */
+        guests;      /* hosts of a domain; guests of a host, each an environment of its own */
+    unsigned layers; /* the domain is so many times as large: see struct violin_config */
+    /* Only so many hosts have room for a hot guest; 0: all. The others are busy, but not short. */
+    unsigned roomy;
     unsigned hot, hot_domains; /* hosts that get hot, of each of so many domains */
     unsigned hot_guests; /* of each: they want `wants` of a CPU then; all want `base` before */
     double base, wants;
@@ -36,6 +39,7 @@ struct scale_result {
     double ns_median, ns_p99; /* of one evaluation, CPU time, in the time before; 0: not measured */
     double look_ns;           /* median of those, in the time after, that looked for another host */
     double age_s, age_p99_s;  /* of summaries, when the hosts get hot */
+    double fresh;             /* summaries that a host can choose from then */
     uint64_t hash;
 };
 /* false: no memory. */

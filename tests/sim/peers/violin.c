@@ -8,11 +8,12 @@
 #include <string.h>
 
 #include "gossip/codec.h"
+#include "overlay/session/mesh_internal.h"
 #include "peer/base/err.h"
 #include "tests/sim/peers/violin_internal.h"
 
-const char *const violin_channels[VIOLIN_CHANNELS] = {"membership", "federation", "calls",
-                                                      "handovers",  "moves",      "summaries"};
+const char *const violin_channels[VIOLIN_CHANNELS] = {
+    "membership", "federation", "calls", "handovers", "moves", "summaries", "sessions"};
 
 #define ORDER_AGAIN VI_SEC
 #define START_OVER  (5 * VI_SEC) /* the hosts don't all start at once */
@@ -21,6 +22,7 @@ void violin_config_init(struct violin_config *c, uint64_t seed)
 {
     *c = (struct violin_config){
         .seed = seed,
+        .layers = 1,
         .warm_up = VIOLIN_WARM_UP,
         .net = {.delay_min = VI_MSEC, .delay_max = 20 * VI_MSEC, .loss = .01}};
 }
@@ -102,20 +104,49 @@ vi_time vn_now(const struct vn_host *h)
 
 /* ---- out ---- */
 
+static uint32_t *session_with(struct vn_host *h, unsigned n, unsigned layer)
+{
+    const struct pw_domain *d = &h->v->pw->s->domain[h->domain];
+
+    return &h->session_s[layer * d->hosts + n - d->first];
+}
+
+static void count_session(struct vn_host *h, unsigned n, unsigned layer, unsigned back)
+{
+    struct vn_host *other = vn_host(h->v, n);
+    uint32_t now_s = (uint32_t)(world_now(h->v->w) / VI_SEC), *began;
+
+    if (!other || other->domain != h->domain)
+        return;
+    began = session_with(h, n, layer);
+    if (*began && now_s - *began < MESH_REKEY_AFTER / VI_SEC)
+        return;
+    *began = *session_with(other, h->n, back) = now_s;
+    h->v->count.bytes[VIOLIN_SESSIONS] += VIOLIN_SESSION_BYTES;
+}
+
+/* In the engine a datagram is its channel, its sender's layer, and the message. */
 void vn_send(struct vn_host *h, enum violin_channel c, const struct vi_id *to, const uint8_t *data,
              size_t len)
 {
-    uint8_t buf[1 + GOSSIP_DATAGRAM_MAX + 100];
-    unsigned n = vn_host_of(h->v, to);
+    uint8_t buf[2 + GOSSIP_DATAGRAM_MAX + 100];
+    unsigned n = vn_host_of(h->v, to), layer, back;
 
-    if (n == PW_NOWHERE || len == 0 || len >= sizeof buf)
+    if (n == PW_NOWHERE || len == 0 || len + 2 > sizeof buf)
         return;
     buf[0] = (uint8_t)c;
-    memcpy(buf + 1, data, len);
+    layer = vn_layer_of(h->v, n, to->b);
+    back = (h->v->cfg.layers - layer) % h->v->cfg.layers;
+    buf[1] = (uint8_t)back;
+    memcpy(buf + 2, data, len);
+    vn_mirror_shift(h->v, buf + 2, len, back);
+    if (back && c == VIOLIN_HANDOVER)
+        vn_mirror_sign(h, buf + 2, len);
+    count_session(h, n, layer, back);
     h->v->count
         .bytes[c == VIOLIN_GOSSIP && len > 1 && data[1] >= GOSSIP_DIGEST ? VIOLIN_STORE : c] +=
         len + VIOLIN_OVERHEAD;
-    world_send(h->v->w, h->n, n, buf, len + 1);
+    world_send(h->v->w, h->n, n, buf, len + 2);
 }
 
 void violin_said(const struct vn_host *h, const struct envmove_effect *fx)
@@ -220,6 +251,7 @@ static void stop(void *arg, unsigned n, void *node)
     calls_free(h->calls);
     free(h->copy);
     free(h->view);
+    free(h->session_s);
     free(h);
 }
 
@@ -237,8 +269,9 @@ static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_tim
     h->domain = v->pw->host[n].domain;
     h->view = calloc(v->pw->s->n_domains, sizeof *h->view);
     h->calls = calls_new(&hooks, &v->disk[n].rng);
-    if (!h->view || !h->calls || !vn_gossip_open(h) || !vn_policy_open(h) || !vn_moves_open(h) ||
-        !vn_handover_open(h)) {
+    h->session_s = calloc(v->pw->s->domain[h->domain].hosts * v->cfg.layers, sizeof *h->session_s);
+    if (!h->view || !h->session_s || !h->calls || !vn_gossip_open(h) || !vn_policy_open(h) ||
+        !vn_moves_open(h) || !vn_handover_open(h)) {
         v->no_memory = true;
         stop(arg, n, h);
         return NULL;
@@ -251,23 +284,24 @@ static void deliver(void *arg, unsigned n, void *node, vi_time now, unsigned fro
 {
     struct violin *v = arg;
     struct vn_host *h = node;
-    struct vi_id *id = &v->disk[from].id;
+    struct vi_id id = vn_image(v, from, data[1]);
     struct handover_event ho = {
-        .kind = HANDOVER_EV_MESSAGE, .peer = *id, .data = data + 1, .len = len - 1};
+        .kind = HANDOVER_EV_MESSAGE, .peer = id, .data = data + 2, .len = len - 2};
     struct envmove_event mv = {
-        .kind = ENVMOVE_EV_MESSAGE, .peer = *id, .data = data + 1, .len = len - 1};
+        .kind = ENVMOVE_EV_MESSAGE, .peer = id, .data = data + 2, .len = len - 2};
 
     (void)n;
     switch ((enum violin_channel)data[0]) {
     case VIOLIN_GOSSIP:
     case VIOLIN_FEDERATION:
-        vn_gossip_datagram(h, (enum violin_channel)data[0], from, data + 1, len - 1);
+        vn_gossip_datagram(h, (enum violin_channel)data[0], from, &id, data + 2, len - 2);
         vn_gossip_pump(h);
         return; /* nothing of the others' can have changed */
-    case VIOLIN_CALL: calls_message(h->calls, now, id, data + 1, len - 1); break;
+    case VIOLIN_CALL: calls_message(h->calls, now, &id, data + 2, len - 2); break;
     case VIOLIN_HANDOVER: (void)handovers_step(h->handovers, now, &ho); break;
     case VIOLIN_ENVMOVE: (void)envmoves_step(h->moves, now, &mv); break;
     case VIOLIN_STORE:
+    case VIOLIN_SESSIONS:
     case VIOLIN_CHANNELS: break;
     }
     vn_pump(h);
@@ -463,13 +497,13 @@ struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw)
     v->cfg = *cfg;
     v->pw = pw;
     v->later_free = UINT32_MAX;
-    gossip_idmap_init(&v->by_id, VI_ID_SIZE, id_of, v);
+    gossip_idmap_init(&v->by_id, VN_ID_SHARED, id_of, v);
     v->disk = calloc(pw->s->n_hosts, sizeof *v->disk);
     v->domain_id = calloc(pw->s->n_domains, sizeof *v->domain_id);
     v->env_id = calloc(pw->s->n_envs + 1, sizeof *v->env_id);
     v->pool = gossip_pool_new();
     v->w = v->disk && v->domain_id && v->env_id && v->pool ? world_new(&wc) : NULL;
-    if (!v->w || !make_ids(v) || !vn_rules_open(v)) {
+    if (!v->w || !make_ids(v) || !vn_rules_open(v) || !vn_mirror_open(v)) {
         violin_free(v);
         return NULL;
     }
@@ -490,6 +524,7 @@ void violin_free(struct violin *v)
     world_free(v->w);
     gossip_pool_free(v->pool);
     gossip_idmap_free(&v->by_id);
+    free(v->id_filter);
     free(v->disk);
     free(v->domain_id);
     free(v->env_id);
@@ -549,14 +584,14 @@ bool violin_evaluations(const struct violin *v, bool looked, double *median, dou
     return spread(v->took[looked].ns, v->took[looked].n, median, p99);
 }
 
-bool violin_ages(const struct violin *v, double *median, double *p99)
+bool violin_ages(const struct violin *v, double *median, double *p99, double *fresh)
 {
-    size_t n = 0, most = 0;
+    size_t n = 0, most = 0, young = 0;
     uint32_t *age;
     bool ok;
 
     for (unsigned d = 0; d < v->pw->s->n_domains; d++)
-        most += (size_t)v->pw->s->domain[d].hosts * v->pw->s->domain[d].hosts;
+        most += (size_t)v->pw->s->domain[d].hosts * v->pw->s->domain[d].hosts * v->cfg.layers;
     age = malloc(most * sizeof *age);
     for (unsigned h = 0; age && h < v->pw->s->n_hosts; h++) {
         const struct vn_host *host = vn_host((struct violin *)(uintptr_t)v, h);
@@ -568,6 +603,9 @@ bool violin_ages(const struct violin *v, double *median, double *p99)
                 age[n++] = (uint32_t)(s.age / VI_MSEC);
     }
     ok = spread(age, n, median, p99);
+    while (young < n && age[young] <= POLICY_FRESH / VI_MSEC)
+        young++;
+    *fresh = (double)young / v->pw->s->n_hosts;
     free(age);
     *median /= 1e3;
     *p99 /= 1e3;

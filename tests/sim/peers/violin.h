@@ -13,12 +13,19 @@
 #include "tests/sim/engine/world.h"
 
 #define VIOLIN_WARM_UP (45 * VI_SEC) /* hosts find each other before the experiment begins */
+#define VIOLIN_LAYERS  64 /* images share the start of their ids, and must fit into one LIST */
+/* There is no mesh here. For each session that it would need, so many bytes are counted: what both
+ * ends send for its handshake and upkeep. tests/unit/sim/test_session_cost.c checks the figure. */
+#define VIOLIN_SESSION_BYTES 1800
 
 struct violin_config {
     uint64_t seed;
     vi_time
         stall; /* of a guest that moves; 0: as its memory, its dirty rate and the link make it */
     vi_time warm_up;
+    /* How many hosts each peer stands for after violin_grow(), 1 … VIOLIN_LAYERS (violin_mirror.c).
+     * More than 1 needs a scenario of one domain without rules. */
+    unsigned layers;
     struct world_net net;
     /* Beside what the scenario says (period, needed, range, floor) and the program's defaults; may
      * be NULL. */
@@ -35,6 +42,8 @@ struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw);
 void violin_free(struct violin *v);
 /* To time t of the run (which begins after warm_up). false: no memory. */
 bool violin_run(struct violin *v, vi_time t);
+/* Makes the mirror images members at all peers. false: no memory, or no room in a table. */
+bool violin_grow(struct violin *v);
 /* Until all is over, or the scenario is. */
 bool violin_play(struct violin *v);
 
@@ -47,7 +56,8 @@ enum violin_channel {
     VIOLIN_CALL,
     VIOLIN_HANDOVER,
     VIOLIN_ENVMOVE,
-    VIOLIN_STORE, /* of VIOLIN_GOSSIP: summaries and records, counted apart */
+    VIOLIN_STORE,    /* of VIOLIN_GOSSIP: summaries and records, counted apart */
+    VIOLIN_SESSIONS, /* estimated, and only within a domain */
     VIOLIN_CHANNELS
 };
 extern const char *const violin_channels[VIOLIN_CHANNELS];
@@ -62,7 +72,8 @@ void violin_count_reset(struct violin *v);
 /* CPU ns of one evaluation of the policy: median and 99th percentile of those measured since the
  * reset; looked: of those that looked at other hosts. */
 bool violin_evaluations(const struct violin *v, bool looked, double *median, double *p99);
-/* How old other hosts' summaries are, at this moment, in seconds. */
-bool violin_ages(const struct violin *v, double *median, double *p99);
+/* How old other hosts' summaries are, at this moment, in seconds; and how many are fresh at a host,
+ * on average. */
+bool violin_ages(const struct violin *v, double *median, double *p99, double *fresh);
 
 #endif

@@ -22,10 +22,12 @@ static void sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_
 static bool verify(void *arg, const uint8_t key[GOSSIP_KEY], const uint8_t *data, size_t len,
                    const uint8_t sig[GOSSIP_SIG])
 {
-    uint8_t want[GOSSIP_SIG];
+    uint8_t want[GOSSIP_SIG], whole[GOSSIP_DATAGRAM_MAX];
+    const struct vn_host *h = arg;
 
-    (void)arg;
-    peers_stub(want, data, len, key);
+    memcpy(whole, data, len); /* an image's statement has its peer's signature */
+    vn_mirror_shift(h->v, whole, len, VN_TO_WHOLE);
+    peers_stub(want, whole, len, key);
     return !memcmp(want, sig, sizeof want);
 }
 
@@ -294,6 +296,12 @@ static bool is_news(struct vn_host *h, const struct vi_id *key)
     return d != PW_NOWHERE && !represent_fresh(vn_now(h), h->view[d].heard);
 }
 
+void vn_gossip_refresh(struct vn_host *h, const struct vi_id *peer)
+{
+    struct gossip_event ev = {.kind = GOSSIP_EV_REFRESH, .peer = *peer};
+    (void)gossip_step(h->gossip, vn_now(h), &ev);
+}
+
 void vn_gossip_summary(struct vn_host *h, const uint8_t *data, size_t len)
 {
     struct gossip_event ev = {.kind = GOSSIP_EV_SET_SUMMARY,
@@ -330,10 +338,10 @@ void vn_gossip_takes_part(struct vn_host *h)
 /* ---- in and out ---- */
 
 void vn_gossip_datagram(struct vn_host *h, enum violin_channel c, unsigned from,
-                        const uint8_t *data, size_t len)
+                        const struct vi_id *id, const uint8_t *data, size_t len)
 {
     struct gossip_event ev = {.kind = GOSSIP_EV_DATAGRAM,
-                              .datagram = {.from = h->v->disk[from].id, .data = data, .len = len}};
+                              .datagram = {.from = *id, .data = data, .len = len}};
 
     if (c == VIOLIN_FEDERATION && !h->fed)
         redirect(h, from);

@@ -53,7 +53,8 @@ struct vn_host {
     unsigned n_copies, copies_cap;
     struct vn_copy *copy;
     uint32_t next_domid;
-    struct vn_probing { /* questions of the policy under way */
+    uint32_t *session_s; /* when its session with each host of the domain began; 0: never */
+    struct vn_probing {  /* questions of the policy under way */
         bool used;
         struct vn_host *h;
         struct vi_id peer, guest;
@@ -90,6 +91,7 @@ struct violin {
     struct vn_disk *disk;
     struct gossip_pool *pool;
     struct gossip_idmap by_id;
+    uint8_t *id_filter; /* a bit for the start of each host's id; NULL: there are no images */
     struct vi_id *domain_id, *env_id;
     struct policy_rule rule[PW_RULES];
     uint32_t *epoch; /* of each guest: how often it moved */
@@ -126,16 +128,32 @@ void vn_after(struct vn_host *h, vi_time delay, const struct vn_later *l);
 /* The hypervisor's world goes on to now. */
 void vn_catch_up(struct violin *v);
 
+/* ---- violin_mirror.c ---- */
+
+#define VN_ID_SHARED                                                                               \
+    7 /* bytes at the start of an id that images share; the next tells the layer                   \
+       */
+#define VN_TO_WHOLE UINT32_MAX
+bool vn_mirror_open(struct violin *v);
+struct vi_id vn_image(const struct violin *v, unsigned n, unsigned layer);
+unsigned vn_layer_of(const struct violin *v, unsigned n, const uint8_t *id);
+/* Moves all hosts that are named in `data` by so many layers, or to layer 0 with VN_TO_WHOLE. */
+void vn_mirror_shift(const struct violin *v, uint8_t *data, size_t len, unsigned by);
+/* If a shifted message of a handover ends with a transfer, the image signs that. */
+void vn_mirror_sign(const struct vn_host *h, uint8_t *data, size_t len);
+
 /* ---- violin_gossip.c ---- */
 
 bool vn_gossip_open(struct vn_host *h);
 void vn_gossip_close(struct vn_host *h);
 void vn_gossip_datagram(struct vn_host *h, enum violin_channel c, unsigned from,
-                        const uint8_t *data, size_t len);
+                        const struct vi_id *id, const uint8_t *data, size_t len);
 void vn_gossip_tick(struct vn_host *h);
 void vn_gossip_pump(struct vn_host *h);
 vi_time vn_gossip_deadline(const struct vn_host *h);
 void vn_gossip_summary(struct vn_host *h, const uint8_t *data, size_t len);
+/* Asks a member for its latest summary. */
+void vn_gossip_refresh(struct vn_host *h, const struct vi_id *peer);
 void vn_gossip_takes_part(struct vn_host *h); /* its environments may have changed */
 void vn_declared(struct vn_host *h, const struct vi_id *from);
 void vn_redirected(struct vn_host *h, const uint8_t *data, size_t len);

@@ -81,9 +81,10 @@ static unsigned by_summary(struct vn_host *h, const struct vi_id *home, struct v
     struct gossip_summary s;
     struct gossip_record r;
     unsigned n = 0;
-    size_t pos = 0;
+    struct gossip_round round;
 
-    while (n < POLICY_PEERS && gossip_summary_next(h->gossip, vn_now(h), &pos, &s)) {
+    gossip_round_fresh(h->gossip, 0, POLICY_FRESH, &round);
+    while (n < POLICY_PEERS && gossip_summary_drawn(h->gossip, vn_now(h), &round, &s)) {
         if (vi_id_equal(&s.id, &h->v->disk[h->n].id) ||
             policy_summary_decode(&all[n].load, s.bytes, s.len) || !vn_alive(h, &s.id))
             continue;

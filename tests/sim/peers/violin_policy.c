@@ -57,6 +57,16 @@ static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct polic
     return gossip_summary_get(h->gossip, now, id, &s) && one_peer(h, &s, out);
 }
 
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+{
+    const struct vn_host *h = arg;
+    struct gossip_summary s;
+    while (gossip_summary_next(h->gossip, now, pos, &s))
+        if (one_peer(h, &s, out))
+            return true;
+    return false;
+}
+
 static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsigned most)
 {
     struct vn_host *h = arg;
@@ -65,8 +75,9 @@ static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsi
     unsigned n = 0;
 
     h->v->looked = true;
-    gossip_round(h->gossip, most < gossip_alive(h->gossip) ? vi_rng_u64(&h->v->disk[h->n].rng) : 0,
-                 &r);
+    gossip_round_fresh(h->gossip,
+                       most < gossip_alive(h->gossip) ? vi_rng_u64(&h->v->disk[h->n].rng) : 0,
+                       POLICY_FRESH, &r);
     while (n < most && gossip_summary_drawn(h->gossip, now, &r, &s))
         n += one_peer(h, &s, &peers[n]);
     return n;
@@ -251,6 +262,7 @@ static void perform(struct vn_host *h, const struct policy_effect *fx)
         if (fx->len)
             vn_gossip_summary(h, fx->data, fx->len);
         break;
+    case POLICY_FX_REFRESH: vn_gossip_refresh(h, &fx->peer); break;
     case POLICY_FX_DECISION: h->v->count.refused += fx->decision.kind == POLICY_REFUSE; break;
     }
 }
@@ -304,6 +316,7 @@ bool vn_policy_open(struct vn_host *h)
     c.bandwidth_kbps = s->link_kbps;
     c.peers = peers_of;
     c.peer = peer_of;
+    c.next_peer = next_peer;
     c.peers_arg = h;
     if (h->v->cfg.tune)
         h->v->cfg.tune(&c);

@@ -272,6 +272,7 @@ static void pump(struct violin *v, unsigned host)
         switch (copy.kind) {
         case POLICY_FX_PROBE: answer(v, host, &copy); break;
         case POLICY_FX_MOVE: begin_move(v, host, &copy); break;
+        case POLICY_FX_REFRESH: break; /* all summaries are fresh here */
         case POLICY_FX_SUMMARY: publish(v, host, &copy); break;
         case POLICY_FX_SCHED:
             settle(v, host);

@@ -85,6 +85,24 @@ static void no_herd(void **state)
     assert_in_range(r.most_arrivals, 1, 2);
 }
 
+/* 2,400 hosts, of which most are known by old summaries only, and few have room. */
+static void a_large_domain_finds_its_room(void **state)
+{
+    struct scale_config c;
+    struct scale_result r;
+
+    (void)state;
+    small(&c, 1);
+    c.hosts = 40;
+    c.layers = 60;
+    c.hot = 1;
+    c.roomy = 15;
+    r = run(&c);
+    relieved(&r, 1);
+    assert_in_range(r.fresh, 500, 1200);
+    assert_in_range(r.busy_bytes, 5000, 10000);
+}
+
 static void noise_moves_nobody(void **state)
 {
     struct scale_config c;
@@ -141,6 +159,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_domain_relieves_its_hot_hosts),
                                        cmocka_unit_test(so_does_every_domain_of_a_federation),
                                        cmocka_unit_test(no_herd),
+                                       cmocka_unit_test(a_large_domain_finds_its_room),
                                        cmocka_unit_test(noise_moves_nobody),
                                        cmocka_unit_test(what_a_peer_sends_stays),
                                        cmocka_unit_test(a_seed_makes_the_same_run)};
