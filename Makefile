@@ -63,6 +63,7 @@ help:
 	@echo 'make check-web  the status page in Chromium, with pictures of it in $(BUILD)/web/ (installs Chromium; one minute)'
 	@echo 'make check-address  guests on different hosts share an address by VRRP, as on one plain bridge (installs keepalived; two minutes)'
 	@echo 'make check-neighbours  hosts beside Docker, NetworkManager and firewalld, each as its Debian package starts it (some minutes)'
+	@echo 'make check-crowd  a real peer with 10,000 members in its tables, and what they cost it (two minutes)'
 	@echo 'make check-asan the unit tests and the simulator under ASan and UBSan, the threads under TSan'
 	@echo 'make check-long hours of it: a thousand seeds, 64 real peers, long fuzzing, real Xen XEN_RUNS=5 times'
 	@echo 'make mutants    broken variants of policy and handover that the simulators must catch (many minutes)'
@@ -251,6 +252,10 @@ XEN_RUNS ?= 5
 check-many: faults
 	$(Q)MANY=64 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 many \
 	    "$(PYTHON) tests/net/test_many.py"
+.PHONY: check-crowd
+check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
+	$(Q)CROWD_TOOL=$(BUILD)/tests/crowd VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 crowd \
+	    "$(PYTHON) tests/net/check_crowd.py"
 check-long: need-all
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
 	$(Q)$(MAKE) $(BUILD)/tests/weeks $(BUILD)/tests/survive
@@ -260,6 +265,7 @@ check-long: need-all
 	$(Q)$(MAKE) mutants
 	$(Q)$(MAKE) check-disks
 	$(Q)$(MAKE) check-many
+	$(Q)$(MAKE) check-crowd
 	$(Q)$(MAKE) check-upgrade
 	$(Q)$(MAKE) check-neighbours
 	$(Q)$(MAKE) faults

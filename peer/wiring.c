@@ -106,7 +106,7 @@ static void member(struct daemon *d, const struct gossip_effect *fx)
 {
     federation_member_changed(d);
     ethernet_member(d, &fx->id, fx->state);
-    envs_participants(d);
+    envs_participants_changed(d);
 }
 
 static const struct net_hooks net_hooks = {

@@ -22,7 +22,7 @@
 
 #define RPC_CLIENTS_MAX 512
 #define RPC_REQUEST_MAX 65536
-#define RPC_RESULT_MAX  (4u << 20)
+#define RPC_RESULT_MAX  (7u << 20) /* for `members` of the largest domain */
 #define RPC_BACKLOG_MAX (1u << 20)
 
 struct rpc;

@@ -101,8 +101,10 @@ static unsigned by_summary(struct daemon *d, const struct vi_id *home, struct vi
     struct gossip_summary s;
     struct gossip_member m;
     unsigned n = 0;
-    size_t pos = 0;
-    while (n < POLICY_PEERS && gossip_summary_next(d->gossip, daemon_now(), &pos, &s)) {
+    struct gossip_round round;
+    vi_time now = daemon_now();
+    gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
+    while (n < POLICY_PEERS && gossip_summary_drawn(d->gossip, now, &round, &s)) {
         if (vi_id_equal(&s.id, &d->me.id) || policy_summary_decode(&all[n].load, s.bytes, s.len) ||
             !gossip_member_find(d->gossip, &s.id, &m) || m.state != GOSSIP_ALIVE)
             continue;

@@ -106,6 +106,8 @@ static bool has_guests(struct daemon *d, const struct env *e)
 
 void envs_turn(struct daemon *d, vi_time now)
 {
+    if (d->envs->participants_due && now >= d->envs->participants_due)
+        envs_participants(d);
     for (unsigned i = 0; i < ENV_MAX; i++) {
         struct env *e = envs_at(d, i);
         if (e->used && e->removed && !has_guests(d, e))

@@ -108,6 +108,9 @@ bool envs_takes_part(const struct env *e);
 void envs_publish(struct daemon *d);
 /* Finds out which other hosts take part in which environments. */
 void envs_participants(struct daemon *d);
+/* The same after a change of a member or its list. In a large domain it waits for further changes.
+ */
+void envs_participants_changed(struct daemon *d);
 
 /* ---- a new list of guests: see struct host_hooks ---- */
 /* Records an event for each guest that has come or gone. */

@@ -12,7 +12,8 @@ struct envs {
         bool told;
         struct env_takes_part list;
     } published[ENV_LISTS];
-    char warned[300]; /* by envs_warn() last; "": nothing */
+    vi_time participants_due; /* 0: they are up to date */
+    char warned[300];         /* by envs_warn() last; "": nothing */
 };
 
 /* envs.c: may this host sign records about environments? 0, or VI_EAUTH with why. */

@@ -8,6 +8,8 @@
 
 #include "peer/base/err.h"
 
+#define GATHER (500 * VI_MSEC) /* reading the lists of 10,000 hosts takes milliseconds */
+
 /* The environments of this host by their tags. */
 struct tagged {
     uint8_t tag[ENV_TAG_SIZE];
@@ -57,6 +59,7 @@ void envs_participants(struct daemon *d)
     struct gossip_record r;
     struct gossip_member m;
     size_t pos = 0;
+    d->envs->participants_due = 0;
     read_tags(d, &tags);
     for (unsigned i = 0; i < tags.n; i++)
         tags.of[i].env->n_participants = 0;
@@ -81,8 +84,17 @@ void envs_participants(struct daemon *d)
     }
 }
 
+void envs_participants_changed(struct daemon *d)
+{
+    if (!gossip_is_large(d->gossip))
+        envs_participants(d);
+    else if (!d->envs->participants_due)
+        d->envs->participants_due = daemon_now() + GATHER;
+}
+
 /* Stores the list of another host that has an environment in common with this one. So after a
- * restart its frames are accepted at once, not only when its list arrives by gossip again. */
+ * restart its frames are accepted at once, not only when its list arrives by gossip again. In a
+ * large domain only environments count in which this host takes part. */
 void envs_list_came(struct daemon *d, const struct gossip_record *r)
 {
     struct env_takes_part t;
@@ -91,11 +103,16 @@ void envs_list_came(struct daemon *d, const struct gossip_record *r)
     read_tags(d, &tags);
     if (env_takes_part_decode(&t, r->bytes, r->len))
         return;
-    for (unsigned i = 0; i < t.n && !common; i++)
-        common = find(&tags, t.envs[i]) != NULL;
+    for (unsigned i = 0; i < t.n && !common; i++) {
+        const struct env *e = find(&tags, t.envs[i]);
+        common = e && (!gossip_is_large(d->gossip) || envs_takes_part(e));
+    }
     if (common && store_put(d->store, STORE_TAKES_PART, &r->key, r->bytes, r->len))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    envs_participants(d);
+    if (common)
+        envs_participants(d);
+    else
+        envs_participants_changed(d);
 }
 
 static bool stored_list(void *arg, const struct vi_id *key, const void *value, size_t len)

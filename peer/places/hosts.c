@@ -209,12 +209,12 @@ static void best_first(struct daemon *d, struct candidate *all, unsigned n)
 
 static void members(struct daemon *d, struct places_hosts *v, places_hosts_wanted *wanted)
 {
-    static struct candidate all[POLICY_PEERS];
+    static struct candidate all[GOSSIP_MEMBERS_MAX];
     struct gossip_member m;
     unsigned n = 0;
     size_t pos = 0;
     add(v, &d->me.id, d->me.name);
-    while (n < POLICY_PEERS && gossip_member_next(d->gossip, &pos, &m)) {
+    while (n < GOSSIP_MEMBERS_MAX && gossip_member_next(d->gossip, &pos, &m)) {
         if (m.state != GOSSIP_ALIVE || vi_id_equal(&m.id, &d->me.id))
             continue;
         all[n].id = m.id;

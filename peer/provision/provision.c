@@ -132,10 +132,12 @@ static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
     struct gossip_member m;
     struct policy_load l;
     unsigned n = 0;
-    size_t pos = 0;
+    struct gossip_round round;
+    vi_time now = daemon_now();
     if (policy_own_load(d->policy)->total_kb && !host_draining(d))
         all[n++] = of_load(&d->me.id, policy_own_load(d->policy));
-    while (n < POLICY_PEERS && gossip_summary_next(d->gossip, daemon_now(), &pos, &s))
+    gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
+    while (n < POLICY_PEERS && gossip_summary_drawn(d->gossip, now, &round, &s))
         if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
             !l.draining && gossip_member_find(d->gossip, &s.id, &m) && m.state == GOSSIP_ALIVE)
             all[n++] = of_load(&s.id, &l);

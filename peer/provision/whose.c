@@ -363,11 +363,36 @@ static void pause_guests(struct daemon *d)
     }
 }
 
+static void add_peer(struct whose_round *r, const struct gossip_member *m)
+{
+    if (r->n_peers == POLICY_PEERS || m->self ||
+        (m->state != GOSSIP_ALIVE && m->state != GOSSIP_SUSPECT))
+        return;
+    for (unsigned i = 0; i < r->n_peers; i++)
+        if (vi_id_equal(&r->peer[i], &m->id))
+            return;
+    r->peer[r->n_peers++] = m->id;
+}
+
+/* Not all hosts of a large domain can be asked. A guest can only run on one that takes part in its
+ * environment, so those come first. */
+static void choose_peers(struct daemon *d, struct whose_round *r)
+{
+    struct gossip_member m;
+    size_t pos = 0;
+    for (unsigned i = 0; gossip_is_large(d->gossip) && i < ENV_MAX; i++) {
+        const struct env *e = envs_at(d, i);
+        for (unsigned k = 0; e->used && envs_takes_part(e) && k < e->n_participants; k++)
+            if (gossip_member_find(d->gossip, &e->participants[k], &m))
+                add_peer(r, &m);
+    }
+    while (gossip_member_next(d->gossip, &pos, &m))
+        add_peer(r, &m);
+}
+
 void provision_whose_turn(struct daemon *d, vi_time now)
 {
     struct whose_round *r = &d->provision->round;
-    struct gossip_member m;
-    size_t pos = 0;
     for (unsigned i = 0; i < PROVISION_HERE; i++) {
         struct whose_wanted *w = &d->provision->wanted[i];
         ask_for_proof(d, w, now);
@@ -393,8 +418,6 @@ void provision_whose_turn(struct daemon *d, vi_time now)
         r->n_guests = 0;
         return;
     }
-    while (r->n_peers < POLICY_PEERS && gossip_member_next(d->gossip, &pos, &m))
-        if (!m.self && (m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT))
-            r->peer[r->n_peers++] = m.id;
+    choose_peers(d, r);
     ask_next(d);
 }
