@@ -370,21 +370,6 @@ int store_put(struct store *s, enum store_kind kind, const struct vi_id *key, co
     return finish_write(s, st);
 }
 
-int store_together(struct store *s, void (*writes)(void *arg), void *arg)
-{
-    int err = 0;
-    if (sqlite3_exec(s->db, "BEGIN IMMEDIATE", NULL, NULL, NULL) != SQLITE_OK)
-        return failed(s, "can't be written");
-    writes(arg);
-    if (sqlite3_get_autocommit(s->db))
-        return VI_EIO; /* a write has failed, and SQLite has undone those before it */
-    if (sqlite3_exec(s->db, "COMMIT", NULL, NULL, NULL) != SQLITE_OK) {
-        err = failed(s, "can't be written");
-        (void)sqlite3_exec(s->db, "ROLLBACK", NULL, NULL, NULL);
-    }
-    return err;
-}
-
 int store_get(struct store *s, enum store_kind kind, const struct vi_id *key, void *value,
               size_t cap, size_t *len)
 {

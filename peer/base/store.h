@@ -81,8 +81,6 @@ enum store_kind {
 };
 int store_put(struct store *s, enum store_kind kind, const struct vi_id *key, const void *value,
               size_t len);
-/* What `writes` stores reaches the disk together at its end, with one wait for the disk. */
-int store_together(struct store *s, void (*writes)(void *arg), void *arg);
 /* VI_ENOTFOUND: there is no such record. VI_EFULL: it is longer than cap. */
 int store_get(struct store *s, enum store_kind kind, const struct vi_id *key, void *value,
               size_t cap, size_t *len);

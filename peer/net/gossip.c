@@ -209,31 +209,29 @@ static void send_gossip(struct daemon *d, const struct gossip_effect *fx)
 }
 
 /* Keeps a member's address and certificate in the store, for the next start. */
-static void remember_peer(struct daemon *d, const struct vi_id *id)
+static int remember_peer(struct daemon *d, const struct vi_id *id)
 {
     uint8_t b[GOSSIP_CERT_MAX + GOSSIP_ADDR_MAX + 1];
     struct gossip_member m;
     if (!gossip_member_find(d->gossip, id, &m) || m.self || !m.addr.len)
-        return;
+        return 0;
     b[0] = m.addr.len;
     memcpy(b + 1, m.addr.b, m.addr.len);
     memcpy(b + 1 + m.addr.len, m.cert, m.cert_len);
-    if (store_put(d->store, STORE_PEER, id, b, 1U + m.addr.len + m.cert_len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-}
-
-static void write_unstored(void *arg)
-{
-    struct daemon *d = arg;
-    for (unsigned i = 0; i < d->net->n_unstored; i++)
-        remember_peer(d, &d->net->unstored[i]);
+    return store_put(d->store, STORE_PEER, id, b, 1U + m.addr.len + m.cert_len);
 }
 
 /* A host that starts learns of hundreds of members a second, and can't wait for the disk for each.
  */
 static void remember_peers(struct daemon *d)
 {
-    if (d->net->n_unstored && store_together(d->store, write_unstored, d))
+    int err;
+    if (!d->net->n_unstored)
+        return;
+    err = store_begin(d->store);
+    for (unsigned i = 0; !err && i < d->net->n_unstored; i++)
+        err = remember_peer(d, &d->net->unstored[i]);
+    if (store_end(d->store, err))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
     d->net->n_unstored = 0;
 }
