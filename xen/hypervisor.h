@@ -21,6 +21,7 @@
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
 #include "peer/base/id.h"
+#include "peer/base/io.h"
 #include "xen/cpu.h"
 
 #define HV_GUESTS_MAX  256 /* Guests on one host. Further ones are counted, but not listed. */
@@ -107,6 +108,8 @@ struct hv_guest {
     struct hv_cpu cpu;
     uint32_t tsc_khz;  /* of its time stamp counter; 0: no host changes how fast it reads that */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
+    /* Cumulative traffic of its network cards, and of those disks that aren't on shared storage. */
+    uint64_t io_bytes[IO_KINDS];
 };
 
 struct hv_host {
@@ -120,6 +123,7 @@ struct hv_host {
     bool no_dom0_mem;
     struct hv_offer offer; /* what guests get of its CPU */
     struct hv_tsc tsc;
+    struct io_host io;
 };
 
 /* What the source of a migration tells the destination about the guest. It is small and bounded,

@@ -5,7 +5,7 @@
 
 #include "peer/base/err.h"
 
-#define GUEST_FIELDS 23
+#define GUEST_FIELDS 24
 
 static void read_memory(struct vi_reader *r, uint64_t *kb)
 {
@@ -18,9 +18,23 @@ static void expect_array(struct vi_reader *r, uint32_t n)
         r->err = VI_EPROTO;
 }
 
+static void write_io(struct vi_writer *w, const uint64_t counter[IO_KINDS])
+{
+    vi_write_array(w, IO_KINDS);
+    for (unsigned k = 0; k < IO_KINDS; k++)
+        vi_write_uint(w, counter[k]);
+}
+
+static void read_io(struct vi_reader *r, uint64_t counter[IO_KINDS])
+{
+    expect_array(r, IO_KINDS);
+    for (unsigned k = 0; k < IO_KINDS; k++)
+        counter[k] = vi_read_uint(r, UINT64_MAX);
+}
+
 void link_write_host(struct vi_writer *w, const struct hv_host *h)
 {
-    vi_write_array(w, 11);
+    vi_write_array(w, 15);
     vi_write_id(w, &h->boot_id);
     vi_write_str(w, h->kind);
     vi_write_str(w, h->version);
@@ -32,12 +46,16 @@ void link_write_host(struct vi_writer *w, const struct hv_host *h)
     hv_cpu_write(w, &h->offer.most);
     hv_cpu_write(w, &h->offer.fresh);
     vi_write_uint(w, hv_tsc_pack(&h->tsc));
+    vi_write_uint(w, h->io.at_us);
+    write_io(w, h->io.bytes);
+    write_io(w, h->io.busy_us);
+    vi_write_uint(w, h->io.uplink_bytes_s);
 }
 
 void link_read_host(struct vi_reader *r, struct hv_host *h)
 {
     memset(h, 0, sizeof *h);
-    expect_array(r, 11);
+    expect_array(r, 15);
     vi_read_id(r, &h->boot_id);
     vi_read_cstr(r, h->kind, sizeof h->kind);
     vi_read_cstr(r, h->version, sizeof h->version);
@@ -49,6 +67,10 @@ void link_read_host(struct vi_reader *r, struct hv_host *h)
     hv_cpu_read(r, &h->offer.most);
     hv_cpu_read(r, &h->offer.fresh);
     h->tsc = hv_tsc_unpack(vi_read_uint(r, HV_TSC_PACKED_MOST));
+    h->io.at_us = vi_read_uint(r, UINT64_MAX);
+    read_io(r, h->io.bytes);
+    read_io(r, h->io.busy_us);
+    h->io.uplink_bytes_s = vi_read_uint(r, UINT64_MAX);
 }
 
 static void write_disk(struct vi_writer *w, const struct hv_disk *d)
@@ -137,6 +159,7 @@ void link_write_guest(struct vi_writer *w, const struct hv_guest *g)
     hv_cpu_write(w, &g->cpu);
     vi_write_uint(w, g->tsc_khz);
     vi_write_uint(w, g->extra_kb);
+    write_io(w, g->io_bytes);
 }
 
 void link_read_guest(struct vi_reader *r, struct hv_guest *g)
@@ -175,6 +198,7 @@ void link_read_guest(struct vi_reader *r, struct hv_guest *g)
     hv_cpu_read(r, &g->cpu);
     g->tsc_khz = (uint32_t)vi_read_uint(r, UINT32_MAX);
     read_memory(r, &g->extra_kb);
+    read_io(r, g->io_bytes);
 }
 
 void link_write_disk(struct vi_writer *w, const struct disk_info *d)

@@ -193,6 +193,8 @@ void backend_step_host(struct backend_op *op)
     host.no_dom0_mem = v->commandline && !strstr(v->commandline, "dom0_mem=");
     host.offer = lx->offer;
     host.tsc = lx->tsc;
+    meter_host(&lx->meter, "/sys", vi_clock_boottime());
+    host.io = lx->meter.total;
     libxl_physinfo_dispose(&p);
     libxl_dominfo_dispose(&dom0);
     op->callback = false;
@@ -265,6 +267,24 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     return true;
 }
 
+static bool is_local(void *arg, const struct hv_guest *g, unsigned device)
+{
+    struct backend *lx = arg;
+    char path[80], *vdev = NULL;
+    bool shared = false;
+    unsigned len;
+
+    snprintf(path, sizeof path, "/local/domain/0/backend/vbd/%u/%u/dev", g->domid, device);
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        if (g->disks[i].kind != HV_DISK_SHARED)
+            continue;
+        vdev = vdev ? vdev : xs_read(lx->xs, XBT_NULL, path, &len);
+        shared |= vdev && !strcmp(vdev, g->disks[i].vdev);
+    }
+    free(vdev);
+    return !shared;
+}
+
 void backend_step_list(struct backend_op *op)
 {
     struct backend *lx = op->lx;
@@ -286,6 +306,7 @@ void backend_step_list(struct backend_op *op)
         else if (list_one(lx, &info[i], &guests[n]))
             n++;
     }
+    meter_guests("/sys", guests, n, is_local, lx);
     if (more)
         vi_log(VI_LOG_WARN, "xen",
                "this host has too many guests: %u beyond the first %d are ignored", more,

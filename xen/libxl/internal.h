@@ -21,6 +21,7 @@
 #include "xen/images.h"
 #include "xen/libxl/kept_disks.h"
 #include "xen/libxl/backend.h"
+#include "xen/meter.h"
 
 #define BACKEND_DOMS_MAX (HV_GUESTS_MAX + 64)
 #define BACKEND_NAME_MAX (HV_NAME_MAX + 32) /* room for the suffix that we add */
@@ -175,6 +176,7 @@ struct backend {
     uv_loop_t *loop;
     libxl_ctx *ctx;
     xentoollog_logger logger;
+    struct meter meter;
     struct xs_handle *xs;
     struct images *images;
     struct disks *disks; /* the host's disks; NULL: none */

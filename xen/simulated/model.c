@@ -14,6 +14,7 @@ struct sim_model {
     struct sim_host_config host;
     vi_time now;
     uint32_t next_domid;
+    struct io_host io;
     unsigned n;
     struct sim_guest guests[HV_GUESTS_MAX];
 };
@@ -118,6 +119,32 @@ static void move_balloons(struct sim_model *m, vi_time dt)
     }
 }
 
+static uint32_t io_speed(const struct sim_model *m, unsigned k)
+{
+    uint32_t mib_s = k == IO_DISK ? m->host.disk_mib_s : m->host.uplink_mib_s;
+    return mib_s ? mib_s : SIM_IO_MIB_S;
+}
+
+static double io_wanted(const struct sim_guest *g, unsigned k)
+{
+    return g->state == HV_RUNNING ? g->cfg.load.io_mib_s[k] : 0;
+}
+
+static void count_io(struct sim_model *m, unsigned k, vi_time dt)
+{
+    double all = 0, speed = io_speed(m, k), served;
+    for (unsigned i = 0; i < m->n; i++)
+        all += io_wanted(&m->guests[i], k);
+    served = all > speed ? speed / all : 1;
+    for (unsigned i = 0; i < m->n; i++) {
+        uint64_t bytes =
+            (uint64_t)(io_wanted(&m->guests[i], k) * served * 1048576 * (double)dt / 1e6);
+        m->guests[i].io_bytes[k] += bytes;
+        m->io.bytes[k] += bytes;
+    }
+    m->io.busy_us[k] += (uint64_t)(all * served / speed * (double)dt);
+}
+
 static void report(struct sim_guest *g)
 {
     uint64_t used = g->cfg.load.used_kb;
@@ -142,6 +169,8 @@ void sim_model_advance(struct sim_model *m, vi_time now)
         m->now = to;
         divide_cpu(m);
         move_balloons(m, dt);
+        for (unsigned k = 0; k < IO_KINDS; k++)
+            count_io(m, k, dt);
         for (unsigned i = 0; i < m->n; i++) {
             struct sim_guest *g = &m->guests[i];
             /* percent × µs × 10 = ns of one CPU */
@@ -206,6 +235,9 @@ void sim_model_host(const struct sim_model *m, struct hv_host *out)
     out->no_dom0_mem = m->host.no_dom0_mem;
     out->offer = offer_of(m);
     out->tsc = (struct hv_tsc){.khz = m->host.tsc_khz, .steady = true};
+    out->io = m->io;
+    out->io.at_us = (uint64_t)m->now;
+    out->io.uplink_bytes_s = (uint64_t)io_speed(m, IO_SENT) << 20;
 }
 
 static bool vdev_taken(const struct sim_guest *g, const char *vdev)
@@ -249,6 +281,7 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     out->incoming = g->incoming;
     out->vcpus = g->cfg.vcpus;
     out->cpu_time_ns = g->cpu_time_ns;
+    memcpy(out->io_bytes, g->io_bytes, sizeof out->io_bytes);
     out->current_kb = g->current_kb;
     out->target_kb = g->target_kb;
     out->max_kb = g->cfg.max_kb;

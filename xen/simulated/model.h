@@ -8,6 +8,8 @@
  * Memory: a balloon moves towards its target at SIM_BALLOON_KB_S, and grows only into free memory.
  * As on Xen, the copy of a guest lacks the memory that the guest got while it was sent.
  *
+ * Uplink and disk: if guests want more than there is, each gets the same part of what it wants.
+ *
  * A running guest makes a report every SIM_REPORT_EVERY. */
 #ifndef XEN_SIMULATED_MODEL_H
 #define XEN_SIMULATED_MODEL_H
@@ -18,24 +20,28 @@
 #define SIM_REPORT_EVERY (5 * VI_SEC)
 #define SIM_GUEST_MIN_KB (16 * 1024)
 #define SIM_IMAGES_MAX   4
-#define SIM_DISKS_MAX    4 /* writable disks of a guest, which migrate with it */
+#define SIM_IO_MIB_S     120
+#define SIM_IO_MOST      100000 /* MiB/s */
+#define SIM_DISKS_MAX    4      /* writable disks of a guest, which migrate with it */
 
 struct sim_host_config {
     uint32_t cpus; /* 1…1024 */
     uint64_t total_kb, dom0_kb;
     struct vi_id boot_id;
     bool no_dom0_mem;
-    uint32_t xen;        /* the Xen that it resembles, as in struct hv_cpu; 0: 4.17 */
-    uint32_t generation; /* of its CPU: from 1 on it has AVX2, from 2 on AVX512F */
-    uint32_t tsc_khz;    /* 0: it doesn't tell */
+    uint32_t xen;                      /* the Xen that it resembles, as in struct hv_cpu; 0: 4.17 */
+    uint32_t generation;               /* of its CPU: from 1 on it has AVX2, from 2 on AVX512F */
+    uint32_t tsc_khz;                  /* 0: it doesn't tell */
+    uint32_t uplink_mib_s, disk_mib_s; /* 0: SIM_IO_MIB_S */
 };
 
 struct sim_load {
     double cpu;       /* percent of one CPU that the guest wants; only up to 100 × vcpus counts */
     uint64_t used_kb; /* memory that the guest needs */
     uint64_t dirty_kb_s;
-    uint32_t writes; /* random blocks of 4 KiB per second that it writes to its disks */
-    uint32_t rest_s; /* how long its balloon takes to come to rest before a migration */
+    uint32_t writes;             /* random blocks of 4 KiB per second that it writes to its disks */
+    uint32_t rest_s;             /* how long its balloon takes to come to rest before a migration */
+    uint32_t io_mib_s[IO_KINDS]; /* traffic that it wants; only counted, nothing is sent */
 };
 
 struct sim_guest_disk {
@@ -79,6 +85,7 @@ struct sim_guest {
     uint64_t wanted_kb;
     uint64_t missing_kb; /* memory that the guest got while it was sent, which the copy lacks */
     uint64_t cpu_time_ns, steal_ns;
+    uint64_t io_bytes[IO_KINDS];
     double granted; /* percent of one CPU that it got since the last advance */
     vi_time next_report;
     struct hv_report report;

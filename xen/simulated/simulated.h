@@ -9,6 +9,7 @@
  *                            xen=4.20       the Xen that the host resembles; 4.17 if not given
  *                            generation=N   of its CPU: 1 adds AVX2 for guests, 2 also AVX512F
  *                            tsc=MHZ        the frequency of its time stamp counter
+ *                            uplink=120 disk=120   their speeds in MiB/s
  *                            no-dom0-mem    Xen was started without `dom0_mem=`
  *                            netns=PREFIX   a guest that Violin makes gets its interface in the
  *                                           network namespace PREFIX + its name, which must exist
@@ -24,6 +25,7 @@
  *                          incoming=0|1 memory= target= maxmem= used= cpu= weight= cap= cpu_ms=
  *                          steal_ms= mac= bridge=
  *   load NAME [cpu=…] [used=…] [dirty=…] [writes=…] [rest=…]   changes a guest's load
+ *             [sends=…] [receives=…] [disk-io=…]   MiB/s that are only counted; also for `create`
  *   verify NAME            compares the guest's disks with what it has written to them:
  *                          `ok blocks=N bad=N errors=N`
  *   mem-set NAME MIB       sets the guest's memory target, as `xl mem-set` does

@@ -26,6 +26,7 @@ static const char *const states[] = {"running", "paused", "suspended", "shutdown
 static const char *const reasons[] = {"none",  "poweroff", "reboot", "suspend",
                                       "crash", "watchdog", NULL};
 static const char *const types[] = {"pvh", "hvm", "pv", NULL};
+static const char *const io_keys[IO_KINDS] = {"sends", "receives", "disk-io"};
 
 void sim_text_defaults(struct sim_guest *g)
 {
@@ -232,6 +233,9 @@ static int read_load(struct sim_load *l, const char *k, const char *v)
         return read_u32(v, SIM_WRITES_MAX, &l->writes);
     if (!strcmp(k, "rest"))
         return read_u32(v, 3600, &l->rest_s);
+    for (unsigned i = 0; i < IO_KINDS; i++)
+        if (!strcmp(k, io_keys[i]))
+            return read_u32(v, SIM_IO_MOST, &l->io_mib_s[i]);
     return VI_ENOTFOUND;
 }
 
@@ -359,6 +363,9 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
         add(out, cap, &at, " writes=%" PRIu32, c->load.writes);
     if (c->load.rest_s)
         add(out, cap, &at, " rest=%" PRIu32, c->load.rest_s);
+    for (unsigned i = 0; i < IO_KINDS; i++)
+        if (c->load.io_mib_s[i])
+            add(out, cap, &at, " %s=%" PRIu32, io_keys[i], c->load.io_mib_s[i]);
     add(out, cap, &at, " domid=%" PRIu32 " state=%s reason=%s incoming=%d", g->domid,
         states[g->state], reasons[g->reason], g->incoming);
     add(out, cap, &at, " current_kb=%" PRIu64 " target_kb=%" PRIu64, g->current_kb, g->target_kb);
