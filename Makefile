@@ -53,6 +53,7 @@ help:
 	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 25 to 35 minutes)'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
+	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'
 	@echo 'make check-disks a disk copied to another host while it is written to, in a kernel of its own in QEMU (some minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
@@ -230,6 +231,11 @@ check-shutdown: need-xen
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 shutdown "$(PYTHON) tests/net/check_xendomains.py" \
 	    "$(PYTHON) tests/xen/check_shutdown.py $(BUILD)/faults/violin"
 
+.PHONY: check-xen-traffic
+check-xen-traffic: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-traffic "$(PYTHON) tests/xen/check_traffic.py $(BUILD)/violin"
+
 # Broken variants of handover, environment moves and the budget that the simulators must catch; many minutes.
 .PHONY: mutants
 mutants: need $(SIMS)
@@ -275,7 +281,7 @@ check-long: need-all
 	$(Q)$(MAKE) fuzz SECONDS=600
 	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
-	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-create check-xen-options check-xen-disks check-xen-domains || exit 1; done
+	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-disks check-xen-domains || exit 1; done
 
 # The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
 .PHONY: scenarios

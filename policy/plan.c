@@ -18,6 +18,7 @@ static struct policy_peer peer_of(const struct plan_host *h)
     x.load.demand_pct = h->pct_after;
     x.load.total_kb = h->total_kb;
     x.load.free_kb = h->free_after_kb > 0 ? (uint64_t)h->free_after_kb : 0;
+    x.load.io = h->io;
     x.load.arrivals = h->arrivals;
     x.load.draining = h->draining || h->without;
     return x;

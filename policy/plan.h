@@ -12,7 +12,7 @@
 #define POLICY_PLAN_H
 
 #include "policy/envmove/envmove.h"
-#include "policy/host/rules.h"
+#include "policy/host/host.h"
 
 #define PLAN_HOSTS  64   /* further ones are ignored; not more than `unsuited` has bits */
 #define PLAN_GUESTS 2048 /* on all hosts together */
@@ -49,6 +49,7 @@ struct plan_host {
     bool known;   /* the host has answered; otherwise it accepts no guests and keeps its own */
     bool without; /* the question is what happens without this host */
     bool draining;
+    struct policy_io io;
     double capacity_pct;
     double pct, pct_after; /* CPU that its guests want */
     uint64_t total_kb;

@@ -16,7 +16,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     const struct env *e = envs_of_guest(d, g);
     uint64_t disk_kb = host_disk_kb(d, g);
     vi_write_str(w, "numbers");
-    vi_write_map(w, 4U + (disk_kb > 0) + (e != NULL) + (known && v.measured ? 4U : 0) +
+    vi_write_map(w, 4U + (disk_kb > 0) + (e != NULL) + (known && v.measured ? 7U : 0) +
                         (known && v.fresh_report ? 3U : 0));
     put_number(w, "memory_mib", MIB(g->current_kb));
     put_number(w, "memory_maximum_mib", MIB(g->max_kb));
@@ -31,6 +31,9 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
         put_number(w, "cpu_demand_pct", v.demand_pct);
         put_number(w, "cpu_entitlement_pct", v.entitlement_pct);
         put_number(w, "cpu_utilisation", v.cpu_utilisation);
+        put_number(w, "network_sent_mib_s", v.io_bytes_s[IO_SENT] / 1048576);
+        put_number(w, "network_received_mib_s", v.io_bytes_s[IO_RECEIVED] / 1048576);
+        put_number(w, "disk_mib_s", v.io_bytes_s[IO_DISK] / 1048576);
     }
     if (known && v.fresh_report) {
         put_number(w, "memory_used_mib", MIB(v.used_kb));

@@ -100,7 +100,12 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
 {
     const struct hostview *h = &v->host;
     bool own = vi_id_equal(&v->id, &d->me.id);
+    struct policy_load load = policy_load_of(d, &v->id);
+    const char *saturated = policy_saturated(&load);
     unsigned n = 0, short_of = 0;
+    if (saturated)
+        snprintf(out[n++], WHY, "%s: if that lasts, guests with much traffic should leave",
+                 saturated);
     if (host_member_witness_only(d, &v->id)) {
         snprintf(out[0], WHY, "it " HOST_WITNESS_ONLY);
         return 1;
@@ -118,29 +123,30 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
             "it is in mode observe, so it only says what it would do; see `violin todo` there");
     for (unsigned i = 0; i < v->n; i++) {
         const struct hostview_guest *g = &v->guest[i];
-        const char *word =
-            own && (g->short_of_memory || g->short_of_cpu) ? last_word(d, &g->uuid) : NULL;
+        const char *word = own && (saturated || g->short_of_memory || g->short_of_cpu)
+                               ? last_word(d, &g->uuid)
+                               : NULL;
         short_of += g->short_of_memory || g->short_of_cpu;
         if (word && n < WHYS - 1)
             snprintf(out[n++], WHY, "%s", word);
     }
-    if (short_of == 0)
+    if (short_of == 0 && !saturated)
         snprintf(out[n++], WHY, "nothing is short: each guest has what it should have");
-    else if (!own)
+    else if (short_of && !own)
         snprintf(out[n++], WHY,
                  "%u guest(s) are short; `violin explain GUEST` on that host says why they stay",
                  short_of);
     return n;
 }
 
-static void write_takes(struct daemon *d, struct vi_writer *w, const struct hostview *h)
+static void write_takes(struct vi_writer *w, const struct hostview *h,
+                        const struct policy_load *load)
 {
     double cpu = h->capacity_pct - h->demand_pct;
     const char *why = h->draining ? "it is being drained"
                       : h->arrivals >= h->arrivals_most
                           ? "it takes no more guests at once than are arriving already"
-                          : NULL;
-    (void)d;
+                          : policy_saturated(load);
     vi_write_str(w, "takes");
     vi_write_map(w, 2U + (why != NULL));
     put_number(w, "memory_mib", why ? 0 : MIB(h->free_kb));
@@ -157,6 +163,7 @@ static void explain_host(struct places_hosts *v)
     char why[WHYS][WHY];
     struct vi_writer *w;
     unsigned n;
+    struct policy_load load;
     bool own;
     if (x && !x->known && vi_id_equal(&x->id, &d->me.id) && host_guests_unknown(d)) {
         rpc_error(q->call, VI_EAGAIN, "%s", host_guests_unknown(d));
@@ -173,7 +180,8 @@ static void explain_host(struct places_hosts *v)
         return;
     own = vi_id_equal(&x->id, &d->me.id);
     n = whys_of(d, x, why);
-    vi_write_map(w, 14U + own);
+    load = policy_load_of(d, &x->id);
+    vi_write_map(w, 14U + own + policy_io_fields(&load));
     put_text(w, "host", x->name);
     put_text(w, "mode", x->host.paused ? "paused" : x->host.observes ? "observe" : "auto");
     put_text(w, "draining", x->host.drained ? "drained" : x->host.draining ? "yes" : "no");
@@ -185,7 +193,8 @@ static void explain_host(struct places_hosts *v)
     put_number(w, "range_high", x->host.range_high);
     put_uint(w, "arriving", x->host.arrivals);
     put_uint(w, "arriving_most", x->host.arrivals_most);
-    write_takes(d, w, &x->host);
+    policy_io_write(w, &load);
+    write_takes(w, &x->host, &load);
     vi_write_str(w, "why");
     vi_write_array(w, n);
     for (unsigned i = 0; i < n; i++)

@@ -50,6 +50,7 @@ static void take_host(struct daemon *d, struct planning *p, const struct places_
     h->known = v->known;
     if (!v->known)
         return;
+    h->io = policy_load_of(d, &v->id).io;
     h->draining = v->host.draining;
     h->capacity_pct = v->host.capacity_pct;
     h->pct = v->host.demand_pct;

@@ -10,7 +10,7 @@
 #include "peer/base/text.h"
 #include "peer/cli/terminal.h"
 
-#define COLUMNS_MAX 16
+#define COLUMNS_MAX 20
 #define CELL        1024
 #define VALUE       65536 /* beside a heading, such as the names of all guests or hosts */
 #define WORD_LEAST  8     /* characters that a text keeps when a line is too long */

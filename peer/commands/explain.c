@@ -149,6 +149,12 @@ static void print_host(const msgpack_object *r)
     printf("  memory  %.0f of %.0f MiB used, %.0f free\n", total - left, total, left);
     printf("  CPU     %.0f %% demanded of %.0f %%\n", cli_get_number(r, "cpu_wanted_pct", 0),
            cli_get_number(r, "cpu_capacity_pct", 0));
+    if (cli_get(r, "uplink_used_pct"))
+        printf("  uplink  %.0f %% used\n", cli_get_number(r, "uplink_used_pct", 0));
+    else if (cli_get(r, "disk_busy_pct"))
+        printf("  uplink  not watched, because no card tells its speed: set `uplink-speed`\n");
+    if (cli_get(r, "disk_busy_pct"))
+        printf("  disk    %.0f %% busy\n", cli_get_number(r, "disk_busy_pct", 0));
     if (cli_get(takes, "why_not"))
         printf("  takes   no guest: %s\n",
                cli_format_value(cli_get(takes, "why_not"), CLI_TEXT, text, sizeof text));

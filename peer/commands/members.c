@@ -29,6 +29,7 @@ static const struct cli_field member_fields[] = {{"name", "NAME", CLI_TEXT},
                                                  {"reason", "WHY", CLI_TEXT},
                                                  {"capabilities", "MAY", CLI_TEXT | CLI_SPARE},
                                                  {"ordered", "ORDERED", CLI_TEXT},
+                                                 {"saturated", "SATURATED", CLI_TEXT | CLI_SPARE},
                                                  {NULL, NULL, CLI_TEXT}};
 
 #define CAP 512

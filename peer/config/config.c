@@ -191,6 +191,15 @@ static const struct key keys[] = {
     K_REAL("range-high", range_high, 0.75, 0.10, 0.99, NULL,
            "Upper end of the range in which a guest should use its CPU and memory. A guest that "
            "uses a larger part has too little."),
+    K_REAL("saturation", saturation, 0.90, 0, 0.99, NULL,
+           "Part of its capacity from which this host's uplink or disk counts as saturated. Then "
+           "guests leave, and none comes. 0 turns this off."),
+    K_WHOLE("uplink-speed", uplink_speed, 0, 0, 1000000, "MiB/s",
+            "What this host's network cards can carry together, in each direction. 0 uses the "
+            "speeds that the cards tell."),
+    K_WHOLE("disk-speed", disk_speed, 0, 0, 1000000, "MiB/s",
+            "What one of this host's disks can read and write. 0 judges disks by how many requests "
+            "wait for them."),
     K_WHOLE("memory-floor", memory_floor, 128, 16, 1048576, "MiB",
             "Memory that every guest keeps. Most kernels can't boot with less than the default."),
     K_WHOLE("shrink-window", shrink_window, 600, 10, 86400, "s",

@@ -58,6 +58,8 @@ struct config {
     long evaluation_period; /* s */
     long evaluations_needed, evaluations_of;
     double range_low, range_high;
+    double saturation;
+    long uplink_speed, disk_speed;                        /* MiB/s, 0: measured */
     long memory_floor;                                    /* MiB */
     long shrink_window, settle_time, cooldown, no_return; /* s */
     long moves_per_hour, arrivals_max;

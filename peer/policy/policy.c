@@ -63,6 +63,9 @@ static struct policy_config configured(struct daemon *d)
     p.pack = policy_packs(d);
     p.range_low = c->range_low;
     p.range_high = c->range_high;
+    p.saturation = c->saturation;
+    p.uplink_bytes_s = (double)c->uplink_speed * 1048576;
+    p.disk_bytes_s = (double)c->disk_speed * 1048576;
     p.period = c->evaluation_period * VI_SEC;
     p.needed = (unsigned)c->evaluations_needed;
     p.of = (unsigned)c->evaluations_of;
@@ -141,6 +144,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->vcpus = g->vcpus;
     p->weight = g->weight;
     p->cpu_time_ns = g->cpu_time_ns;
+    memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
     p->current_kb = g->current_kb;
     p->target_kb = g->target_kb;
     p->max_kb = g->max_kb;
@@ -173,6 +177,7 @@ static void evaluate(struct daemon *d, vi_time now)
     s->total_kb = host_machine(d)->total_kb;
     s->free_kb = host_machine(d)->free_kb;
     s->dom0_kb = host_machine(d)->dom0_kb;
+    s->io = host_machine(d)->io;
     s->cpu = places_cpu_digest(d);
     s->tsc = hv_tsc_pack(&host_machine(d)->tsc);
     envmove_snapshot(d);
@@ -476,7 +481,7 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
         vi_write_map(w, 0);
         return;
     }
-    vi_write_map(w, 8);
+    vi_write_map(w, 8 + policy_io_fields(l));
     put_number(w, "cpu_capacity_pct", l->capacity_pct);
     put_number(w, "cpu_demand_pct", l->demand_pct);
     put_number(w, "cpu_entitled_pct", l->entitled_pct);
@@ -485,6 +490,7 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
     put_number(w, "memory_free_mib", MIB(l->free_kb));
     put_uint(w, "memory_reserve_mib", (uint64_t)d->cfg.memory_reserve);
     put_number(w, "memory_promised_mib", MIB(kb));
+    policy_io_write(w, l);
 }
 
 static bool summary_of(struct daemon *d, const struct vi_id *peer, struct policy_load *l,
@@ -501,7 +507,7 @@ unsigned policy_summary_fields(struct daemon *d, const struct vi_id *peer)
 {
     struct policy_load l;
     vi_time age;
-    return summary_of(d, peer, &l, &age) ? 8U + (l.draining || l.paused) : 0;
+    return summary_of(d, peer, &l, &age) ? 8U + policy_io_fields(&l) + (l.draining || l.paused) : 0;
 }
 
 void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi_id *peer)
@@ -516,6 +522,7 @@ void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi
     put_number(w, "memory_total_mib", MIB(l.total_kb));
     put_number(w, "memory_free_mib", MIB(l.free_kb));
     put_uint(w, "guests", l.guests);
+    policy_io_write(w, &l);
     put_text(w, "mode", l.observes ? "observe" : "auto");
     put_text(w, "placement", l.packs ? "pack" : "balance");
     if (!l.draining && !l.paused)

@@ -34,6 +34,11 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
 /* What another host's summary says, and how many fields that has: 0 without a summary. */
 unsigned policy_summary_fields(struct daemon *d, const struct vi_id *peer);
 void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi_id *peer);
+/* A member's load by its latest summary; all zeros if there is none. */
+struct policy_load policy_load_of(struct daemon *d, const struct vi_id *host);
+/* The fields of a map that tell the network and disk load. */
+unsigned policy_io_fields(const struct policy_load *l);
+void policy_io_write(struct vi_writer *w, const struct policy_load *l);
 
 /* admit.c */
 /* May a guest come here that another host has offered at that time? Returns 0, or an error with its

@@ -113,6 +113,8 @@ static struct provision_host of_load(const struct vi_id *id, const struct policy
         .id = *id, .free_kb = l->free_kb, .total_kb = l->total_kb, .capacity_pct = l->capacity_pct};
     h.free_pct =
         l->capacity_pct - (l->demand_pct < l->capacity_pct ? l->demand_pct : l->capacity_pct);
+    if (policy_saturated(l))
+        h.free_pct = 0; /* so it is chosen last */
     return h;
 }
 

@@ -85,6 +85,10 @@ static const struct figure of_members[] = {
     {"violin_host_cpu_demand_cores", "CPU that the host's guests want.", "cpu_demand_pct", 0.01},
     {"violin_host_memory_bytes", "Memory that the host has for guests.", "memory_total_mib", MIB},
     {"violin_host_memory_free_bytes", "Memory that is free for guests.", "memory_free_mib", MIB},
+    {"violin_host_uplink_used_ratio", "Part of the uplink that is used, in its busier direction.",
+     "uplink_used_pct", 0.01},
+    {"violin_host_disk_busy_ratio", "How busy the busiest disk of the host is.", "disk_busy_pct",
+     0.01},
     {"violin_host_guests", "Guests of environments on the host.", "guests", 1}};
 
 static void host_labels(FILE *out, const char *metric, const msgpack_object *host, const char *name)

@@ -140,6 +140,7 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
                                              "cpu_demand_pct",
                                              "memory_total_mib",
                                              "memory_free_mib",
+                                             "saturated",
                                              "witness_only",
                                              "placement",
                                              NULL};

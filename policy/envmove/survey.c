@@ -30,7 +30,7 @@ unsigned survey_hosts(struct survey_host *all, unsigned n, struct vi_id *out, un
 {
     unsigned kept = 0;
     for (unsigned i = 0; i < n; i++)
-        if (!all[i].load.observes || all[i].foreign)
+        if ((!all[i].load.observes && !policy_saturated(&all[i].load)) || all[i].foreign)
             all[kept++] = all[i];
     if (kept > 0)
         qsort(all, kept, sizeof all[0], by_room);

@@ -10,6 +10,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/id.h"
+#include "peer/base/io.h"
 #include "peer/base/rng.h"
 #include "policy/host/rules.h"
 
@@ -49,6 +50,9 @@ struct policy_config {
     vi_time forecast_after;
     unsigned moves_per_hour, arrivals_max;
     double bandwidth_kbps; /* KiB per second that a migration is expected to carry */
+    double
+        saturation; /* from this part of its capacity on, uplink or disk is saturated; 0: never */
+    double uplink_bytes_s, disk_bytes_s; /* their capacities; 0: as the snapshots say */
     /* The other hosts that are alive. peers() fills in up to `most` of them, drawn at random if
      * there are more and the fresh ones first, and returns how many. peer() finds one, or returns
      * false. They are only called when a guest should migrate, so that an evaluation costs no more
@@ -73,7 +77,8 @@ struct policy_guest {
     struct vi_id uuid, env;
     char name[64];
     uint32_t domid, vcpus, weight;
-    uint64_t cpu_time_ns; /* since the guest started */
+    uint64_t cpu_time_ns;        /* since the guest started */
+    uint64_t io_bytes[IO_KINDS]; /* the same */
     uint64_t current_kb, target_kb, max_kb;
     /* the guest has sent a well-formed report. The following fields are what it says itself. */
     bool report;
@@ -106,6 +111,7 @@ struct policy_snapshot {
     vi_time at; /* when the counters were read; 0: now */
     uint32_t cpus;
     uint64_t total_kb, free_kb, dom0_kb;
+    struct io_host io;
     uint64_t reserved_kb; /* promised to guests that are arriving */
     double reserved_pct;
     unsigned arrivals;
@@ -122,11 +128,20 @@ struct policy_snapshot {
     unsigned n_envs;
 };
 
+/* A host's network and disk load (policy/host/io.c). */
+struct policy_io {
+    bool known; /* false: not measured yet, or a host of the previous release */
+    bool saturated[IO_KINDS];
+    double used[IO_KINDS]; /* the part of the capacity, 0 … 1 */
+    double uplink_bytes_s; /* 0: not known, so the uplink never counts as used */
+};
+
 /* A host's load, as it tells others in its summary. */
 struct policy_load {
     double capacity_pct, demand_pct, entitled_pct;
     uint64_t total_kb, charged_kb, free_kb;
     uint32_t guests, arrivals;
+    struct policy_io io;
     bool observes; /* its policy only tells what it would do */
     bool draining; /* an operator wants it empty, so it accepts no guests */
     bool drained;  /* it is empty */
@@ -329,6 +344,8 @@ int policy_moves_heard(struct policy *p, vi_time now, const struct vi_id *env, c
 int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap);
 int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len);
 const struct policy_load *policy_own_load(const struct policy *p);
+/* Returns NULL, or a sentence such as "its uplink is saturated". */
+const char *policy_saturated(const struct policy_load *l);
 
 /* ---- explaining ------------------------------------------------------------------------------ */
 
@@ -337,6 +354,7 @@ struct policy_view {
     double used_pct, demand_pct, entitlement_pct, cpu_utilisation;
     uint64_t used_kb, desired_kb;
     double memory_utilisation;
+    double io_bytes_s[IO_KINDS];
     uint32_t weight;
     vi_time report_age; /* VI_NEVER: there was none yet */
     bool short_of_memory, short_of_cpu;
@@ -368,8 +386,8 @@ unsigned policy_take_reasons(const struct policy *p, const struct policy_needs *
 void policy_promised_others(const struct policy *p, vi_time now, const struct vi_id *from,
                             uint64_t *kb, double *pct);
 /* Would a probe get a no although there is room, because this host's CPU would be beyond its range
- * with that guest? An operator's order is accepted all the same. If it returns true, `out` has the
- * reason. */
+ * with that guest, or its uplink or disk is saturated? An operator's order is accepted all the
+ * same. If it returns true, `out` has the reason. */
 bool policy_take_beyond(const struct policy *p, const struct policy_needs *needs,
                         double reserved_pct, char out[POLICY_REASON]);
 /* Why doesn't this host's policy send its guest away, or not to that peer, even if there is room?

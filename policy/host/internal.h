@@ -21,6 +21,23 @@ struct choice {
     char text[96];
 };
 
+struct guest_io {
+    bool measured;
+    vi_time at;       /* of the counters */
+    vi_time tried_at; /* when no host was found for its traffic */
+    uint64_t bytes[IO_KINDS];
+    double rate[IO_KINDS]; /* bytes per second, smoothed */
+};
+
+struct host_io {
+    struct io_host was;
+    bool migrated;                 /* a migration was under way since then */
+    double rate[IO_KINDS];         /* bytes per second */
+    uint32_t above[IO_KINDS];      /* a bit for each evaluation: it was used up to `saturation` */
+    unsigned lasted[IO_KINDS];     /* evaluations in a row in which it counted as saturated */
+    char reason[POLICY_RULE_TEXT]; /* of the latest choice that was made because of that */
+};
+
 struct guest_state {
     bool used, seen; /* seen: it was in the latest snapshot */
     bool awaited;    /* it came from another host, and was in no snapshot yet */
@@ -28,6 +45,7 @@ struct guest_state {
     uint32_t broken; /* a bit for each evaluation: a rule wants it on another host */
     uint32_t apart;  /* a bit for each evaluation: it would talk less over the network elsewhere */
     struct policy_guest in;
+    struct guest_io io;
     /* When the guest was last measured. */
     vi_time last_at;
     uint64_t last_cpu_ns, last_steal_ms, last_sequence;
@@ -137,6 +155,7 @@ struct policy {
     struct said_yes said_yes[SAID_YES];
     unsigned next_yes;
     struct policy_load load;
+    struct host_io io;
     uint64_t snapshot_reserved_kb;
     uint32_t cpus;
     unsigned top; /* only places below this are in use, so the others take up no memory */
@@ -208,6 +227,13 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
 void policy_forecast_guest(struct guest_state *g, vi_time now);
 void policy_forecast_host(struct policy *p, vi_time now);
 double policy_unserved(double mean, double spread, double capacity);
+/* io.c: measures after the guests of a snapshot are taken; finds a guest that should leave a
+ * saturated host; returns NULL, or why a host can't take the guest's traffic. `reason` is that of
+ * the migration, as policy_probe() got it. */
+void policy_io_measure(struct policy *p, vi_time now, const struct policy_snapshot *s);
+void policy_consider_io(struct policy *p, vi_time now);
+const char *policy_io_unfit(const struct policy *p, const struct guest_state *g,
+                            const struct policy_load *there, const char *reason);
 void policy_plan_cpu(struct policy *p, vi_time now);
 /* glance.c: the first is called after a full evaluation, and the second between two of them. The
  * third tells whether guests want so much more than the host has, without those that are leaving,

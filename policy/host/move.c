@@ -381,7 +381,7 @@ double policy_utilisation(const struct policy_load *l, const struct policy_needs
     double m = l->total_kb ? (double)(l->total_kb - l->free_kb + n->kb) / (double)l->total_kb : 1;
     double d = l->lasting_known ? l->lasting_pct + l->spread_pct : l->demand_pct;
     double c = l->capacity_pct > 0 ? (d + n->pct) / l->capacity_pct : 1;
-    return m > c ? m : c;
+    return fmax(fmax(m, c), policy_saturated(l) ? 1 : 0); /* a drain goes there last */
 }
 
 static void encode_needs(struct policy_effect *fx, const struct policy_needs *n)
@@ -433,8 +433,9 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
 {
     const struct choosing *c = &p->choosing;
     double net = c->gain - lasting_loss(there, g) - c->cost;
-    if (c->mends[0])
-        return NULL;
+    const char *busy = policy_io_unfit(p, g, there, c->mends);
+    if (busy || c->mends[0])
+        return busy;
     return net <= 0                        ? "it would be too full with it before long"
            : net <= clock_loss(p, g, host) ? "reading the time would be too slow there"
                                            : NULL;
@@ -658,6 +659,8 @@ void policy_consider_move(struct policy *p, vi_time now)
         policy_probe(p, now, g, hungry, NULL, "");
     else if (!hungry && !cpu_short) {
         policy_consider_mend(p, now);
+        if (!p->choosing.active)
+            policy_consider_io(p, now);
         if (!p->choosing.active)
             policy_consider_gather(p, now);
         if (p->cfg.pack && !p->choosing.active)

@@ -104,7 +104,7 @@ static bool fits(struct policy *p, const struct guest_state *g, const struct pol
         return false;
     if (g->came_at && vi_id_equal(&g->came_from, &q->id))
         return false;
-    return !policy_ruled_out(p, g, &q->id);
+    return !policy_ruled_out(p, g, &q->id) && !policy_io_unfit(p, g, &q->load, "");
 }
 
 static bool better(const struct policy *p, const struct bin *a, const struct bin *b)

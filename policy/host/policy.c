@@ -39,6 +39,7 @@ void policy_config_init(struct policy_config *c)
     c->report_stale = 20 * VI_SEC;
     c->moves_per_hour = 12;
     c->arrivals_max = 2;
+    c->saturation = 0.9;
     c->bandwidth_kbps = 50 * 1024;
 }
 
@@ -333,6 +334,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         p->load.guests = s->n_guests;
         p->snapshot_reserved_kb = s->reserved_kb;
         policy_take_rules(p, now, s);
+        policy_io_measure(p, now, s);
         policy_plan_cpu(p, now);
         policy_forecast_host(p, now);
         policy_plan_memory(p, now, s);
@@ -396,6 +398,7 @@ static void arrived(struct policy *p, vi_time now, const struct policy_event *ev
 void policy_step(struct policy *p, vi_time now, const struct policy_event *ev)
 {
     p->n_peers = p->looked = p->replaced = p->searches = 0;
+    p->io.migrated |= ev->kind == POLICY_EV_MOVED || ev->kind == POLICY_EV_ARRIVED;
     switch (ev->kind) {
     case POLICY_EV_EVALUATE: evaluate(p, now, ev); break;
     case POLICY_EV_PROBED: policy_probed(p, now, ev); break;
@@ -489,6 +492,10 @@ bool policy_beyond_range(const struct policy *p, const struct policy_needs *n, d
                          char *why, size_t cap)
 {
     double level = filled(p, n, reserved_pct);
+    if (policy_saturated(&p->load)) {
+        snprintf(why, cap, "%s", policy_saturated(&p->load));
+        return true;
+    }
     /* A host that is filled further would be the next one to be short. But a guest that wants
      * nearly a whole host may come to an empty one, because no host has more for it. */
     if (level <= policy_capacity(p) * 1.005 || p->level_pct + reserved_pct < ALONE)
@@ -563,6 +570,7 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
     v->short_of_memory = g->short_kb > 0;
     v->short_of_cpu = g->short_cpu;
     v->stuck = g->stuck;
+    memcpy(v->io_bytes_s, g->io.rate, sizeof v->io_bytes_s);
     return true;
 }
 

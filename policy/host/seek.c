@@ -36,6 +36,13 @@ static void ask(struct policy *p, vi_time now, const struct sample *old)
     }
 }
 
+static bool fits(struct policy *p, const struct guest_state *g, const struct policy_needs *needs,
+                 const struct policy_peer *q)
+{
+    return !policy_peer_full(p, q, needs) && !policy_ruled_out(p, g, &q->id) &&
+           (p->load.draining || !policy_io_unfit(p, g, &q->load, p->choosing.mends));
+}
+
 bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
                  const struct policy_needs *needs, const struct vi_id *only)
 {
@@ -50,7 +57,7 @@ bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
             continue; /* a list that isn't full has all fresh ones already */
         q.age = 0;
         q.load.arrivals = 0;
-        if (only || (!policy_peer_full(p, &q, needs) && !policy_ruled_out(p, g, &q.id)))
+        if (only || fits(p, g, needs, &q))
             offer(p, is_old ? &old : &fresh, &q.id);
     }
     ask(p, now, &old);

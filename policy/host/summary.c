@@ -6,7 +6,7 @@
  * The spread is in the upper half of the flags. Both releases can read both forms. Later ones may
  * add fields at the end, which are ignored here. The previous release ignores them, too: so it does
  * with the 11th and the 12th, which tell about the CPU, and with the 13th, which has more flags and
- * is only there if one of them is set. */
+ * is only there if one of them is set or the 14th follows. That has the network and disk load. */
 #include <math.h>
 #include <string.h>
 
@@ -18,6 +18,7 @@
 #define FIELDS      10
 #define FIELDS_CPU  12
 #define FIELDS_MORE 13
+#define FIELDS_IO   14
 #define FIELDS_MOST 16
 enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
 enum { PAUSED = 1, DRAINED = 2 }; /* in the 13th field */
@@ -39,12 +40,36 @@ static unsigned flags_of(const struct policy_load *l)
     return l->lasting_known ? f | LASTING | spread_of(l) << SPREAD_SHIFT : f;
 }
 
+/* A byte for each kind: the percentage that is used, and SATURATED. The fourth byte is the uplink's
+ * speed in kB/s on a logarithmic scale, or 0. */
+enum { SATURATED = 128, SPEED_STEPS = 8 /* for a factor of two */ };
+
+static uint32_t pack_io(const struct policy_io *io)
+{
+    uint32_t all =
+        (uint32_t)fmin(255, round(SPEED_STEPS * log2(fmax(1, io->uplink_bytes_s / 1000))));
+    for (unsigned k = IO_KINDS; k-- > 0;)
+        all = all << 8 | (uint32_t)lround(100 * io->used[k]) | (io->saturated[k] ? SATURATED : 0U);
+    return all;
+}
+
+static void unpack_io(struct policy_io *io, uint32_t all)
+{
+    io->known = true;
+    for (unsigned k = 0; k < IO_KINDS; k++, all >>= 8) {
+        io->used[k] = fmin(1, (all % SATURATED) / 100.0);
+        io->saturated[k] = all & SATURATED;
+    }
+    io->uplink_bytes_s = all ? 1000 * exp2((double)all / SPEED_STEPS) : 0;
+}
+
 int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
 {
     unsigned more = (l->paused ? PAUSED : 0U) | (l->drained ? DRAINED : 0U);
+    unsigned n = l->io.known ? FIELDS_IO : more ? FIELDS_MORE : l->cpu ? FIELDS_CPU : FIELDS;
     struct vi_writer w;
     vi_writer_init(&w, out, cap < POLICY_SUMMARY ? cap : POLICY_SUMMARY);
-    vi_write_array(&w, more ? FIELDS_MORE : l->cpu ? FIELDS_CPU : FIELDS);
+    vi_write_array(&w, n);
     vi_write_uint(&w, VERSION);
     vi_write_uint(&w, (uint64_t)l->capacity_pct);
     vi_write_uint(&w, (uint64_t)(l->demand_pct + 0.5));
@@ -55,12 +80,14 @@ int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
     vi_write_uint(&w, l->guests);
     vi_write_uint(&w, l->arrivals);
     vi_write_uint(&w, flags_of(l));
-    if (l->cpu || more) {
+    if (n >= FIELDS_CPU) {
         vi_write_uint(&w, l->cpu);
         vi_write_uint(&w, l->tsc);
     }
-    if (more)
+    if (n >= FIELDS_MORE)
         vi_write_uint(&w, more);
+    if (n >= FIELDS_IO)
+        vi_write_uint(&w, pack_io(&l->io));
     return w.err ? w.err : (int)w.len;
 }
 
@@ -106,6 +133,10 @@ int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len
         l->paused = more & PAUSED;
         l->drained = more & DRAINED;
         known = FIELDS_MORE;
+    }
+    if (n >= FIELDS_IO) {
+        unpack_io(&l->io, (uint32_t)vi_read_uint(&r, UINT64_MAX));
+        known = FIELDS_IO;
     }
     for (; n > known; n--)
         (void)vi_read_uint(&r, UINT64_MAX); /* fields that a later release has added */

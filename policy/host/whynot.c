@@ -57,7 +57,7 @@ unsigned policy_send_reasons(struct policy *p, vi_time now, const struct vi_id *
 {
     const struct guest_state *g = policy_guest_find(p, guest);
     const struct policy_needs nothing = {.kb = 0};
-    struct policy_peer ample = {.id = *peer};
+    struct policy_peer ample = {.id = *peer}, there;
     const char *unfit, *rule;
     unsigned n = 0;
     if (!g)
@@ -65,6 +65,10 @@ unsigned policy_send_reasons(struct policy *p, vi_time now, const struct vi_id *
     ample.load.capacity_pct = 1e9;
     ample.load.total_kb = ample.load.free_kb = UINT64_MAX / 4;
     n = add(out, n, most, policy_rather_stays(p, now, g));
+    /* A host that is saturated already says so itself. */
+    if (p->cfg.peer && p->cfg.peer(p->cfg.peers_arg, now, peer, &there) &&
+        !policy_saturated(&there.load))
+        n = add(out, n, most, policy_io_unfit(p, g, &there.load, ""));
     unfit = policy_peer_unfit(p, now, g, &ample, &nothing);
     n = add(out, n, most, unfit);
     rule = policy_ruled_out(p, g, peer);

@@ -140,6 +140,7 @@ function showProtection(environments)
 const BADGES = [
   [(h) => h.state === "dead", "unreachable", "bad"], [(h) => h.state === "suspect", "no answer", "warn"],
   [(h) => h.draining === "yes", "being drained", "info"], [(h) => h.draining === "drained", "drained", "info"],
+  [(h) => h.saturated?.includes("uplink"), "uplink saturated", "warn"], [(h) => h.saturated?.includes("disk"), "disk saturated", "warn"],
   [(h) => h.mode === "paused", "paused", "info"], [(h) => h.mode === "observe", "observes", "quiet"],
   [(h) => h.arriving > 0, "receiving", "info"], [(h) => h.witness_only, "witness only", "quiet"],
 ];
