@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "xen/meter.h"
+#include "xen/libxl/meter.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

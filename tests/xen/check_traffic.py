@@ -21,9 +21,11 @@ def of_a_guest():
     host.violin("env create web")
     bridge = wait_for("the bridge", lambda: host.json("env list")[0].get("bridge"))
     host.sh("dd if=/dev/zero of=/var/lib/disk bs=1M count=8; modprobe loop; losetup /dev/loop7 /var/lib/disk")
+    host.stop()  # the guest boots sooner if it has the emulated CPU to itself
     host.create("busy", bridge, "00:16:3e:09:00:01", 96, 96, "ip4=10.9.0.1/24 writes=xvda:20", disks=["/dev/loop7"])
     wait_for("it has booted", lambda: "DOMU-UP" in host.guest_log("busy"), 600)
     host.type("busy", "ping -q -s 30000 10.9.0.255")
+    host.start()
 
     def measured():
         n = {k: v for k, v in host.json("explain busy")["numbers"].items() if k.endswith("_mib_s")}

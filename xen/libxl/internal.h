@@ -21,7 +21,7 @@
 #include "xen/images.h"
 #include "xen/libxl/kept_disks.h"
 #include "xen/libxl/backend.h"
-#include "xen/meter.h"
+#include "xen/libxl/meter.h"
 
 #define BACKEND_DOMS_MAX (HV_GUESTS_MAX + 64)
 #define BACKEND_NAME_MAX (HV_NAME_MAX + 32) /* room for the suffix that we add */

@@ -1,5 +1,5 @@
 /* Network and disk counters from sysfs. See meter.h. */
-#include "xen/meter.h"
+#include "xen/libxl/meter.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* Reads the network and disk traffic of a Xen host and its guests from dom0's sysfs. `sys` is where
  * that is mounted. What can't be read counts as no traffic. */
-#ifndef XEN_METER_H
-#define XEN_METER_H
+#ifndef XEN_LIBXL_METER_H
+#define XEN_LIBXL_METER_H
 
 #include "xen/hypervisor.h"
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/rng.h"
-#include "xen/meter.h"
+#include "xen/libxl/meter.h"
 
 static char sys[] = "/tmp/violin-meter-XXXXXX";
 static struct meter m;
