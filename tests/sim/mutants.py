@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""mutants.py [handover|envmove|hostile|weeks] ...: deliberately broken policies, each of which its test below build/tests must catch;
+"""mutants.py [handover|envmove|hostile|weeks|survive] ...: deliberately broken policies, each of which its test below build/tests must catch;
 without arguments all of them (handover's take many minutes). SEEDS=400: of envmove and hostile.
 
 A variant is one or more places in the sources changed, compiled alone and linked in front of build/libviolin.a; it is caught if
@@ -82,16 +82,50 @@ WEEKS = [
     ("nobody is asked before a guest is started again", "peer/provision/whose.c", "    if (net_is_copy(d) || !w->known)\n        return VI_EAGAIN;", ""),
     ("warnings of a wrong clock stay", "peer/net/mesh.c", "daemon_now() - d->net->refused_at > REFUSED_FOR", "d->net->refused_at < 0"),
 ]
+SURVIVE = [
+    ("a lease keeps nobody out", "policy/survive/witness.c", "if (w->lease_until <= s->now ||", "if (w ||"),
+    ("the lease ignores that clocks drift", "policy/survive/fencing.c", "* 11 / 9 + LEASE_MARGIN", "+ LEASE_MARGIN"),
+    ("the lease ignores that there is no watchdog", "policy/survive/fencing.c", "return watchdog ?", "return true ?"),
+    ("a witness's restart ends its leases", "policy/survive/records.c", "s->now + memory.lease;", "s->now;"),
+    ("one witness is a quorum", "policy/survive/entry.c", "majority(seats, e->sitting) && majority(seats, e->coming)", "seats != 0"),
+    ("an owner that hears nothing goes on renewing", "policy/survive/register.c", "is_due(s, k->quorum_at + s->cfg.tenure) ||", ""),
+    ("a kept guest is taken", "policy/survive/taker.c", "(e->state == SURVIVE_KEPT && !has_taken(s, k))", "false"),
+    ("a guest is free before a quorum has KEPT", "policy/survive/fencing.c",
+     "if (tenure_of(k) != UNFENCED)", "if (tenure_of(k) != UNFENCED && k->note.entry.state != SURVIVE_KEPT)"),
+    ("the fence is armed while the witnesses are stopped", "policy/survive/owner.c",
+     "k->note.entry.state == SURVIVE_KEPT || staying", "staying"),
+    ("a restored store calls a guest free", "policy/survive/records.c", "k->note.free = false;", ";"),
+    ("a copy is listed while it is made", "policy/survive/standbys.c",
+     "e->disks ? mirror == SURVIVE_MIRROR_WHOLE : is_ready(v)", "is_ready(v)"),
+    ("writes go on before a quorum has dropped the copy", "policy/survive/owner.c", "if (may_unmirror(k))", "if (k)"),
+    ("an owner that is cut off drops the copy", "policy/survive/standbys.c", "(!v->listed || k->quorum_at >= v->doomed_at)", "true"),
+    ("an owner with a failed disk keeps the guest", "policy/survive/owner.c", "(k->facts.known && k->facts.disk_failed)", "false"),
+    ("an owner with a full store keeps the guest", "policy/survive/owner.c", "if (is_stranded(s, k))", "if (false)"),
+    ("guests start in any order", "policy/survive/owner.c", "&& !waits_for_another(s, k)", ""),
+    ("the source resumes without its witnesses", "policy/survive/migration.c",
+     "return !vi_id_equal(&k->note.heir.id, handover);", "return true;"),
+    ("the heir runs the guest without its witnesses", "policy/survive/migration.c",
+     "(has_inherited(s, k) && fencing_lets_run(s, k))", "true"),
+    ("GO to an heir that has lost its store", "policy/survive/migration.c", "invitation_begin(s, &k->heir, &k->note.heir);", ""),
+    ("the heir doesn't go on without GO", "policy/survive/migration.c", "k->open_at != VI_NEVER &&", "false &&"),
+    ("a rebooted source waits for ever", "policy/survive/migration.c",
+     "return v->state == HANDOVER_SOURCE_SUSPENDED || v->state == HANDOVER_SOURCE_SYNCED;", "return false;"),
+    ("a late invitation outlasts the protection", "policy/survive/taker.c", "(ended || (", "((",
+     "policy/survive/taker.c", "handover_find(s->cfg.handovers, &k->note.inherits, &v)", "true"),
+    ("a silent witness keeps its seat", "policy/survive/seats.c",
+     "k->quorum_at - v->heard > SILENT_TENURES * s->cfg.tenure", "false"),
+]
 # Of each test: its variants, and the environments that it is run with until one fails.
 TESTS = {
     "handover": (HANDOVER, [{"ONLY": part, "PAIRS": pairs} for part, pairs in (("disk", "0"), ("back", "0"), ("stale", "0"), ("disk", "1"))]),
     "envmove": (ENVMOVE, [{"SEEDS": SEEDS}]),
     "hostile": (HOSTILE, [{"SEEDS": SEEDS}]),
+    "survive": (SURVIVE, [{"FAILURES": "1"}, {"FAILURES": "1", "ONLY": "pairs", "SEEDS": "1000"}]),
     "weeks": (WEEKS, [{"SEEDS": "1", "SEED": str(seed)} for seed in range(1, 41)]),
 }
 # Where a test's main file is, if its folder has another name, and what the linker must know.
 FOLDER = {"weeks": "machines"}
-LINK = {"weeks": ["-Wl,@tests/sim/machines/wrapped"]}
+LINK = {"weeks": ["-Wl,@tests/sim/machines/wrapped"], "survive": ["-Wl,--defsym=__real_handovers_step=handovers_step"]}
 
 
 def changed(changes):

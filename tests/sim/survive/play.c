@@ -28,6 +28,13 @@ struct play {
 
 /* ---- faults ---- */
 
+/* A peer that another fault is about to kill stays frozen. */
+static void thaw(struct sv_host *h)
+{
+    h->dying &= h->core != NULL;
+    h->frozen = h->dying;
+}
+
 static void mend(void *arg, struct world *engine, uint64_t i)
 {
     struct play *p = arg;
@@ -49,8 +56,7 @@ static void strike(void *arg, struct world *engine, uint64_t i)
                   h->place->disk.mark != SV_ARRIVING;
     p->destroyed |= f->kind == SV_STORE_LOST || f->kind == SV_DISK_FAILS;
     sv_strike(h, f->kind);
-    h->dying &= h->core != NULL;
-    h->frozen = h->dying;
+    thaw(h);
     if (f->lasts_ms || p->mending)
         world_at(engine, sv_now(p->w) + (f->lasts_ms ? f->lasts_ms * VI_MSEC : FAULT_SHOWS_IN),
                  mend, p, i);
@@ -62,8 +68,7 @@ static void do_postponed(void *arg, struct world *engine, uint64_t i)
     struct sv_host *h = &p->w->host[p->story.act[i].host];
     (void)engine;
     sv_do(p->w, &p->story.act[i]);
-    if (p->story.act[i].deed == SV_KILL)
-        h->frozen = h->dying = false;
+    thaw(h);
 }
 
 /* A host that is struck at its own point does nothing of what the rest of its step decides. */
@@ -87,8 +92,8 @@ static void reached(void *arg, struct sv_host *h, const char *point)
     }
     if (p->postponed && !strcmp(point, p->story.point[p->c->disks])) {
         struct sv_host *victim = &w->host[p->postponed->host];
-        if (p->postponed->deed == SV_KILL)
-            victim->frozen = victim->dying = true;
+        victim->frozen = victim->has_news = true;
+        victim->dying |= p->postponed->deed == SV_KILL;
         p->destroyed |= p->postponed->deed == SV_WIPE;
         world_at(w->engine, sv_now(w), do_postponed, p, (uint64_t)(p->postponed - p->story.act));
         p->postponed = NULL;
@@ -187,6 +192,8 @@ static void set_stage(struct play *p, bool trace)
         w->host[n].no_hypervisor = story->no_hypervisor >> n & 1;
         w->host[n].released = story->released >> n & 1;
         w->host[n].no_watchdog = story->no_watchdog >> n & 1;
+        if (story->skewed)
+            sv_set_clock(&w->host[n], n ? 1.1 : 0.9);
         sv_apply(&w->host[n]);
     }
     for (unsigned g = 0; g < w->n_guests; g++) {

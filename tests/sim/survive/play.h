@@ -31,6 +31,9 @@ enum sv_deed {
     SV_KILL,
     SV_AT_POINT, /* the next act waits for the story's `point` */
     SV_FILL_STORE,
+    SV_ECHO,   /* all datagrams come twice from now on, and many come late */
+    SV_IGNORE, /* the host loses all messages but those of handovers, or ceases to */
+
     SV_REVIVE,
     SV_ISOLATE,
     SV_REJOIN,
@@ -67,6 +70,7 @@ struct sv_story {
     struct sv_act act[SV_ACTS];
     unsigned more_guests;
     unsigned no_hypervisor, no_watchdog, released; /* masks of hosts */
+    bool skewed; /* host 0 has the slowest clock, and all others the fastest */
     bool steady; /* it never takes protection away, so a guest must outlive any one fault */
     bool spared; /* no fault strikes in it, because one more would be beyond what is promised */
     const char *point[2]; /* for guests without and with disks */

@@ -55,8 +55,8 @@ const struct sv_story sv_stories[] = {
     {"source's store is full", 4, SV_KEEPS_MEMORY, 3,
      {{SV_AT_POINT, 0, 0}, {SV_FILL_STORE, 0, 0}, {SV_MIGRATE, 3, 50}},
      .point = {"handover.restored.journalled", "handover.complete.journalled"}},
-    {"unprotect while migrating", 3, SV_UNDISTURBED, 2,
-     .act = {{SV_MIGRATE, 2, 0.5}, {SV_UNPROTECT, 0, 15}}},
+    {"unprotect while migrating", 3, SV_PLANNED, 2,
+     .act = {{SV_ECHO, 0, 0}, {SV_MIGRATE, 2, 0.5}, {SV_UNPROTECT, 0, 15}}},
     {"stop while migrating", 3, SV_UNDISTURBED, 0, .act = {{SV_MIGRATE, 2, 0.5}, {SV_STOP, 0, 30}}},
     {"witnesses replaced", 6, SV_RESTARTED_IN_TIME, SV_ALL,
      .act = {{SV_KILL, 2, 50}, {SV_KILL, 3, 50}, {SV_KILL, 0, 30}}},
@@ -66,6 +66,17 @@ const struct sv_story sv_stories[] = {
      .act = {{SV_SEAT_FIVE, 0, 8}, {SV_KILL, 4, 0}, {SV_KILL, 0, 30}, {SV_SEAT_THREE, 0, 5}}},
     {"hosts of the last release", 5, SV_RESTARTED_IN_TIME, SV_ALL,
      {{SV_PROTECT, 0, 15}, {SV_MIGRATE, 1, 45}, {SV_KILL, 0, 30}}, .released = 1 << 1 | 1 << 3},
+    {"cut off while a copy is dropped", 3, SV_RESTARTED, SV_ALL,
+     {{SV_AT_POINT, 0, 0}, {SV_ISOLATE, 0, 0}, {SV_CHANGE_RECIPE, 0, 35}, {SV_REJOIN, 0, 5}},
+     .point = {"survive.proposed", "survive.proposed"}, .spared = true},
+    {"hang", 3, SV_ANY_ENDING, 0, {{SV_FREEZE, 0, 30}, {SV_THAW, 0, 5}}, .skewed = true},
+    {"witnesses reboot during a hang", 3, SV_ANY_ENDING, 0,
+     .act = {{SV_FREEZE, 0, 0}, {SV_KILL, 1, 0}, {SV_KILL, 2, 1}, {SV_REVIVE, SV_ALL, 30},
+             {SV_THAW, 0, 5}}},
+    {"heir loses its store and its invitations", 5, SV_ANY_ENDING, 0,
+     {{SV_AT_POINT, 0, 0}, {SV_WIPE, 4, 0}, {SV_MIGRATE, 4, 0.3}, {SV_IGNORE, 4, 4},
+      {SV_KILL, 0, 30}, {SV_IGNORE, 4, 5}},
+     .point = {"handover.offer.sent", "handover.offer.sent"}, .spared = true},
     {"hang without a watchdog", 3, SV_KEEPS_MEMORY, 0, {{SV_FREEZE, 0, 100}, {SV_THAW, 0, 5}},
      .no_watchdog = 1, .spared = true},
     {"death without a watchdog", 3, SV_RESTARTED, SV_ALL, {{SV_KILL, 0, 140}},
@@ -129,6 +140,7 @@ static void do_to_host(struct sv_host *h, enum sv_deed deed)
         h->filled = true;
         h->store_full++;
         break;
+    case SV_IGNORE: h->released = !h->released; break;
     case SV_FREEZE: sv_strike(h, SV_HANG); break;
     case SV_THAW: sv_mend(h, SV_HANG); break;
     case SV_WIPE:
@@ -176,6 +188,8 @@ static void do_to_guest(struct sv_world *w, unsigned g, const struct sv_act *act
 
 void sv_do(struct sv_world *w, const struct sv_act *act)
 {
+    if (act->deed == SV_ECHO)
+        *world_net(w->engine) = (struct world_net){VI_MSEC, 10 * VI_MSEC, 0, 1, 0.3, 4 * VI_SEC};
     if (act->deed == SV_SEAT_FIVE || act->deed == SV_SEAT_THREE)
         w->witnesses = act->deed == SV_SEAT_FIVE ? 5 : 3;
     for (unsigned n = 0; n < w->n_hosts; n++)

@@ -113,10 +113,11 @@ static unsigned drawn_duration(struct vi_rng *rng)
     return kind < 2 ? 0 : 100 + vi_rng_below(rng, kind == 2 ? 3000 : 30000);
 }
 
+/* Without rng the fault lasts. */
 static void on_every_host(struct tally *t, struct sv_case c, struct vi_rng *rng)
 {
     for (c.fault[0].host = 0; c.fault[0].host < sv_stories[c.story].hosts; c.fault[0].host++) {
-        c.fault[0].lasts_ms = drawn_duration(rng);
+        c.fault[0].lasts_ms = rng ? drawn_duration(rng) : 0;
         play(t, &c, false);
     }
 }
@@ -141,7 +142,7 @@ static void go_through(struct tally *t, struct sv_case c, struct step *steps, st
         for (enum sv_fault_kind kind = SV_CRASH; kind < SV_FAULTS; kind++) {
             c.fault[0] = (struct sv_fault){.kind = kind, .point = i};
             if (sv_stories[c.story].steady && !i)
-                on_every_host(t, c, rng);
+                on_every_host(t, c, NULL);
             if (!vi_rng_below(rng, step->times))
                 step->where[kind] = c;
         }

@@ -73,6 +73,12 @@ static unsigned agent_of(const struct sv_host *h)
     return h->w->n_hosts + h->n;
 }
 
+void sv_set_clock(struct sv_host *h, double rate)
+{
+    world_clock_rate(h->w->engine, h->n, rate);
+    world_clock_rate(h->w->engine, agent_of(h), rate);
+}
+
 void sv_touch(struct sv_host *h)
 {
     world_touch(h->w->engine, h->n);
@@ -220,15 +226,14 @@ struct sv_world *sv_new(uint64_t seed, unsigned hosts, unsigned guests, bool dri
     crypto_sign_seed_keypair(w->public_key, w->secret_key, key_seed);
     for (unsigned n = 0; n < hosts; n++) {
         struct sv_host *h = &w->host[n];
-        double rate = drift ? drawn_rate(w->rng) : 1;
+
         h->w = w;
         h->n = n;
         h->id = (struct vi_id){{(uint8_t)n, 'h'}};
         h->life = 1;
         h->place = must_have(calloc(guests, sizeof *h->place));
         h->tenures = must_have(malloc(sizeof *h->tenures));
-        world_clock_rate(w->engine, n, rate);
-        world_clock_rate(w->engine, agent_of(h), rate);
+        sv_set_clock(h, drift ? drawn_rate(w->rng) : 1);
     }
     for (unsigned g = 0; g < guests; g++)
         w->guest[g].id = (struct vi_id){{(uint8_t)g, 'g'}};

@@ -145,6 +145,8 @@ struct sv_world {
 struct sv_world *sv_new(uint64_t seed, unsigned hosts, unsigned guests, bool drift);
 void sv_free(struct sv_world *w);
 void sv_run(struct sv_world *w, vi_time duration);
+/* Only while the host has no power. */
+void sv_set_clock(struct sv_host *h, double rate);
 void sv_apply(struct sv_host *h);
 /* The host loses its power, and boots after a while. */
 void sv_reset(struct sv_host *h);
