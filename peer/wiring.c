@@ -49,6 +49,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_TAKE_IN: return places_rules_ordered(d, from, body, len);
     case CALL_GUEST: return places_rules_named(d, body, len, out);
     case CALL_MOVES: return policy_moves(d, body, len, out);
+    case CALL_HISTORY: return policy_answer_history(d, body, len, out);
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
     case CALL_WHOSE: return provision_whose(d, from, body, len, power_starts, out);

@@ -5,6 +5,7 @@
 #include "policy/envmove/envmove.h"
 #include "policy/envmove/survey.h"
 #include "policy/handover/handover.h"
+#include "policy/host/history.h"
 #include "policy/host/host.h"
 #include "policy/plan.h"
 

@@ -216,9 +216,10 @@ static const struct key keys[] = {
     K_WHOLE("arrivals-max", arrivals_max, 2, 1, 64, NULL,
             "How many guests may be migrating to this host at the same time."),
     K_WHOLE("payoff-horizon", payoff_horizon, 600, 10, 86400, "s",
-            "Time within which a migration must gain more than it costs."),
+            "Time within which a migration must gain more than it costs; "
+            "sixfold for a precaution."),
     K_WHOLE("forecast-after", forecast_after, 600, 1, 86400, "s",
-            "How long a host's load is watched before the policy relies on a forecast of it."),
+            "How long load is watched before its forecast counts. Packing waits a fifth of this."),
     K_WHOLE("report-stale", report_stale, 20, 5, 3600, "s",
             "Age at which a guest's report of its memory use no longer counts."),
     K_PART("Environments that move to another domain"),

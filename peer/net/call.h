@@ -31,6 +31,7 @@ enum call_method {
     CALL_TAKE_IN = 12,     /* this guest comes by an operator's order, against any rule (places/) */
     CALL_GUEST = 13,       /* which UUID has the guest of that name? (places/rules_rpc.c) */
     CALL_MOVES = 14,       /* an environment's migrations in the last hour (policy/) */
+    CALL_HISTORY = 15,     /* what did this guest want, and where? (policy/host/history.h) */
     CALL_RENEW = 16,       /* renew this certificate (authority/renew.c) */
     CALL_REVOKED = 17,     /* told: the statement that revokes a key */
     CALL_IMAGE_FIND = 24,  /* have you got this image? (images/image.h) */

@@ -50,6 +50,9 @@ bool policy_is_younger(struct daemon *d, vi_time than);
 void policy_drain_open(struct daemon *d); /* after the policy core is there */
 void policy_drain_turn(struct daemon *d, vi_time now);
 
+/* history.c */
+void policy_fetch_history(struct daemon *d, const struct vi_id *guest, const struct vi_id *from);
+
 /* migrate.c */
 void policy_migrate_turn(struct daemon *d, vi_time now);
 

@@ -445,6 +445,7 @@ void policy_arrived(struct daemon *d, const struct handover_guest *g, const stru
     uint8_t b[POLICY_MOVES];
     int n = policy_moves_ask(&g->env, b);
     policy_step(d->policy, daemon_now(), &ev);
+    policy_fetch_history(d, &g->uuid, from);
     if (p)
         *p = (struct probing){.d = d, .peer = g->env};
     if (!p || n < 0 ||
@@ -543,7 +544,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     bool cpu = known && v.measured, memory = known && v.fresh_report,
          aged = known && v.report_age != VI_NEVER;
     char uuid[VI_UUID_TEXT];
-    vi_write_map(w, 11U + 4U * cpu + 2U * memory + aged + !g->movable + (known && v.stuck));
+    vi_write_map(w, 11U + 6U * cpu + 2U * memory + aged + !g->movable + (known && v.stuck));
     put_text(w, "name", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
     put_text(w, "environment", e->def.name);
@@ -560,6 +561,8 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     if (cpu) {
         put_number(w, "cpu_pct", v.used_pct);
         put_number(w, "demand_pct", v.demand_pct);
+        put_number(w, "forecast_pct", v.forecast_pct);
+        put_number(w, "watched_s", (double)v.watched / 1e6);
         put_number(w, "entitlement_pct", v.entitlement_pct);
         put_number(w, "cpu_utilisation", v.cpu_utilisation);
     }

@@ -28,6 +28,8 @@ void policy_arrived(struct daemon *d, const struct handover_guest *g, const stru
 int policy_answer_probe(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                         uint8_t *out);
 int policy_moves(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+/* CALL_HISTORY: what did a guest want that has just left, and where has it been? */
+int policy_answer_history(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 
 void policy_write_load(struct daemon *d, struct vi_writer *w); /* `load` in status */
 void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);

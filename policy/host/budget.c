@@ -104,6 +104,8 @@ void policy_budget_watch(struct policy *p, vi_time now, const struct policy_rule
     }
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
+        if (g->used && g->n_recent == 1) /* turns count from now, not from the first shortage */
+            (void)moves_of(p, now, &g->in.env);
         if (!g->used || g->awaited || !g->came_at || g->came_counted == g->came_at)
             continue;
         policy_budget_spent(p, now, &g->in.env, g->came_at);

@@ -150,8 +150,8 @@ struct policy_load {
     /* It has observed its guests long enough (policy/host/forecast.c): the next two fields are
      * valid. */
     bool lasting_known;
-    double lasting_pct; /* mean of what its guests wanted over the last hour */
-    double spread_pct;  /* standard deviation of what they wanted together */
+    double lasting_pct; /* the mean that is expected of its guests' demand */
+    double spread_pct;  /* the standard deviation that is expected of it */
     /* What guests get of its CPU, and its time stamp counter, as the owner encodes them
      * (xen/cpu.h). The policy only passes them on. 0: not known, as of the previous release. */
     uint64_t cpu, tsc;
@@ -352,6 +352,8 @@ const char *policy_saturated(const struct policy_load *l);
 struct policy_view {
     bool measured, fresh_report;
     double used_pct, demand_pct, entitlement_pct, cpu_utilisation;
+    double forecast_pct; /* the demand that is expected of it */
+    vi_time watched;     /* how long it was measured for this, on earlier hosts, too */
     uint64_t used_kb, desired_kb;
     double memory_utilisation;
     double io_bytes_s[IO_KINDS];

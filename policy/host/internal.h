@@ -38,6 +38,34 @@ struct host_io {
     char reason[POLICY_RULE_TEXT]; /* of the latest choice that was made because of that */
 };
 
+/* Hosts that a guest remembers. The default cool-down allows six within the time of no return. */
+#define DEPARTURES 16
+#define GONE       16 /* guests whose histories are kept after they left */
+
+struct demand_history {
+    vi_time seen;          /* how long the guest was measured, on all its hosts */
+    double mean, variance; /* over hours */
+    double lately;         /* the mean over minutes */
+};
+
+struct departure {
+    struct vi_id host;
+    vi_time at;
+};
+
+/* What follows a guest to its next host (history.c). */
+struct guest_history {
+    struct demand_history demand;
+    unsigned n_left;
+    struct departure left[DEPARTURES]; /* the latest first */
+};
+
+struct gone_guest {
+    bool used;
+    struct vi_id uuid;
+    struct guest_history history;
+};
+
 struct guest_state {
     bool used, seen; /* seen: it was in the latest snapshot */
     bool awaited;    /* it came from another host, and was in no snapshot yet */
@@ -54,8 +82,10 @@ struct guest_state {
     double used_pct, demand_pct, entitlement;
     double recent_pct[RECENT]; /* CPU demand of recent evaluations, the latest first */
     unsigned n_recent;
-    double lasting_pct, lasting_var; /* mean and variance of its demand over the last hour */
-    vi_time lasting_seen;
+    double lasting_pct, lasting_var; /* its parts of the mean and variance of the host's forecast */
+    struct guest_history history;
+    /* Its demand since it became unusual, and its history until then. */
+    struct demand_history unusual, before_unusual;
     uint64_t used_kb;
     bool report_good;   /* its report is recent and plausible */
     vi_time seen_at;    /* when it was first seen */
@@ -70,7 +100,7 @@ struct guest_state {
     bool asked_in_vain;
     /* came_counted: when it was counted for its environment's budget */
     vi_time came_at, came_counted;
-    struct vi_id came_from, going_to;
+    struct vi_id going_to;
     unsigned failures;
     vi_time shrunk_at, asked_at; /* when we last changed its memory target */
     uint64_t asked_kb, swap_was_kb;
@@ -103,6 +133,7 @@ struct choosing {
     struct vi_id guest;
     struct policy_needs needs;
     double gain, cost;
+    bool precaution; /* nothing is short yet */
     /* The rule that this migration mends; "": there is another reason. */
     char mends[POLICY_RULE_TEXT];
     unsigned n;
@@ -170,7 +201,12 @@ struct policy {
     bool seeking;      /* a choice waits for these */
     struct policy_peer peers[POLICY_PEERS];
     vi_time forecast_at, forecast_seen;
-    double forecast_var;
+    /* How far guests are from their means, on average: the square of the sum, and the sum of the
+     * squares. The two are equal if guests vary independently. */
+    double swing_together, swing_apart;
+    bool work_changed; /* a guest's history began anew in this evaluation */
+    unsigned next_gone;
+    struct gone_guest gone[GONE];
     bool emptying; /* pack.c: the guests are leaving, so that this host can be switched off */
     vi_time pack_again, pack_progress;
     struct choosing choosing;
@@ -220,13 +256,21 @@ bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
 bool policy_seek_waits(struct policy *p, vi_time now);
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
                     const struct policy_guest *in);
-/* a forecast looks this far back, and is valid for as long, in seconds */
-#define FORECAST_S 3600.0
 /* forecast.c: these take a guest's new demand, then all guests when they are measured. The last one
  * returns how much of such a demand a host can't serve. */
-void policy_forecast_guest(struct guest_state *g, vi_time now);
+void policy_forecast_guest(struct policy *p, struct guest_state *g, vi_time now);
 void policy_forecast_host(struct policy *p, vi_time now);
 double policy_unserved(double mean, double spread, double capacity);
+/* Adds up the forecast again, after a guest or its history has come or gone. */
+void policy_forecast_sum(struct policy *p);
+/* Returns the variance that is assumed of a demand of which only the mean is known. */
+double policy_usual_variance(double mean);
+/* history.c: notes where a guest came from; keeps the history of one that is gone, for its next
+ * host; tells whether a guest has left that host within the time of no return. */
+void policy_history_came(struct guest_state *g, vi_time now, const struct vi_id *from);
+void policy_history_keep(struct policy *p, const struct guest_state *g);
+bool policy_would_return(const struct policy *p, vi_time now, const struct guest_state *g,
+                         const struct vi_id *host);
 /* io.c: measures after the guests of a snapshot are taken; finds a guest that should leave a
  * saturated host; returns NULL, or why a host can't take the guest's traffic. `reason` is that of
  * the migration, as policy_probe() got it. */

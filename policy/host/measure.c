@@ -102,7 +102,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
     if (first) {
         struct guest_state fresh = {.used = true,
                                     .came_at = g->came_at,
-                                    .came_from = g->came_from,
+                                    .history = g->history,
                                     .demand_pct = g->awaited ? g->demand_pct : 0};
         *g = fresh;
         policy_rule_tag(&in->uuid, g->tag);
@@ -130,7 +130,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
     if (!first) {
         judge_cpu(p, g);
         if (g->measured && in->running)
-            policy_forecast_guest(g, at);
+            policy_forecast_guest(p, g, at);
     }
     g->last_at = at;
     g->last_cpu_ns = in->cpu_time_ns;

@@ -4,13 +4,13 @@
  * A migration must gain more than it costs, both in CPU seconds (one second of a whole CPU).
  *
  * Gain: what is unserved here and would be served there, over the horizon. It is computed from this
- * moment, or from the forecast of the last hour (forecast.c). So a host is relieved before it is
+ * moment, or from the forecast (forecast.c). So a host is relieved before it is
  * full, and a host that is only full for a moment doesn't send away a guest that isn't the cause. A
  * guest that is short of memory loses the part of its work by which it is above its range. What the
  * destination will leave unserved with the guest is subtracted.
  *
  * Cost: the seconds of the transfer × what the guest does meanwhile at half speed, and a pause of a
- * second.
+ * second. A precaution is priced as if the guest were busy, and has more time to pay.
  *
  * Disks that migrate with a guest take time, in which nothing is gained. So guests without disks go
  * first. A guest whose disks would take longer than the horizon only goes because of an order or a
@@ -33,7 +33,15 @@
 #define SLOW_CLOCK   0.01
 #define LOOK_AT      64 /* random hosts that are considered first */
 #define LEAVING_MOST 3  /* at the same time, if a shortage can't wait */
-#define MIB(kb)      ((double)(kb) / 1024.0)
+/* A precaution has this many horizons to pay, because a forecast holds longer than a shortage. */
+#define PRECAUTION_HORIZONS 6
+/* A host that uses less than this part of its CPU takes no precaution: its work may have ended. */
+#define QUIET 0.5
+/* What a destination will leave unserved counts for this long, in seconds. A host that is made too
+ * full stays so, or needs another migration. A precaution can wait for a better host. */
+#define LOSS_S            3600.0
+#define PRECAUTION_LOSS_S (3 * LOSS_S)
+#define MIB(kb)           ((double)(kb) / 1024.0)
 
 /* ---- who may go ---- */
 
@@ -152,25 +160,23 @@ static double lasting_relief(const struct policy *p, const struct guest_state *g
 {
     double mean = p->load.lasting_pct, spread = p->load.spread_pct,
            left = spread * spread - g->lasting_var;
-    if (!p->load.lasting_known || g->lasting_seen < p->cfg.forecast_after)
+    if (!p->load.lasting_known || g->history.demand.seen < p->cfg.forecast_after)
         return 0;
-    /* both are estimates, so their difference can be anything, even negative */
-    left = sqrt(fmax(left, spread * spread / 4));
+    left = sqrt(fmax(left, 0));
     return (policy_unserved(mean, spread, policy_capacity(p)) -
             policy_unserved(mean - g->lasting_pct, left, policy_capacity(p))) /
            100.0;
 }
 
-/* Returns how much more the destination will leave unserved with the guest. This counts for the
- * whole hour of the forecast, while the gain only counts for the horizon. A host that is made too
- * full stays so, or needs another migration. */
+/* Returns how much more the destination will leave unserved with the guest, in CPU seconds per
+ * second. */
 static double lasting_loss(const struct policy_load *l, const struct guest_state *g)
 {
     double mean = l->lasting_known ? l->lasting_pct : l->demand_pct;
     double after = sqrt(l->spread_pct * l->spread_pct + g->lasting_var);
     return (policy_unserved(mean + g->lasting_pct, after, l->capacity_pct) -
             policy_unserved(mean, l->spread_pct, l->capacity_pct)) /
-           100.0 * FORECAST_S;
+           100.0;
 }
 
 /* Returns what the guest loses over the horizon if reading the time is slow there, in CPU
@@ -184,20 +190,46 @@ static double clock_loss(const struct policy *p, const struct guest_state *g,
     return slow ? SLOW_CLOCK * g->demand_pct / 100 * (double)p->cfg.horizon / 1e6 : 0;
 }
 
+/* Returns the part of that time in which something is gained: not while its disks are copied. */
+static double gaining_part(const struct policy *p, const struct guest_state *g, double seconds)
+{
+    return fmax(0, 1 - (double)g->in.disk_kb / p->cfg.bandwidth_kbps / seconds);
+}
+
 static double gain_of(const struct policy *p, const struct guest_state *g,
                       const struct guest_state *hungry)
 {
-    double gain = momentary_gain(p, g, hungry),
-           late = (double)g->in.disk_kb / p->cfg.bandwidth_kbps;
+    double gain = momentary_gain(p, g, hungry), seconds = (double)p->cfg.horizon / 1e6;
     if (!hungry)
-        gain = fmax(gain, lasting_relief(p, g) * (double)p->cfg.horizon / 1e6);
-    /* Nothing is gained while its disks are copied. */
-    return gain * fmax(0, 1 - late / ((double)p->cfg.horizon / 1e6));
+        gain = fmax(gain, lasting_relief(p, g) * seconds);
+    return gain * gaining_part(p, g, seconds);
+}
+
+static double cost_at(const struct policy *p, const struct guest_state *g, double pct)
+{
+    return (seconds_of(p, g) * 0.5 + PAUSE_S) * (pct / 100.0 + 0.05);
 }
 
 static double cost_of(const struct policy *p, const struct guest_state *g)
 {
-    return (seconds_of(p, g) * 0.5 + PAUSE_S) * (g->demand_pct / 100.0 + 0.05);
+    return cost_at(p, g, g->demand_pct);
+}
+
+static double precaution_seconds(const struct policy *p)
+{
+    return PRECAUTION_HORIZONS * (double)p->cfg.horizon / 1e6;
+}
+
+static double precaution_gain(const struct policy *p, const struct guest_state *g)
+{
+    return lasting_relief(p, g) * precaution_seconds(p) * gaining_part(p, g, precaution_seconds(p));
+}
+
+/* The guest counts as using a whole CPU at least. At the price of the moment, whichever guest is
+ * idle would go for next to no gain, and the one that causes the risk would stay. */
+static double precaution_cost(const struct policy *p, const struct guest_state *g)
+{
+    return cost_at(p, g, fmax(100, fmax(g->demand_pct, g->lasting_pct)));
 }
 
 /* ---- which guest ---- */
@@ -302,20 +334,21 @@ static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_
 }
 
 /* Chooses a guest before there is a shortage. Of those for which a migration pays, it takes the one
- * with the greatest gain over the forecast's whole hour. So one guest goes, and not several after
+ * with the greatest gain beyond its cost. So one guest goes, and not several after
  * each other that are each just enough for the moment. */
 static struct guest_state *to_relieve(struct policy *p, vi_time now)
 {
     struct guest_state *best = NULL;
-    double most = 0;
-    for (unsigned i = 0; i < p->top; i++) {
+    double most = 0,
+           at_stake = policy_unserved(p->load.lasting_pct, p->load.spread_pct, policy_capacity(p)) /
+                      100.0 * precaution_seconds(p);
+    for (unsigned i = 0; at_stake > PAUSE_S && i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
-        double net, cost;
-        if (!g->used || !g->in.running || policy_rather_stays(p, now, g))
+        double net;
+        if (!g->used || !g->in.running || at_stake <= precaution_cost(p, g))
             continue;
-        cost = cost_of(p, g);
-        net = lasting_relief(p, g) * FORECAST_S - cost;
-        if (gain_of(p, g, NULL) > cost && net > 0 &&
+        net = precaution_gain(p, g) - precaution_cost(p, g);
+        if (net > 0 && !policy_rather_stays(p, now, g) &&
             (!best || in_vain(g, now) < in_vain(best, now) ||
              (in_vain(g, now) == in_vain(best, now) && net > most))) {
             most = net;
@@ -366,7 +399,7 @@ const char *policy_peer_unfit(struct policy *p, vi_time now, const struct guest_
     const char *full = policy_peer_full(p, peer, needs);
     if (full)
         return full;
-    if (g->came_at && vi_id_equal(&g->came_from, &peer->id) && now - g->came_at < p->cfg.no_return)
+    if (policy_would_return(p, now, g, &peer->id))
         return "it came from there a while ago";
     for (unsigned i = 0; i < p->top; i++)
         /* the host's recent answers don't include that guest yet */
@@ -432,7 +465,8 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
                             const struct vi_id *host, const struct policy_load *there)
 {
     const struct choosing *c = &p->choosing;
-    double net = c->gain - lasting_loss(there, g) - c->cost;
+    double net =
+        c->gain - c->cost - lasting_loss(there, g) * (c->precaution ? PRECAUTION_LOSS_S : LOSS_S);
     const char *busy = policy_io_unfit(p, g, there, c->mends);
     if (busy || c->mends[0])
         return busy;
@@ -461,17 +495,35 @@ static unsigned fitting(struct policy *p, vi_time now, struct guest_state *g,
     return empty_last(p, g, fit, n);
 }
 
-/* Asks up to three random hosts with enough room, so that not every host chooses the same one. The
- * host where its companions are, or guests that it talks with, is asked first. */
-void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
-                  const struct guest_state *hungry, const struct vi_id *only, const char *mends)
+/* Returns which of the hosts that fit is asked in any case, or n for none: where the guest's
+ * companions are, or guests that it talks with. Else a precaution asks the host with the least
+ * risk, because the guest should stay there for long. */
+static unsigned first_to_ask(const struct policy *p, const struct guest_state *g,
+                             const unsigned *fit, unsigned n)
+{
+    unsigned first = policy_ask_first(p, g, fit, n);
+    double least = INFINITY;
+    if (first < n || !p->choosing.precaution)
+        return first;
+    for (unsigned i = 0; i < n; i++) {
+        double loss = lasting_loss(&p->peers[fit[i]].load, g);
+        if (loss < least) {
+            least = loss;
+            first = i;
+        }
+    }
+    return first;
+}
+
+/* Asks up to three hosts with enough room, for the gain and the cost in p->choosing. Most are drawn
+ * at random, so that not every host chooses the same one. */
+static void ask_hosts(struct policy *p, vi_time now, struct guest_state *g,
+                      const struct vi_id *only, const char *mends)
 {
     struct choosing *c = &p->choosing;
     unsigned fit[POLICY_PEERS], n;
     policy_needs_of(g, &c->needs);
     snprintf(c->mends, sizeof c->mends, "%s", mends);
-    c->gain = gain_of(p, g, hungry);
-    c->cost = cost_of(p, g);
     look_for(p, now, g, only, LOOK_AT);
     n = fitting(p, now, g, only, fit);
     if (n < PROBES && p->n_peers >= LOOK_AT) { /* few of these have room, so look at all hosts */
@@ -493,7 +545,7 @@ void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
     c->until = now + PROBE_TIME;
     c->n = 0;
     while (n > 0 && c->n < PROBES) {
-        unsigned k = c->n == 0 ? policy_ask_first(p, g, fit, n) : n;
+        unsigned k = c->n == 0 ? first_to_ask(p, g, fit, n) : n;
         struct policy_effect *fx = policy_push(p, POLICY_FX_PROBE);
         k = k < n ? k : vi_rng_below(p->rng, n);
         if (!fx)
@@ -507,6 +559,30 @@ void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
         c->state[c->n++] = 0;
         fit[k] = fit[--n];
     }
+}
+
+void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
+                  const struct guest_state *hungry, const struct vi_id *only, const char *mends)
+{
+    p->choosing.precaution = false;
+    p->choosing.gain = gain_of(p, g, hungry);
+    p->choosing.cost = cost_of(p, g);
+    ask_hosts(p, now, g, only, mends);
+}
+
+/* Looks for a host for the guest whose leaving pays most by the forecast. Returns whether hosts
+ * were asked. */
+static bool take_precaution(struct policy *p, vi_time now)
+{
+    struct guest_state *g =
+        p->load.demand_pct < QUIET * policy_capacity(p) ? NULL : to_relieve(p, now);
+    if (!g)
+        return false;
+    p->choosing.precaution = true;
+    p->choosing.gain = precaution_gain(p, g);
+    p->choosing.cost = precaution_cost(p, g);
+    ask_hosts(p, now, g, NULL, "");
+    return p->choosing.active;
 }
 
 static const char *reason(const struct policy *p, const struct guest_state *g)
@@ -652,9 +728,9 @@ void policy_consider_move(struct policy *p, vi_time now)
         hungry = NULL;
     }
     g = hungry || cpu_short ? cheapest(p, now, hungry) : NULL;
-    if (!g && !hungry && !leaving && !p->cfg.pack)
-        /* The host isn't full yet, or no single guest solves the shortage now. */
-        g = to_relieve(p, now);
+    /* The host isn't full yet, or no single guest solves the shortage now. */
+    if (!g && !hungry && !leaving && !p->cfg.pack && take_precaution(p, now))
+        return;
     if (g)
         policy_probe(p, now, g, hungry, NULL, "");
     else if (!hungry && !cpu_short) {

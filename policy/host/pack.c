@@ -4,8 +4,11 @@
  * must be free to migrate. All must fit on larger or fuller hosts, by the forecasts for these
  * (forecast.c), with some room left. Guests only go to such hosts. So two hosts never empty
  * themselves onto each other, and a few large hosts remain instead of many small ones, each of
- * which uses most of its power just for being on. Only the lightest hosts do this at a time, and
- * chance decides among them, so that summaries stay up to date.
+ * which uses most of its power just for being on.
+ *
+ * From the summaries each host works out which hosts will remain: the largest and fullest, as many
+ * as all guests need. The others are spare, and send their guests straight to those. So no host is
+ * filled that has to be emptied later. Chance lets only as many begin as the others can take in.
  *
  * Once the first guest leaves, the others follow, unless no host has had room for a while.
  *
@@ -18,28 +21,46 @@
  * To fill the fullest host that has room, and to empty the lightest first, is best fit (Johnson,
  * Near-optimal bin packing algorithms, 1973). Each host only sees summaries. */
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "policy/host/internal.h"
 
 #define FULL 0.90 /* most mean use of a host, as a part of its capacity */
-/* the mean stays this many standard deviations below capacity: short in one of ten looks */
-#define SPREADS 1.28
+/* the mean stays this many standard deviations below capacity: short in one of twelve looks */
+#define SPREADS 1.4
 /* capacities that differ by less count as equal, because summaries are rounded and dom0s differ */
 #define ALIKE   0.10
 #define AT_ONCE 2
 #define RETRY   (5 * VI_MIN) /* time until it is checked again whether all guests fit */
 /* the host stops emptying itself after this time without room for the rest */
-#define GIVE_UP     (2 * VI_MIN)
-#define LIGHTEST    8 /* one in this many of the hosts in use may empty itself at a time */
-#define CHANCE      4 /* each of them begins in one of this many evaluations */
+#define GIVE_UP (2 * VI_MIN)
+/* One in this many of the hosts in use is light. It may empty itself onto any fuller host, because
+ * rules and the sizes of guests can defeat the estimate of who remains. */
+#define LIGHTEST 8
+#define CHANCE   4 /* a host looks at the others in one of this many evaluations */
+/* guests that set out for each remaining host, in the time in which all hosts look once */
+#define INFLOW 0.6
+/* Packing begins after `forecast-after` divided by this. Waiting costs the power of all hosts, and
+ * guests that were seen briefly are given room for the usual swings. */
+#define EARLIER     5
 #define SUMMARY_OLD (30 * VI_SEC)
 
 struct bin {
-    unsigned peer;
+    const struct policy_peer *peer;
+    double size;                  /* its capacity, or that of a larger host that is alike */
     double pct, spread2, now_pct; /* includes the guests that were put in */
     uint64_t free_kb;
     unsigned arrivals;
+};
+
+/* The hosts that may get this host's guests, the largest and fullest first. */
+struct bins {
+    unsigned n;
+    unsigned remain;       /* the first so many are needed for the guests of all hosts */
+    unsigned spare_hosts;  /* all other hosts, including this one */
+    unsigned spare_guests; /* the guests on these */
+    struct bin bin[POLICY_PEERS];
 };
 
 static double expected(const struct policy_load *l)
@@ -75,58 +96,152 @@ static bool stays_rather(const struct policy *p, const struct policy_peer *q)
     return there > here || (there >= here && vi_id_compare(&q->id, &p->self) > 0);
 }
 
-/* Lists the hosts that may get guests, as they are now. */
-static unsigned bins_of(const struct policy *p, struct bin *bins)
+static double variance(const struct policy_load *l)
 {
-    unsigned n = 0;
+    return l->lasting_known ? l->spread_pct * l->spread_pct : policy_usual_variance(l->demand_pct);
+}
+
+static int largest_and_fullest(const void *x, const void *y)
+{
+    const struct bin *a = x, *b = y;
+    double more = a->size != b->size ? a->size - b->size
+                                     : fullness(&a->peer->load) - fullness(&b->peer->load);
+    return more > 0 ? -1 : more < 0 ? 1 : vi_id_compare(&b->peer->id, &a->peer->id);
+}
+
+/* Being alike isn't transitive, so hosts are first put into classes of one size. */
+static void sort_bins(struct bins *b)
+{
+    qsort(b->bin, b->n, sizeof b->bin[0], largest_and_fullest);
+    for (unsigned i = 1; i < b->n; i++)
+        if (b->bin[i].size >= (1 - ALIKE) * b->bin[i - 1].size)
+            b->bin[i].size = b->bin[i - 1].size;
+    qsort(b->bin, b->n, sizeof b->bin[0], largest_and_fullest);
+}
+
+/* What the guests of several hosts need together. */
+struct total {
+    double pct, variance, kb;
+    unsigned hosts, guests;
+    double dom0_kb; /* of each host; summaries don't tell it, so this host's figure stands in */
+};
+
+static double dom0_kb(const struct policy *p)
+{
+    double kb = (double)p->load.charged_kb;
+    for (unsigned i = 0; i < p->top; i++)
+        kb -= p->guests[i].used ? (double)p->guests[i].in.current_kb : 0;
+    return fmax(0, kb);
+}
+
+static double guests_kb(const struct total *t, const struct policy_load *l)
+{
+    return fmax(0, (double)l->charged_kb - t->dom0_kb);
+}
+
+static void add(struct total *t, const struct policy_load *l)
+{
+    t->pct += expected(l);
+    t->variance += variance(l);
+    t->kb += guests_kb(t, l);
+    t->guests += l->guests;
+    t->hosts++;
+}
+
+/* Returns the mean demand that fills a host, with guests that vary like those of `all`. It solves
+ * mean + SPREADS × √(mean × variance for each percent) = capacity. */
+static double holds(const struct total *all, double capacity)
+{
+    double half = all->pct > 0 ? SPREADS * sqrt(all->variance / all->pct) / 2 : 0;
+    return fmin(FULL * capacity, pow(sqrt(half * half + capacity) - half, 2));
+}
+
+/* Counts the hosts that remain. False: they are too few, so this host is needed, too. */
+static bool count_remaining(struct bins *b, const struct total *all)
+{
+    double pct = 0, kb = 0;
+    bool enough = false;
+    b->spare_guests = all->guests;
+    for (b->remain = 0; b->remain < b->n && !enough; b->remain++) {
+        const struct policy_load *l = &b->bin[b->remain].peer->load;
+        pct += fmax(expected(l), holds(all, l->capacity_pct));
+        kb += guests_kb(all, l) + (double)l->free_kb;
+        b->spare_guests -= l->guests;
+        enough = pct >= all->pct && kb >= all->kb;
+    }
+    b->spare_hosts = all->hosts - b->remain;
+    return enough;
+}
+
+/* Lists the hosts that may get guests, as they are now. There are none if this host remains. */
+static void bins_of(struct policy *p, vi_time now, struct bins *b)
+{
+    struct total all = {.dom0_kb = dom0_kb(p)};
+    bool spare, light;
+    policy_look(p, now, POLICY_PEERS);
+    add(&all, &p->load);
+    b->n = 0;
     for (unsigned i = 0; i < p->n_peers; i++) {
         const struct policy_peer *q = &p->peers[i];
-        if (takes_part(q) && stays_rather(p, q))
-            bins[n++] = (struct bin){i,
-                                     expected(&q->load),
-                                     q->load.spread_pct * q->load.spread_pct,
-                                     q->load.demand_pct,
-                                     q->load.free_kb,
-                                     q->load.arrivals};
+        if (!takes_part(q))
+            continue;
+        add(&all, &q->load);
+        if (stays_rather(p, q))
+            b->bin[b->n++] = (struct bin){.peer = q,
+                                          .size = q->load.capacity_pct,
+                                          .pct = expected(&q->load),
+                                          .spread2 = variance(&q->load),
+                                          .now_pct = q->load.demand_pct,
+                                          .free_kb = q->load.free_kb,
+                                          .arrivals = q->load.arrivals};
     }
-    return n;
+    sort_bins(b);
+    spare = count_remaining(b, &all);
+    light = all.hosts - 1 - b->n <= all.hosts / LIGHTEST;
+    if (!light && !p->emptying)
+        b->n = spare ? b->remain : 0;
 }
 
 /* Is there room for the guest? The host may not be full on average, and must stay some standard
  * deviations below its capacity. */
-static bool fits(struct policy *p, const struct guest_state *g, const struct policy_needs *needs,
-                 const struct bin *b)
+static bool fits(struct policy *p, vi_time now, const struct guest_state *g,
+                 const struct policy_needs *needs, const struct bin *b)
 {
-    const struct policy_peer *q = &p->peers[b->peer];
+    const struct policy_peer *q = b->peer;
     double cap = q->load.capacity_pct, mean = b->pct + g->lasting_pct;
     if (b->free_kb < needs->kb || b->now_pct + needs->pct > cap || mean > FULL * cap ||
         mean + SPREADS * sqrt(b->spread2 + g->lasting_var) > cap)
         return false;
-    if (g->came_at && vi_id_equal(&g->came_from, &q->id))
-        return false;
-    return !policy_ruled_out(p, g, &q->id) && !policy_io_unfit(p, g, &q->load, "");
+    return !policy_would_return(p, now, g, &q->id) && !policy_ruled_out(p, g, &q->id) &&
+           !policy_io_unfit(p, g, &q->load, "");
 }
 
-static bool better(const struct policy *p, const struct bin *a, const struct bin *b)
+/* Returns the fullest of the largest hosts that have room, or NULL. */
+static struct bin *best_fit(struct policy *p, vi_time now, const struct guest_state *g,
+                            const struct policy_needs *needs, struct bins *b)
 {
-    const struct policy_load *x = &p->peers[a->peer].load, *y = &p->peers[b->peer].load;
-    int larger = by_capacity(x, y);
-    return larger ? larger > 0 : a->pct / x->capacity_pct > b->pct / y->capacity_pct;
+    for (unsigned i = 0; i < b->n; i++)
+        if (fits(p, now, g, needs, &b->bin[i]))
+            return &b->bin[i];
+    return NULL;
 }
 
-/* Returns the fullest of the largest hosts that have room, or -1. `arriving`: the guest must be
- * able to come at once. */
-static int best_fit(struct policy *p, const struct guest_state *g, const struct policy_needs *needs,
-                    const struct bin *bins, unsigned n, bool arriving)
+/* Returns where the guest goes now, or NULL if it must wait. All spare hosts see the same best fit,
+ * so each draws from as many of the best as there are spare hosts. A guest rather waits for a host
+ * that remains than goes to another one. */
+static struct bin *destination(struct policy *p, vi_time now, const struct guest_state *g,
+                               const struct policy_needs *needs, struct bins *b)
 {
-    int best = -1;
-    for (unsigned i = 0; i < n; i++) {
-        if ((arriving && bins[i].arrivals >= p->cfg.arrivals_max) || !fits(p, g, needs, &bins[i]))
+    struct bin *drawn = NULL;
+    unsigned with_room = 0, ready = 0;
+    for (unsigned i = 0; i < b->n && ready < b->spare_hosts && (i < b->remain || !with_room); i++) {
+        if (!fits(p, now, g, needs, &b->bin[i]))
             continue;
-        if (best < 0 || better(p, &bins[i], &bins[best]))
-            best = (int)i;
+        with_room++;
+        if (b->bin[i].arrivals < p->cfg.arrivals_max && vi_rng_below(p->rng, ++ready) == 0)
+            drawn = &b->bin[i];
     }
-    return best;
+    return drawn;
 }
 
 static void put(struct bin *b, const struct guest_state *g, const struct policy_needs *needs)
@@ -155,37 +270,35 @@ static unsigned in_order(struct policy *p, struct guest_state **out)
 }
 
 /* May all guests leave, and would all find room now? */
-static bool all_fit(struct policy *p, vi_time now, struct guest_state **guests, unsigned n)
+static bool all_fit(struct policy *p, vi_time now, struct guest_state **guests, unsigned n,
+                    struct bins *bins)
 {
-    struct bin bins[POLICY_PEERS];
-    unsigned n_bins = bins_of(p, bins);
     for (unsigned i = 0; i < n; i++) {
         struct policy_needs needs;
-        int to;
+        struct bin *to;
         if (guests[i]->awaited || !guests[i]->in.running || policy_rather_stays(p, now, guests[i]))
             return false;
         policy_needs_of(guests[i], &needs);
-        to = best_fit(p, guests[i], &needs, bins, n_bins, false);
-        if (to < 0)
+        to = best_fit(p, now, guests[i], &needs, bins);
+        if (!to)
             return false;
-        put(&bins[to], guests[i], &needs);
+        put(to, guests[i], &needs);
     }
     return true;
 }
 
-/* Is it this host's turn? Only a few hosts are lighter, and chance decides. */
-static bool turn(struct policy *p, vi_time now)
+/* Does this host begin to empty itself now? */
+static bool begins(struct policy *p, vi_time now, struct guest_state **guests, unsigned n)
 {
-    unsigned in_use = 1, lighter = 0;
-    if (vi_rng_below(p->rng, CHANCE))
+    struct bins bins;
+    if (now < p->pack_again || vi_rng_below(p->rng, CHANCE))
         return false;
-    policy_look(p, now, POLICY_PEERS);
-    for (unsigned i = 0; i < p->n_peers; i++)
-        if (takes_part(&p->peers[i])) {
-            in_use++;
-            lighter += !stays_rather(p, &p->peers[i]);
-        }
-    return lighter <= in_use / LIGHTEST;
+    bins_of(p, now, &bins);
+    if (!all_fit(p, now, guests, n, &bins)) {
+        p->pack_again = now + RETRY;
+        return false;
+    }
+    return bins.spare_hosts == 1 || vi_rng_unit(p->rng) * bins.spare_guests < INFLOW * bins.remain;
 }
 
 static bool leave(struct policy *p, vi_time now, struct guest_state *g, struct bin *to,
@@ -205,7 +318,7 @@ static bool leave(struct policy *p, vi_time now, struct guest_state *g, struct b
         return false;
     fx->guest = g->in.uuid;
     fx->domid = g->in.domid;
-    fx->peer = p->peers[to->peer].id;
+    fx->peer = to->peer->id;
     fx->needs = *needs;
     g->going_to = fx->peer;
     g->in.frozen = true;
@@ -214,22 +327,23 @@ static bool leave(struct policy *p, vi_time now, struct guest_state *g, struct b
 
 static void go_on(struct policy *p, vi_time now, struct guest_state **guests, unsigned n)
 {
-    struct bin bins[POLICY_PEERS];
-    unsigned n_bins = bins_of(p, bins), leaving = 0;
+    struct bins bins;
+    unsigned leaving = 0;
+    bins_of(p, now, &bins);
     for (unsigned i = 0; i < n; i++)
         leaving += guests[i]->in.frozen;
     if (leaving)
         p->pack_progress = now;
     for (unsigned i = 0; i < n && leaving < AT_ONCE; i++) {
         struct policy_needs needs;
-        int to;
+        struct bin *to;
         if (guests[i]->awaited || !guests[i]->in.running || policy_rather_stays(p, now, guests[i]))
             continue;
         policy_needs_of(guests[i], &needs);
-        to = best_fit(p, guests[i], &needs, bins, n_bins, true);
-        if (to < 0 || !leave(p, now, guests[i], &bins[to], &needs))
+        to = destination(p, now, guests[i], &needs, &bins);
+        if (!to || !leave(p, now, guests[i], to, &needs))
             continue;
-        put(&bins[to], guests[i], &needs);
+        put(to, guests[i], &needs);
         p->pack_progress = now;
         leaving++;
     }
@@ -243,20 +357,15 @@ void policy_consider_pack(struct policy *p, vi_time now)
 {
     struct guest_state *guests[POLICY_GUESTS];
     unsigned n = in_order(p, guests);
-    if (!n || !p->load.lasting_known || p->load.arrivals) {
+    if (!n || p->forecast_seen < p->cfg.forecast_after / EARLIER || p->load.arrivals) {
         p->emptying = false;
         return;
     }
     if (!p->emptying) {
-        if (now < p->pack_again || !turn(p, now))
+        if (!begins(p, now, guests, n))
             return;
-        if (!all_fit(p, now, guests, n)) {
-            p->pack_again = now + RETRY;
-            return;
-        }
         p->emptying = true;
         p->pack_progress = now;
     }
-    policy_look(p, now, POLICY_PEERS);
     go_on(p, now, guests, n);
 }

@@ -272,8 +272,10 @@ static void take_snapshot(struct policy *p, vi_time now, const struct policy_eve
     }
     for (unsigned i = 0; i < p->top; i++)
         if (p->guests[i].used && !p->guests[i].seen &&
-            !(p->guests[i].awaited && now - p->guests[i].came_at < AWAITED_FOR))
+            !(p->guests[i].awaited && now - p->guests[i].came_at < AWAITED_FOR)) {
+            policy_history_keep(p, &p->guests[i]);
             memset(&p->guests[i], 0, sizeof p->guests[i]);
+        }
 }
 
 /* Guests that have come since the last full evaluation are measured for the first time. */
@@ -358,7 +360,7 @@ static void left(struct policy *p, const struct vi_id *guest)
         return;
     g->in.running = false; /* so that nothing considers it any more */
     p->load.demand_pct -= fmin(p->load.demand_pct, g->demand_pct);
-    p->load.lasting_pct -= fmin(p->load.lasting_pct, g->lasting_pct);
+    policy_forecast_sum(p);
     p->level_pct -= fmin(p->level_pct, policy_level(g->demand_pct, p->cfg.range_high));
     p->load.charged_kb -= p->load.charged_kb < kb ? p->load.charged_kb : kb;
     p->load.free_kb += kb;
@@ -369,7 +371,6 @@ static void left(struct policy *p, const struct vi_id *guest)
 static void came(struct policy *p, const struct policy_needs *n)
 {
     p->load.demand_pct += n->pct;
-    p->load.lasting_pct += n->pct;
     p->level_pct += policy_level(n->pct, p->cfg.range_high);
     p->load.charged_kb += n->kb;
     if (p->snapshot_reserved_kb >= n->kb)
@@ -392,7 +393,8 @@ static void arrived(struct policy *p, vi_time now, const struct policy_event *ev
         g->demand_pct = ev->needs.pct;
     }
     g->came_at = now;
-    g->came_from = ev->peer;
+    policy_history_came(g, now, &ev->peer);
+    policy_forecast_sum(p);
 }
 
 void policy_step(struct policy *p, vi_time now, const struct policy_event *ev)
@@ -533,6 +535,7 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
                          ? l.free_kb
                          : reserved_kb - p->snapshot_reserved_kb;
     l.demand_pct += reserved_pct;
+    l.lasting_pct += reserved_pct;
     l.arrivals = arrivals;
     n = policy_summary_encode(&l, summary, sizeof summary);
     if (n < 0)
@@ -560,6 +563,8 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
     v->fresh_report = g->report_good;
     v->used_pct = g->used_pct;
     v->demand_pct = g->demand_pct;
+    v->forecast_pct = g->lasting_pct;
+    v->watched = g->history.demand.seen;
     v->entitlement_pct = g->entitlement;
     v->cpu_utilisation = g->entitlement > 0 ? g->demand_pct / g->entitlement : 0;
     v->used_kb = g->used_kb;

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """placement = pack on real peers: guests gather on few hosts, the empty ones say that they can be switched off; load brings one back
 into use, and nobody goes to and fro."""
+import time
+
 from harness import main, test
 from lab import Lab, wait_for
 
@@ -85,6 +87,24 @@ def spread_by_load():
     wait_for("the move is in the history", lambda: moved() > before, 60)
     wait_for("nothing is short", lambda: not any(g["short_of"] != "-" for h in lab.hosts for g in h.json("explain", f"host:{h.name}")["guests"]), 120)
     wait_for("one host less is empty", lambda: len(empty_ones()) < 2, 60)
+
+
+@test
+def history_follows():
+    """a guest's new host knows it for longer than it has had it"""
+    def watched(h):
+        return next((g.get("watched_s", 0) for g in h.json("guests") if g["name"] == "g1"), 0)
+
+    for h in lab.hosts:
+        h.violin("mode", "observe")
+    wait_for("no guest is on its way", lambda: where() and all(g["state"] == "running" for h in lab.hosts for g in h.json("guests")), 120)
+    source = lab.where("g1")[0]
+    to = min((h for h in lab.hosts if h is not source), key=lambda h: len(h.json("guests")))
+    source.sim("load g1 cpu=1")
+    wait_for("its host has watched it", lambda: watched(source) > 20, 120)
+    source.violin("migrate", "--force", "g1", to.name)
+    came = time.monotonic()
+    wait_for("its history has come", lambda: watched(to) > time.monotonic() - came + 5, 60)
 
 
 if __name__ == "__main__":

@@ -232,6 +232,7 @@ static int answer_call(void *arg, const struct vi_id *from, unsigned method, con
 
     switch (method) {
     case CALL_LOAD: return vn_policy_probed(h, from, body, len, out);
+    case CALL_HISTORY: return policy_history_tell(h->policy, vn_now(h), body, len, out);
     case CALL_MOVES: return vn_rules_moves(h, from, body, len, out);
     case CALL_DECLARE: vn_declared(h, from); return 0;
     case CALL_REDIRECT: vn_redirected(h, body, len); return 0;

@@ -148,6 +148,65 @@ static void test_fresh_forecast_decides(void **unused)
     assert_int_equal(h.t.moves, 0);
 }
 
+/* Half of the guests are high while the others are low, so their total never changes. */
+static double spread_after_turns(unsigned evaluations)
+{
+    for (unsigned k = 0; k < evaluations; k++) {
+        for (unsigned i = 0; i < h.s.n_guests; i++)
+            h.pct[i] = (k + i) % 2 ? 15 : 5;
+        ph_evaluate(&h);
+    }
+    return policy_own_load(h.p)->spread_pct;
+}
+
+static void test_spread_is_the_guests_own_and_wider_at_first(void **unused)
+{
+    double early = spread_after_turns(120), late = spread_after_turns(3000);
+    (void)unused;
+    assert_true(late > 4 * 5 && early > late * 1.1);
+}
+
+static void test_remembers_for_hours(void **unused)
+{
+    (void)unused;
+    swing(5, 15, 2160);
+    swing(10, 10, 1440);
+    assert_true(policy_own_load(h.p)->spread_pct > 50); /* 80 two hours ago */
+}
+
+static void test_ended_work_moves_nobody_and_is_forgotten(void **unused)
+{
+    (void)unused;
+    ph_peer(&h, 12000, 0);
+    swing(24, 24, 1440);
+    swing(1, 1, 370);
+    assert_int_equal(h.t.probes, 0);
+    assert_true(policy_own_load(h.p)->lasting_pct < 17 && policy_own_load(h.p)->spread_pct < 1);
+}
+
+/* Guest 1 is idle every other minute, and then costs least. Guest 0 is the greater risk. */
+static void test_precaution_takes_the_cause_to_the_safest_host(void **unused)
+{
+    (void)unused;
+    for (unsigned i = 0; i < 30; i++) {
+        struct policy_load *l = &h.peer[ph_peer(&h, 12000, 100)].load;
+        l->lasting_known = true;
+        l->lasting_pct = i == 17 ? 50 : 100;
+        l->spread_pct = 20;
+    }
+    for (unsigned i = 0; i < h.s.n_guests; i++) {
+        h.guest[i].current_kb = h.guest[i].target_kb = h.guest[i].max_kb = 900 * PH_MIB;
+        h.used_kb[i] = 500 * PH_MIB;
+    }
+    for (unsigned k = 0; k < 600 && !h.t.probes; k++) {
+        h.pct[0] = k / 6 % 2 ? 80 : 50;
+        h.pct[1] = k / 12 % 2 ? 20 : 0;
+        ph_evaluate(&h);
+    }
+    assert_true(ph_probed(&h, 17));
+    assert_true(vi_id_equal(&h.t.probe[0].guest, &h.guest[0].uuid));
+}
+
 /* ---- the summary ---- */
 
 static void test_summary_both_ways(void **unused)
@@ -207,6 +266,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_steady_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_target_full_before_long, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_fresh_forecast_decides, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_spread_is_the_guests_own_and_wider_at_first, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_remembers_for_hours, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_ended_work_moves_nobody_and_is_forgotten, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_precaution_takes_the_cause_to_the_safest_host, set_up,
+                                        tear_down),
         cmocka_unit_test(test_summary_both_ways),
         cmocka_unit_test(test_summary_of_later),
     };

@@ -63,7 +63,7 @@ static void test_to_the_fullest_that_fits(void **unused)
     assert_true(vi_id_equal(&h.t.move.peer, &h.peer[to].id));
     assert_non_null(
         strstr(h.t.decision[POLICY_MOVE].text, "so that this host can be switched off"));
-    assert_true(h.now > VI_HOUR + 10 * VI_MIN); /* not before it knows itself */
+    assert_in_range(h.now - VI_HOUR, 2 * VI_MIN, 5 * VI_MIN);
     (void)full;
     (void)light;
 }
@@ -185,6 +185,53 @@ static void test_goes_on(void **unused)
     assert_true(l.packs && l.guests == 0);
 }
 
+/* A host that will be emptied itself gets nobody, even while the one that remains is busy. */
+static void test_waits_for_the_host_that_remains(void **unused)
+{
+    unsigned remains = host(150, 16000);
+    (void)unused;
+    host(50, 16000);
+    h.peer[remains].load.arrivals = h.cfg.arrivals_max;
+    nobody_leaves();
+    h.peer[remains].load.arrivals = 0;
+    half_an_hour();
+    assert_int_equal(h.t.moves, 2);
+    assert_true(vi_id_equal(&h.t.move.peer, &h.peer[remains].id));
+}
+
+/* Its guests would fit on the fuller host, but those of the lighter ones need this host. */
+static void test_remains_for_lighter_hosts(void **unused)
+{
+    (void)unused;
+    host(200, 16000);
+    for (unsigned i = 0; i < 6; i++)
+        host(30, 16000);
+    nobody_leaves();
+    h.n_peers = 2; /* now it is spare, and needn't wait until it is the lightest */
+    half_an_hour();
+    assert_int_equal(h.t.moves, 2);
+}
+
+static void test_remains_for_their_memory(void **unused)
+{
+    (void)unused;
+    host(200, 2000);
+    h.peer[host(30, 8000)].load.charged_kb = 8000 * PH_MIB;
+    nobody_leaves();
+}
+
+static void test_returns_only_after_a_while(void **unused)
+{
+    unsigned from = host(200, 9000);
+    (void)unused;
+    ph_open(&h);
+    ph_arrived(&h, a, from);
+    ph_run(&h, 355);
+    assert_int_equal(h.t.moves, 0);
+    half_an_hour();
+    assert_int_equal(h.t.moves, 2);
+}
+
 /* The balance rule comes to an empty host last. */
 static void test_empty_last(void **unused)
 {
@@ -220,6 +267,10 @@ int main(void)
         T(test_unfit_members),
         T(test_observing),
         T(test_goes_on),
+        T(test_waits_for_the_host_that_remains),
+        T(test_remains_for_lighter_hosts),
+        T(test_remains_for_their_memory),
+        T(test_returns_only_after_a_while),
         T(test_empty_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
