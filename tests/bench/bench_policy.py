@@ -15,7 +15,8 @@ QUICK = os.environ.get("QUICK") == "1"
 SEEDS = int(os.environ.get("SEEDS", "1" if QUICK else "3"))
 SIM = os.path.join(ROOT, "build", "violin-sim")
 LIMIT = 8 << 20  # bytes of a day, as violin-sim's own
-SYSTEMS = ("static", "orchestra", "greedy-central", "violin")
+PLANNERS = {"knows only the past, central": "knows-past", "knows the whole day": "knows-day"}  # row: violin-sim's name
+SYSTEMS = ("static", "orchestra", "greedy-central", *PLANNERS, "violin")
 UNITS = {"overload_pct": "%", "unserved_pct": "%", "moves_per_guest_day": "1/day", "returns": "moves"}
 report = Report("policy")
 pool = concurrent.futures.ThreadPoolExecutor(min(2, os.cpu_count() or 1))
@@ -42,8 +43,8 @@ def days():
 
 def simulate(day, system, options, seed):
     name, text, made = day
-    command = ["nice", "-n", "5", SIM, "trace", *(["-"] if text else []), "--system", system, *map(str, options),
-               "--seed", str(seed if text else made)]
+    command = ["nice", "-n", "5", SIM, "trace", *(["-"] if text else []), "--system", PLANNERS.get(system, system),
+               *map(str, options), "--seed", str(seed if text else made)]
     p = subprocess.run(command, input=text, capture_output=True)
     if p.returncode:
         raise SystemExit(f"{name}, {system}: {p.stderr.decode().strip()}")
@@ -73,7 +74,7 @@ def mean_case(found, mean):
 # Beloglazov and Buyya's local regression with minimum migration time on 3 March 2011, as published
 LR_MMT = {"migrations": 27859, "energy_kwh": 163.5, "slatah_pct": 5.86}
 PACK_UNITS = {"migrations": "moves", "energy_kwh": "kWh", "slatah_pct": "%", "pdm_pct": "%", "hosts_on_mean": "hosts",
-              "returns": "moves"}
+              "unserved_pct": "%", "returns": "moves", "refused": "moves", "emptied": "hosts", "emptied_after_filling": "hosts"}
 
 
 def pack_case(found):
@@ -88,14 +89,18 @@ def pack_case(found):
     return day[0]
 
 
-def pack_aims(day):
-    aim = {"migrations": 5709, "energy_kwh": LR_MMT["energy_kwh"], "slatah_pct": LR_MMT["slatah_pct"]}
+# The most that violin should need; for balancing in the mean of all days.
+AIMS = {"mean-0.50": {"moves_per_guest_day": 0.018, "overload_pct": 0.045, "returns": 0},
+        "mean-0.60": {"moves_per_guest_day": 0.055, "overload_pct": 0.14, "returns": 0},
+        "pack-800": {"migrations": 5709, "energy_kwh": 148, "slatah_pct": 2.4, "unserved_pct": 1.05, "returns": 0}}
+
+
+def fixed_aims(case, played):
     text = []
-    for metric, most in aim.items():
-        is_ = value("pack-800", "violin", metric)
+    for metric, most in AIMS[case].items():
+        is_ = value(case, "violin", metric)
         text.append(f"{metric} {is_:g} (aim {most:g}): " + ("met" if is_ <= most else f"missed by {is_ - most:g}"))
-    other = "" if "20110303" in day else " (not the day of the published figures)"
-    print(f"pack-800, {day}{other}: " + "; ".join(text))
+    print(f"{case}, {played}: " + "; ".join(text))
 
 
 def value(case, system, metric):
@@ -103,7 +108,7 @@ def value(case, system, metric):
 
 
 def aims(case, part):
-    """How far violin is from the aim, in the case and on each day."""
+    """How far violin is from its aim beside Xen Orchestra's rules, in the case and on each day."""
     for c in sorted({r["case"] for r in report.rows if r["case"].split()[0] == case}):
         over, limit = value(c, "violin", "overload_pct"), value(c, "orchestra", "overload_pct") + 0.05
         moves, most = value(c, "violin", "moves_per_guest_day"), value(c, "orchestra", "moves_per_guest_day") / part
@@ -127,19 +132,23 @@ def main():
             "returns": "moves to a host that the guest left less than 30 minutes before",
             "mean-0.50, mean-0.60": "hosts of 4 CPUs, guests of one, as many hosts as make that mean utilisation, guests dealt round "
                                     "robin in the order of names, 1 GiB each; the case without a day is the mean of all days",
-            "pack-800": "800 hosts and the guests' sizes of CloudSim's PlanetLab setting (tests/sim/trace/trace.cloudsim.c), the first places by full "
+            "pack-800": "800 hosts and the guests' sizes of CloudSim's PlanetLab setting (tests/sim/trace/cloudsim.c), the first places by full "
                         "size; from then on memory is no limit, as there; slatah_pct: share of the time of hosts that are on with more "
                         "demand than capacity; energy: SPECpower, none for a host without guests",
             "pdm_pct": "a tenth of what a guest wants while its memory is sent at half of 1 Gb/s, as CloudSim charges, of all demand",
             "orchestra, greedy-central": "central, once a step, moves free and at once",
+            "knows only the past, central; knows the whole day": "greedy planners (tests/sim/trace/planners.c), once a step, moves at once",
+            "refused": "moves that the destination did not accept, because others had come first",
+            "emptied, emptied_after_filling": "how often a host became empty; how often it was one to which a guest had moved",
             "violin": "the policy cores with their defaults, an evaluation every 5 s, summaries as old as gossip makes them, moves at 50 MiB/s"}}
     cases = [(mean_case(found, 0.50), 4), (mean_case(found, 0.60), 10)]
     packed = None if QUICK else pack_case(found)
     report.write()
     for case, part in cases:
         aims(case, part)
+        fixed_aims(case, "mean of all days")
     if packed:
-        pack_aims(packed)
+        fixed_aims("pack-800", packed + ("" if "20110303" in packed else " (not the day of the published figures)"))
 
 
 main()

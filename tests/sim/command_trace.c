@@ -98,6 +98,9 @@ static void show(const struct tw *w, bool pack)
            (unsigned long long)y->returns, (unsigned long long)y->to_overload);
     if (!pack)
         return;
+    printf("refused %llu\nemptied %llu\nemptied_after_filling %llu\n",
+           (unsigned long long)y->refused, (unsigned long long)y->emptied,
+           (unsigned long long)y->refilled);
     printf("energy_kwh %.6g\n", y->joules / 3.6e6);
     printf("slatah_pct %.6g\n", y->active_s > 0 ? 100 * y->violated_s / y->active_s : 0);
     printf("pdm_pct %.6g\n", y->wanted_s > 0 ? 100 * y->degraded_s / y->wanted_s : 0);

@@ -8,6 +8,8 @@ const struct ts_system ts_systems[] = {
     {"static", "nobody moves", ts_static},
     {"orchestra", "Xen Orchestra's balancer, performance plan", ts_orchestra},
     {"greedy-central", "sees all at once; from the fullest to the emptiest host", ts_greedy},
+    {"knows-past", "knows only the past, central", ts_knows_past},
+    {"knows-day", "knows the whole day", ts_knows_day},
     {"violin", "the policy cores, one a host", ts_violin},
     {NULL, NULL, NULL}};
 

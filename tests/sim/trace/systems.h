@@ -20,6 +20,8 @@ extern const struct ts_system ts_systems[]; /* the last has no name */
 bool ts_static(struct tw *w, const struct ts_config *c);
 bool ts_orchestra(struct tw *w, const struct ts_config *c);
 bool ts_greedy(struct tw *w, const struct ts_config *c);
+bool ts_knows_past(struct tw *w, const struct ts_config *c);
+bool ts_knows_day(struct tw *w, const struct ts_config *c);
 bool ts_violin(struct tw *w, const struct ts_config *c);
 
 #endif

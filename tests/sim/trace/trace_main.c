@@ -51,11 +51,13 @@ static double overload(const struct tw_tally *y)
 /* more: by how much Violin's overload is above Orchestra's. */
 static void one(uint64_t seed, double mean, double *more)
 {
-    struct tw_tally idle, xo, violin, again;
+    struct tw_tally idle, xo, violin, again, past, day;
     struct trace t;
     bool ok = trace_generate(&t, GUESTS, seed) && play(&t, mean, seed, ts_static, &idle) &&
               play(&t, mean, seed, ts_orchestra, &xo) && play(&t, mean, seed, ts_violin, &violin) &&
-              play(&t, mean, seed, ts_violin, &again);
+              play(&t, mean, seed, ts_violin, &again) &&
+              play(&t, mean, seed, ts_knows_past, &past) &&
+              play(&t, mean, seed, ts_knows_day, &day);
 
     trace_free(&t);
     check(seed, mean, ok, "it can't be played");
@@ -70,6 +72,8 @@ static void one(uint64_t seed, double mean, double *more)
     check(seed, mean, violin.overloaded * 2 <= idle.overloaded,
           "violin is little better than nothing");
     check(seed, mean, violin.moves < xo.moves, "violin needs more moves");
+    check(seed, mean, past.overloaded < idle.overloaded && day.overloaded <= past.overloaded,
+          "a planner that knows more does no better");
     check(seed, mean, violin.returns == 0, "violin sends a guest back");
     check(seed, mean, !memcmp(&violin, &again, sizeof again), "the same seed makes another run");
 }

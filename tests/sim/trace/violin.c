@@ -48,6 +48,7 @@ struct guest {
     vi_time until;
     struct policy_needs needs;
     uint32_t domid;
+    char name[20];
 };
 
 struct violin {
@@ -161,7 +162,7 @@ static void one_guest(struct violin *v, unsigned guest, struct policy_guest *in)
     memset(in, 0, sizeof *in);
     in->uuid = id_of('g', guest);
     in->env = id_of('e', guest);
-    snprintf(in->name, sizeof in->name, "guest-%u", guest);
+    memcpy(in->name, g->name, sizeof g->name);
     in->domid = g->domid;
     in->vcpus = is->scale > 1 ? (uint32_t)ceil(is->scale) : 1;
     in->weight = g->weight;
@@ -207,6 +208,7 @@ static void begin_move(struct violin *v, unsigned source, const struct policy_ef
     policy_promised(d->p, v->w->now, &from, &kb, &pct);
     ev.err = policy_can_take(d->p, &fx->needs, kb, pct, d->arrivals, why, sizeof why);
     if (ev.err) {
+        v->w->tally.refused++;
         policy_step(v->host[source].p, v->w->now, &ev);
         return;
     }
@@ -218,6 +220,17 @@ static void begin_move(struct violin *v, unsigned source, const struct policy_ef
     d->reserved_pct += fx->needs.pct;
     d->arrivals++;
     v->moving[v->n_moving++] = guest;
+}
+
+static void hand_history_over(struct violin *v, unsigned guest, unsigned from, unsigned to)
+{
+    struct vi_id uuid = id_of('g', guest), source = id_of('p', from);
+    uint8_t question[POLICY_HISTORY], told[POLICY_HISTORY];
+    int n = policy_history_ask(&uuid, question);
+
+    n = policy_history_tell(v->host[from].p, v->w->now, question, (size_t)n, told);
+    if (n > 0)
+        (void)policy_history_heard(v->host[to].p, v->w->now, &uuid, &source, told, (size_t)n);
 }
 
 static void end_move(struct violin *v, unsigned guest)
@@ -244,6 +257,7 @@ static void end_move(struct violin *v, unsigned guest)
     ev.peer = id_of('p', from);
     ev.needs = g->needs;
     policy_step(d->p, v->w->now, &ev);
+    hand_history_over(v, guest, from, to);
     ev.kind = POLICY_EV_MOVED;
     ev.peer = id_of('p', to);
     policy_step(v->host[from].p, v->w->now, &ev);
@@ -359,6 +373,7 @@ static bool open_all(struct violin *v, struct tw *w, const struct ts_config *c)
         v->guest[g].to = TW_NOWHERE;
         v->guest[g].weight = 256;
         v->guest[g].domid = 1;
+        snprintf(v->guest[g].name, sizeof v->guest[g].name, "guest-%u", g);
     }
     return v->host && v->guest && v->moving;
 }

@@ -95,25 +95,35 @@ static void take_away(struct tw *w, unsigned guest)
         h->demand += w->guest[h->guest[k]].demand;
 }
 
+bool tw_would_return(const struct tw *w, unsigned guest, unsigned to)
+{
+    const struct tw_guest *g = &w->guest[guest];
+
+    for (unsigned k = 0; k < g->n_left && k < TW_LEFT; k++)
+        if (g->left[k].host == to && w->now - g->left[k].at < TW_RETURN)
+            return true;
+    return false;
+}
+
 void tw_move(struct tw *w, unsigned guest, unsigned to)
 {
     struct tw_guest *g = &w->guest[guest];
-    unsigned kept = g->n_left < TW_LEFT ? g->n_left : TW_LEFT;
 
     if (g->host == to)
         return;
     tw_settle(w, g->host);
     tw_settle(w, to);
     w->tally.moves++;
-    for (unsigned k = 0; k < kept; k++)
-        if (g->left[k].host == to && w->now - g->left[k].at < TW_RETURN) {
-            w->tally.returns++;
-            break;
-        }
+    w->tally.returns += tw_would_return(w, guest, to);
     g->left[g->n_left % TW_LEFT].host = g->host;
     g->left[g->n_left++ % TW_LEFT].at = w->now;
     g->moved_at = w->now;
     take_away(w, guest);
+    if (w->host[g->host].n == 0) {
+        w->tally.emptied++;
+        w->tally.refilled += w->host[g->host].got_guest;
+    }
+    w->host[to].got_guest = true;
     tw_place(w, guest, to);
     w->came[to] = true;
 }

@@ -28,6 +28,7 @@ struct tw_host {
     double
         past[TW_HISTORY]; /* demand at the latest steps, at most the capacity; the latest first */
     vi_time settled;
+    bool got_guest; /* by a move */
 };
 
 struct tw_guest {
@@ -48,7 +49,9 @@ struct tw_tally {
     double demanded, unserved;            /* at steps */
     uint64_t moves, returns, to_overload; /* to_overload: the destination was overloaded at the next
                                              step, though it wasn't before */
-    double joules, active_s, violated_s;  /* violated: active with more demand than capacity */
+    uint64_t refused;                     /* moves that the destination did not accept */
+    uint64_t emptied, refilled; /* hosts that became empty; those of them that had got a guest */
+    double joules, active_s, violated_s; /* violated: active with more demand than capacity */
     double wanted_s,
         degraded_s; /* CPU seconds; degraded: what moves cost their guests, as CloudSim charges */
 };
@@ -80,6 +83,8 @@ void tw_begin_step(struct tw *w, unsigned step);
 /* Brings the integrals up to now. */
 void tw_settle(struct tw *w, unsigned host);
 void tw_settle_all(struct tw *w);
+/* Has the guest left that host within TW_RETURN? */
+bool tw_would_return(const struct tw *w, unsigned guest, unsigned to);
 /* A guest is there now, and a move is counted. */
 void tw_move(struct tw *w, unsigned guest, unsigned to);
 /* Where it is to begin. */
