@@ -1,20 +1,5 @@
 /* Decides which guest should leave, and where to, when the host can't give its guests what they
- * need.
- *
- * A migration must gain more than it costs, both in CPU seconds (one second of a whole CPU).
- *
- * Gain: what is unserved here and would be served there, over the horizon. It is computed from this
- * moment, or from the forecast (forecast.c). So a host is relieved before it is
- * full, and a host that is only full for a moment doesn't send away a guest that isn't the cause. A
- * guest that is short of memory loses the part of its work by which it is above its range. What the
- * destination will leave unserved with the guest is subtracted.
- *
- * Cost: the seconds of the transfer × what the guest does meanwhile at half speed, and a pause of a
- * second. A precaution is priced as if the guest were busy, and has more time to pay.
- *
- * Disks that migrate with a guest take time, in which nothing is gained. So guests without disks go
- * first. A guest whose disks would take longer than the horizon only goes because of an order or a
- * rule. */
+ * need. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -22,19 +7,14 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
+#include "policy/host/payoff.h"
 
 #define PROBE_TIME (5 * VI_SEC)
 #define BACK_OFF   (20 * VI_SEC)
 /* a guest for which no host has room is left out for this long, so that others are tried */
-#define NO_PLACE (20 * VI_SEC)
-#define PAUSE_S  1.0
-/* The part of its CPU that a guest loses whose time stamp counter is emulated. xen-tscmode(7) says
- * less than 0.3 % for 10,000 readings a second; some programs read it more often. */
-#define SLOW_CLOCK   0.01
+#define NO_PLACE     (20 * VI_SEC)
 #define LOOK_AT      64 /* random hosts that are considered first */
 #define LEAVING_MOST 3  /* at the same time, if a shortage can't wait */
-/* A precaution has this many horizons to pay, because a forecast holds longer than a shortage. */
-#define PRECAUTION_HORIZONS 6
 /* A host that uses less than this part of its CPU takes no precaution: its work may have ended. */
 #define QUIET 0.5
 /* What a destination will leave unserved counts for this long, in seconds. A host that is made too
@@ -80,19 +60,12 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
     return policy_budget_refuses(p, now, &g->in.env);
 }
 
-/* Returns how long its memory and its disks will take. Disks count in full, because only a host
- * that is asked for room tells whether it has old copies. */
-static double seconds_of(const struct policy *p, const struct guest_state *g)
-{
-    return (double)(g->in.current_kb + g->in.disk_kb) / p->cfg.bandwidth_kbps;
-}
-
 const char *policy_rather_stays(struct policy *p, vi_time now, const struct guest_state *g)
 {
     const char *why = policy_stays(p, now, g);
     if (!why && g->in.has_standby)
         why = "it is protected, and its disks would have no standby copy while it migrates";
-    if (!why && g->in.disk_kb && seconds_of(p, g) > (double)p->cfg.horizon / 1e6)
+    if (!why && g->in.disk_kb && payoff_seconds(p, g) > (double)p->cfg.horizon / 1e6)
         why = "copying its disks would take longer than a move may take to pay off";
     return why;
 }
@@ -120,118 +93,6 @@ int policy_needs(const struct policy *p, const struct vi_id *guest, struct polic
     return 0;
 }
 
-/* ---- what a move gains and costs ---- */
-
-static double unserved(double demand, double capacity)
-{
-    return demand > capacity ? demand - capacity : 0;
-}
-
-static double memory_loss(const struct policy *p, const struct guest_state *g)
-{
-    /* Memory that it was given since then doesn't change how short it was found to be. */
-    uint64_t had =
-        g->wanted_kb && g->wanted_kb / 2 < g->in.current_kb ? g->wanted_kb / 2 : g->in.current_kb;
-    double u = had ? (double)g->used_kb / (double)had : 0;
-    return g->short_kb && u > p->cfg.range_high
-               ? g->demand_pct * fmin(1.0, (u - p->cfg.range_high) / u)
-               : 0;
-}
-
-/* Returns the gain in CPU seconds if g goes to a host that serves it completely, from what is
- * wanted at this moment. */
-static double momentary_gain(const struct policy *p, const struct guest_state *g,
-                             const struct guest_state *hungry)
-{
-    double wanted = p->load.demand_pct - p->leaving_pct;
-    double before = unserved(wanted, policy_capacity(p));
-    double after = unserved(wanted - g->demand_pct, policy_capacity(p));
-    double pct = before - after + memory_loss(p, hungry ? hungry : g);
-    /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. */
-    if (hungry && hungry->in.current_kb &&
-        (double)hungry->used_kb > 0.9 * (double)hungry->in.current_kb)
-        pct += 100;
-    return pct / 100.0 * (double)p->cfg.horizon / 1e6;
-}
-
-/* The same from the forecast (forecast.c): how much less this host will leave unserved without the
- * guest, in CPU seconds per second. */
-static double lasting_relief(const struct policy *p, const struct guest_state *g)
-{
-    double mean = p->load.lasting_pct, spread = p->load.spread_pct,
-           left = spread * spread - g->lasting_var;
-    if (!p->load.lasting_known || g->history.demand.seen < p->cfg.forecast_after)
-        return 0;
-    left = sqrt(fmax(left, 0));
-    return (policy_unserved(mean, spread, policy_capacity(p)) -
-            policy_unserved(mean - g->lasting_pct, left, policy_capacity(p))) /
-           100.0;
-}
-
-/* Returns how much more the destination will leave unserved with the guest, in CPU seconds per
- * second. */
-static double lasting_loss(const struct policy_load *l, const struct guest_state *g)
-{
-    double mean = l->lasting_known ? l->lasting_pct : l->demand_pct;
-    double after = sqrt(l->spread_pct * l->spread_pct + g->lasting_var);
-    return (policy_unserved(mean + g->lasting_pct, after, l->capacity_pct) -
-            policy_unserved(mean, l->spread_pct, l->capacity_pct)) /
-           100.0;
-}
-
-/* Returns what the guest loses over the horizon if reading the time is slow there, in CPU
- * seconds. */
-static double clock_loss(const struct policy *p, const struct guest_state *g,
-                         const struct vi_id *host)
-{
-    bool slow = false;
-    if (p->cfg.unsuited)
-        (void)p->cfg.unsuited(p->cfg.peers_arg, &g->in.uuid, host, &slow);
-    return slow ? SLOW_CLOCK * g->demand_pct / 100 * (double)p->cfg.horizon / 1e6 : 0;
-}
-
-/* Returns the part of that time in which something is gained: not while its disks are copied. */
-static double gaining_part(const struct policy *p, const struct guest_state *g, double seconds)
-{
-    return fmax(0, 1 - (double)g->in.disk_kb / p->cfg.bandwidth_kbps / seconds);
-}
-
-static double gain_of(const struct policy *p, const struct guest_state *g,
-                      const struct guest_state *hungry)
-{
-    double gain = momentary_gain(p, g, hungry), seconds = (double)p->cfg.horizon / 1e6;
-    if (!hungry)
-        gain = fmax(gain, lasting_relief(p, g) * seconds);
-    return gain * gaining_part(p, g, seconds);
-}
-
-static double cost_at(const struct policy *p, const struct guest_state *g, double pct)
-{
-    return (seconds_of(p, g) * 0.5 + PAUSE_S) * (pct / 100.0 + 0.05);
-}
-
-static double cost_of(const struct policy *p, const struct guest_state *g)
-{
-    return cost_at(p, g, g->demand_pct);
-}
-
-static double precaution_seconds(const struct policy *p)
-{
-    return PRECAUTION_HORIZONS * (double)p->cfg.horizon / 1e6;
-}
-
-static double precaution_gain(const struct policy *p, const struct guest_state *g)
-{
-    return lasting_relief(p, g) * precaution_seconds(p) * gaining_part(p, g, precaution_seconds(p));
-}
-
-/* The guest counts as using a whole CPU at least. At the price of the moment, whichever guest is
- * idle would go for next to no gain, and the one that causes the risk would stay. */
-static double precaution_cost(const struct policy *p, const struct guest_state *g)
-{
-    return cost_at(p, g, fmax(100, fmax(g->demand_pct, g->lasting_pct)));
-}
-
 /* ---- which guest ---- */
 
 static struct guest_state *hungriest(struct policy *p)
@@ -245,14 +106,6 @@ static struct guest_state *hungriest(struct policy *p)
     return best;
 }
 
-/* Returns how much of what is unserved this guest's leaving would relieve. */
-static double relief(const struct policy *p, const struct guest_state *g)
-{
-    double wanted = p->load.demand_pct - p->leaving_pct;
-    return unserved(wanted, policy_capacity(p)) -
-           unserved(wanted - g->demand_pct, policy_capacity(p));
-}
-
 /* Returns how much a guest's leaving should relieve: everything that is unserved. If no single
  * guest is that large, it is what the largest relieves, to make few migrations rather than many. */
 static double enough(struct policy *p, vi_time now)
@@ -261,7 +114,7 @@ static double enough(struct policy *p, vi_time now)
     for (unsigned i = 0; i < p->top; i++)
         if (p->guests[i].used && p->guests[i].in.running &&
             !policy_rather_stays(p, now, &p->guests[i]))
-            most = fmax(most, relief(p, &p->guests[i]));
+            most = fmax(most, payoff_relief(p, &p->guests[i]));
     return most * 0.95;
 }
 
@@ -270,7 +123,7 @@ static bool solves(const struct policy *p, const struct guest_state *g,
 {
     if (hungry)
         return g == hungry || g->in.current_kb >= hungry->short_kb;
-    return relief(p, g) > 0 && relief(p, g) >= least;
+    return payoff_relief(p, g) > 0 && payoff_relief(p, g) >= least;
 }
 
 void policy_refuse(struct policy *p, vi_time now, struct guest_state *g, const char *why)
@@ -320,8 +173,8 @@ static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_
         if (!g->used || !g->in.running || !solves(p, g, hungry, relieves))
             continue;
         why = policy_rather_stays(p, now, g);
-        c = cost_of(p, g);
-        if (!why && gain_of(p, g, hungry) <= c)
+        c = payoff_cost(p, g);
+        if (!why && payoff_gain(p, g, hungry) <= c)
             why = "migrating it would cost more than it gains";
         if (why) {
             if (g == hungry || (!hungry && g->short_cpu))
@@ -339,15 +192,13 @@ static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_
 static struct guest_state *to_relieve(struct policy *p, vi_time now)
 {
     struct guest_state *best = NULL;
-    double most = 0,
-           at_stake = policy_unserved(p->load.lasting_pct, p->load.spread_pct, policy_capacity(p)) /
-                      100.0 * precaution_seconds(p);
-    for (unsigned i = 0; at_stake > PAUSE_S && i < p->top; i++) {
+    double most = 0, at_stake = payoff_at_stake(p);
+    for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
         double net;
-        if (!g->used || !g->in.running || at_stake <= precaution_cost(p, g))
+        if (!g->used || !g->in.running || at_stake <= payoff_precaution_cost(p, g))
             continue;
-        net = precaution_gain(p, g) - precaution_cost(p, g);
+        net = payoff_precaution_gain(p, g) - payoff_precaution_cost(p, g);
         if (net > 0 && !policy_rather_stays(p, now, g) &&
             (!best || in_vain(g, now) < in_vain(best, now) ||
              (in_vain(g, now) == in_vain(best, now) && net > most))) {
@@ -465,14 +316,14 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
                             const struct vi_id *host, const struct policy_load *there)
 {
     const struct choosing *c = &p->choosing;
-    double net =
-        c->gain - c->cost - lasting_loss(there, g) * (c->precaution ? PRECAUTION_LOSS_S : LOSS_S);
+    double net = c->gain - c->cost -
+                 payoff_lasting_loss(there, g) * (c->precaution ? PRECAUTION_LOSS_S : LOSS_S);
     const char *busy = policy_io_unfit(p, g, there, c->mends);
     if (busy || c->mends[0])
         return busy;
-    return net <= 0                        ? "it would be too full with it before long"
-           : net <= clock_loss(p, g, host) ? "reading the time would be too slow there"
-                                           : NULL;
+    return net <= 0                               ? "it would be too full with it before long"
+           : net <= payoff_clock_loss(p, g, host) ? "reading the time would be too slow there"
+                                                  : NULL;
 }
 
 static unsigned fitting(struct policy *p, vi_time now, struct guest_state *g,
@@ -506,7 +357,7 @@ static unsigned first_to_ask(const struct policy *p, const struct guest_state *g
     if (first < n || !p->choosing.precaution)
         return first;
     for (unsigned i = 0; i < n; i++) {
-        double loss = lasting_loss(&p->peers[fit[i]].load, g);
+        double loss = payoff_lasting_loss(&p->peers[fit[i]].load, g);
         if (loss < least) {
             least = loss;
             first = i;
@@ -565,8 +416,8 @@ void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
                   const struct guest_state *hungry, const struct vi_id *only, const char *mends)
 {
     p->choosing.precaution = false;
-    p->choosing.gain = gain_of(p, g, hungry);
-    p->choosing.cost = cost_of(p, g);
+    p->choosing.gain = payoff_gain(p, g, hungry);
+    p->choosing.cost = payoff_cost(p, g);
     ask_hosts(p, now, g, only, mends);
 }
 
@@ -579,8 +430,8 @@ static bool take_precaution(struct policy *p, vi_time now)
     if (!g)
         return false;
     p->choosing.precaution = true;
-    p->choosing.gain = precaution_gain(p, g);
-    p->choosing.cost = precaution_cost(p, g);
+    p->choosing.gain = payoff_precaution_gain(p, g);
+    p->choosing.cost = payoff_precaution_cost(p, g);
     ask_hosts(p, now, g, NULL, "");
     return p->choosing.active;
 }
@@ -631,7 +482,7 @@ static void decide_move(struct policy *p, vi_time now)
         policy_number(d, "talks_kb_s", c->talk[best] / 1e3);
         if (g->in.disk_kb) {
             policy_number(d, "disk_mib", MIB(g->in.disk_kb));
-            policy_number(d, "takes_s", seconds_of(p, g));
+            policy_number(d, "takes_s", payoff_seconds(p, g));
         }
         policy_say(p, d);
     }
@@ -681,7 +532,7 @@ void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
             else if ((loses = pays_not(p, g, &ev->peer, &l)))
                 policy_note(g, &ev->peer, loses);
             else {
-                slow = clock_loss(p, g, &ev->peer) > 0;
+                slow = payoff_clock_loss(p, g, &ev->peer) > 0;
                 c->state[i] = 1;
                 c->utilisation[i] = policy_utilisation(&l, &c->needs);
                 c->lacks[i] = ev->lacks > 0 || ev->lacks_kb > 0 || slow;

@@ -1,0 +1,150 @@
+/* Computes what a migration gains and costs.
+ *
+ * A migration must gain more than it costs, both in CPU seconds (one second of a whole CPU).
+ *
+ * Gain: what is unserved here and would be served there, over the horizon. It is computed from this
+ * moment, or from the forecast (forecast.c). So a host is relieved before it is
+ * full, and a host that is only full for a moment doesn't send away a guest that isn't the cause. A
+ * guest that is short of memory loses the part of its work by which it is above its range. What the
+ * destination will leave unserved with the guest is subtracted.
+ *
+ * Cost: the seconds of the transfer × what the guest does meanwhile at half speed, and a pause of a
+ * second. A precaution is priced as if the guest were busy, and has more time to pay.
+ *
+ * Disks that migrate with a guest take time, in which nothing is gained. So guests without disks go
+ * first. A guest whose disks would take longer than the horizon only goes because of an order or a
+ * rule. */
+#include "policy/host/payoff.h"
+
+#include <math.h>
+
+#define PAUSE_S 1.0
+/* The part of its CPU that a guest loses whose time stamp counter is emulated. xen-tscmode(7) says
+ * less than 0.3 % for 10,000 readings a second; some programs read it more often. */
+#define SLOW_CLOCK 0.01
+/* A precaution has this many horizons to pay, because a forecast holds longer than a shortage. */
+#define PRECAUTION_HORIZONS 6
+
+double payoff_seconds(const struct policy *p, const struct guest_state *g)
+{
+    return (double)(g->in.current_kb + g->in.disk_kb) / p->cfg.bandwidth_kbps;
+}
+
+static double unserved(double demand, double capacity)
+{
+    return demand > capacity ? demand - capacity : 0;
+}
+
+static double memory_loss(const struct policy *p, const struct guest_state *g)
+{
+    /* Memory that it was given since then doesn't change how short it was found to be. */
+    uint64_t had =
+        g->wanted_kb && g->wanted_kb / 2 < g->in.current_kb ? g->wanted_kb / 2 : g->in.current_kb;
+    double u = had ? (double)g->used_kb / (double)had : 0;
+    return g->short_kb && u > p->cfg.range_high
+               ? g->demand_pct * fmin(1.0, (u - p->cfg.range_high) / u)
+               : 0;
+}
+
+/* Returns the gain in CPU seconds if g goes to a host that serves it completely, from what is
+ * wanted at this moment. */
+static double momentary_gain(const struct policy *p, const struct guest_state *g,
+                             const struct guest_state *hungry)
+{
+    double wanted = p->load.demand_pct - p->leaving_pct;
+    double before = unserved(wanted, policy_capacity(p));
+    double after = unserved(wanted - g->demand_pct, policy_capacity(p));
+    double pct = before - after + memory_loss(p, hungry ? hungry : g);
+    /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. */
+    if (hungry && hungry->in.current_kb &&
+        (double)hungry->used_kb > 0.9 * (double)hungry->in.current_kb)
+        pct += 100;
+    return pct / 100.0 * (double)p->cfg.horizon / 1e6;
+}
+
+/* The same from the forecast (forecast.c): how much less this host will leave unserved without the
+ * guest, in CPU seconds per second. */
+static double lasting_relief(const struct policy *p, const struct guest_state *g)
+{
+    double mean = p->load.lasting_pct, spread = p->load.spread_pct,
+           left = spread * spread - g->lasting_var;
+    if (!p->load.lasting_known || g->history.demand.seen < p->cfg.forecast_after)
+        return 0;
+    left = sqrt(fmax(left, 0));
+    return (policy_unserved(mean, spread, policy_capacity(p)) -
+            policy_unserved(mean - g->lasting_pct, left, policy_capacity(p))) /
+           100.0;
+}
+
+double payoff_lasting_loss(const struct policy_load *l, const struct guest_state *g)
+{
+    double mean = l->lasting_known ? l->lasting_pct : l->demand_pct;
+    double after = sqrt(l->spread_pct * l->spread_pct + g->lasting_var);
+    return (policy_unserved(mean + g->lasting_pct, after, l->capacity_pct) -
+            policy_unserved(mean, l->spread_pct, l->capacity_pct)) /
+           100.0;
+}
+
+double payoff_clock_loss(const struct policy *p, const struct guest_state *g,
+                         const struct vi_id *host)
+{
+    bool slow = false;
+    if (p->cfg.unsuited)
+        (void)p->cfg.unsuited(p->cfg.peers_arg, &g->in.uuid, host, &slow);
+    return slow ? SLOW_CLOCK * g->demand_pct / 100 * (double)p->cfg.horizon / 1e6 : 0;
+}
+
+/* Returns the part of that time in which something is gained: not while its disks are copied. */
+static double gaining_part(const struct policy *p, const struct guest_state *g, double seconds)
+{
+    return fmax(0, 1 - (double)g->in.disk_kb / p->cfg.bandwidth_kbps / seconds);
+}
+
+double payoff_gain(const struct policy *p, const struct guest_state *g,
+                   const struct guest_state *hungry)
+{
+    double gain = momentary_gain(p, g, hungry), seconds = (double)p->cfg.horizon / 1e6;
+    if (!hungry)
+        gain = fmax(gain, lasting_relief(p, g) * seconds);
+    return gain * gaining_part(p, g, seconds);
+}
+
+static double cost_at(const struct policy *p, const struct guest_state *g, double pct)
+{
+    return (payoff_seconds(p, g) * 0.5 + PAUSE_S) * (pct / 100.0 + 0.05);
+}
+
+double payoff_cost(const struct policy *p, const struct guest_state *g)
+{
+    return cost_at(p, g, g->demand_pct);
+}
+
+static double precaution_seconds(const struct policy *p)
+{
+    return PRECAUTION_HORIZONS * (double)p->cfg.horizon / 1e6;
+}
+
+double payoff_precaution_gain(const struct policy *p, const struct guest_state *g)
+{
+    return lasting_relief(p, g) * precaution_seconds(p) * gaining_part(p, g, precaution_seconds(p));
+}
+
+/* The guest counts as using a whole CPU at least. At the price of the moment, whichever guest is
+ * idle would go for next to no gain, and the one that causes the risk would stay. */
+double payoff_precaution_cost(const struct policy *p, const struct guest_state *g)
+{
+    return cost_at(p, g, fmax(100, fmax(g->demand_pct, g->lasting_pct)));
+}
+
+double payoff_relief(const struct policy *p, const struct guest_state *g)
+{
+    double wanted = p->load.demand_pct - p->leaving_pct;
+    return unserved(wanted, policy_capacity(p)) -
+           unserved(wanted - g->demand_pct, policy_capacity(p));
+}
+
+double payoff_at_stake(const struct policy *p)
+{
+    return policy_unserved(p->load.lasting_pct, p->load.spread_pct, policy_capacity(p)) / 100.0 *
+           precaution_seconds(p);
+}

@@ -1,0 +1,29 @@
+/* What a migration gains and costs, in CPU seconds. move.c decides with these figures. */
+#ifndef POLICY_HOST_PAYOFF_H
+#define POLICY_HOST_PAYOFF_H
+
+#include "policy/host/internal.h"
+
+/* Returns how long its memory and its disks will take. Disks count in full, because only a host
+ * that is asked for room tells whether it has old copies. */
+double payoff_seconds(const struct policy *p, const struct guest_state *g);
+/* Returns how much of what is unserved this guest's leaving would relieve. */
+double payoff_relief(const struct policy *p, const struct guest_state *g);
+/* Gain and cost when something is short. `hungry` is the guest that lacks memory, or NULL. */
+double payoff_gain(const struct policy *p, const struct guest_state *g,
+                   const struct guest_state *hungry);
+double payoff_cost(const struct policy *p, const struct guest_state *g);
+/* Gain and cost when a shortage is only expected. */
+double payoff_precaution_gain(const struct policy *p, const struct guest_state *g);
+double payoff_precaution_cost(const struct policy *p, const struct guest_state *g);
+/* Returns how much more the destination will leave unserved with the guest, in CPU seconds per
+ * second. */
+double payoff_lasting_loss(const struct policy_load *l, const struct guest_state *g);
+/* Returns what the guest loses over the horizon if reading the time is slow there, in CPU
+ * seconds. */
+double payoff_clock_loss(const struct policy *p, const struct guest_state *g,
+                         const struct vi_id *host);
+/* Returns the most that any precaution could gain on this host. */
+double payoff_at_stake(const struct policy *p);
+
+#endif
