@@ -295,7 +295,8 @@ static bool begins(struct policy *p, vi_time now, struct guest_state **guests, u
         return false;
     bins_of(p, now, &bins);
     if (!all_fit(p, now, guests, n, &bins)) {
-        p->pack_again = now + RETRY;
+        /* A peer that has just started may not know the other hosts yet. */
+        p->pack_again = now + (p->forecast_seen < RETRY ? p->forecast_seen : RETRY);
         return false;
     }
     return bins.spare_hosts == 1 || vi_rng_unit(p->rng) * bins.spare_guests < INFLOW * bins.remain;

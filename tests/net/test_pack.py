@@ -51,7 +51,7 @@ def observed():
 @test
 def gathered():
     """all guests come to run on one host; the others are empty and say that they can be switched off"""
-    # A host that finds no place for its guests, as no fuller one acts yet, looks again after 5 minutes. So all forget that they
+    # A host that finds no place for its guests, as no fuller one acts yet, looks again within 5 minutes. So all forget that they
     # looked while they observed, and the fullest begins.
     for h in lab.hosts:
         h.stop()

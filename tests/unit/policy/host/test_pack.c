@@ -220,6 +220,17 @@ static void test_remains_for_their_memory(void **unused)
     nobody_leaves();
 }
 
+static void test_looks_again_soon_after_its_start(void **unused)
+{
+    (void)unused;
+    h.cfg.forecast_after = 5 * VI_SEC;
+    ph_open(&h);
+    ph_run(&h, 12);
+    host(200, 9000);
+    ph_run(&h, 36);
+    assert_true(h.t.moves > 0);
+}
+
 static void test_returns_only_after_a_while(void **unused)
 {
     unsigned from = host(200, 9000);
@@ -270,6 +281,7 @@ int main(void)
         T(test_waits_for_the_host_that_remains),
         T(test_remains_for_lighter_hosts),
         T(test_remains_for_their_memory),
+        T(test_looks_again_soon_after_its_start),
         T(test_returns_only_after_a_while),
         T(test_empty_last),
     };
