@@ -45,6 +45,20 @@ static struct rivalry *rivalry_of(struct daemon *d, const struct vi_id *guest, b
 
 /* ---- who else has it ---- */
 
+/* Is the address only still stated by a host from which the guest's witnesses have taken it? */
+static bool is_outranked(struct daemon *d, const struct env *e, const struct hv_guest *g,
+                         const uint8_t mac[6])
+{
+    struct switch_place at;
+    unsigned pos = 0;
+    if (!host_guest_protected(d, &g->uuid))
+        return false;
+    while (switch_place_next(d->vswitch, &e->def.id, &pos, &at))
+        if (!memcmp(at.mac, mac, 6) && !vi_id_equal(&at.peer, &d->me.id))
+            return vi_id_equal(&at.guest, &g->uuid) && at.epoch < host_guest_epoch(d, &g->uuid);
+    return false;
+}
+
 /* Does another host state one of this guest's MAC addresses? `first`: it had the address before
  * this host. */
 static bool rival(struct daemon *d, const struct hv_guest *g, uint8_t mac[6], struct vi_id *peer,
@@ -55,7 +69,8 @@ static bool rival(struct daemon *d, const struct hv_guest *g, uint8_t mac[6], st
         struct switch_dispute c;
         unsigned pos = 0;
         memcpy(mac, g->vifs[v].mac, 6);
-        *first = e && switch_elsewhere(d->vswitch, &e->def.id, mac, peer);
+        *first =
+            e && switch_elsewhere(d->vswitch, &e->def.id, mac, peer) && !is_outranked(d, e, g, mac);
         if (*first)
             return true;
         while (e && switch_dispute_next(d->vswitch, &e->def.id, &pos, &c))
@@ -325,9 +340,7 @@ static void look_at(struct daemon *d, const struct hv_guest *g)
     struct vi_id peer;
     uint8_t mac[6];
     bool first = false, has;
-    /* The witnesses of a protected guest have said that this is the original. */
     if (g->incoming || handover_has_guest(d->handovers, &g->uuid) ||
-        (!c && host_guest_protected(d, &g->uuid)) ||
         (!c && (g->state != HV_RUNNING || !host_owns(d, &g->uuid))))
         return;
     has = rival(d, g, mac, &peer, &first);

@@ -95,7 +95,7 @@ static enum survive_fitness has_disks(struct ward *w, bool listed, char why[SURV
 {
     struct standby_disks disks = ward_disks(w);
     if (!listed && !w->inherited) {
-        if (!w->prepared && may_step(w))
+        if (!w->prepared && may_step(w) && !ward_shares_disk(w))
             prepare(w);
         if (!w->prepared || !standby_has(w->d, &disks, &w->copy))
             return under_way(w, why, "it makes room for the disks");
@@ -198,7 +198,7 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
         return say(why, SURVIVE_UNFIT, "it has no hypervisor that answers");
     w->owner = v->entry->owner.host;
     w->order = v->entry->order;
-    w->fits = false;
+    w->fits = w->ends = false;
     if (!vi_id_equal(&w->copy, &v->copy)) {
         if (w->busy)
             return say(why, SURVIVE_GETTING_READY, "it is busy with an earlier copy");

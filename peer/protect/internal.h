@@ -26,7 +26,8 @@ struct ward {
 
     /* own.c and warn.c */
     vi_time needed_at, began;
-    bool impossible;
+    uint32_t domid; /* that was described; 0: none by this process */
+    bool ends;      /* its present protection must end */
     bool said_holds;
 
     /* fitness.c */
@@ -76,6 +77,10 @@ void ward_step_ended(struct ward *w, int err, const char *why);
 /* A step: gets the recipe with this hash from that host. */
 void ward_fetch(struct ward *w, const struct vi_id *host, uint64_t hash);
 struct standby_disks ward_disks(const struct ward *w);
+bool ward_has_disk(const struct ward *w, const struct vi_id *disk);
+/* Does the stake of another guest still name one of its disks? `xl` gives a guest a new UUID at
+ * each start, and clearing the old one away must not hit the new one's mirror or copy. */
+bool ward_shares_disk(const struct ward *w);
 const char *ward_name(const struct daemon *d, const struct vi_id *guest);
 void wards_load(struct daemon *d);
 /* Forgets those that nobody needs any more. */
@@ -85,6 +90,8 @@ void wards_sweep(struct daemon *d, vi_time now);
 /* The guest's environment, if this host should protect the guest; else NULL. */
 const struct env *protect_ordered(struct daemon *d, const struct hv_guest *g);
 void protect_look_at_guests(struct daemon *d, vi_time now);
+/* Does that handover take along other disks than those of the guest's recipe? */
+bool protect_moves_other_disks(const struct daemon *d, const struct vi_id *handover);
 void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out);
 
 /* hosts.c and fitness.c: hooks of the core */

@@ -3,6 +3,42 @@
 
 #include <stdio.h>
 
+static void on_rescued(void *arg, int err, const char *detail)
+{
+    struct ward *w = arg;
+    struct survive_event ev = {.kind = SURVIVE_EV_RELEASE, .id = w->guest};
+    const char *name = ward_name(w->d, &w->guest);
+    ward_step_ended(w, err, detail);
+    host_disks_changed(w->d);
+    daemon_history(w->d, daemon_event(w->d, "protect", name,
+                                      "the standby copies of the disks of %s %s%s", name,
+                                      err ? "can't be made this host's: "
+                                          : "are this host's now, and may lack the last writes",
+                                      err ? detail : ""));
+    if (!err)
+        (void)protect_step(w->d, &ev);
+}
+
+/* If the guest's host is gone with the witnesses, the standby copies here are the last ones. They
+ * become true copies. Nobody can confirm that they are whole, so the guest isn't started. False:
+ * this host has no such copies. */
+static bool rescue_disks(struct daemon *d, const struct survive_view *v)
+{
+    struct ward *w = ward_find(d, &v->entry->guest);
+    struct standby_disks disks;
+    struct gossip_member owner;
+    if (!w || v->role != SURVIVE_STANDBY || !v->entry->disks ||
+        !survive_lists(v->entry, &d->me.id, &v->copy))
+        return false;
+    if (w->busy || (gossip_member_find(d->gossip, &v->entry->owner.host, &owner) &&
+                    (owner.state == GOSSIP_ALIVE || owner.state == GOSSIP_SUSPECT)))
+        return true; /* they stay as they are */
+    disks = ward_disks(w);
+    w->busy = true;
+    standby_promote(d, &disks, &v->copy, on_rescued, w);
+    return true;
+}
+
 /* Returns for how many of the environment's guests the core has taken the event. */
 static int order_each(struct daemon *d, const struct vi_id *env, enum survive_event_kind kind,
                       const char *done)
@@ -13,7 +49,9 @@ static int order_each(struct daemon *d, const struct vi_id *env, enum survive_ev
     while (survive_next(d->survive, &pos, &v)) {
         struct survive_event ev = {.kind = kind, .id = v.entry->guest};
         const char *name = ward_name(d, &ev.id);
-        if (!vi_id_equal(&v.entry->env, env) || protect_step(d, &ev) || !protect_owns(&v))
+        if (!vi_id_equal(&v.entry->env, env) ||
+            (kind == SURVIVE_EV_RELEASE && rescue_disks(d, &v)) || protect_step(d, &ev) ||
+            !protect_owns(&v))
             continue;
         daemon_history(d, daemon_event(d, "protect", name, "%s %s", name, done));
         n++;

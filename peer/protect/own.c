@@ -17,6 +17,7 @@ void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsi
 {
     for (unsigned i = 0; i < n; i++)
         strcpy(d->protect->indescribable[i], guests[i].movable ? "" : guests[i].why_not);
+    d->protect->next_look = 0;
 }
 
 const struct env *protect_ordered(struct daemon *d, const struct hv_guest *g)
@@ -92,6 +93,7 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
     if (desc->boot_kb) /* its present memory may be too little to boot with */
         desc->target_kb = desc->boot_kb;
     desc->boot_kb = desc->wanted_kb = 0;
+    memset(desc->cpu_features, 0, sizeof desc->cpu_features); /* only a migration needs them */
     r->kb = desc->target_kb + g->extra_kb;
     r->made_of = made_of(d, g);
     for (unsigned i = 0; i < desc->n_vifs && i < g->n_vifs; i++) {
@@ -106,26 +108,45 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
         if (!disk || disk->record.kind != DISK_TRUE || r->n_disks++ == HANDOVER_DISKS)
             return false;
         snprintf(k->name, sizeof k->name, "%s", disk->record.name);
+        k->id = disk->record.id;
         k->sectors = disk->record.sectors;
         k->generation = disk->record.generation;
     }
     return desc->n_vifs == g->n_vifs;
 }
 
+static int take_recipe(struct ward *w, struct recipe *r)
+{
+    uint8_t bytes[RECIPE_MAX];
+    struct survive_view v;
+    bool same_disks = r->n_disks == w->recipe.n_disks;
+    int len;
+    for (unsigned i = 0; i < r->n_disks; i++)
+        same_disks &= ward_has_disk(w, &r->disk[i].id);
+    if (survive_find(w->d->survive, &w->guest, &v)) {
+        if (!same_disks || v.role != SURVIVE_OWNER)
+            return VI_EAGAIN;
+        /* The policy changes it all the time, and another recipe needs other standby copies. */
+        r->description.weight = w->recipe.description.weight;
+    }
+    len = recipe_encode(r, bytes);
+    if (len < 0)
+        return len;
+    return recipe_hash(bytes, (size_t)len) == w->hash ? 0 : ward_set_recipe(w, bytes, (size_t)len);
+}
+
 static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
 {
     struct ward *w = arg;
     const struct hv_guest *g = host_guest(w->d, &w->guest);
-    uint8_t bytes[RECIPE_MAX];
     struct recipe r = {0};
-    int len;
     if (!err)
         r.description = *desc;
     if (!err && (!g || host_is_moving(w->d, &w->guest) || !complete(w->d, g, &r)))
         err = VI_EAGAIN;
     if (!err) {
-        len = recipe_encode(&r, bytes);
-        err = len < 0 ? len : ward_set_recipe(w, bytes, (size_t)len);
+        err = take_recipe(w, &r);
+        w->domid = err ? 0 : g->domid;
         detail = "its description can't be stored";
     }
     ward_step_ended(w, err, detail);
@@ -156,23 +177,65 @@ static void enrol(struct daemon *d, const struct hv_guest *g)
         host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid));
 }
 
+static bool has_other_disks(const struct ward *w, const struct hv_guest *g)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        if (g->disks[i].kind != HV_DISK_MOVABLE)
+            continue;
+        if (!ward_has_disk(w, &g->disks[i].id))
+            return true;
+        n++;
+    }
+    return n != w->recipe.n_disks;
+}
+
+bool protect_moves_other_disks(const struct daemon *d, const struct vi_id *handover)
+{
+    struct handover_view v;
+    const struct ward *w =
+        handover_find(d->handovers, handover, &v) ? ward_find(d, &v.guest->uuid) : NULL;
+    for (unsigned i = 0; w && i < v.guest->n_disks; i++)
+        if (!ward_has_disk(w, &v.guest->disks[i].id))
+            return true;
+    return w && v.guest->n_disks != w->recipe.n_disks;
+}
+
+/* A stake's writable disks never change: they are the ones that are released, retired or discarded
+ * at its end. So if one is attached or detached, the protection ends and begins anew. */
 static void look_at(struct daemon *d, const struct hv_guest *g, const struct env *e)
 {
     struct ward *w = ward_get(d, &g->uuid);
     struct survive_view v;
-    bool staked = survive_find(d->survive, &g->uuid, &v), described;
+    bool staked = survive_find(d->survive, &g->uuid, &v), fits, impossible;
     char why[PROTECT_WHY];
-    if (!w || g->state != HV_RUNNING || host_is_moving(d, &g->uuid) ||
-        (staked && v.role != SURVIVE_OWNER))
+    if (!w || g->state != HV_RUNNING || (staked && v.role != SURVIVE_OWNER))
         return;
-    described = w->hash && w->recipe.made_of == made_of(d, g);
-    /* A standby with an outdated recipe would start the guest without a disk that it has now. */
-    w->impossible = device_against(d, g, e->protection.disks) ||
-                    (!described && (w->refused || protect_impossible(d, g, true, why)));
-    if (!described && !protect_impossible(d, g, e->protection.disks, why))
+    fits = w->hash && w->recipe.made_of == made_of(d, g);
+    impossible = protect_impossible(d, g, e->protection.disks, why);
+    w->ends = device_against(d, g, e->protection.disks) || has_other_disks(w, g) ||
+              (!fits && (w->refused || impossible));
+    if (impossible || (staked && w->ends) || host_is_moving(d, &g->uuid))
+        return;
+    /* A new domain may have been made from another configuration. */
+    if (!fits || w->domid != g->domid)
         describe(w, g);
-    else if (!staked && !w->impossible)
+    else if (!staked && !w->ends && !ward_shares_disk(w))
         enrol(d, g);
+}
+
+/* A guest that is gone may only be rebooting, unless Violin itself has stopped or removed it. */
+static void look_for_missing(struct daemon *d, const struct vi_id *guest)
+{
+    struct ward *w = ward_find(d, guest);
+    struct provision_guest_view kept;
+    unsigned pos = 0;
+    if (!w || !w->recipe.description.kept || host_guest(d, guest) || host_is_moving(d, guest))
+        return;
+    while (provision_guest_next(provision_core(d), &pos, &kept))
+        if (kept.run && vi_id_equal(&kept.uuid, guest))
+            return;
+    w->ends = true;
 }
 
 /* After a long absence all witnesses that this host knows may be gone. If the guest's Ethernet
@@ -202,10 +265,13 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
         if (e)
             look_at(d, &host_guests(d)->guest[i], e);
     }
-    while (survive_next(d->survive, &pos, &v))
+    while (survive_next(d->survive, &pos, &v)) {
+        if (v.role == SURVIVE_OWNER)
+            look_for_missing(d, &v.entry->guest);
         if (protect_owns(&v) && v.lack == SURVIVE_LACKS_TENURE &&
             now - v.since > 2 * v.entry->lease)
             look_elsewhere(d, v.entry);
+    }
 }
 
 /* ---- for the core ---- */
@@ -241,7 +307,7 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->suspended = g && g->state == HV_SUSPENDED;
     if (!e)
         return;
-    out->wanted = e->protection.on && !w->impossible && !host_copy(d, guest) &&
+    out->wanted = e->protection.on && !w->ends && !host_copy(d, guest) &&
                   (!g || !g->n_vifs || envs_of_guest(d, g) == e);
     out->disk_failed = g ? standby_own_failed(d, guest) : lacks_disk(w);
     out->env = e->def.id;

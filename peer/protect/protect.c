@@ -205,6 +205,10 @@ bool protect_allows(void *arg, const struct vi_id *handover, const struct vi_id 
                     enum handover_gate gate)
 {
     struct daemon *d = arg;
+    /* A disk was just attached or detached, so the protection ends in a moment. */
+    if (gate == HANDOVER_GATE_OFFER && host_guest_protected(d, guest) &&
+        protect_moves_other_disks(d, handover))
+        return false;
     return survive_allows(d->survive, handover, guest, gate);
 }
 

@@ -53,6 +53,26 @@ struct standby_disks ward_disks(const struct ward *w)
     return disks;
 }
 
+bool ward_has_disk(const struct ward *w, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < w->recipe.n_disks; i++)
+        if (vi_id_equal(&w->recipe.disk[i].id, disk))
+            return true;
+    return false;
+}
+
+bool ward_shares_disk(const struct ward *w)
+{
+    const struct ward *other;
+    struct survive_view v;
+    LIST_FOREACH (other, &w->d->protect->wards, link)
+        for (unsigned i = 0; other != w && i < w->recipe.n_disks; i++)
+            if (ward_has_disk(other, &w->recipe.disk[i].id) &&
+                survive_find(w->d->survive, &other->guest, &v))
+                return true;
+    return false;
+}
+
 void ward_step_ended(struct ward *w, int err, const char *why)
 {
     w->busy = false;
@@ -121,28 +141,6 @@ const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE
 
 /* ---- recipes ---- */
 
-static void on_discarded(void *arg, int err, const char *detail)
-{
-    if (err)
-        daemon_warn(arg, WARN_GUEST, "the standby copy of a detached disk can't be given up: %s",
-                    detail);
-}
-
-/* Nothing else would know of the standby copy of a disk that the guest doesn't have any more. */
-static void discard_detached(struct ward *w, const struct recipe *now)
-{
-    struct standby_disks gone = {.guest = w->guest};
-    for (unsigned i = 0; i < w->recipe.n_disks; i++) {
-        bool stays = false;
-        for (unsigned k = 0; k < now->n_disks; k++)
-            stays |= vi_id_equal(&now->disk[k].id, &w->recipe.disk[i].id);
-        if (!stays)
-            gone.disk[gone.n++] = w->recipe.disk[i];
-    }
-    if (gone.n && !vi_id_is_zero(&w->owner))
-        standby_discard(w->d, &gone, on_discarded, w->d);
-}
-
 int ward_set_recipe(struct ward *w, const uint8_t *data, size_t len)
 {
     struct recipe r;
@@ -154,7 +152,6 @@ int ward_set_recipe(struct ward *w, const uint8_t *data, size_t len)
     if (err)
         return err;
     expect(w, false);
-    discard_detached(w, &r);
     w->recipe = r;
     w->hash = recipe_hash(data, len);
     return 0;

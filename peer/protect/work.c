@@ -171,7 +171,7 @@ static void start(struct ward *w)
         host_owner_set(d, &w->guest, &d->me.id, w->epoch);
     }
     w->epoch = host_guest_epoch(d, &w->guest);
-    w->impossible = false;
+    w->ends = false;
     standby_promote(d, &disks, &w->start_from, on_promoted, w);
 }
 
@@ -216,8 +216,19 @@ static void evict(struct ward *w)
         power_guest_given(d, &w->guest);
         host_owner_learn(d, &w->guest, &w->peer, w->epoch);
     }
-    w->said_holds = false;
+    w->said_holds = w->ends = false;
     with_disks(w, standby_unmirror, on_unmirrored);
+}
+
+/* ---- discard ---- */
+
+static void discard(struct ward *w)
+{
+    const struct recipe *r = &w->recipe;
+    if (r->description.kept && r->n_disks)
+        provision_copies_left(w->d, &r->description.vifs[0].environment, &w->guest, r->disk,
+                              r->n_disks);
+    with_disks(w, standby_discard, on_work_done);
 }
 
 /* ---- the queue ---- */
@@ -236,7 +247,7 @@ static void begin_work(struct ward *w)
         break;
     case SURVIVE_FX_EVICT: evict(w); break;
     case SURVIVE_FX_UNMIRROR: with_disks(w, standby_unmirror, on_work_done); break;
-    default: with_disks(w, standby_discard, on_work_done); break;
+    default: discard(w); break;
     }
 }
 

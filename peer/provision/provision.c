@@ -556,19 +556,34 @@ const struct hv_description *provision_next_description(const struct daemon *d, 
     return provision_guest_next(d->provision->core, pos, &v) ? &v.description : NULL;
 }
 
-void provision_guest_arrived(struct daemon *d, const struct handover_guest *g)
+/* Those of a guest's disks that were made with it. */
+static struct provision_disks made_with(const struct vi_id *guest,
+                                        const struct handover_disk *disks, unsigned n)
 {
     struct provision_disks own = {.sectors = {0}};
-    struct hv_description desc;
     struct vi_id id;
+    for (unsigned p = 0; p < PROVISION_DISKS; p++) {
+        provision_disk_id(guest, p, &id);
+        for (unsigned i = 0; i < n; i++)
+            if (vi_id_equal(&disks[i].id, &id))
+                own.sectors[p] = disks[i].sectors;
+    }
+    return own;
+}
+
+void provision_copies_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+                           const struct handover_disk *disks, unsigned n)
+{
+    struct provision_disks own = made_with(guest, disks, n);
+    provision_disk_left(d, env, guest, &own);
+}
+
+void provision_guest_arrived(struct daemon *d, const struct handover_guest *g)
+{
+    struct provision_disks own = made_with(&g->uuid, g->disks, g->n_disks);
+    struct hv_description desc;
     if (hv_description_decode(&desc, g->description, g->description_len))
         return;
-    for (unsigned p = 0; p < PROVISION_DISKS; p++) {
-        provision_disk_id(&g->uuid, p, &id);
-        for (unsigned i = 0; i < g->n_disks; i++)
-            if (vi_id_equal(&g->disks[i].id, &id))
-                own.sectors[p] = g->disks[i].sectors;
-    }
     /* Its present memory target may be too small to boot with after a reboot of this host. */
     desc.target_kb = handover_boot_kb(&desc, g);
     provision_disk_back(d, &g->uuid);

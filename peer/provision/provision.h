@@ -43,6 +43,10 @@ void provision_describe_kept(const struct daemon *d, const struct vi_id *guest,
 /* A guest has come by a migration, or stays because its migration was given up. */
 void provision_guest_arrived(struct daemon *d, const struct handover_guest *g);
 void provision_guest_given(struct daemon *d, const struct vi_id *guest);
+/* Old copies of these disks of another host's guest stay here. Those that were made with the guest
+ * are removed with its environment. */
+void provision_copies_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+                           const struct handover_disk *disks, unsigned n);
 
 /* rpc.c: the control socket */
 void provision_do_env_make(void *arg, struct rpc_call *call, struct vi_reader *params);

@@ -7,6 +7,7 @@
 
 #define BEATS_A_TENURE 6
 #define RETRIES_A_BEAT 4
+#define BEAT_MOST      (4 * VI_SEC) /* a witness that is stopped stays for two */
 
 const char *const survive_fault_points[] = {
     /* a witness, before it stores; any host, after it has stored */
@@ -28,6 +29,8 @@ struct survive *survive_new(const struct survive_config *cfg, struct vi_rng *rng
     s->cfg = *cfg;
     s->rng = rng;
     s->beat = cfg->tenure / BEATS_A_TENURE;
+    if (s->beat > BEAT_MOST)
+        s->beat = BEAT_MOST;
     s->retry = s->beat / RETRIES_A_BEAT;
     s->next = s->fence.waits_since = VI_NEVER;
     s->fence.changed = true;
