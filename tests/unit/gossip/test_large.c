@@ -8,10 +8,10 @@
 
 static struct vi_rng rng;
 static struct gossip *g;
+static uint64_t version;
 
 static void summary_of(uint32_t i, vi_time age)
 {
-    static uint64_t version;
     struct gossip_entry e = {.version = ++version, .len = 1, .born = g->now - age};
     bool changed;
     e.key = e.origin = *gossip_id(&g->m[i]);

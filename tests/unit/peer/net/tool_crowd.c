@@ -23,6 +23,9 @@ static const struct gossip_addr nowhere = {.len = 7, .b = {4, 0, 9, 10, 77, 0, 2
 static struct identity me, first;
 static uint8_t authority[64];
 static struct mesh_io *mesh;
+static struct mesh_trust trust;
+static struct vi_rng rng;
+static uint8_t datagram[GOSSIP_DATAGRAM_FITS];
 static uint32_t answered;
 
 static void need(bool ok, const char *what)
@@ -35,8 +38,7 @@ static void need(bool ok, const char *what)
 
 static void begin(struct gossip_out *o, enum gossip_type type)
 {
-    static uint8_t buf[GOSSIP_DATAGRAM_FITS];
-    gossip_out_init(o, buf, sizeof buf);
+    gossip_out_init(o, datagram, sizeof datagram);
     gossip_put_u8(o, GOSSIP_WIRE);
     gossip_put_u8(o, (uint8_t)type);
 }
@@ -142,8 +144,6 @@ static void wait_for_peer(uint32_t seq)
 
 static void open_mesh(void)
 {
-    static struct mesh_trust trust;
-    static struct vi_rng rng;
     const struct mesh_io_hooks hooks = {
         .deliver = on_deliver, .up = on_up, .down = on_down, .keys = on_keys};
     struct mesh_config c = {.has_cert = true,
