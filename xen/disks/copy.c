@@ -172,6 +172,12 @@ static int flush_copy(void *arg)
 
 /* ---- tables */
 
+/* The kernel refuses a region that is larger than the disk. */
+static int whole_region(const struct disk_copy *c)
+{
+    return c->sectors < WHOLE_REGION ? DISK_REGION : WHOLE_REGION;
+}
+
 static int mirror(struct disk_copy *c, const char *log, char *why, size_t cap)
 {
     char params[256];
@@ -283,7 +289,7 @@ int disk_copy_begin(struct disk_copy **out, const char *name, const char *below,
     c->sectors = sectors;
     err = nbd_open(&c->nbd, fd, sectors, standby, why, cap);
     if (!err) {
-        snprintf(log, sizeof log, hashes < 0 ? "core 1 %d" : "core 2 %d nosync", WHOLE_REGION);
+        snprintf(log, sizeof log, hashes < 0 ? "core 1 %d" : "core 2 %d nosync", whole_region(c));
         c->differed = disk_regions(sectors);
         err = mirror(c, log, why, cap);
     }
@@ -355,7 +361,7 @@ int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
     err = suspend_whole(c, why, cap);
     if (err)
         return err;
-    snprintf(log, sizeof log, "core 2 %d nosync", WHOLE_REGION);
+    snprintf(log, sizeof log, "core 2 %d nosync", whole_region(c));
     c->holds = true;
     err = mirror(c, log, why, cap);
     c->holds = !err;

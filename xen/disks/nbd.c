@@ -232,13 +232,48 @@ struct server {
     bool failed; /* something has failed, so the copy isn't complete, whatever comes next */
     uint8_t *data;
     struct nbd_watch *watch; /* NULL: a migration */
+    /* Small requests that come together take one read, and their replies one write. */
+    uint8_t in[64 << 10], out[16 * DISK_REPLY_SIZE];
+    size_t in_from, in_to, out_len;
 };
 
-static bool reply(const struct server *s, const struct disk_request *q, bool well)
+static bool send_replies(struct server *s)
 {
-    uint8_t out[DISK_REPLY_SIZE];
-    disk_reply_encode(out, q->handle, well ? 0 : EIO);
-    return disk_write_all(s->fd, out, sizeof out) &&
+    size_t len = s->out_len;
+    s->out_len = 0;
+    return disk_write_all(s->fd, s->out, len);
+}
+
+/* No reply is kept back while this waits for the source. */
+static bool receive(struct server *s, uint8_t *to, size_t len)
+{
+    for (;;) {
+        size_t have = s->in_to - s->in_from, n = have < len ? have : len;
+        ssize_t got;
+        memcpy(to, s->in + s->in_from, n);
+        s->in_from += n;
+        to += n;
+        len -= n;
+        if (!len || !send_replies(s))
+            return !len;
+        if (len >= sizeof s->in)
+            return disk_read_all(s->fd, to, len);
+        got = read(s->fd, s->in, sizeof s->in);
+        if (got == 0 || (got < 0 && errno != EINTR))
+            return false;
+        s->in_from = 0;
+        s->in_to = got < 0 ? 0 : (size_t)got;
+    }
+}
+
+static bool reply(struct server *s, const struct disk_request *q, bool well)
+{
+    disk_reply_encode(s->out + s->out_len, q->handle, well ? 0 : EIO);
+    s->out_len += DISK_REPLY_SIZE;
+    if (well && q->command == DISK_WRITE && s->out_len < sizeof s->out &&
+        !(s->watch && s->watch->sync))
+        return true;
+    return send_replies(s) &&
            (!well || q->command != DISK_READ || disk_write_all(s->fd, s->data, q->length));
 }
 
@@ -277,14 +312,13 @@ static int serve_one(struct server *s, char *why, size_t cap)
     uint8_t head[DISK_REQUEST_SIZE];
     struct disk_request q;
     bool well = true;
-    snprintf(why, cap, "the disk's stream ended too early");
-    if (!disk_read_all(s->fd, head, sizeof head))
+    if (!receive(s, head, sizeof head))
         return VI_EIO;
     if (disk_request_decode(&q, head, s->size)) {
         snprintf(why, cap, "the disk's stream has an invalid request");
         return VI_EPROTO;
     }
-    if (q.command == DISK_WRITE && !disk_read_all(s->fd, s->data, q.length))
+    if (q.command == DISK_WRITE ? !receive(s, s->data, q.length) : !send_replies(s))
         return VI_EIO;
     step(s);
     switch (q.command) {
@@ -314,6 +348,8 @@ int nbd_serve(int fd, const char *path, struct nbd_watch *watch, uint64_t *writt
     s.size = sectors * 512;
     if (err != 1)
         snprintf(why, cap, "%s: can't receive the disk here", path);
+    else
+        snprintf(why, cap, "the disk's stream ended too early");
     while (err == 1)
         err = serve_one(&s, why, cap);
     s.failed |= s.disk >= 0 && fsync(s.disk);
