@@ -8,6 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
+/* If the agent needs longer for a step, another host should stand by. */
+#define STEP_MOST (30 * VI_SEC)
+
 static enum survive_fitness say(char why[SURVIVE_WHY], enum survive_fitness is, const char *text)
 {
     snprintf(why, SURVIVE_WHY, "%.*s", SURVIVE_WHY - 1, text);
@@ -31,6 +34,7 @@ static void on_checked(void *arg, int err, const char *detail)
     struct ward *w = arg;
     char why[SURVIVE_WHY];
     snprintf(why, sizeof why, "%s", detail);
+    w->step_due = 0;
     w->checked = !err;
     if (err == VI_ENOTFOUND && images_come(w, why))
         ward_step_ended(w, VI_EAGAIN, "it fetches the guest's images");
@@ -61,11 +65,13 @@ static void check(struct ward *w)
     if (w->recipe.n_disks)
         leave_out_disks(&desc);
     w->busy = h->ops->can_create(h, &desc, on_checked, w) == 0;
+    w->step_due = w->busy ? daemon_now() + STEP_MOST : 0;
 }
 
 static void on_prepared(void *arg, int err, const char *detail)
 {
     struct ward *w = arg;
+    w->step_due = 0;
     w->prepared = !err;
     host_disks_changed(w->d);
     ward_step_ended(w, err, detail);
@@ -74,6 +80,7 @@ static void on_prepared(void *arg, int err, const char *detail)
 static void prepare(struct ward *w)
 {
     struct standby_disks disks = ward_disks(w);
+    w->step_due = daemon_now() + STEP_MOST;
     w->busy = true;
     standby_prepare(w->d, &disks, &w->copy, &w->owner, on_prepared, w);
 }
@@ -199,6 +206,8 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
     w->owner = v->entry->owner.host;
     w->order = v->entry->order;
     w->fits = w->ends = false;
+    if (w->step_due && daemon_now() > w->step_due)
+        return say(why, SURVIVE_UNFIT, "its agent doesn't answer");
     if (!vi_id_equal(&w->copy, &v->copy)) {
         if (w->busy)
             return say(why, SURVIVE_GETTING_READY, "it is busy with an earlier copy");

@@ -46,6 +46,7 @@ struct ward {
     vi_time work_began;
     struct vi_id peer, start_from;
     uint64_t epoch;
+    vi_time step_due; /* a standby's agent should have answered then; 0: it wasn't asked */
 };
 
 struct protect {
