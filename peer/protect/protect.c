@@ -70,11 +70,13 @@ static int load_records(struct daemon *d, enum survive_record_kind kind, char *w
 /* ---- effects ---- */
 
 static enum survive_mirror mirror_state(void *arg, const struct vi_id *guest,
-                                        const struct vi_id *copy)
+                                        const struct vi_id *copy, char why[SURVIVE_WHY])
 {
     struct standby_figures f;
     (void)guest;
     standby_figures(arg, copy, &f);
+    if (f.why[0])
+        snprintf(why, SURVIVE_WHY, "the mirror has ended: %.*s", SURVIVE_WHY - 23, f.why);
     return f.state == STANDBY_WHOLE     ? SURVIVE_MIRROR_WHOLE
            : f.state == STANDBY_COPYING ? SURVIVE_MIRROR_COPYING
                                         : SURVIVE_MIRROR_BROKEN;

@@ -93,15 +93,16 @@ static void fail(struct survive *s, struct stake *k, struct invitation *v, const
 static void check(struct survive *s, struct stake *k, struct invitation *v)
 {
     const struct survive_entry *e = &k->note.entry;
-    enum survive_mirror mirror = v->mirrored
-                                     ? s->cfg.hooks.mirror(s->cfg.hooks.arg, &e->guest, &v->copy.id)
-                                     : SURVIVE_MIRROR_COPYING;
+    char why[SURVIVE_WHY] = "the stream of the disks to it broke";
+    enum survive_mirror mirror =
+        v->mirrored ? s->cfg.hooks.mirror(s->cfg.hooks.arg, &e->guest, &v->copy.id, why)
+                    : SURVIVE_MIRROR_COPYING;
     if (v->fitness == SURVIVE_UNFIT) {
         fail(s, k, v, v->why);
     } else if (k->quorum_at - v->heard > s->cfg.tenure) {
         fail(s, k, v, "it doesn't answer");
     } else if (mirror == SURVIVE_MIRROR_BROKEN) {
-        fail(s, k, v, "the stream of the disks to it broke");
+        fail(s, k, v, why);
     } else if (!v->whole && (e->disks ? mirror == SURVIVE_MIRROR_WHOLE : is_ready(v))) {
         v->whole = true;
         k->note.before = v->copy.host;

@@ -148,8 +148,9 @@ struct survive_hooks {
      * entry->recipe, and makes room for the disks' copy `copy`, unless the entry lists that copy as
      * whole. It may call the functions here that take a const core. */
     enum survive_fitness (*fitness)(void *arg, const struct survive_view *v, char why[SURVIVE_WHY]);
-    /* At the owner, after SURVIVE_FX_MIRROR was taken. */
-    enum survive_mirror (*mirror)(void *arg, const struct vi_id *guest, const struct vi_id *copy);
+    /* At the owner, after SURVIVE_FX_MIRROR was taken. It may say why a mirror is broken. */
+    enum survive_mirror (*mirror)(void *arg, const struct vi_id *guest, const struct vi_id *copy,
+                                  char why[SURVIVE_WHY]);
     /* One of survive_fault_points is reached; may end the process. May be NULL. */
     void (*fault)(void *arg, const char *name);
     /* For tests: a stake has changed its role or its phase. May be NULL. */

@@ -46,8 +46,10 @@ static enum survive_fitness fitness(void *arg, const struct survive_view *v, cha
     return SURVIVE_FIT;
 }
 
-static enum survive_mirror mirror(void *arg, const struct vi_id *guest, const struct vi_id *copy)
+static enum survive_mirror mirror(void *arg, const struct vi_id *guest, const struct vi_id *copy,
+                                  char why[SURVIVE_WHY])
 {
+    (void)why;
     (void)arg, (void)guest, (void)copy;
     return SURVIVE_MIRROR_WHOLE;
 }

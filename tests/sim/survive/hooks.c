@@ -104,8 +104,10 @@ static enum survive_fitness fitness(void *arg, const struct survive_view *v, cha
     return h->crowded || h->drained ? SURVIVE_CROWDED : SURVIVE_FIT;
 }
 
-static enum survive_mirror mirror(void *arg, const struct vi_id *guest, const struct vi_id *copy)
+static enum survive_mirror mirror(void *arg, const struct vi_id *guest, const struct vi_id *copy,
+                                  char why[SURVIVE_WHY])
 {
+    (void)why;
     const struct sv_mirror *m = &((struct sv_host *)arg)->place[sv_guest_of(guest)].mirror;
     if (!vi_id_equal(&m->id, copy) || m->flow == SV_NO_MIRROR || m->flow == SV_HOLDS)
         return SURVIVE_MIRROR_BROKEN;
