@@ -71,7 +71,7 @@ help:
 	@echo 'make model      handovers, environment moves and protected guests in Promela: all states with spin, and broken variants that it must catch'
 	@echo 'make scenarios  experiments of the paper, whole peers in the simulator, SEEDS=10: a table, build/scenarios/index.html'
 	@echo 'make soak       random mixed faults in the simulator, SECONDS=60 of them, JOBS=2; a failing seed is printed'
-	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
+	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, standby, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
 	@echo 'make fuzz       every fuzz target, SECONDS=30 each'
 	@echo 'make lint       who may include whom and other rules of the house, warnings as errors, static analysis'
 	@echo 'make format     clang-format over the sources'
@@ -203,8 +203,9 @@ check-neighbours:
 
 # A disk copied between two hosts by device mapper and nbd while it is written to: one Debian kernel in QEMU, some minutes.
 .PHONY: check-disks
-check-disks: need-xen $(BUILD)/tests/disk_probe $(BUILD)/tests/disk_host_probe
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disks "$(PYTHON) tests/xen/check_disks.py $(BUILD)/tests/disk_probe $(BUILD)/tests/disk_host_probe"
+PROBES ?= disk disk_host standby
+check-disks: need-xen $(PROBES:%=$(BUILD)/tests/%_probe)
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disks "$(PYTHON) tests/xen/check_disks.py $(PROBES:%=$(BUILD)/tests/%_probe)"
 
 # Two real Xen hosts: a guest's disk moves with it, live, out and back, and all that can go wrong with that.
 .PHONY: check-xen-disks
@@ -278,6 +279,7 @@ check-long: need-all
 	$(Q)CUT=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --timeout 1800 federation "$(PYTHON) tests/net/test_federation.py"
 	$(Q)BYTES=1e9 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 transfer "$(PYTHON) tests/net/test_transfer.py"
 	$(Q)SIZE=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 images "$(PYTHON) tests/net/test_images.py"
+	$(Q)LONG=1 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 standby "$(PYTHON) tests/net/test_standby.py"
 	$(Q)$(MAKE) fuzz SECONDS=600
 	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
@@ -332,6 +334,7 @@ BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/benc
 bench: $(BENCHES)
 $(BENCHES): bench-%: need $(BUILD)/violin $(BUILD)/violin-sim
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
+bench-standby: need-xen $(BUILD)/tests/standby_cost
 bench-overlay: $(BUILD)/tests/overlay_probe
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
 TRACES ?= $(wildcard ../shared/traces/*.csv.gz)

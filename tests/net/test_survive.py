@@ -7,6 +7,7 @@ import functools, glob, os, signal, threading, time
 import harness
 from harness import main, part
 from lab import Lab, run, wait_for
+from mortal import events, guests_of, kill, running_on, signal_all, stays
 
 TENURE = 8
 LEASE = 15
@@ -27,23 +28,6 @@ for h in lab.hosts:
 with open(os.path.join(h1.dir, "images", "vmlinuz"), "w") as f:  # the others must fetch it
     f.write("a kernel")
 lab.form()
-
-
-def guests_of(h):
-    """By name, from the simulated hypervisor's files, which are there without its agent."""
-    found = {}
-    for path in glob.glob(os.path.join(h.dir, "sim", "guests", "*-????????????")):
-        try:
-            with open(path) as f:
-                words = dict(w.split("=", 1) for w in f.read().split())
-            found[words["name"]] = words
-        except FileNotFoundError:
-            pass
-    return found
-
-
-def running_on(h):
-    return {name for name, g in guests_of(h).items() if g["state"] == "running"}
 
 
 def hosts_of(name):
@@ -73,11 +57,6 @@ def test(f):
     return harness.test(watched)
 
 
-def events(h):
-    with open(os.path.join(h.dir, "log"), errors="replace") as f:
-        return f.read().splitlines()
-
-
 def is_protected(name):
     """By its host's latest word about it."""
     (h,) = hosts_of(name)
@@ -100,29 +79,8 @@ def reach_each_other():
         wait_for(f"{a} reaches {b}", lambda: run("ip", "netns", "exec", spaces[a], "ping", "-c", "1", "-W", "1", ADDRESSES[b]), 60)
 
 
-def signal_all(h, sig):
-    for p in h.pids():
-        try:
-            os.kill(p, sig)
-        except ProcessLookupError:
-            pass
-
-
-def kill(h):
-    """Its guests run on until its watchdog resets it."""
-    signal_all(h, signal.SIGSTOP)
-    signal_all(h, signal.SIGKILL)
-    h.stop()
-
-
 def all_run_but_on(h):
     wait_for(f"all guests run, and none on {h.name}", lambda: all(hosts_of(n) and h not in hosts_of(n) for n in ADDRESSES), 180)
-
-
-def stays(what, state, seconds):
-    for _ in range(2 * seconds):
-        assert state(), what
-        time.sleep(0.5)
 
 
 def warns(h, text):

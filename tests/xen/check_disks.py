@@ -1,64 +1,21 @@
 #!/usr/bin/env python3
-"""check_disks.py PROBE HOST_PROBE: a disk is copied between two hosts while a guest writes to it, by the kernel's device
+"""check_disks.py PROBE…: a disk is copied between two hosts while a guest writes to it, by the kernel's device
 mapper and nbd, as xen/disks/disk.h does it: out, back (only what differs), with a slow line, a line that is cut or lets nothing
 through, and a destination that is full; then the same as two agents do it, in threads, behind xen/disks/disks.h. No Xen is needed
 for that: one Debian kernel in QEMU is both hosts, the program's disk_probe and disk_host_probe the guest and the line between
-them. MIB=64: the disk's size.
+them. standby_probe does the same for a standby copy, whose mirror holds writes. MIB=64: a migrating disk's size.
 
 Facts, not speed: everything is emulated. Each scenario is a test; the last line counts them."""
-import json, os, shutil, subprocess, sys
+import json, os, sys
 
-from images import Images
-from xenlab import die_with_parent
+from one_kernel import Machine
 
 MIB = int(os.environ.get("MIB", "48"))
-INIT = r"""#!/bin/busybox sh
-/bin/busybox mkdir -p /proc /sys /dev /tmp /small
-export PATH=/bin
-mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev
-mount -t tmpfs -o size=400m tmpfs /tmp; mount -t tmpfs -o size=4m tmpfs /small
-for m in loop dm-mod dm-mirror nbd; do modprobe $m || echo "modprobe $m failed"; done
-mkdir /tmp/disks
-ip link set lo up
-disk_probe /tmp/disks @MIB@ >/dev/ttyS0 2>&1
-echo "PROBE-ENDED $?"
-disk_host_probe /tmp/disks @MIB@ >/dev/ttyS0 2>&1
-echo "HOST-PROBE-ENDED $?"
+SCRIPT = r"""mkdir /small; mount -t tmpfs -o size=4m tmpfs /small
+@PROBES@
 left=$(ls -d /sys/block/dm-* /sys/block/loop*/loop /sys/block/nbd*/pid /dev/mapper/violin-* /tmp/disks/*/* /small/*/* /tmp/violin-disk-log* /run/violin-disk-log* 2>/dev/null)
 echo '{"scenario": "nothing is left", "left": "'$left'"}'
-poweroff -f
 """
-
-
-class Machine:
-    def __init__(self, probe, host_probe):
-        self.images = Images(probe)
-        with self.images.locked():
-            self.build(probe, host_probe)
-
-    def build(self, probe, host_probe):
-        self.images.download()
-        root = self.images.fresh("b-disks")
-        self.images.busybox(root)
-        self.images.copy_binary(root, self.images.pkgs + "/bin/kmod", "/bin/kmod")
-        os.unlink(root + "/bin/modprobe")
-        os.symlink("kmod", root + "/bin/modprobe")
-        self.images.copy_binary(root, probe, "/bin/disk_probe")
-        self.images.copy_binary(root, host_probe, "/bin/disk_host_probe")
-        self.images.copy_modules(root, ["loop", "dm-mod", "dm-mirror", "nbd"])
-        self.images.script(root, "init", INIT.replace("@MIB@", str(MIB)))
-        self.images.pack(root, self.images.path("disks.cpio"))
-        shutil.rmtree(root)
-
-    def run(self, seconds):
-        """What the machine said, by lines."""
-        kernel = os.path.join(self.images.pkgs, f"boot/vmlinuz-{self.images.kv}")
-        command = ["qemu-system-x86_64", "-accel", "tcg", "-cpu", "max", "-m", "1024", "-nodefaults", "-display", "none",
-                   "-no-reboot", "-serial", "stdio", "-kernel", kernel, "-initrd", self.images.path("disks.cpio"),
-                   "-append", "console=ttyS0 quiet mitigations=off audit=0 random.trust_cpu=1"]
-        p = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=seconds,
-                           preexec_fn=die_with_parent)
-        return p.stdout.decode(errors="replace").splitlines()
 
 
 def sound(f):
@@ -87,7 +44,7 @@ def stays_cut(f):
 
 
 # In the order in which the probe plays them. A way out moves all of the disk, and what was written meanwhile.
-WANTED = [
+WANTED = {"disk_probe": [
     ("out", moved(1.3)),
     ("back", moved(0.5)),
     ("out with delay", moved(1.3)),
@@ -101,6 +58,7 @@ WANTED = [
     ("destination's disk is full", stays),
     ("out", moved(1.3)),
     ("back", moved(0.5)),
+], "disk_host_probe": [
     ("an agent that dies leaves a disk that goes on", good),
     ("agents: stream cut midway", stays),
     ("agents: taken down midway", stays),
@@ -111,22 +69,43 @@ WANTED = [
     ("nor is a name of the day", good),
     ("a device is adopted", good),
     ("a raw file is adopted in place", good),
-    ("nothing is left", lambda f: f["left"] == ""),
-]
+], "standby_probe": [(name, good) for name in (
+    "writes wait when the agent is killed",
+    "a migration doesn't end the hold",
+    "the next agent releases them",
+    "it catches up by differences",
+    "writes wait when the agent is restarted",
+    "a cut just after the hold began loses nothing",
+    "a mirror refuses discards",
+    "writes, FUA and flushes wait, and reads don't",
+    "a slow standby gives signs of life, and stays",
+    "one that gets nothing gives none",
+    "a standby whose disk fails is given up",
+    "writes wait when the own disk fails",
+    "the promoted copy has every write",
+    "the former owner needs only the differences",
+    "without a write cache the standby syncs each write",
+    "64 mirrors leave migrations their devices",
+)]}
 
 
 def main():
-    lines = Machine(*map(os.path.abspath, sys.argv[1:3])).run(1700)
+    probes = [os.path.basename(p) for p in sys.argv[1:]]
+    wanted = [w for p in probes for w in WANTED[p]] + [("nothing is left", lambda f: f["left"] == "")]
+    machine = Machine("disks")
+    machine.build(sys.argv[1:], SCRIPT.replace("@PROBES@", "\n".join(
+        f'{p} /tmp/disks {4 if p == "standby_probe" else MIB}; echo "{p} ended: $?"' for p in probes)))
+    lines = machine.run(1700)  # with the plain CPU, since emulated vector instructions make hashing slow
     facts = [json.loads(l) for l in lines if l.startswith("{")]
     failed = 0
-    for n, (name, good) in enumerate(WANTED):
+    for n, (name, good) in enumerate(wanted):
         f = facts[n] if n < len(facts) else {}
         well = f.get("scenario") == name and good(f)
         failed += not well
         print(f"  {'ok  ' if well else 'FAIL'} {name}: {json.dumps(f)}", flush=True)
     if failed:
         print("\n".join(lines))
-    print(f"disks: {len(WANTED) - failed} passed, {failed} failed")
+    print(f"disks: {len(wanted) - failed} passed, {failed} failed")
     return 1 if failed else 0
 
 

@@ -314,6 +314,8 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
     }
     if (!strcmp(what, "destroy")) {
         sim_drop(s, g);
+    } else if (!strcmp(what, "fail-disks")) {
+        sim_disks_fail(s, &g->cfg.uuid);
     } else if (!strcmp(what, "rename")) {
         err = sim_name_ok(rest) ? sim_model_rename(s->model, g, rest) : VI_EINVAL;
         if (!err) {
@@ -336,8 +338,9 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
 
 static void on_line(struct connection *c, char *line)
 {
-    static const char *const with_guest[] = {"load",   "destroy", "shutdown", "reboot", "crash",
-                                             "rename", "verify",  "mem-set",  "unpause"};
+    static const char *const with_guest[] = {"load",    "destroy",   "shutdown", "reboot",
+                                             "crash",   "rename",    "verify",   "mem-set",
+                                             "unpause", "fail-disks"};
     struct sim *s = c->control->sim;
     char *rest = line + strcspn(line, " ");
     if (*rest)

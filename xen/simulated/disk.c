@@ -37,6 +37,7 @@ struct sim_disk {
     int fd, table_fd;
     uint32_t blocks, number;
     unsigned errors;
+    bool fails;
     bool waits; /* for writes that are begun */
     double due; /* writes that are due, with a fraction */
     struct entry *table;
@@ -276,7 +277,7 @@ static void write_one(struct sim *s, struct sim_disk *d)
         return;
     d->table[block].intended = ++d->number;
     fill(data, &d->id, block, d->number);
-    if (!save_entry(d, block) ||
+    if (!save_entry(d, block) || d->fails ||
         pwrite(d->fd, data, SIM_BLOCK, (off_t)block * SIM_BLOCK) != SIM_BLOCK) {
         if (disk_host_write_failed(s->disks, &d->id))
             d->waits = true;
@@ -309,6 +310,12 @@ void sim_disks_write(struct sim *s)
         for (; d->due >= 1; d->due--)
             write_one(s, d);
     }
+}
+
+void sim_disks_fail(struct sim *s, const struct vi_id *guest)
+{
+    for (struct sim_disk *d = s->open_disks; d; d = d->next)
+        d->fails |= vi_id_equal(&d->guest, guest);
 }
 
 /* ---- telling */

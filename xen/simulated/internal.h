@@ -199,6 +199,7 @@ void sim_disks_write(struct sim *s);
  * latest write, or have another block's. errors: failed writes. */
 void sim_disks_verify(struct sim *s, const struct vi_id *guest, unsigned *blocks, unsigned *bad,
                       unsigned *errors);
+void sim_disks_fail(struct sim *s, const struct vi_id *guest);
 /* Encodes the i-th disk's table for the stream. Returns its length, or 0 if there is none. out has
  * room for SIM_BLOCKS_MAX * 4 bytes. */
 size_t sim_disk_table(struct sim *s, const struct sim_guest *g, unsigned i, uint8_t *out);

@@ -28,6 +28,7 @@
  *             [sends=…] [receives=…] [disk-io=…]   MiB/s that are only counted; also for `create`
  *   verify NAME            compares the guest's disks with what it has written to them:
  *                          `ok blocks=N bad=N errors=N`
+ *   fail-disks NAME        lets every further write of the guest to this host's disks fail
  *   mem-set NAME MIB       sets the guest's memory target, as `xl mem-set` does
  *   unpause NAME           lets a paused guest run, as `xl unpause` does
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host

@@ -19,13 +19,10 @@
 
 #include "overlay/bulk/bulk.h"
 #include "peer/base/err.h"
+#include "tests/unit/overlay/bulk/two_members.h"
 
 static uv_loop_t loop;
 static uv_timer_t limit; /* bounds a test that would hang */
-static struct mesh_config cfg[2];
-static struct mesh_trust trust;
-static struct vi_id id[2];
-static uint8_t x[2][32];
 static struct vi_rng rng;
 static struct bulk_server *server;
 static uint16_t port;
@@ -139,33 +136,6 @@ static uint16_t free_port(void)
     assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &len), 0);
     close(fd);
     return ntohs(at.sin_port);
-}
-
-static void make_hosts(void)
-{
-    uint8_t pk[32], sk[64], ed_pk[32], ed_sk[64];
-    crypto_sign_keypair(pk, sk);
-    strcpy(trust.domain, "lab");
-    memcpy(trust.authority, pk, 32);
-    for (unsigned i = 0; i < 2; i++) {
-        struct cert *c = &cfg[i].cert;
-        memset(&cfg[i], 0, sizeof cfg[i]);
-        crypto_sign_keypair(ed_pk, ed_sk);
-        randombytes_buf(cfg[i].secret, 32);
-        crypto_scalarmult_base(x[i], cfg[i].secret);
-        cert_peer_id(&id[i], ed_pk);
-        strcpy(c->domain, "lab");
-        strcpy(c->host, i ? "there" : "here");
-        memcpy(c->ed, ed_pk, 32);
-        memcpy(c->x, x[i], 32);
-        c->not_before = vi_clock_wall() - VI_HOUR;
-        c->not_after = vi_clock_wall() + VI_HOUR;
-        assert_int_equal(cert_issue(c, sk), 0);
-        cfg[i].has_cert = true;
-        cfg[i].trust = &trust;
-        cfg[i].trusts = 1;
-        cfg[i].wall_minus_now = vi_clock_wall() - vi_clock_boottime();
-    }
 }
 
 static int set_up(void **state)

@@ -23,20 +23,20 @@
 
 #define BLOCK 4096
 
-static double now(void)
+static inline double now(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static void nap(double s)
+static inline void nap(double s)
 {
     struct timespec t = {.tv_sec = (time_t)s, .tv_nsec = (long)((s - (double)(time_t)s) * 1e9)};
     nanosleep(&t, NULL);
 }
 
-static void must(int err, const char *what, const char *why)
+static inline void must(int err, const char *what, const char *why)
 {
     if (!err)
         return;
@@ -52,18 +52,19 @@ static struct {
     uint64_t *table; /* by block: the number last written */
     uint64_t number;
     atomic_bool stop;
-    unsigned errors, writes;
+    atomic_uint errors, writes;
+    bool hurries;
     double worst;
     pthread_t thread;
 } writer;
 
-static void fill(uint64_t *data, unsigned block, uint64_t number)
+static inline void fill(uint64_t *data, unsigned block, uint64_t number)
 {
     for (unsigned i = 0; i < BLOCK / 8; i++)
         data[i] = number ? number * 1000003 + block * 31 + i : 0;
 }
 
-static void *write_on(void *arg)
+static inline void *write_on(void *arg)
 {
     void *data;
     int fd = open(writer.path, O_RDWR | O_DIRECT | O_CLOEXEC);
@@ -83,28 +84,28 @@ static void *write_on(void *arg)
         writer.writes++;
         if (now() - began > writer.worst)
             writer.worst = now() - began;
-        nap(0.05);
+        nap(writer.hurries ? 0.001 : 0.05);
     }
     free(data);
     close(fd);
     return NULL;
 }
 
-static void start_writer(const char *path)
+static inline void start_writer(const char *path)
 {
     snprintf(writer.path, sizeof writer.path, "%s", path);
     atomic_store(&writer.stop, false);
     pthread_create(&writer.thread, NULL, write_on, NULL);
 }
 
-static void stop_writer(void)
+static inline void stop_writer(void)
 {
     atomic_store(&writer.stop, true);
     pthread_join(writer.thread, NULL);
 }
 
-/* Blocks that are not what was written last. */
-static unsigned bad_blocks(const char *path)
+/* Blocks that are not what was written last, nor what is being written. */
+static inline unsigned bad_blocks(const char *path)
 {
     static uint64_t want[BLOCK / 8];
     unsigned bad = 0;
@@ -113,8 +114,11 @@ static unsigned bad_blocks(const char *path)
     if (fd < 0 || posix_memalign(&data, BLOCK, BLOCK))
         return writer.blocks;
     for (unsigned b = 0; b < writer.blocks; b++) {
+        bool got = pread(fd, data, BLOCK, (off_t)b * BLOCK) == BLOCK, begun;
+        fill(want, b, writer.number);
+        begun = memcmp(data, want, BLOCK) == 0;
         fill(want, b, writer.table[b]);
-        bad += pread(fd, data, BLOCK, (off_t)b * BLOCK) != BLOCK || memcmp(data, want, BLOCK) != 0;
+        bad += !got || (!begun && memcmp(data, want, BLOCK) != 0);
     }
     free(data);
     close(fd);
@@ -139,7 +143,7 @@ struct line {
     struct way way[2];
 };
 
-static void *pass(void *arg)
+static inline void *pass(void *arg)
 {
     static _Thread_local char data[65536];
     struct way *w = arg;
@@ -167,7 +171,7 @@ out:
     return NULL;
 }
 
-static void tcp_pair(int fds[2])
+static inline void tcp_pair(int fds[2])
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof at;
@@ -181,7 +185,7 @@ static void tcp_pair(int fds[2])
     close(l);
 }
 
-static void line_open(struct line *l, bool tcp)
+static inline void line_open(struct line *l, bool tcp)
 {
     int a[2], b[2];
     memset(l, 0, sizeof *l);
@@ -203,7 +207,7 @@ static void line_open(struct line *l, bool tcp)
 }
 
 /* taken: both ends have been given away, who has them closes them. */
-static void line_close(struct line *l, bool taken)
+static inline void line_close(struct line *l, bool taken)
 {
     atomic_store(&l->cut, true);
     shutdown(l->inner[0], SHUT_RDWR);

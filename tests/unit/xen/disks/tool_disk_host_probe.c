@@ -3,126 +3,17 @@
  * tests/xen/check_disks.py, which starts a machine for it. Prints a line of JSON for each scenario.
  *
  *   disk_host_probe FOLDER MIB */
-#include <signal.h>
-#include <sys/ioctl.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
-#include <uv.h>
-
-#include "tests/unit/xen/disks/disk_world.h"
-#include "xen/disks/host.h"
-#include "xen/disks/internal.h"
+#include "tests/unit/xen/disks/agents_world.h"
 
 #define QUIET_S 25
-#define LASTING "/dev/lasting"
 
-struct result {
-    bool done;
-    int err;
-    char why[256];
-    uint64_t to_copy;
-    unsigned n;
-    struct disk_info disks[4];
-};
-
-static uv_loop_t loop;
-static char folder[64];
-static struct disks *hosts[2];
-static const char *const names[2] = {"host-a",
-                                     "host-b"}; /* one kernel: no two devices of one name */
-static const struct vi_id disk = {.b = {0xd1}}, spare = {.b = {0xd2}};
-static uint64_t sectors, generation = 1;
+static const struct vi_id spare = {.b = {0xd2}};
+static uint64_t generation = 1;
 static uint8_t handovers;
 
 static struct vi_id next_handover(void)
 {
     return (struct vi_id){.b = {0x77, ++handovers}};
-}
-
-/* ---- asking */
-
-static void on_done(void *arg, int err, const char *detail)
-{
-    struct result *r = arg;
-    r->done = true;
-    r->err = err;
-    snprintf(r->why, sizeof r->why, "%s", detail);
-}
-
-static void on_list(void *arg, int err, const char *detail, const struct disk_info *d, unsigned n,
-                    uint64_t room)
-{
-    struct result *r = arg;
-    (void)room;
-    on_done(arg, err, detail);
-    r->n = n;
-    for (unsigned i = 0; i < n && i < 4; i++)
-        r->disks[i] = d[i];
-}
-
-static void on_progress(void *arg, uint64_t in_sync, uint64_t of, uint64_t to_copy)
-{
-    (void)in_sync;
-    (void)of;
-    ((struct result *)arg)->to_copy = to_copy;
-}
-
-static void on_timer(uv_timer_t *t)
-{
-    *(bool *)t->data = true;
-}
-
-/* Until it is done, or so many seconds. */
-static bool wait_for(const struct result *r, double s)
-{
-    bool late = false;
-    uv_timer_t t;
-    uv_timer_init(&loop, &t);
-    t.data = &late;
-    uv_timer_start(&t, on_timer, (uint64_t)(s * 1000), 0);
-    while (!(r && r->done) && !late)
-        uv_run(&loop, UV_RUN_ONCE);
-    uv_close((uv_handle_t *)&t, NULL);
-    uv_run(&loop, UV_RUN_NOWAIT);
-    return r && r->done;
-}
-
-static int answer(int err, struct result *r)
-{
-    if (!err && !wait_for(r, 300))
-        err = VI_ETIMEDOUT;
-    return err ? err : r->err;
-}
-
-#define ASK(r, call) (memset(&(r), 0, sizeof(r)), answer((call), &(r)))
-
-static void host_open(int i)
-{
-    char path[128], why[256] = "";
-    const char *adopt[] = {"/dev", "/tmp/raw"};
-    struct disk_host_config c = {.folder = path, .adopt_folders = adopt, .n_adopt_folders = 2};
-    snprintf(path, sizeof path, "%s/%s", folder, names[i]);
-    hosts[i] = disk_host_open(&loop, &c, why, sizeof why);
-    must(hosts[i] ? 0 : VI_EIO, "host", why);
-}
-
-static void host_close(int i)
-{
-    hosts[i]->ops->close(hosts[i]);
-    hosts[i] = NULL;
-}
-
-static void device(int i, bool arriving, char path[DISK_PATH])
-{
-    char why[256] = "";
-    must(disk_host_device(hosts[i], &disk, arriving, path, why, sizeof why), "device", why);
-}
-
-static void said(const char *scenario, bool good, const char *why)
-{
-    printf("{\"scenario\": \"%s\", \"good\": %s, \"why\": \"%s\"}\n", scenario,
-           good ? "true" : "false", why);
-    fflush(stdout);
 }
 
 /* ---- moves */
@@ -249,37 +140,16 @@ static void quiet(void)
     line_close(&m.line, true);
 }
 
-/* The agent is killed while a mirror stands. In a process of its own, before this one has threads.
- */
-static void agent_that_dies(void)
+static struct move standing;
+
+static void let_a_mirror_stand(void)
 {
-    int ready[2];
-    char byte;
-    pid_t pid;
-    if (pipe(ready) || (pid = fork()) < 0)
-        exit(1);
-    if (pid == 0) {
-        struct move m;
-        struct result r;
-        uv_loop_init(&loop);
-        host_open(0);
-        host_open(1);
-        must(ASK(r, hosts[0]->ops->create(hosts[0], &disk, names[0], sectors, NULL, NULL, on_done,
-                                          &r)),
-             "create", r.why);
-        begin_move(&m, 0, 1, false, false, 0);
-        wait_for(&m.mirror, 300);
-        must(m.mirror.err, "mirror", m.mirror.why);
-        if (write(ready[1], "x", 1) == 1)
-            pause();
-        _exit(1);
-    }
-    close(ready[1]);
-    if (read(ready[0], &byte, 1) != 1)
-        printf("the agent's child ended\n");
-    close(ready[0]);
-    kill(pid, SIGKILL);
-    waitpid(pid, NULL, 0);
+    struct result r;
+    must(ASK(r, hosts[0]->ops->create(hosts[0], &disk, names[0], sectors, NULL, NULL, on_done, &r)),
+         "create", r.why);
+    begin_move(&standing, 0, 1, false, false, 0);
+    wait_for(&standing.mirror, 300);
+    must(standing.mirror.err, "mirror", standing.mirror.why);
 }
 
 /* The table, as the kernel has it: a mirror counts its regions. */
@@ -302,8 +172,7 @@ static void the_next_agent(void)
     int fd;
     bool writes;
     handovers = 1;
-    host_open(0);
-    host_open(1);
+    open_hosts();
     device(0, false, path);
     fd = open(path, O_RDWR | O_DIRECT | O_CLOEXEC);
     writes = fd >= 0 && !posix_memalign(&data, BLOCK, BLOCK) && memset(data, 0, BLOCK) &&
@@ -368,16 +237,8 @@ static void adopted(void)
 
 int main(int argc, char **argv)
 {
-    struct result r;
-    signal(SIGPIPE, SIG_IGN);
-    if (argc != 3 || atoi(argv[2]) < 1)
-        return 2;
-    snprintf(folder, sizeof folder, "%s", argv[1]);
-    sectors = (uint64_t)atoi(argv[2]) * 2048;
-    writer.blocks = (unsigned)(sectors / 8);
-    writer.table = calloc(writer.blocks, sizeof *writer.table);
-    agent_that_dies();
-    uv_loop_init(&loop);
+    begin_world(argc, argv);
+    kill_agents(agents_apart(let_a_mirror_stand));
     the_next_agent();
     given_up("agents: stream cut midway", sectors * 512 / 3, false);
     given_up("agents: taken down midway", 0, true);
@@ -385,10 +246,6 @@ int main(int argc, char **argv)
     one_way("agents: out", 0, 1, false, true, 0);
     one_way("agents: back", 1, 0, true, false, 0.002);
     adopted();
-    must(ASK(r, hosts[0]->ops->remove(hosts[0], &disk, on_done, &r)), "remove", r.why);
-    must(ASK(r, hosts[1]->ops->remove(hosts[1], &disk, on_done, &r)), "remove", r.why);
-    host_close(0);
-    host_close(1);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    return uv_loop_close(&loop) ? 1 : 0;
+    remove_both(&disk);
+    return end_world();
 }
