@@ -7,7 +7,8 @@
 
 /* A handover that the dead owner began may have used the next two epochs. */
 #define EPOCH_LEAP 3
-/* After so many leases without its owner, a stake gives way to a new register of its guest. */
+/* After so many leases without its owner, a stake gives way to a new register of its guest. If the
+ * guest is kept, it goes anyway: the owner may have lost its store, and else invites it again. */
 #define STALE_LEASES 3
 
 static enum survive_fitness fitness(struct survive *s, struct stake *k)
@@ -34,6 +35,11 @@ static bool has_taken(const struct survive *s, const struct stake *k)
     return survive_copy_is(&k->note.entry.owner, &s->cfg.self, &k->note.copy) ||
            (survive_copy_is(&k->note.entry.owner, &s->cfg.self, &k->note.inherits) &&
             handover_find(s->cfg.handovers, &k->note.inherits, &v));
+}
+
+static bool is_stale(const struct survive *s, const struct stake *k)
+{
+    return s->now - k->owner_heard > STALE_LEASES * k->note.entry.lease;
 }
 
 /* note.entry is one that a quorum has. */
@@ -99,8 +105,7 @@ static struct stake *new_stake(struct survive *s, const struct survive_item *q,
     if (!q->has_entry)
         return NULL;
     if (other && other->note.role == SURVIVE_STANDBY && !migration_is_open(other) &&
-        other->phase == SURVIVE_WATCHING &&
-        s->now - other->owner_heard > STALE_LEASES * other->note.entry.lease)
+        other->phase == SURVIVE_WATCHING && is_stale(s, other))
         stake_enter(s, other, SURVIVE_DISMISSED, SURVIVE_WATCHING);
     if (other && is_owner(other))
         say(a, SURVIVE_UNFIT, "it has a guest with the same UUID");
@@ -207,8 +212,10 @@ bool taker_claims(struct survive *s, struct stake *k, struct survive_entry *e)
 void taker_settled(struct survive *s, struct stake *k)
 {
     const struct survive_entry *e = &k->note.entry;
+    bool needless = e->state == SURVIVE_ENDED ||
+                    (e->state == SURVIVE_KEPT && is_stale(s, k) && !has_taken(s, k));
     check_inheritance(s, k);
     if (!migration_is_open(k) && owner_is_silent(s, k) &&
-        (e->state == SURVIVE_ENDED || !survive_lists(e, &s->cfg.self, &k->note.copy)))
+        (needless || !survive_lists(e, &s->cfg.self, &k->note.copy)))
         stake_enter(s, k, SURVIVE_DISMISSED, SURVIVE_WATCHING);
 }
