@@ -56,6 +56,7 @@ help:
 	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'
 	@echo 'make check-disks a disk copied to another host while it is written to, in a kernel of its own in QEMU (some minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
+	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
 	@echo 'make check-xen-guests  HVM guests move between real Xen hosts, and guests to the next Debian release (half an hour)'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
@@ -213,6 +214,12 @@ check-xen-disks: need-xen
 	$(Q)$(MAKE) faults
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-disks "$(PYTHON) tests/xen/check_xen_disks.py $(BUILD)/faults/violin"
 
+# Three real Xen hosts: a protected guest outlives its host.
+.PHONY: check-xen-survive
+check-xen-survive: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 5400 xen-survive "$(PYTHON) tests/xen/check_survive.py $(BUILD)/violin"
+
 # Four real Xen hosts in two domains: an environment moves between them, its head stays.
 .PHONY: check-xen-domains
 check-xen-domains: need-xen
@@ -283,7 +290,7 @@ check-long: need-all
 	$(Q)$(MAKE) fuzz SECONDS=600
 	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
-	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-disks check-xen-domains || exit 1; done
+	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 
 # The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
 .PHONY: scenarios
