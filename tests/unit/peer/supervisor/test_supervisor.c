@@ -21,6 +21,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/base/systemd.h"
+#include "peer/link/fence.h"
 #include "peer/supervisor/notify.h"
 #include "peer/supervisor/supervisor.h"
 
@@ -215,6 +216,22 @@ static void children_come_back(void **state)
     assert_true(is_gone(agent) && is_gone(peer));
 }
 
+/* Without the fence's file, the eighth delay would be longer than this test waits. */
+static void tenures_keep_the_delay_short(void **state)
+{
+    (void)state;
+    int agents[64];
+    pid_t s = start();
+    wait_numbers("agent", 1, agents);
+    note(FENCE_FILE, run_dir, 0);
+    for (int n = 1; n <= 8; n++) {
+        kill(agents[n - 1], SIGKILL);
+        wait_numbers("agent", n + 1, agents);
+    }
+    kill(s, SIGTERM);
+    assert_int_equal(waitpid(s, NULL, 0), s);
+}
+
 static void a_killed_supervisor_leaves_no_children(void **state)
 {
     (void)state;
@@ -358,6 +375,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(children_come_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(tenures_keep_the_delay_short, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_killed_supervisor_leaves_no_children, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_second_one_ends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_bad_configuration_ends_it, set_up, tear_down),
