@@ -326,6 +326,19 @@ static int leave(struct gossip *g)
     return 0;
 }
 
+/* Nothing was heard since the last good-bye, as if the loop had stood still. */
+static int come_back(struct gossip *g)
+{
+    int err = gossip_self_word(g, 0, false);
+
+    if (err)
+        return err;
+    g->left = g->gone = false;
+    gossip_lagged(g, g->now - g->next_gossip);
+    g->awake_since = g->now;
+    return 0;
+}
+
 static int set_self(struct gossip *g, const struct gossip_event *ev)
 {
     if ((ev->self.addr && ev->self.addr->len > GOSSIP_ADDR_MAX) ||
@@ -408,7 +421,7 @@ static void hint(struct gossip *g, const struct vi_id *id, bool reachable)
 static int own_event(struct gossip *g, const struct gossip_event *ev)
 {
     if (g->left)
-        return VI_ESTATE;
+        return ev->kind == GOSSIP_EV_RETURN ? come_back(g) : VI_ESTATE;
     switch (ev->kind) {
     case GOSSIP_EV_REACHABLE:
     case GOSSIP_EV_UNREACHABLE: hint(g, &ev->peer, ev->kind == GOSSIP_EV_REACHABLE); return 0;

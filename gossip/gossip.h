@@ -163,7 +163,8 @@ enum gossip_event_kind {
     GOSSIP_EV_FORGET,      /* remove a revoked member and everything that it published */
     /* admit() accepts more certificates than before: request those that it refused again. */
     GOSSIP_EV_RECHECK,
-    GOSSIP_EV_REFRESH /* ask this member itself for its latest summary */
+    GOSSIP_EV_REFRESH, /* ask this member itself for its latest summary */
+    GOSSIP_EV_RETURN   /* after LEAVE: be a member again, as a host is that was suspended */
 };
 
 struct gossip_event {
