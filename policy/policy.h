@@ -8,5 +8,6 @@
 #include "policy/host/history.h"
 #include "policy/host/host.h"
 #include "policy/plan.h"
+#include "policy/sleep/sleep.h"
 
 #endif

@@ -6,11 +6,11 @@ PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/doctor", "pe
         "peer/cli", "peer/watch", "peer/web", "peer/commands",
         "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
         "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/disks", "peer/policy", "peer/power",
-        "peer/protect", "peer/answers", "peer/service"]
+        "peer/protect", "peer/sleep", "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
-    ["policy/host", "policy/handover", "policy/survive", "policy/envmove", "policy"],
+    ["policy/host", "policy/sleep", "policy/handover", "policy/survive", "policy/envmove", "policy"],
     ["xen", "xen/disks", "xen/stream", "xen/libxl", "xen/simulated"],
     PEER,
 ]
@@ -38,7 +38,7 @@ PUBLIC = {
     "peer/standby": {"standby.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h"}, "peer/provision": {"provision.h"},
     "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
-    "peer/protect": {"protect.h"},
+    "peer/protect": {"protect.h"}, "peer/sleep": {"sleep.h"}, "policy/sleep": set(),
     "peer": {"peer.h"},
 }
 

@@ -17,7 +17,7 @@ PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu"
 # Only the owner steps a core; everybody may ask it.
 STEPS = {"gossip_step": ("peer/net/", "peer/federation/"), "mesh_step": ("peer/net/", "peer/setup/"),
          "switch_step": ("peer/ethernet/",), "handovers_step": ("peer/handover/",), "policy_step": ("peer/policy/",),
-         "envmoves_step": ("peer/envmove/",), "survive_step": ("peer/protect/",)}
+         "envmoves_step": ("peer/envmove/",), "survive_step": ("peer/protect/",), "sleep_step": ("peer/sleep/",)}
 STEP = re.compile(r"\b(" + "|".join(STEPS) + r")\s*\(")
 
 MAX_FILE, MAX_FUNCTION, MAX_LINE = 800, 70, 100
