@@ -139,6 +139,9 @@ static int run_agent(const char *config_file)
                               .user = c.user,
                               .state_dir = c.agent_dir,
                               .no_watchdog = !strcmp(c.watchdog, "no"),
+                              .power_off = config_power_off(&c),
+                              .power_on = c.power_on[0] ? c.power_on : NULL,
+                              .arms_card = config_arms_card(&c),
                               .control_fd = AGENT_CONTROL_FD};
     return agent_main(&o);
 }

@@ -41,7 +41,10 @@ struct agent_options {
      * rebooting guests are not kept. */
     const char *state_dir;
     bool no_watchdog; /* the fence only pauses guests, and never has the host reset */
-    int control_fd;   /* the supervisor's control channel (AGENT_CONTROL_FD) */
+    /* Shell commands that put this host to sleep, and wake another one. NULL: that is refused. */
+    const char *power_off, *power_on;
+    bool arms_card; /* a network card may be made to listen for Wake-on-LAN */
+    int control_fd; /* the supervisor's control channel (AGENT_CONTROL_FD) */
 };
 
 /* Runs `violin agent` until the control channel ends or SIGTERM comes. Returns the exit status: 0,

@@ -107,6 +107,7 @@ struct agent {
     unsigned at_once;
     struct agent_rate rate, fence_rate;
     struct fence *fence; /* NULL until there is a hypervisor */
+    unsigned commands;   /* of power.c, that are running */
     uint8_t out[LINK_MESSAGE_MAX], page[LINK_MESSAGE_MAX];
 };
 
@@ -152,6 +153,9 @@ void agent_fence_job_ends(const struct agent_job *j);
 
 /* witness.c. False: the request needs no hypervisor, and is carried out as on any host. */
 bool agent_witness_serve(struct agent_job *j);
+
+/* power.c */
+void agent_power(struct agent_job *j); /* carries out one of AGENT_POWER_… */
 
 /* disks.c */
 void agent_disk(struct agent_job *j); /* carries out one of the operations of disks.h */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "overlay/overlay.h"
 #include "peer/agent/lan.h"
 #include "peer/base/err.h"
 #include "peer/link/fence.h"
@@ -36,6 +37,9 @@ static const char *const names[AGENT_COUNT] = {
     [AGENT_ENV_LISTEN] = "env.listen",
     [AGENT_ENV_ATTACH] = "env.attach",
     [AGENT_ENV_DETACH] = "env.detach",
+    [AGENT_POWER_OFF] = "power.off",
+    [AGENT_POWER_ON] = "power.on",
+    [AGENT_POWER_CARD] = "power.card",
     [AGENT_CREATE] = "create",
     [AGENT_CAN_CREATE] = "can_create",
     [AGENT_SHUTDOWN] = "shutdown",
@@ -115,6 +119,7 @@ static uint32_t fields(const struct agent_request *q)
     case AGENT_LIST:
     case AGENT_FACTS:
     case AGENT_UDP_BUFFERS:
+    case AGENT_POWER_OFF:
     case AGENT_DISK_LIST: return 0;
     case AGENT_CAN_RECEIVE:
     case AGENT_RESTORE:
@@ -122,6 +127,8 @@ static uint32_t fields(const struct agent_request *q)
     case AGENT_CREATE:
     case AGENT_CAN_CREATE:
     case AGENT_IMAGE:
+    case AGENT_POWER_ON:
+    case AGENT_POWER_CARD:
     case AGENT_DISK_REMOVE: return 1;
     case AGENT_SET_MEMORY:
     case AGENT_ENV_OPEN:
@@ -163,6 +170,8 @@ static bool begins_with_id(const struct agent_request *q)
     case AGENT_CREATE:
     case AGENT_CAN_CREATE:
     case AGENT_FENCE:
+    case AGENT_POWER_ON:
+    case AGENT_POWER_CARD:
     case AGENT_IMAGE: return false;
     default: return !agent_request_on_disk(q);
     }
@@ -285,6 +294,12 @@ static void read_more(struct agent_request *q, struct vi_reader *r)
         break;
     case AGENT_FENCE: read_tenures(q, r); break;
     case AGENT_ENV_CLOSE: q->remove_bridge = vi_read_bool(r); break;
+    case AGENT_POWER_ON: /* the name must not look like an option or a folder either */
+        vi_read_cstr(r, q->host, sizeof q->host);
+        if (!r->err && (!cert_name_ok(q->host) || strchr("-.", q->host[0])))
+            r->err = VI_EPROTO;
+        break;
+    case AGENT_POWER_CARD:
     case AGENT_ENV_LISTEN:
     case AGENT_ENV_ATTACH:
     case AGENT_ENV_DETACH:

@@ -28,6 +28,9 @@ enum agent_method {
     AGENT_ENV_LISTEN,
     AGENT_ENV_ATTACH,
     AGENT_ENV_DETACH,
+    AGENT_POWER_OFF,
+    AGENT_POWER_ON,
+    AGENT_POWER_CARD,
     AGENT_CREATE,
     AGENT_CAN_CREATE,
     AGENT_SHUTDOWN,
@@ -67,7 +70,8 @@ struct agent_request {
     unsigned mtu, queues;
     bool remove_bridge;
     uint8_t mac[6];
-    char iface[16];               /* ENV_LISTEN, ENV_ATTACH, ENV_DETACH */
+    char iface[16];               /* ENV_LISTEN, ENV_ATTACH, ENV_DETACH, POWER_CARD */
+    char host[64];                /* POWER_ON: a name that means nothing to a shell */
     char image[HV_NAME_MAX];      /* IMAGE: a file's name without a path */
     char vdev[16];                /* ATTACH */
     struct vi_id disk;            /* of a disk */

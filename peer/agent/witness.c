@@ -11,7 +11,7 @@ bool agent_witness_serve(struct agent_job *j)
 {
     enum agent_method m = j->q.method;
     struct vi_writer w;
-    if (m == AGENT_FACTS || m == AGENT_UDP_BUFFERS)
+    if (m == AGENT_FACTS || m == AGENT_UDP_BUFFERS || m == AGENT_POWER_ON)
         return false;
     if (m == AGENT_FENCE && !j->q.n_tenures) {
         agent_fence_tell(j, &(struct fence_facts){.why = WHY});

@@ -222,6 +222,31 @@ static const struct key keys[] = {
             "How long load is watched before its forecast counts. Packing waits a fifth of this."),
     K_WHOLE("report-stale", report_stale, 20, 5, 3600, "s",
             "Age at which a guest's report of its memory use no longer counts."),
+    K_PART("Hosts that sleep"),
+    K_WORD("sleep", sleep, "off", "off|poweroff|suspend",
+           "Whether this host is switched off or suspended while it is empty and the domain "
+           "doesn't need its room. That also takes `placement` `pack` and `mode` `auto`."),
+    K_WHOLE("sleep-after", sleep_after, 1800, 1, 604800, "s",
+            "How long a host must be empty, and its room not needed, before it sleeps."),
+    K_REAL("sleep-headroom", sleep_headroom, 0.20, 0, 4, NULL,
+           "Sudden rise of all guests' CPU and memory for which empty hosts stay awake: 0.2 is a "
+           "fifth. Room for the guests of the fullest host is kept in addition."),
+    K_LIST("sleep-exempt", sleep_exempt, n_sleep_exempt,
+           "Names of hosts that never sleep. Each host looks for its own name in its own list."),
+    K_TEXT("power-off", power_off, "",
+           "Shell command that puts this host to sleep, run as root. If it is empty, a Xen host "
+           "uses `systemctl poweroff` or `systemctl suspend`, and a simulated host stays awake."),
+    K_TEXT(
+        "power-on", power_on, "",
+        "Shell command that wakes the host whose name is in `$VIOLIN_HOST`, run as root. Hosts "
+        "that have this setting wake each other with it. It must do no harm to a host that is on."),
+    K_TEXT(
+        "wake-on-lan", wake_on_lan, "auto",
+        "Whether neighbours can wake this host by Wake-on-LAN. `auto` finds the network card and "
+        "makes it listen, a MAC address names a card that listens already, and `off` uses none."),
+    K_WHOLE("wake-timeout", wake_timeout, 600, 10, 7200, "s",
+            "How long a host may take to wake before it is reported. After half of this time "
+            "other hosts are woken, too."),
     K_PART("Environments that move to another domain"),
     K_WHOLE("env-cooldown", env_cooldown, 600, 0, 86400, "s",
             "How long an environment stays at least in the domain to which it moved."),

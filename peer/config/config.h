@@ -70,6 +70,13 @@ struct config {
     long payoff_horizon; /* s */
     long forecast_after; /* s */
     long report_stale;   /* s */
+    /* hosts that sleep */
+    char sleep[CONFIG_TEXT], power_off[CONFIG_TEXT], power_on[CONFIG_TEXT];
+    char wake_on_lan[CONFIG_TEXT];
+    long sleep_after, wake_timeout; /* s */
+    double sleep_headroom;
+    char sleep_exempt[CONFIG_LIST][CONFIG_TEXT];
+    unsigned n_sleep_exempt;
     /* keys */
     long cert_lifetime; /* s */
     /* gossip */
@@ -198,6 +205,13 @@ struct nearest {
 };
 struct nearest nearest_to(const char *typed);
 void nearest_try(struct nearest *n, const char *word);
+
+/* The shell command that puts this host to sleep; NULL: it has none. */
+const char *config_power_off(const struct config *c);
+/* Shall the agent find the network card for Wake-on-LAN, and make it listen? */
+bool config_arms_card(const struct config *c);
+/* Is `wake-on-lan` the address of a card? Only then mac is written. */
+bool config_wake_mac(const struct config *c, unsigned char mac[6]);
 
 /* Threads that carry frames: as configured, or by the number of processors. */
 unsigned config_overlay_threads(const struct config *c);

@@ -7,6 +7,8 @@
 static const char *const live[] = {
     "log-level", "cert-lifetime", "start-guests", "migration-bandwidth", "image-cache-size",
     "image-bandwidth", "pinned",
+    /* hosts that sleep */
+    "sleep-after", "sleep-headroom", "sleep-exempt", "wake-timeout",
     /* the policy */
     "mode", "placement", "memory-reserve", "dom0-cpu", "evaluation-period", "evaluations-needed",
     "evaluations-of", "range-low", "range-high", "memory-floor", "shrink-window", "settle-time",

@@ -260,12 +260,16 @@ static bool is_list(const char *name)
 static int check_together(const struct config *c, const char *name, char *why, size_t cap)
 {
     const char *wrong = NULL;
+    unsigned char mac[6];
     if (c->evaluations_needed > c->evaluations_of)
         wrong = "`evaluations-needed` must not be more than `evaluations-of`";
     else if (c->overlay_path_mtu && c->overlay_path_mtu < 576)
         wrong = "`overlay-path-mtu` must be 0, or at least 576, which every host accepts";
     else if (c->range_low >= c->range_high)
         wrong = "`range-low` must be less than `range-high`";
+    else if (strcmp(c->wake_on_lan, "auto") != 0 && config_yes(c->wake_on_lan) != 0 &&
+             !config_wake_mac(c, mac))
+        wrong = "`wake-on-lan` must be `auto`, `off` or a card's address such as 3c:ec:ef:01:02:03";
     if (wrong)
         snprintf(why, cap, "%s: %s", name, wrong);
     return wrong ? VI_EINVAL : 0;

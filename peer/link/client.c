@@ -126,6 +126,7 @@ static void answer(struct call *slot, int err, const char *text, struct vi_reade
     case R_FACTS: answer_facts(&k, err, r); break;
     case R_FENCE: agent_fence_answer(&k, err, r); break;
     case R_IMAGE: answer_image(&k, err, text, r); break;
+    case R_CARD: agent_card_answer(&k, err, r); break;
     case R_DISKS: agent_disks_answer(&k, err, text, r); break;
     case R_IGNORED: break;
     }

@@ -95,6 +95,13 @@ int agent_env_detach(struct agent_client *c, const struct vi_id *env, const char
  * environment isn't open. */
 int agent_announce(struct agent_client *c, const struct vi_id *env, const uint8_t mac[6],
                    hv_done *done, void *arg);
+/* These run the commands of the agent's configuration: one puts this host to sleep, the other wakes
+ * a host. VI_EREFUSED: there is none. VI_ESTATE: this host has guests. VI_EIO: it has failed. */
+int agent_power_off(struct agent_client *c, hv_done *done, void *arg);
+int agent_power_on(struct agent_client *c, const char *host, hv_done *done, void *arg);
+/* Makes a card at or below the interface listen for Wake-on-LAN. mac is zero if none does. */
+typedef void agent_card_done(void *arg, const uint8_t mac[6]);
+int agent_power_card(struct agent_client *c, const char *iface, agent_card_done *done, void *arg);
 /* Gives a UDP socket send and receive buffers of 4 MiB, regardless of net.core.rmem_max. fd stays
  * the caller's. At most 16 sockets get them; one more is VI_EFULL. */
 int agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg);

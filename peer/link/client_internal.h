@@ -1,4 +1,4 @@
-/* Shared by client.c, client_disks.c and fence.c. */
+/* Shared by client.c, client_disks.c, client_power.c and fence.c. */
 #ifndef PEER_AGENT_CLIENT_INTERNAL_H
 #define PEER_AGENT_CLIENT_INTERNAL_H
 
@@ -21,6 +21,7 @@ enum result {
     R_FACTS,
     R_FENCE,
     R_IMAGE,
+    R_CARD,
     R_DISKS,
     R_IGNORED
 };
@@ -40,6 +41,7 @@ struct call {
         agent_facts_done *facts;
         agent_fence_done *fence;
         hv_image_done *image;
+        agent_card_done *card;
         disks_list_done *disks;
     } cb;
     void *arg;
@@ -82,6 +84,9 @@ struct call *agent_call_find(struct agent_client *c, uint32_t id);
 
 /* fence.c */
 void agent_fence_answer(const struct call *k, int err, struct vi_reader *r);
+
+/* client_power.c */
+void agent_card_answer(const struct call *k, int err, struct vi_reader *r); /* R_CARD */
 
 /* client_disks.c */
 void agent_disks_init(struct agent_client *c);

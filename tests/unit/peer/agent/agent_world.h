@@ -31,6 +31,7 @@
 struct host {
     char dir[128], sim[160];
     pid_t pid;
+    const char *power_off, *power_on; /* the agent's commands; a test sets them before setup() */
     int control; /* the supervisor's end */
     struct agent_client *client;
     struct hypervisor *hv;
@@ -165,6 +166,8 @@ static inline void start_agent(struct host *h, int *netns)
                                   .image_folders = folders,
                                   .n_image_folders = 1,
                                   .outside_bridge = h == &hosts[1] ? "out0" : NULL,
+                                  .power_off = h->power_off,
+                                  .power_on = h->power_on,
                                   .simulated_limbo = limbo,
                                   .control_fd = fds[1]};
         close(fds[0]);
