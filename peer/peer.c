@@ -18,6 +18,7 @@
 #include "peer/protect/protect.h"
 #include "peer/service/service.h"
 #include "peer/standby/standby.h"
+#include "peer/sleep/sleep.h"
 #include "peer/supervisor/supervisor.h"
 #include "peer/wiring.h"
 
@@ -74,6 +75,7 @@ static void turn(struct daemon *d)
         images_turn(d, now);
         protect_turn(d, now); /* it may let a handover go on */
         handover_turn(d, now);
+        sleep_turn(d, now);
     }
     net_gossip_turn(d, now);
     net_twins_turn(d, now);
@@ -161,6 +163,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     net_twins_open(d);
     err = federation_open(d, why, cap);
     if (!err)
+        err = sleep_open(d, why, cap);
+    if (!err)
         err = net_mesh_open(d, why, cap);
     if (!err)
         err = net_gossip_open(d, why, cap);
@@ -199,6 +203,7 @@ static void load_all(struct daemon *d)
     envs_load(d);
     places_rules_load(d);
     power_load(d);
+    sleep_load(d);
 }
 
 static void on_walk_close(uv_handle_t *h, void *arg)
@@ -241,6 +246,7 @@ static void free_all(struct daemon *d)
     service_free(d);
     standby_free(d);
     protect_free(d);
+    sleep_end(d);
     handover_free(d);
     images_end(d);
     disks_rpc_free(d);

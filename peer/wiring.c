@@ -11,6 +11,7 @@
 #include "peer/base/err.h"
 #include "peer/protect/protect.h"
 #include "peer/standby/standby.h"
+#include "peer/sleep/sleep.h"
 
 /* ---- net/: what other peers say and ask ---- */
 
@@ -92,6 +93,7 @@ static bool accept_record(void *arg, uint8_t kind, const struct vi_id *key,
     struct daemon *d = arg;
     return envs_accept(d, kind, key, origin, version, bytes, len) ||
            federation_accepts(d, kind, key, origin, version, bytes, len) ||
+           sleep_accept(d, kind, key, origin, version, bytes, len) ||
            authority_accept(d, kind, key, origin, version, bytes, len);
 }
 
@@ -101,11 +103,13 @@ static void record(struct daemon *d, unsigned kind, const struct vi_id *key)
     places_rules_record(d, kind, key);
     authority_record(d, kind, key);
     federation_record(d, kind, key);
+    sleep_record(d, kind, key);
 }
 
 static void member(struct daemon *d, const struct gossip_effect *fx)
 {
     federation_member_changed(d);
+    sleep_member(d, fx);
     ethernet_member(d, &fx->id, fx->state);
     envs_participants_changed(d);
 }
@@ -125,6 +129,7 @@ static const struct net_hooks net_hooks = {
     .spent = envs_spent,
     .record = record,
     .member = member,
+    .sleeps = sleep_announced,
     .foreign = {.mortal_kind = FEDERATION_RECORD_PRESENCE,
                 .mortal_life = FEDERATION_FORGET,
                 .any = federation_any,
@@ -144,6 +149,7 @@ static void turned_out(struct daemon *d, const struct vi_id *peer)
     envs_participants(d);
     handover_drop_peer(d, peer);
     standby_drop_peer(d, peer);
+    sleep_forget(d, peer);
 }
 
 static void sign_again(struct daemon *d, bool all)

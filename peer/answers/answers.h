@@ -3,7 +3,7 @@
 #ifndef PEER_ANSWERS_ANSWERS_H
 #define PEER_ANSWERS_ANSWERS_H
 
-#include "peer/policy/policy.h"
+#include "peer/sleep/sleep.h"
 
 /* status.c */
 void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *params);

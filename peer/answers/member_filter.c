@@ -32,7 +32,8 @@ int member_filter_read(const struct vi_reader *params, struct member_filter *f)
     for (unsigned s = GOSSIP_ALIVE; s <= GOSSIP_LEFT; s++)
         if (!strcmp(state, gossip_state_text((enum gossip_state)s)))
             f->state = (enum gossip_state)s;
-    return r.err || (state[0] && !f->state) ? VI_EINVAL : 0;
+    f->asleep = !strcmp(state, "asleep");
+    return r.err || (state[0] && !f->state && !f->asleep) ? VI_EINVAL : 0;
 }
 
 bool member_filter_names(struct member_filter *f, const struct vi_id *id, const char *name)

@@ -10,6 +10,7 @@
 
 struct member_filter {
     enum gossip_state state; /* 0: any */
+    bool asleep;             /* only hosts that sleep; state is 0 then */
     unsigned n;              /* names; 0: all members */
     char name[MEMBER_FILTER_NAMES][VI_ID_TEXT + GOSSIP_NAME_MAX];
     bool found[MEMBER_FILTER_NAMES];

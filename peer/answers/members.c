@@ -15,10 +15,11 @@ static bool read_filter(struct rpc_call *call, const struct vi_reader *params,
 {
     if (!member_filter_read(params, f))
         return true;
-    rpc_error(call, VI_EINVAL,
-              "`state` must be alive, suspect, dead or left, and `names` a list of at most %d "
-              "names or ids",
-              MEMBER_FILTER_NAMES);
+    rpc_error(
+        call, VI_EINVAL,
+        "`state` must be alive, suspect, dead, left or asleep, and `names` a list of at most %d "
+        "names or ids",
+        MEMBER_FILTER_NAMES);
     return false;
 }
 
@@ -64,9 +65,12 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct gos
         policy_write_summary(d, w, &m->id);
 }
 
-static bool is_wanted(struct member_filter *f, const struct gossip_member *m)
+static bool is_wanted(const struct daemon *d, struct member_filter *f,
+                      const struct gossip_member *m)
 {
-    return member_filter_names(f, &m->id, m->name) && (!f->state || m->state == f->state);
+    if (!member_filter_names(f, &m->id, m->name))
+        return false;
+    return sleep_sleeps(d, &m->id) ? !f->state : !f->asleep && (!f->state || m->state == f->state);
 }
 
 void answers_do_members(void *arg, struct rpc_call *call, struct vi_reader *params)
@@ -76,18 +80,17 @@ void answers_do_members(void *arg, struct rpc_call *call, struct vi_reader *para
     struct gossip_member m;
     struct member_filter f;
     uint32_t n = 0;
-    size_t pos = 0;
+    struct sleep_position counted = {0}, written = {0};
     if (!read_filter(call, params, &f))
         return;
-    while (gossip_member_next(d->gossip, &pos, &m))
-        n += is_wanted(&f, &m);
+    while (sleep_member_next(d, &counted, &m))
+        n += is_wanted(d, &f, &m);
     if (!all_found(call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
         return;
     vi_write_array(w, n);
-    pos = 0;
-    while (gossip_member_next(d->gossip, &pos, &m))
-        if (is_wanted(&f, &m))
-            write_member(d, w, &m);
+    while (sleep_member_next(d, &written, &m))
+        if (is_wanted(d, &f, &m))
+            (sleep_sleeps(d, &m.id) ? sleep_write_member : write_member)(d, w, &m);
     rpc_end(call);
 }
 
@@ -170,7 +173,10 @@ static void write_doubted(struct daemon *d, struct vi_writer *w, const struct go
     vi_write_map(w, 4U + 2U * (m != NULL) + (h != NULL));
     put_text(w, "id", vi_id_format(whom, id));
     put_text(w, "name", net_member_name(d, whom));
-    put_text(w, "state", m ? gossip_state_text(m->state) : "forgotten");
+    put_text(w, "state",
+             sleep_sleeps(d, whom) ? "asleep"
+             : m                   ? gossip_state_text(m->state)
+                                   : "forgotten");
     if (m) {
         put_bool(w, "self", m->self);
         put_number(w, "since_s", (double)(daemon_now() - m->since) / 1e6);
@@ -193,14 +199,14 @@ static uint32_t walk(struct daemon *d, struct member_filter *f, struct vi_writer
     uint32_t n = 0;
     while (gossip_member_next(d->gossip, &pos, &m)) {
         h = doubts_find(net_doubts(d), &m.id);
-        if (!is_wanted(f, &m) || (!f->n && !h && m.state == GOSSIP_ALIVE))
+        if (!is_wanted(d, f, &m) || (!f->n && !h && m.state == GOSSIP_ALIVE))
             continue;
         n++;
         if (w)
             write_doubted(d, w, &m, h);
     }
     for (pos = 0; (h = doubts_next(net_doubts(d), &pos));) {
-        if (f->state || gossip_member_find(d->gossip, &h->id, &m) ||
+        if (f->state || f->asleep || gossip_member_find(d->gossip, &h->id, &m) ||
             !member_filter_names(f, &h->id, h->name))
             continue;
         n++;

@@ -77,7 +77,8 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         n_guests += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
     vi_write_map(w, 17U + (net_own_address(d)->family != 0) + (host_machine(d)->kind[0] != 0) +
-                        policy_drain_fields(d) + policy_placement_fields(d));
+                        policy_drain_fields(d) + policy_placement_fields(d) +
+                        sleep_status_fields(d));
     put_text(w, "version", VIOLIN_VERSION);
     put_text(w, "host", d->me.name);
     put_text(w, "peer", vi_id_format(&d->me.id, id));
@@ -85,6 +86,7 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
     put_text(w, "mode", d->cfg.mode);
     policy_placement_write(d, w);
     policy_drain_write(d, w);
+    sleep_status_write(d, w);
     put_number(w, "uptime_s", (double)(daemon_now() - d->started) / 1e6);
     if (net_own_address(d)->family)
         put_text(w, "address", net_address_text(d));

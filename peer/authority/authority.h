@@ -44,6 +44,8 @@ int authority_renew_answer(struct daemon *d, const struct vi_id *from, const uin
  * fields. */
 unsigned authority_member_fields(const struct daemon *d, const struct gossip_member *m);
 void authority_write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m);
+/* When this host's certificate is due for renewal, by the wall clock. */
+vi_time authority_renew_at(const struct daemon *d);
 void authority_do_cert(void *arg, struct rpc_call *call, struct vi_reader *params);
 void authority_do_cert_renew(void *arg, struct rpc_call *call, struct vi_reader *params);
 void authority_do_revoke(void *arg, struct rpc_call *call, struct vi_reader *params);

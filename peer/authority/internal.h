@@ -73,8 +73,6 @@ void authority_issue_turn(struct daemon *d);
 void authority_issue_recover(struct daemon *d);
 
 /* renew.c */
-/* When this host's certificate is due for renewal, in µs since 1970. */
-vi_time authority_renew_at(const struct daemon *d);
 void authority_renew_turn(struct daemon *d, vi_time now);
 /* Begins a renewal now, and answers call when it is over. If this returns an error, nothing was
  * begun and the caller answers. */

@@ -72,6 +72,7 @@ enum store_kind {
     STORE_REGISTER = 40,        /* that this host witnesses: policy/survive/wire.h */
     STORE_STAKE = 41,           /* this host's part in a protected guest: the same */
     STORE_RECIPE = 42,          /* what that guest is started from: peer/protect/recipe.h */
+    STORE_SLEEPER = 64,         /* the note of a host that sleeps: peer/sleep/record.h */
     STORE_FEDERATION = 20,      /* a domain that ours is or was federated with */
     STORE_FEDERATION_VIEW = 21, /* where to reach that domain */
     STORE_FEDERATION_KEYS = 22, /* what that domain said about its keys */

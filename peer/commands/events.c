@@ -11,7 +11,8 @@
 /* For --kind, its help and the shell's completion. */
 #define KINDS                                                                                      \
     "member env guest balloon weight short moving envmove handover moved arrived refused failed "  \
-    "image disk attach conflict drain keys admitted revoked federation address mode warning "      \
+    "image disk attach conflict drain sleep keys admitted revoked federation address mode "        \
+    "warning "                                                                                     \
     "started"
 
 static const struct cli_option events_options[] = {

@@ -10,8 +10,8 @@ static const struct cli_option options[] = {
     CLI_FLAG("why", 'W', why_doubted,
              "Show who was suspected by whom, for what reason, and how it ended."),
     CLI_CHOICE("state", 'S', "STATE", state,
-               "Show only hosts in this state: alive, suspect, dead or left.",
-               "alive suspect dead left"),
+               "Show only hosts in this state: alive, suspect, dead, left or asleep.",
+               "alive suspect dead left asleep"),
     {0}};
 
 static const struct cli_field member_fields[] = {{"name", "NAME", CLI_TEXT},
@@ -30,6 +30,7 @@ static const struct cli_field member_fields[] = {{"name", "NAME", CLI_TEXT},
                                                  {"capabilities", "MAY", CLI_TEXT | CLI_SPARE},
                                                  {"ordered", "ORDERED", CLI_TEXT},
                                                  {"saturated", "SATURATED", CLI_TEXT | CLI_SPARE},
+                                                 {"sleep.for_s", "ASLEEP", CLI_SECONDS},
                                                  {NULL, NULL, CLI_TEXT}};
 
 #define CAP 512
@@ -162,8 +163,9 @@ static int do_members(struct cli_client *c, struct args *a)
     struct cli_params p;
     int err;
     if (a->state && strcmp(a->state, "alive") != 0 && strcmp(a->state, "suspect") != 0 &&
-        strcmp(a->state, "dead") != 0 && strcmp(a->state, "left") != 0)
-        return cli_usage("`%s` is not a state: use alive, suspect, dead or left", a->state);
+        strcmp(a->state, "dead") != 0 && strcmp(a->state, "left") != 0 &&
+        strcmp(a->state, "asleep") != 0)
+        return cli_usage("`%s` is not a state: use alive, suspect, dead, left or asleep", a->state);
     if (a->n > NAMES_MAX)
         return cli_usage("that are too many hosts: name at most %d", NAMES_MAX);
     cli_params_init(&p);

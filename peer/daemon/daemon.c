@@ -129,6 +129,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_LIMIT] = "limit",
                                                [WARN_DRAIN] = "drain",
                                                [WARN_PLACEMENT] = "placement",
+                                               [WARN_SLEEP] = "sleep",
                                                [WARN_IMAGE] = "image",
                                                [WARN_DOM0] = "dom0",
                                                [WARN_COPY] = "copy",

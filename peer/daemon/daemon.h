@@ -53,6 +53,7 @@ struct daemon {
     struct operator_orders *orders;  /* policy/ */
     struct power *power;
     struct protect *protect;
+    struct sleep_daemon *sleep;
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */
     struct protection_surveys *surveys; /* answers/ */
@@ -97,6 +98,7 @@ enum warning {
     WARN_LIMIT,      /* guests' frames are dropped, because they exceed a limit */
     WARN_DRAIN,      /* the time to empty this host is nearly over, or over */
     WARN_PLACEMENT,  /* other members have another `placement` */
+    WARN_SLEEP,      /* a host did not wake, or this one did not go to sleep */
     WARN_IMAGE,      /* a host sends wrong data for images */
     WARN_DOM0,       /* dom0 has all memory, so no guest can come */
     WARN_COPY,       /* another machine runs with the keys of this host, or of another member */

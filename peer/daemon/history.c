@@ -7,7 +7,7 @@
 
 /* The kinds of records, in the order of `violin history --help`. */
 static const char *const kept[] = {"moving",  "moved",  "arrived", "failed", "envmove", "refused",
-                                   "balloon", "weight", "short",   "drain",  "mode"};
+                                   "balloon", "weight", "short",   "drain",  "mode",    "sleep"};
 #define OF_MOVES 5 /* the first five are about migrations */
 
 static bool add(struct history_filter *f, const char *kind, size_t n)
@@ -59,7 +59,8 @@ static bool word_is(const struct event *ev, const char *name, const char *who)
 static bool names(const struct event *ev, const char *who, unsigned what)
 {
     bool subject = !strcmp(ev->subject, who), env = !strcmp(ev->kind, "envmove");
-    bool host = !strcmp(ev->kind, "drain") || !strcmp(ev->kind, "mode");
+    bool host =
+        !strcmp(ev->kind, "drain") || !strcmp(ev->kind, "mode") || !strcmp(ev->kind, "sleep");
     bool is[] = {subject && !env && !host, (subject && env) || word_is(ev, "environment", who),
                  (subject && host) || word_is(ev, "from", who) || word_is(ev, "to", who)};
     for (unsigned i = 0; i < 3; i++)

@@ -63,6 +63,8 @@ static const struct advice all[] = {
      "`violin drain` says for each why it is still here.", NULL},
     {"placement", false, "Guests may migrate back and forth.",
      "Set the same `placement` on all hosts.", NULL},
+    {"sleep", false, "Guests may lack room, or the domain uses more energy than it needs.",
+     "Switch a host that did not wake on by hand. `man violin-sleep` says what to check.", NULL},
     {"image", false, "Guests that need an image may not come here.",
      "`violin image list` shows what is missing.", NULL},
     {"settings", false, "Violin may work otherwise than you meant.",

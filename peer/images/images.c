@@ -89,6 +89,14 @@ struct image_file *image_here(struct daemon *d, const uint8_t hash[IMAGE_HASH])
     return NULL;
 }
 
+bool images_any_added(const struct daemon *d)
+{
+    for (unsigned i = 0; i < d->images->n; i++)
+        if (d->images->files[i].added)
+            return true;
+    return false;
+}
+
 struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap)
 {
     struct images_daemon *im = d->images;

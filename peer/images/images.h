@@ -20,6 +20,8 @@ struct images_hooks {
 /* Returns NULL if the image isn't on this host. The pointer is valid until the event loop's next
  * iteration. */
 struct image_file *image_here(struct daemon *d, const uint8_t hash[IMAGE_HASH]);
+/* Has a person added an image here? No other host may have it yet. */
+bool images_any_added(const struct daemon *d);
 /* Finds an image on this host by its name, by its hash, or by the first digits of its hash: 8 or
  * more, which fit no other image. Returns NULL with why. */
 struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap);

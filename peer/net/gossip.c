@@ -174,6 +174,14 @@ void net_gossip_leave(struct daemon *d)
     (void)gossip_step(d->gossip, daemon_now(), &ev);
 }
 
+void net_gossip_return(struct daemon *d)
+{
+    struct gossip_event ev = {.kind = GOSSIP_EV_RETURN};
+    d->net->said_goodbye = false;
+    if (gossip_step(d->gossip, daemon_now(), &ev))
+        daemon_stop(d, 1); /* the next process is a member again */
+}
+
 /* ---- out ---- */
 
 bool net_introduce(struct daemon *d, const struct vi_id *peer, const struct gossip_addr *addr)

@@ -122,6 +122,10 @@ void net_members_changed(struct daemon *d, const struct gossip_effect *fx)
     b = doubts_note(d->net->doubts, fx, name, now, vi_clock_wall(), g.health);
     vi_log(VI_LOG_DEBUG, "gossip", "%s: %s", vi_id_format(&fx->id, id),
            gossip_change_text(fx->change));
+    if (says && fx->state != GOSSIP_ALIVE && d->net->hooks->sleeps(d, &fx->id)) {
+        says = fx->change == GOSSIP_SUSPECTED ? NULL : "is asleep";
+        word = "asleep";
+    }
     if (!says)
         return;
     ev = daemon_event(d, "member", name, "%s %s", name, says);
@@ -185,6 +189,8 @@ void net_write_members_count(struct daemon *d, struct vi_writer *w)
     unsigned alive = 0, suspect = 0, dead = 0;
     size_t pos = 0;
     while (gossip_member_next(d->gossip, &pos, &m)) {
+        if (m.state != GOSSIP_ALIVE && d->net->hooks->sleeps(d, &m.id))
+            continue;
         alive += m.state == GOSSIP_ALIVE;
         suspect += m.state == GOSSIP_SUSPECT;
         dead += m.state == GOSSIP_DEAD;

@@ -70,6 +70,8 @@ struct net_hooks {
     void (*record)(struct daemon *d, unsigned kind, const struct vi_id *key);
     /* A member's state changed. */
     void (*member)(struct daemon *d, const struct gossip_effect *fx);
+    /* Has the member said that it sleeps? Then its silence is no alarm. */
+    bool (*sleeps)(const struct daemon *d, const struct vi_id *peer);
     struct net_foreign foreign;
 };
 
@@ -187,6 +189,8 @@ void net_gossip_lag(struct daemon *d, vi_time lag);
 /* Says good-bye to the members; net_said_goodbye() tells when they have heard it. */
 void net_gossip_leave(struct daemon *d);
 bool net_said_goodbye(const struct daemon *d);
+/* Takes the good-bye back. */
+void net_gossip_return(struct daemon *d);
 void net_stop_listening(struct daemon *d);
 void net_close_sockets(struct daemon *d);
 void net_mesh_close(struct daemon *d);

@@ -28,8 +28,18 @@ void policy_drain_open(struct daemon *d)
     d->orders->drain_since = store_number(d->store, "drain-since", 0);
     d->orders->drain_within = store_number(d->store, "drain-within", 0) != 0;
     d->orders->left_at = daemon_now();
-    host_set_draining(d, d->orders->drain_until != 0);
-    policy_set_draining(d->policy, daemon_now(), d->orders->drain_until != 0);
+    policy_drain_close(d, false);
+}
+
+bool policy_drain_ordered(const struct daemon *d)
+{
+    return d->orders->drain_until != 0;
+}
+
+void policy_drain_close(struct daemon *d, bool closed)
+{
+    host_set_draining(d, closed || policy_drain_ordered(d));
+    policy_set_draining(d->policy, daemon_now(), host_draining(d));
 }
 
 /* ---- why a guest is still here ---- */

@@ -57,6 +57,7 @@ static void print_figures(const msgpack_object *s)
     } figures[] = {{"members", "members.alive", "", NULL},
                    {"suspect", "members.suspect", "", NULL},
                    {"dead", "members.dead", "", NULL},
+                   {"asleep", "sleep.asleep", "", NULL},
                    {"guests", "guests", "", NULL},
                    {"migrations", "handovers.active", "", NULL},
                    {"undecided", "handovers.undecided", "", NULL},

@@ -89,6 +89,9 @@ static const struct figure of_members[] = {
      "uplink_used_pct", 0.01},
     {"violin_host_disk_busy_ratio", "How busy the busiest disk of the host is.", "disk_busy_pct",
      0.01},
+    {"violin_host_asleep_seconds", "Time for which the host has been asleep.", "sleep.for_s", 1},
+    {"violin_host_wake_failed", "Whether the sleeping host was called and did not wake.",
+     "sleep.failed", 1},
     {"violin_host_guests", "Guests of environments on the host.", "guests", 1}};
 
 static void host_labels(FILE *out, const char *metric, const msgpack_object *host, const char *name)
@@ -127,7 +130,7 @@ static void write_members(FILE *out, const msgpack_object *members)
     for (uint32_t i = 0; i < cli_length(members); i++) {
         const msgpack_object *m = &members->via.array.ptr[i];
         cli_get_text(m, "state", state, sizeof state);
-        if (!strcmp(state, "left"))
+        if (!strcmp(state, "left") || !strcmp(state, "asleep"))
             continue; /* it said good-bye */
         host_labels(out, "violin_host_up", m, "name");
         sample(out, !strcmp(state, "alive"));

@@ -9,7 +9,7 @@
 
 #include "policy/host/host.h"
 
-#define SLEEP_HOSTS 4096 /* with a note: half of the records that the gossip carries */
+#define SLEEP_HOSTS 4096 /* with a note, which must leave room for other records */
 #define SLEEP_CALLS 24   /* in one note */
 #define SLEEP_NOTE  800  /* most bytes of a note */
 

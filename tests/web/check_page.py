@@ -69,6 +69,24 @@ def protection():
 
 
 @test
+def sleeping_hosts():
+    """a host that sleeps is no alarm on the page or in the metrics, but one that did not wake is"""
+    domain.sleepers = [{"id": "%032x" % n, "name": name, "state": "asleep", "reason": "switched off after 30 min without guests",
+                        "sleep": {"since": time.time() - 600, "for_s": 600, "waking": False, "failed": name == "deaf", "memory_mib": 32768, "cpu_pct": 800}}
+                       for n, name in enumerate(("dormant", "deaf"))]
+    try:
+        open_page(1280, 900)
+        browser.until("return document.querySelector('#figures').innerText.includes('2 asleep')")
+        browser.picture(os.path.join(PICTURES, "asleep.png"), whole=True)
+        issues, metrics = browser.run("return document.querySelector('#issues').innerText"), get("metrics")
+        assert "deaf did not wake" in issues and "dormant" not in issues, issues
+        assert re.search(r'violin_host_wake_failed{host="deaf".*} 1', metrics) and 'violin_host_up{host="dormant"' not in metrics
+    finally:
+        domain.sleepers = []
+    browser.until("return !document.querySelector('#figures').innerText.includes('asleep')")
+
+
+@test
 def hostile_names_stay_text():
     """names with HTML are shown as they are, and nothing of them is carried out"""
     open_page(1280, 900)

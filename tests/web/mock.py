@@ -21,6 +21,7 @@ class Domain:
                        "memory": r.choice([32768, 65536, 65536]), "state": "alive"} for n in range(hosts)]
         self.hosts[6]["state"], self.hosts[12]["state"] = "dead", "suspect"
         self.guests = []
+        self.sleepers = []  # further entries of `members`
         alive = [h for h in self.hosts if h["state"] != "dead"][:-1]  # the last one is drained
         for env, count in ENVIRONMENTS.items():
             for n in range(count):
@@ -69,7 +70,7 @@ class Domain:
             if h["state"] != "alive":
                 m |= {"reason": "it did not answer probes", "accuser": "node03"}
             found.append(m)
-        return found
+        return found + self.sleepers
 
     def env_list(self):
         return [{"name": e, "id": "%032x" % n, "home": "lab.example.org", "shares": 100, "hosts": 3, "guests": 1} for n, e in enumerate(ENVIRONMENTS)]

@@ -50,6 +50,19 @@ static void show_progress(const msgpack_object *job, char *last, size_t cap)
     snprintf(last, cap, "%s", line);
 }
 
+/* Asks over a connection of its own, so that the caller's answer stays valid. */
+static void mention_sleepers(const char *path)
+{
+    struct cli_client c;
+    msgpack_object r;
+    cli_client_init(&c, path);
+    c.silent = true;
+    if (!cli_call_quietly(&c, "status", NULL, &r) && cli_get_number(&r, "sleep.asleep", 0) > 0)
+        fprintf(stderr, "violin: hosts are asleep: `violin members --state asleep` shows them, and "
+                        "`violin wake HOST` adds their room\n");
+    cli_disconnect(&c);
+}
+
 /* Follows a job until it is over. *job is valid until the next call. Returns 0, or an exit status
  * with the reason printed. */
 static int follow(struct cli_client *c, const struct args *a, const char *id, msgpack_object *job)
@@ -74,6 +87,8 @@ static int follow(struct cli_client *c, const struct args *a, const char *id, ms
         return CLI_OK;
     (void)cli_get_text(job, "why", why, sizeof why);
     fprintf(stderr, "violin: %s\n", why);
+    if (strstr(why, "room"))
+        mention_sleepers(c->path);
     return CLI_FAILED;
 }
 

@@ -55,7 +55,7 @@ function detailsOf(answer) {
   const details = new Map((answer.guests?.hosts ?? []).map((h) => [h.id, h]));
   for (const m of answer.members ?? []) {
     const old = known.get(m.id);
-    if (!details.has(m.id) && old && m.state !== "left") details.set(m.id, { ...old, arriving: 0, old: true });
+    if (!details.has(m.id) && old && m.state !== "left" && !m.sleep) details.set(m.id, { ...old, arriving: 0, old: true });
   }
   return (known = details);
 }
@@ -143,7 +143,9 @@ function ofHosts(hosts, add) {
     if (h.state === "dead")
       add("bad", h.name, "can't be reached. Its guests may still run there.", `violin members --why ${h.name}`, accused);
     if (h.state === "suspect") add("warn", h.name, "doesn't answer other hosts at the moment.", `violin members --why ${h.name}`, accused);
-    for (const text of h.news?.warnings ?? []) add("warn", h.name, text);
+    if (h.sleep?.failed) add("warn", h.name, "did not wake. The domain does not count on its room.", `violin wake ${h.name}`);
+    // Every host warns of one that did not wake, and once is enough.
+    for (const text of h.news?.warnings ?? []) if (!text.includes(" did not wake: ")) add("warn", h.name, text);
   }
 }
 

@@ -80,8 +80,9 @@ function showFigures(m) {
   const alive = m.hosts.filter((h) => h.alive);
   const all = sum(alive, (h) => h.memoryAll), free = sum(alive, (h) => h.memoryFree);
   const cpuAll = sum(alive, (h) => h.cpuAll), cpu = sum(alive, (h) => h.cpu);
+  const asleep = m.hosts.filter((h) => h.sleep).length;
   const figures = [
-    ["Hosts", alive.length === m.hosts.length ? `${alive.length}` : `${alive.length} of ${m.hosts.length}`, alive.length === m.hosts.length ? "all alive" : "alive"],
+    ["Hosts", alive.length === m.hosts.length ? `${alive.length}` : `${alive.length} of ${m.hosts.length}`, alive.length === m.hosts.length ? "all alive" : asleep ? `alive, ${asleep} asleep` : "alive"],
     ["Guests", `${sum(m.hosts, (h) => h.count)}`, `in ${m.environments.length} environment${m.environments.length === 1 ? "" : "s"}`],
     ["Memory in use", `${percent(all - free, all)} %`, `${memory(free)} free`],
     ["CPU wanted", `${percent(cpu, cpuAll)} %`, `${cpus(cpu)} of ${cpus(cpuAll)} CPUs`],
@@ -95,7 +96,7 @@ function showFigures(m) {
 // ---- what needs attention, and what migrates ----
 
 function showIssues(issues) {
-  const well = { key: "well", level: "good", subject: "All is well.", text: "Every host answers, and no guest lacks anything." };
+  const well = { key: "well", level: "good", subject: "All is well.", text: "Every awake host answers, and no guest lacks anything." };
   const words = { bad: "Serious", warn: "Warning", info: "Note", good: "Good" };
   keep($("issues"), issues.length ? issues : [well], (i) => i.key, (i) =>
     make(`li.${i.level}`, make("span.level", words[i.level]), make("p", make("bdi.name", i.subject), " ", ...prose(i.text)),
@@ -143,6 +144,7 @@ const BADGES = [
   [(h) => h.saturated?.includes("uplink"), "uplink saturated", "warn"], [(h) => h.saturated?.includes("disk"), "disk saturated", "warn"],
   [(h) => h.mode === "paused", "paused", "info"], [(h) => h.mode === "observe", "observes", "quiet"],
   [(h) => h.arriving > 0, "receiving", "info"], [(h) => h.witness_only, "witness only", "quiet"],
+  [(h) => h.sleep, "asleep", "quiet"], [(h) => h.sleep?.waking, "being woken", "info"], [(h) => h.sleep?.failed, "did not wake", "warn"],
 ];
 
 function updateHost(e, h) {
@@ -164,6 +166,13 @@ function updateHost(e, h) {
   cpu.style.width = `${Math.min(wanted, 100)}%`;
   cpu.className = wanted > 100 ? "bad" : wanted > 80 ? "warn" : "";
   const [ram, cores] = e.querySelectorAll("dd"), known = h.state !== "dead";
+  e.title = h.sleep ? h.reason : "";
+  if (h.sleep) {
+    put(ram, `none of ${memory(h.sleep.memory_mib)}`);
+    put(cores, `none of ${cpus(h.sleep.cpu_pct)}`);
+    put(e.querySelector(".count"), `since ${new Date(1000 * h.sleep.since).toLocaleString([], { dateStyle: "short", timeStyle: "short" })}`);
+    return;
+  }
   const otherwise = h.witness_only ? "none for guests" : "not known";
   put(ram, known && h.memoryAll ? `${memory(used)} of ${memory(h.memoryAll)}` : otherwise);
   put(cores, known && h.cpuAll ? `${cpus(h.cpu ?? 0)} of ${cpus(h.cpuAll)}` : otherwise);
