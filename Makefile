@@ -72,7 +72,7 @@ help:
 	@echo 'make model      handovers, environment moves and protected guests in Promela: all states with spin, and broken variants that it must catch'
 	@echo 'make scenarios  experiments of the paper, whole peers in the simulator, SEEDS=10: a table, build/scenarios/index.html'
 	@echo 'make soak       random mixed faults in the simulator, SECONDS=60 of them, JOBS=2; a failing seed is printed'
-	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, standby, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
+	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, sleep, standby, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
 	@echo 'make fuzz       every fuzz target, SECONDS=30 each'
 	@echo 'make lint       who may include whom and other rules of the house, warnings as errors, static analysis'
 	@echo 'make format     clang-format over the sources'
@@ -275,6 +275,7 @@ check-long: need-all
 	$(Q)$(MAKE) $(BUILD)/tests/weeks $(BUILD)/tests/survive
 	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
 	$(Q)$(RUN) --timeout 43200 weeks "env SEEDS=100 DAYS=7 $(BUILD)/tests/weeks"
+	$(Q)$(MAKE) bench-sleep
 	$(Q)$(MAKE) model
 	$(Q)$(MAKE) mutants
 	$(Q)$(MAKE) check-disks
@@ -342,6 +343,7 @@ bench: $(BENCHES)
 $(BENCHES): bench-%: need $(BUILD)/violin $(BUILD)/violin-sim
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
+bench-sleep: $(BUILD)/tests/nights
 bench-overlay: $(BUILD)/tests/overlay_probe
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
 TRACES ?= $(wildcard ../shared/traces/*.csv.gz)

@@ -121,7 +121,7 @@ static bool seen(const struct violin *v, unsigned reader, unsigned of, struct po
 {
     const struct host *h = &v->host[of];
 
-    for (unsigned k = 0; k < PUBLISHED && k < h->n_said; k++) {
+    for (unsigned k = 0; k < PUBLISHED && k < h->n_said && !v->w->host[of].off; k++) {
         unsigned which = h->n_said - 1 - k;
         uint64_t draw = mix(v->seed + ((uint64_t)reader << 40) + ((uint64_t)of << 20) + which);
         vi_time delay = (vi_time)(draw % (v->delay_s + 1)) * VI_SEC,
@@ -173,6 +173,11 @@ static void one_guest(struct violin *v, unsigned guest, struct policy_guest *in)
     in->sequence = (uint64_t)(v->w->now / VI_SEC) + 1;
     in->total_kb = is->kb;
     in->available_kb = is->kb - (uint64_t)((double)is->kb * USED);
+    if (is->max_kb) {
+        in->max_kb = is->max_kb;
+        in->available_kb = is->kb > is->used_kb ? is->kb - is->used_kb : 0;
+        in->swap_kb = is->kb > is->used_kb ? 0 : is->used_kb - is->kb;
+    }
     in->steal_ms = (uint64_t)(g->steal_s * 1e3);
 }
 
@@ -293,7 +298,10 @@ static void pump(struct violin *v, unsigned host)
             v->guest[number_of(&copy.guest)].weight = copy.weight;
             divide(v, host);
             break;
-        case POLICY_FX_MEMORY: /* what guests use is in range: it isn't asked for */
+        case POLICY_FX_MEMORY:
+            if (v->w->guest[number_of(&copy.guest)].max_kb)
+                v->w->guest[number_of(&copy.guest)].kb = copy.kb;
+            break;
         case POLICY_FX_DECISION: break;
         }
     }
@@ -325,6 +333,40 @@ static void evaluate(struct violin *v, unsigned host)
     pump(v, host);
 }
 
+/* ---- for each_second ---- */
+
+bool ts_violin_summary(const struct violin *v, unsigned reader, unsigned of,
+                       struct policy_load *out)
+{
+    struct policy_peer peer;
+
+    if (!seen(v, reader, of, &peer))
+        return false;
+    *out = peer.load;
+    return true;
+}
+
+bool ts_violin_quiet(const struct violin *v, unsigned host)
+{
+    for (unsigned k = 0; k < v->n_moving; k++)
+        if (v->w->guest[v->moving[k]].host == host)
+            return false;
+    return !v->host[host].arrivals;
+}
+
+void ts_violin_close(struct violin *v, unsigned host, bool closed)
+{
+    policy_set_draining(v->host[host].p, v->w->now, closed);
+}
+
+void ts_violin_restart(struct violin *v, unsigned guest, unsigned to)
+{
+    settle(v, to);
+    v->guest[guest].domid++;
+    tw_move(v->w, guest, to);
+    divide(v, to);
+}
+
 /* ---- playing ---- */
 
 static void second(struct violin *v)
@@ -342,7 +384,8 @@ static void second(struct violin *v)
         end_move(v, guest);
     }
     for (unsigned h = phase; h < v->w->n_hosts; h += PERIOD_S)
-        evaluate(v, h);
+        if (!v->w->host[h].off)
+            evaluate(v, h);
 }
 
 static bool open_all(struct violin *v, struct tw *w, const struct ts_config *c)
@@ -383,7 +426,7 @@ bool ts_violin(struct tw *w, const struct ts_config *c)
     struct violin *v = calloc(1, sizeof *v);
     bool ok = v && open_all(v, w, c);
 
-    for (unsigned k = 0; ok && k < TRACE_STEPS; k++) {
+    for (unsigned k = 0; ok && k < TRACE_STEPS * (1 + c->more_days); k++) {
         w->now = (vi_time)k * TRACE_STEP_S * VI_SEC;
         for (unsigned h = 0; h < w->n_hosts; h++)
             settle(v, h);
@@ -393,6 +436,8 @@ bool ts_violin(struct tw *w, const struct ts_config *c)
         for (unsigned s = 0; s < TRACE_STEP_S; s++) {
             w->now = ((vi_time)k * TRACE_STEP_S + s) * VI_SEC;
             second(v);
+            if (c->each_second)
+                c->each_second(c->arg, v);
         }
     }
     for (unsigned h = 0; v && v->host && h < w->n_hosts; h++)

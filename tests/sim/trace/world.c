@@ -203,7 +203,7 @@ void tw_begin_step(struct tw *w, unsigned step)
     for (unsigned h = 0; h < w->n_hosts; h++)
         w->host[h].demand = 0;
     for (unsigned g = 0; g < w->n_guests; g++) {
-        w->guest[g].demand = w->guest[g].scale * w->t->guest[g].pct[step];
+        w->guest[g].demand = w->guest[g].scale * w->t->guest[g].pct[step % TRACE_STEPS];
         w->host[w->guest[g].host].demand += w->guest[g].demand;
     }
     for (unsigned h = 0; h < w->n_hosts; h++)

@@ -22,6 +22,7 @@ struct tw_host {
     double capacity;
     uint32_t cpus; /* as the policy is told; what they have more than the capacity is dom0's */
     uint64_t kb;
+    bool off;            /* violin: its core stands still, and nobody has its summary */
     const double *watts; /* at 0, 10, … 100 % of the capacity; NULL: not counted */
     unsigned *guest, n, cap;
     double demand;
@@ -36,6 +37,7 @@ struct tw_guest {
     double scale; /* percent of one CPU for each percent of the trace's */
     uint64_t kb;
     double demand;
+    uint64_t max_kb, used_kb; /* violin: for a guest with a balloon; 0: it has none */
     vi_time moved_at; /* VI_NEVER: never */
     struct {
         unsigned host;
