@@ -129,6 +129,7 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
                                             "members",   "env_moves",    "uptime_s", "suggestions",
                                             "warnings",  "handovers",    NULL};
     static const char *const of_members[] = {"id",
+                                             "sleep",
                                              "name",
                                              "state",
                                              "reason",
