@@ -52,5 +52,8 @@ void sv_strike(struct sv_host *h, enum sv_fault_kind kind)
 
 void sv_mend(struct sv_host *h, enum sv_fault_kind kind)
 {
+    /* The agent may have finished a disk after the store was lost. */
+    for (unsigned g = 0; g < h->w->n_guests && kind == SV_STORE_LOST; g++)
+        h->place[g].forgotten |= h->place[g].disk.mark == SV_ARRIVING;
     set(h, kind, false);
 }

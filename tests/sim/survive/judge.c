@@ -154,14 +154,31 @@ static void decide_handovers(struct sv_host *h, unsigned g)
         }
 }
 
-void sv_clear_forgotten(struct sv_world *w)
+/* Nothing changes a register any more if a majority of its witnesses is gone for good. */
+static void release(struct sv_host *h, unsigned g)
+{
+    struct survive_view v;
+    unsigned seats = 0;
+    if (!view_of(h, g, &v) || !v.entry->n_seats || !sv_serves(h->w, g) ||
+        (v.role != SURVIVE_STANDBY && !v.free))
+        return;
+    for (unsigned i = 0; i < v.entry->n_seats; i++)
+        seats |= (unsigned)(sv_host_of(h->w, &v.entry->seat[i].host)->life == v.entry->seat[i].life)
+                 << i;
+    if (!survive_quorum(v.entry, seats))
+        sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_RELEASE, .id = v.entry->guest});
+}
+
+void sv_act_as_operator(struct sv_world *w)
 {
     for (struct sv_host *h = w->host; h < w->host + w->n_hosts; h++)
         for (unsigned g = 0; g < w->n_guests; g++) {
             struct sv_place *p = &h->place[g];
             struct survive_view v;
-            if (is_healthy(h))
+            if (is_healthy(h)) {
                 decide_handovers(h, g);
+                release(h, g);
+            }
             if (p->forgotten && w->guest[g].at != h && (sv_serves(w, g) || w->guest[g].ended) &&
                 h->core && !has_handover(h, g) &&
                 (!view_of(h, g, &v) || p->domain || p->disk.mark == SV_TRUE))

@@ -131,7 +131,7 @@ static void await(struct play *p, const char *(*complaint)(const struct play *p,
     struct sv_world *w = p->w;
     for (unsigned waited = 0, calm = 0; calm < 3 && !w->broken[0]; waited++) {
         sv_run(w, VI_SEC);
-        sv_clear_forgotten(w);
+        sv_act_as_operator(w);
         calm++;
         for (unsigned g = 0; g < w->n_guests; g++) {
             const char *what = complaint(p, g);

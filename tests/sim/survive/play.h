@@ -120,8 +120,8 @@ bool sv_is_protected(const struct sv_world *w, unsigned g);
 bool sv_can_survive(const struct sv_world *w, unsigned g);
 /* What isn't yet as it should be for this guest in a healthy domain; NULL: nothing. */
 const char *sv_untidy(const struct sv_world *w, unsigned g);
-/* Removes what a host without its store has of guests that run elsewhere, as an operator would. */
-void sv_clear_forgotten(struct sv_world *w);
+/* Does the few things that need a person; tests/sim/README.md lists them. */
+void sv_act_as_operator(struct sv_world *w);
 void sv_trace_stakes(const struct sv_world *w);
 
 /* ---- play.c ---- */
