@@ -9,7 +9,7 @@ import os, sys, time
 from statistics import median
 
 sys.dont_write_bytecode = True
-import facts
+import blocks, facts
 from facts import Talk, fact, guest, know_each_other, report, wait_for, xl_migrate
 from xenlab import XenLab
 
@@ -170,6 +170,41 @@ def hvm_ends():
     """it powers off, and is gone from every host"""
     where("hvm").type("hvm", "poweroff -f")
     wait_for("it is gone", lambda: not facts.copies(lab.hosts, "hvm"))
+
+
+# ---- an HVM guest with writable disks -----------------------------------------------------------
+
+@fact
+def hvm_disks_move():
+    """an HVM guest that has booted from a writable disk moves with it and with another that it writes to, and no block is bad"""
+    for name in ("system", "data"):
+        h1.violin(f"disk create {name} 16M")
+    h1.create_hvm("writer", bridge(h1), "00:16:3e:09:00:04", 128, 128, f"writes=xvdb:2 {SELDOM}",
+                  [h1.json(f"disk show {name}")["device"] for name in ("system", "data")])
+    booted(h1, "writer")
+    wait_for("it writes", lambda: blocks.writes(h1, "writer", "xvdb"))
+    return writer_moves(h1, h2)
+
+
+def writer_moves(source, target):
+    began = time.monotonic()
+    violin_migrate(source, target, "writer")
+    whole = time.monotonic() - began
+    assert where("writer") is target
+    return {"whole_s": round(whole, 1), "blocks": blocks.verified(target, "writer", "xvdb")}
+
+
+@fact
+def hvm_disks_boot():
+    """its BIOS boots it from the disk that has moved, it finds all that it wrote, and it moves back"""
+    table = blocks.rests(h2, "writer", "xvdb")
+    h2.type("writer", "reboot -f")
+    written, bad, found = wait_for("it reads its disk", lambda: blocks.begun(h2, "writer", "xvdb"), 900)
+    assert written and (bad, found) == (0, table), (written, bad, found, table)
+    booted(h2, "writer")
+    figures = writer_moves(h2, h1)
+    h1.sh("xl destroy writer")
+    return {**figures, "written": written}
 
 
 # ---- Xen's next release -------------------------------------------------------------------------

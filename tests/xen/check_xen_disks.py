@@ -10,6 +10,7 @@ import os, re, shlex, sys, time
 
 sys.dont_write_bytecode = True
 import facts
+from blocks import begun, goes_on, goes_on_writing, inside, rests, verified, writes
 from facts import fact, guest, know_each_other, report, reported, state_of, wait_for
 from xenlab import XenLab
 
@@ -39,48 +40,6 @@ def where(name):
 
 def copies(name):
     return facts.copies(both(), name)
-
-
-# ---- the guest's own view of its disk -----------------------------------------------------------
-
-def inside(host, name, script, pattern, seconds=300):
-    """Runs a script in the guest by its console; what its log then says that the pattern fits."""
-    mark = f"mark-{time.monotonic_ns()}"
-    host.type(name, f"echo {mark[:4]}''{mark[4:]}; {script}")
-    return wait_for(f"{name}: {script}", lambda: re.search(rf"{mark}\s(?:.*?){pattern}", host.guest_log(name), re.S), seconds)
-
-
-def verified(host, name="writer", device="xvda"):
-    """Every block is read: how many there are. None may be bad, none of its reads and writes may have failed."""
-    m = inside(host, name, "kill -USR1 $(pidof blocks)", rf"{device}: verified (\d+) (\d+) (\d+) (\w+)")
-    blocks, bad, errors = (int(x) for x in m.groups()[:3])
-    assert (bad, errors) == (0, 0), f"{bad} bad blocks of {blocks}, {errors} I/O errors"
-    return blocks
-
-
-def rests(host, name="writer", device="xvda"):
-    """No writes any more, what was written is flushed: a hash of the table."""
-    return inside(host, name, "kill -USR2 $(pidof blocks)", rf"{device}: rests (\w+)").group(1)
-
-
-def goes_on(host, name="writer", device="xvda"):
-    inside(host, name, "kill -USR2 $(pidof blocks)", rf"{device}: goes on")
-
-
-def begun(host, name, device="xvda"):
-    """What the writer found on its disk when it started last: (blocks that hold a write, bad ones, the table's hash)."""
-    found = re.findall(rf"{device}: begins \d+ (\d+) (\d+) (\w+)", host.guest_log(name))
-    return found and (int(found[-1][0]), int(found[-1][1]), found[-1][2])
-
-
-def writes(host, name="writer", device="xvda"):
-    """Lines of `wrote`: (writes since the start, errors, the longest of them in ms)."""
-    return [tuple(int(x) for x in m) for m in re.findall(rf"{device}: wrote (\d+) (\d+) (\d+)", host.guest_log(name))]
-
-
-def goes_on_writing(host, name="writer"):
-    n = len(writes(host, name))
-    wait_for(f"{name} writes on {host.name}", lambda: len(writes(host, name)) >= n + 3, 240)
 
 
 # ---- violin's view of it ------------------------------------------------------------------------
