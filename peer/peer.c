@@ -196,6 +196,7 @@ static void load_all(struct daemon *d)
 {
     host_owner_load(d);
     host_copies_load(d);
+    handover_copies_load(d);
     net_connect_seeds(d);
     net_gossip_known_peers(d);
     authority_load(d);

@@ -73,6 +73,7 @@ enum store_kind {
     STORE_STAKE = 41,           /* this host's part in a protected guest: the same */
     STORE_RECIPE = 42,          /* what that guest is started from: peer/protect/recipe.h */
     STORE_SLEEPER = 64,         /* the note of a host that sleeps: peer/sleep/record.h */
+    STORE_STANDS_IN = 18,       /* a copy that runs for its original: peer/handover/copies.c */
     STORE_FEDERATION = 20,      /* a domain that ours is or was federated with */
     STORE_FEDERATION_VIEW = 21, /* where to reach that domain */
     STORE_FEDERATION_KEYS = 22, /* what that domain said about its keys */

@@ -119,6 +119,57 @@ static bool is_later(const struct daemon *d, const struct rivalry *r, uint32_t o
            (here != other_for ? here < other_for : vi_id_compare(&d->me.id, &r->peer) > 0);
 }
 
+/* ---- the store remembers which copies stand in ---- */
+
+static void stand_in_keep(struct daemon *d, const struct rivalry *r)
+{
+    uint8_t b[2 * (VI_ID_SIZE + 2) + 24];
+    struct vi_writer w;
+    vi_writer_init(&w, b, sizeof b);
+    vi_write_array(&w, 5);
+    vi_write_id(&w, &r->stands_in.host);
+    vi_write_id(&w, &r->stands_in.original);
+    vi_write_bin(&w, r->mac, sizeof r->mac);
+    vi_write_uint(&w, (uint64_t)r->stands_in.since);
+    vi_write_bool(&w, r->stands_in.took);
+    if (store_put(d->store, STORE_STANDS_IN, &r->guest, b, w.len))
+        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+}
+
+static void stand_in_end(struct daemon *d, struct rivalry *r)
+{
+    int err = r->stands_in.since ? store_delete(d->store, STORE_STANDS_IN, &r->guest) : 0;
+    r->stands_in.since = 0;
+    if (err && err != VI_ENOTFOUND)
+        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+}
+
+static bool stand_in_stored(void *arg, const struct vi_id *guest, const void *value, size_t len)
+{
+    struct rivalry *r = rivalry_of(arg, guest, true);
+    struct vi_reader in;
+    if (!r)
+        return false;
+    vi_reader_init(&in, value, len);
+    vi_read_array(&in, 5);
+    vi_read_id(&in, &r->stands_in.host);
+    vi_read_id(&in, &r->stands_in.original);
+    vi_read_bytes(&in, r->mac, sizeof r->mac);
+    r->stands_in.since = (vi_time)vi_read_uint(&in, INT64_MAX);
+    r->stands_in.took = vi_read_bool(&in);
+    r->used = vi_read_end(&in) == 0;
+    r->peer = r->stands_in.host;
+    r->other = r->stands_in.original;
+    if (r->stands_in.since > daemon_now()) /* the clock began anew when this host booted */
+        r->stands_in.since = daemon_now();
+    return true;
+}
+
+void handover_copies_load(struct daemon *d)
+{
+    (void)store_each(d->store, STORE_STANDS_IN, stand_in_stored, d);
+}
+
 /* ---- pausing, and running on ---- */
 
 /* A copy that only stands in has the epoch of its original, so that the other hosts believe the
@@ -134,10 +185,12 @@ static void give_back(struct daemon *d, struct rivalry *r)
 
 static void keep_for_good(struct daemon *d, struct rivalry *r)
 {
-    if (!r->stands_in.took || stands_in(r))
+    if (stands_in(r))
         return;
+    if (r->stands_in.took)
+        host_owner_set(d, &r->guest, &d->me.id, host_guest_epoch(d, &r->guest) + 1);
     r->stands_in.took = false;
-    host_owner_set(d, &r->guest, &d->me.id, host_guest_epoch(d, &r->guest) + 1);
+    stand_in_end(d, r);
 }
 
 static void pause_it(struct daemon *d, const struct hv_guest *g)
@@ -159,7 +212,7 @@ static void make_copy(struct daemon *d, struct rivalry *r, const struct hv_guest
     r->gone = 0;
     r->silent = r->rests = false;
     give_back(d, r);
-    r->stands_in.since = 0;
+    stand_in_end(d, r);
     ethernet_withdraw_copy(d, g);
     daemon_event_done(d, daemon_event(d, "guest", g->name, "%s is paused: %s has %s", g->name,
                                       net_member_name(d, &c.host), c.name));
@@ -179,10 +232,12 @@ static void run_on(struct daemon *d, struct rivalry *r, const struct hv_guest *g
     daemon_event_done(d, daemon_event(d, "guest", g->name,
                                       "%s runs on: no other host has its MAC address any more",
                                       g->name));
-    if (!host_owns(d, &g->uuid)) {
-        r->stands_in.took = r->stands_in.since != 0;
-        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid) + !r->stands_in.took);
+    if (r->stands_in.since) {
+        r->stands_in.took |= !host_owns(d, &g->uuid);
+        stand_in_keep(d, r);
     }
+    if (!host_owns(d, &g->uuid))
+        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid) + !r->stands_in.took);
     host_copy_forget(d, &g->uuid);
     r->used = r->stands_in.since != 0;
     ethernet_guests(d);
@@ -373,9 +428,13 @@ static void forget_gone(struct daemon *d)
             struct vi_id gone = c->guest;
             host_copy_forget(d, &gone);
         }
-    for (unsigned i = 0; i < RIVALRIES; i++)
-        if (!host_guest(d, &d->streams->rivalries[i].guest))
-            d->streams->rivalries[i].used = false;
+    for (unsigned i = 0; i < RIVALRIES; i++) {
+        struct rivalry *r = &d->streams->rivalries[i];
+        if (r->used && !host_guest(d, &r->guest)) {
+            stand_in_end(d, r);
+            r->used = false;
+        }
+    }
 }
 
 /* ---- what the operator should know ---- */

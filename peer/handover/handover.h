@@ -121,6 +121,8 @@ size_t handover_disk_ask_lacks(struct daemon *d, const struct vi_id *guest, uint
 int handover_disk_lacks(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 
 /* copies.c */
+/* Reads from the store which copies stand in for their originals. */
+void handover_copies_load(struct daemon *d);
 /* Does this copy of a guest of `host` run only since the original ended, lately? */
 bool handover_stands_in(const struct daemon *d, const struct vi_id *guest,
                         const struct vi_id *host);

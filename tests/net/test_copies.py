@@ -68,6 +68,13 @@ def warns(h, *words):
     return [w for w in h.status()["warnings"] if all(word in w for word in words)]
 
 
+def restart(h):
+    """The daemon must remember that a copy only stands in."""
+    h.stop()
+    h.start()
+    lab.wait_members(3)
+
+
 @test
 def restored_guest():
     """a guest that is restored while the original runs is paused; when the original ends, it is reached"""
@@ -86,6 +93,7 @@ def restored_guest():
 @test
 def original_comes_back():
     """the original ends while its host is rebooted: the copy stands in for it, and doesn't silence it afterwards"""
+    restart(h2)
     create(h1, db)
     wait_for("the copy is paused again", lambda: state(h2, "db") == ["paused"], 40)
     for _ in range(10):
@@ -122,6 +130,7 @@ def started_on_its_former_host():
     h1.sim("destroy there")
     wait_for("it runs on", lambda: state(h3, "there") == ["running"], 30)
     wait_for("nobody warns any more", lambda: not warns(h1, "there") and not warns(h3, "there"), 40)
+    restart(h3)
     create(h1, there_and_back)
     wait_for("it is paused again", lambda: state(h3, "there") == ["paused"], 40)
     # Statements of an epoch that is over aren't believed for a minute.
