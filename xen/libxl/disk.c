@@ -10,6 +10,7 @@
 
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
+#include "xen/libxl/storage.h"
 
 bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct vi_id *id)
 {
@@ -37,7 +38,15 @@ void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, char
         snprintf(why, cap, "disk %s can't migrate: a script of this host connects it", vdev);
         return;
     }
-    if (k->readwrite && !k->is_cdrom && !k->backend_domid)
+    bool writable = k->readwrite && !k->is_cdrom && !k->backend_domid;
+    const char *shared = writable ? storage_shared("", path) : NULL;
+    if (shared) {
+        snprintf(why, cap,
+                 "disk %s can't migrate: it is on shared storage (%s); see violin-disks(7)", vdev,
+                 shared);
+        return;
+    }
+    if (writable)
         n = snprintf(why, cap,
                      "disk %s can't migrate; unless hosts share it, `violin disk adopt NAME %s` "
                      "changes that",

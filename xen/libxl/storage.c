@@ -1,0 +1,104 @@
+/* See storage.h. */
+#include "xen/libxl/storage.h"
+
+#include <dirent.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <mntent.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LAYERS_MOST 6 /* of devices on devices, such as LVM on multipath on iSCSI */
+
+struct kind {
+    const char *pattern, *name;
+};
+
+/* Types of file systems. */
+static const struct kind mounted[] = {
+    {"nfs", "NFS"},       {"nfs4", "NFS"},  {"cifs", "SMB"},    {"smb3", "SMB"},
+    {"*ceph*", "Ceph"},   {"gfs2", "GFS2"}, {"ocfs2", "OCFS2"}, {"fuse.glusterfs", "GlusterFS"},
+    {"lustre", "Lustre"}, {"9p", "9P"},     {NULL, NULL},
+};
+
+/* Places of block devices in sysfs. */
+static const struct kind connected[] = {
+    {"*/session*/target*", "iSCSI"}, {"*/rport-*", "Fibre Channel"}, {"*/block/drbd*", "DRBD"},
+    {"*/block/rbd*", "Ceph"},        {"*/block/nbd*", "NBD"},        {NULL, NULL},
+};
+
+/* Targets that QEMU connects to by itself. */
+static const struct kind targets[] = {
+    {"rbd:*", "Ceph"}, {"iscsi:*", "iSCSI"},       {"nbd:*", "NBD"},
+    {"nfs:*", "NFS"},  {"gluster:*", "GlusterFS"}, {NULL, NULL},
+};
+
+static const char *name_of(const struct kind *k, const char *text)
+{
+    while (k->pattern && fnmatch(k->pattern, text, 0))
+        k++;
+    return k->name;
+}
+
+static bool join(char out[PATH_MAX], const char *a, const char *b, const char *c)
+{
+    return snprintf(out, PATH_MAX, "%s%s%s", a, b, c) < PATH_MAX;
+}
+
+/* A file is on the file system with the longest mount point that its path begins with. */
+static const char *of_file(const char *root, const char *path)
+{
+    char text[PATH_MAX];
+    const char *name = NULL;
+    size_t longest = 0;
+    struct mntent m;
+    FILE *f = join(text, root, "/proc/", "mounts") ? setmntent(text, "re") : NULL;
+
+    if (!f)
+        return NULL;
+    while (getmntent_r(f, &m, text, sizeof text)) {
+        size_t n = strcmp(m.mnt_dir, "/") ? strlen(m.mnt_dir) : 0;
+        if (n >= longest && !strncmp(path, m.mnt_dir, n) && path[n] == '/') {
+            longest = n;
+            name = name_of(mounted, m.mnt_type);
+        }
+    }
+    endmntent(f);
+    return name;
+}
+
+/* A device is shared if any device below it is. `device` is the kernel's name, such as dm-3. */
+static const char *of_device(const char *root, const char *device, unsigned layer)
+{
+    char path[PATH_MAX], place[PATH_MAX];
+    const struct dirent *e;
+    const char *name;
+    DIR *below;
+
+    if (layer > LAYERS_MOST || !join(path, root, "/sys/class/block/", device) ||
+        !realpath(path, place))
+        return NULL;
+    name = name_of(connected, place);
+    if (name || !join(path, place, "/", "slaves") || !(below = opendir(path)))
+        return name;
+    while (!name && (e = readdir(below)))
+        if (e->d_name[0] != '.')
+            name = of_device(root, e->d_name, layer + 1);
+    closedir(below);
+    return name;
+}
+
+const char *storage_shared(const char *root, const char *path)
+{
+    char whole[PATH_MAX], node[PATH_MAX];
+
+    if (path[0] != '/')
+        return name_of(targets, path);
+    if (strncmp(path, "/dev/", strlen("/dev/")) != 0)
+        return of_file(root, path);
+    if (!join(whole, root, path, "") || !realpath(whole, node))
+        return NULL;
+    return of_device(root, strrchr(node, '/') + 1, 0);
+}
