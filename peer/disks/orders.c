@@ -552,8 +552,8 @@ static bool has_vdev(const struct hv_guest *g, const char *vdev)
 static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vdev[16])
 {
     bool given = vdev[0] != '\0';
-    /* A device model emulates xvda to xvdd, or to xvdf with AHCI, from the guest's next start. If
-     * it is restricted, such a disk keeps the guest on this host. */
+    /* A device model emulates xvda to xvdd, or to xvdf with AHCI, from the guest's next start. It
+     * can't be restricted then, or the guest couldn't migrate. */
     unsigned first = g->type == HV_HVM ? 6 : 0;
     if (given && !hv_vdev_ok(vdev)) {
         rpc_error(call, VI_EINVAL, "`%s` is no name for a disk in a guest: use one like `xvdb`",

@@ -207,6 +207,28 @@ def hvm_disks_boot():
     return {**figures, "written": written}
 
 
+@fact
+def hvm_gets_disks():
+    """a disk on shared storage is refused by name; one that is attached as xvda moves, though Violin had restricted the device model"""
+    def restricted(host):
+        return "-runas" in host.sh("cat /proc/$(xenstore-read /local/domain/$(xl domid pc)/image/device-model-pid)/cmdline")
+
+    # It has nothing to boot from, and stays in its BIOS.
+    h1.xl_create("pc", f'name = "pc"\ntype = "hvm"\nvga = "none"\nmemory = 32\nvif = [ "bridge={bridge(h1)},type=vif" ]\n')
+    wait_for("it has moved", lambda: violin_migrate(h1, h2, "pc") or True, 900)  # not while its BIOS still takes memory
+    assert restricted(h2)
+    h2.violin("disk create late 8M")
+    h2.sh(f"xl block-attach pc {h2.json('disk show late')['device']},raw,xvda,rw")
+    wait_for("its disk is seen", lambda: h2.json("disk show late").get("guest") == "pc")
+    violin_migrate(h2, h1, "pc")
+    assert facts.running(lab.hosts, "pc") == [h1.name] and not restricted(h1)
+    h1.sh("truncate -s 1M /mnt/shared.img; xl block-attach pc /mnt/shared.img,raw,xvdg,rw")
+    why = wait_for("it can't migrate", lambda: guest(h1, "pc").get("why_not"))
+    assert "shared storage (9P)" in why and why in h1.violin("explain pc --on host2", check=False), why
+    h1.sh("xl destroy pc")
+    return {"why": why}
+
+
 # ---- Xen's next release -------------------------------------------------------------------------
 
 @fact

@@ -125,6 +125,7 @@ static void why_not(struct backend *lx, uint32_t domid, libxl_domain_config *c,
     const libxl_domain_build_info *b = &c->b_info;
 
     why[0] = '\0';
+    (void)backend_dm_unchoose(lx, domid, c);
     if (c->c_info.type == LIBXL_DOMAIN_TYPE_HVM && backend_dm_stays(c, why, cap))
         return;
     if (c->c_info.type == LIBXL_DOMAIN_TYPE_PV && !lx->shadow)
@@ -410,6 +411,6 @@ int backend_build_config(struct backend_op *op, enum backend_purpose purpose, ch
     if (!err)
         err = build_disks(op, purpose, why, cap);
     if (!err && d->type == HV_HVM)
-        err = backend_dm_choose(lx, c, why, cap);
+        err = backend_dm_choose(op, why, cap);
     return err;
 }

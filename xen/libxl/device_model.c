@@ -4,9 +4,13 @@
  * A restricted device model runs as a user of its own in an empty folder. When a guest has
  * migrated, its device model opens the emulated disks again, and a restricted one can't: the guest
  * would stay paused at the destination. So a device model is restricted if there are no emulated
- * disks, and a guest for which an operator wants both can't migrate. */
+ * disks, and a guest for which an operator wants both can't migrate.
+ *
+ * A restriction that Violin chose is no setting of the guest, which may get an emulated disk later.
+ * So xenstore has a note of it, and the choice is made again for each new device model. */
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -69,12 +73,54 @@ static bool is_installed(struct backend *lx, const libxl_domain_config *c)
     return there;
 }
 
-int backend_dm_choose(struct backend *lx, libxl_domain_config *c, char *why, size_t cap)
+static bool has_users(void)
 {
-    bool users = getpwnam(USERS) || getpwnam(ONE_USER);
+    return getpwnam(USERS) || getpwnam(ONE_USER);
+}
+
+void backend_dm_restrict(struct backend_op *op)
+{
+    libxl_defbool *restricted = &op->config.b_info.dm_restrict;
+
+    op->restricts =
+        libxl_defbool_is_default(*restricted) && has_users() && !emulated_disk(&op->config);
+    if (op->restricts)
+        libxl_defbool_set(restricted, true);
+}
+
+static void note_path(uint32_t domid, char path[64])
+{
+    snprintf(path, 64, "/libxl/%u/violin/restricted", domid);
+}
+
+void backend_dm_started(const struct backend_op *op)
+{
+    char path[64];
+
+    note_path(op->domid, path);
+    if (op->restricts) /* without the note, the restriction counts as the operator's */
+        (void)xs_write(op->lx->xs, XBT_NULL, path, "1", 1);
+}
+
+bool backend_dm_unchoose(struct backend *lx, uint32_t domid, libxl_domain_config *c)
+{
+    char path[64], *note;
+    unsigned len;
+
+    note_path(domid, path);
+    if (c->c_info.type != LIBXL_DOMAIN_TYPE_HVM || !(note = xs_read(lx->xs, XBT_NULL, path, &len)))
+        return false;
+    free(note);
+    libxl_defbool_unset(&c->b_info.dm_restrict);
+    return true;
+}
+
+int backend_dm_choose(struct backend_op *op, char *why, size_t cap)
+{
+    libxl_domain_config *c = &op->config;
     libxl_defbool *restricted = &c->b_info.dm_restrict;
 
-    if (!is_installed(lx, c)) {
+    if (!is_installed(op->lx, c)) {
         snprintf(why, cap, "this host has no device model for HVM guests: install qemu-system-xen");
         return VI_EUNSUPPORTED;
     }
@@ -84,11 +130,10 @@ int backend_dm_choose(struct backend *lx, libxl_domain_config *c, char *why, siz
     }
     if (backend_dm_stays(c, why, cap))
         return VI_EUNSUPPORTED;
-    if (!libxl_defbool_is_default(*restricted) && libxl_defbool_val(*restricted) && !users) {
+    if (!libxl_defbool_is_default(*restricted) && libxl_defbool_val(*restricted) && !has_users()) {
         snprintf(why, cap, "`dm_restrict`: this host has no user " USERS);
         return VI_EUNSUPPORTED;
     }
-    if (libxl_defbool_is_default(*restricted) && users && !emulated_disk(c))
-        libxl_defbool_set(restricted, true);
+    backend_dm_restrict(op);
     return 0;
 }

@@ -139,6 +139,7 @@ struct backend_op {
     int child_signal;
     int pipe;
     libxl_domain_config config;
+    bool restricts; /* its `dm_restrict` is Violin's choice, and not the operator's */
 
     /* create, image: the name; attach: the vdev */
     bool creating; /* only one create at a time with this uuid */
@@ -299,9 +300,15 @@ bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c);
 /* ---- device_model.c */
 /* Does an HVM guest's device model keep it from migrating? Then why says it. */
 bool backend_dm_stays(const libxl_domain_config *c, char *why, size_t cap);
-/* Could this host run the device model of an HVM guest with this configuration? It is restricted if
+/* Could this host run the device model of an HVM guest with op->config? It is restricted if
  * the guest's disks allow it. Returns 0, or VI_EUNSUPPORTED with the reason. */
-int backend_dm_choose(struct backend *lx, libxl_domain_config *c, char *why, size_t cap);
+int backend_dm_choose(struct backend_op *op, char *why, size_t cap);
+/* Restricts the device model in op->config if that leaves it open and its disks allow it. */
+void backend_dm_restrict(struct backend_op *op);
+/* Call it when op->domid has been made from op->config. */
+void backend_dm_started(const struct backend_op *op);
+/* Takes a restriction that Violin chose out of a guest's configuration. False: there is none. */
+bool backend_dm_unchoose(struct backend *lx, uint32_t domid, libxl_domain_config *c);
 
 /* ---- move.c */
 /* Hashes new images in a worker thread, and then continues with `then`. */

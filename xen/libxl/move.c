@@ -327,6 +327,7 @@ static void restore_ended(struct backend_op *op)
         return;
     }
     if (op->rc == 0 && op->child_status == 0 && op->child_signal == 0 && take_memory(op) == 0) {
+        backend_dm_started(op);
         if (backend_mark_set(lx, op->domid, BACKEND_MARK_INCOMING))
             vi_log(VI_LOG_WARN, "xen",
                    "domain %u can't be marked as incoming in xenstore; its name still shows it",

@@ -120,6 +120,7 @@ static void created(struct backend_op *op)
         if (backend_mark_set(lx, op->domid, BACKEND_MARK_OWNED))
             vi_log(VI_LOG_WARN, "xen", "domain %u can't be marked as Violin's in xenstore",
                    op->domid);
+        backend_dm_started(op);
         backend_memory_started(lx, op, op->start.boot_kb);
         backend_started(op,
                         libxl_domain_unpause(lx->ctx, op->domid, backend_how(op, running_again)),
@@ -315,6 +316,8 @@ void backend_act(struct backend *lx, struct backend_dom *dom)
         return;
     }
     backend_disk_remember(op);
+    if (backend_dm_unchoose(lx, dom->domid, &op->config))
+        backend_dm_restrict(op);
     bool kexec = is_kexec(lx, dom);
     libxl_action_on_shutdown asked =
         kexec ? op->config.on_soft_reset : wanted(&op->config, dom->reason);
