@@ -8,6 +8,7 @@
  *   violin peer-unit     the peer, for violin.service, which confines it
  *   violin hooks         runs the operator's hooks on events, without privileges
  *   violin stream-check  checks a migration stream; the agent starts it
+ *   violin soft-reset    lets a guest go on after its kexec; the agent starts it
  *   anything else        a command of the table in peer/cli/ */
 #include <errno.h>
 #include <fcntl.h>
@@ -33,6 +34,7 @@
 #include "peer/supervisor/supervisor.h"
 #include "peer/base/version.h"
 #include "peer/watch/watch.h"
+#include "xen/libxl/backend.h"
 #include "xen/stream/check.h"
 
 /* Reads the configuration and sets the log's level. 0, or an exit status with the reason printed.
@@ -217,6 +219,8 @@ static int dispatch(const struct cli_context *x, int argc, char **argv)
         return run_hooks(x->config_file);
     if (!strcmp(command, "stream-check"))
         return stream_check_main(0, 1);
+    if (!strcmp(command, "soft-reset") && argc == 2)
+        return hypervisor_libxl_soft_reset_main(argv[1]);
     return cli_run(x, argc, argv);
 }
 

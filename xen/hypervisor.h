@@ -195,6 +195,8 @@ enum hv_event_kind {
     HV_EV_CHANGED, /* renamed, paused or unpaused; `list` has the new state */
     HV_EV_LOST,    /* the hypervisor can't be reached; the agent keeps trying */
     HV_EV_BACK,
+    /* The guest asked for a soft reset, which can't be done. It is started again instead. */
+    HV_EV_NO_SOFT_RESET,
 };
 
 struct hv_event {

@@ -132,6 +132,17 @@ static void on_facts(void *arg, int err, const struct agent_facts *f)
         daemon_warn(d, WARN_HYPERVISOR, "the hypervisor can't be reached: %s", f->problem);
 }
 
+static void no_soft_reset(struct daemon *d, const struct vi_id *uuid)
+{
+    const struct hv_guest *g = host_guest(d, uuid);
+    char text[VI_UUID_TEXT];
+    const char *name = g ? g->name : vi_uuid_format(uuid, text);
+    daemon_history(
+        d, daemon_event(d, "guest", name, "%s reboots instead of its soft reset (kexec): %s", name,
+                        g && g->type != HV_HVM ? "Xen does that only for `type = \"hvm\"`"
+                                               : "it failed, and the agent's log has the reason"));
+}
+
 static void on_hv_event(void *arg, const struct hv_event *ev)
 {
     struct daemon *d = arg;
@@ -141,6 +152,7 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
         (void)agent_facts(d->host->agent, on_facts, d);
         break;
     case HV_EV_BACK: (void)d->host->hv->ops->host(d->host->hv, on_host, d); break;
+    case HV_EV_NO_SOFT_RESET: no_soft_reset(d, &ev->uuid); break;
     default: break; /* the new list shows what has changed */
     }
     d->host->next_list = 0; /* ask for it at once */

@@ -248,7 +248,7 @@ void link_write_event(struct vi_writer *w, const struct hv_event *e)
 void link_read_event(struct vi_reader *r, struct hv_event *e)
 {
     expect_array(r, 4);
-    e->kind = (enum hv_event_kind)vi_read_uint(r, HV_EV_BACK);
+    e->kind = (enum hv_event_kind)vi_read_uint(r, HV_EV_NO_SOFT_RESET);
     e->domid = (uint32_t)vi_read_uint(r, UINT32_MAX);
     vi_read_id(r, &e->uuid);
     e->reason = (enum hv_reason)vi_read_uint(r, HV_WATCHDOG);

@@ -229,6 +229,46 @@ def hvm_gets_disks():
     return {"why": why}
 
 
+# ---- kexec --------------------------------------------------------------------------------------
+
+def kexec(host, name):
+    """The guest starts the kernel that it finds in an archive on another disk. Its domain's id before that."""
+    booted(host, name)
+    old = host.domid(name)
+    host.sh(f"tar -cf /mnt/kernel.tar -C /mnt/images vmlinuz domu.cpio; xl block-attach {name} /mnt/kernel.tar,raw,xvdg,ro")
+    host.type(name, "cd /tmp; until tar -xf /dev/xvdg; do sleep 1; done; "
+                    f"kexec vmlinuz domu.cpio 'console=hvc0 quiet {SELDOM} second'")
+    return old
+
+
+@fact
+def hvm_kexec():
+    """an HVM guest that has moved starts another kernel by kexec in the same domain, and Violin still ends it when it powers off"""
+    h1.create_hvm("twice", bridge(h1), "00:16:3e:09:00:05", 256, 256, SELDOM)
+    booted(h1, "twice")
+    violin_migrate(h1, h2, "twice")
+    old = kexec(h2, "twice")
+    wait_for("a kernel has started", lambda: "DOMU-UP" in h2.guest_log("twice"), 600)
+    assert h2.domid("twice") == old, h2.violin("history")
+    blocks.inside(h2, "twice", "cat /proc/cmdline", " second")
+    h2.type("twice", "poweroff -f")
+    wait_for("it is gone", lambda: not facts.copies(lab.hosts, "twice"))
+
+
+@fact
+def pvh_kexec():
+    """Xen has no soft reset for a PVH guest: it is started again, and the history says why"""
+    h1.violin(f"env create anew --guests 1 --kernel vmlinuz --ramdisk domu.cpio --memory 256 --append 'console=hvc0 quiet {SELDOM}'")
+    host = where("anew-1")
+    old = kexec(host, "anew-1")
+    wait_for("another domain of the same name", lambda: host.domid("anew-1") not in (None, old))
+    booted(host, "anew-1")
+    said = host.violin("history")
+    assert "anew-1 reboots instead of its soft reset (kexec): Xen does that only for" in said, said
+    host.type("anew-1", "poweroff -f")
+    wait_for("it is gone", lambda: not facts.copies(lab.hosts, "anew-1"))
+
+
 # ---- Xen's next release -------------------------------------------------------------------------
 
 @fact

@@ -21,7 +21,7 @@ struct hypervisor_libxl_config {
      * cards. At most HYPERVISOR_SCRIPTS_MAX; vif-bridge is always allowed. */
     const char *const *vif_scripts;
     unsigned n_vif_scripts;
-    const char *self; /* the program to run as `SELF stream-check`; NULL: /proc/self/exe */
+    const char *self; /* has `stream-check` and `soft-reset`; NULL: /proc/self/exe */
     const char *user; /* the user that stream-check runs as; NULL or unknown: `nobody` */
     /* Folder for a guest's configuration while the guest reboots, so that the guest isn't lost if
      * the agent crashes in between. NULL: the configuration isn't kept. */
@@ -42,5 +42,9 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
 /* Was Xen started without `dom0_mem=`, and has dom0 so much memory that less than least_kb is free?
  * Any root process may ask. False if Xen doesn't answer. */
 bool hypervisor_libxl_dom0_has_all(uint64_t least_kb);
+
+/* The child process `violin soft-reset DOMID`. It resets an HVM guest that has asked for that, and
+ * leaves it paused. Returns the exit status. */
+int hypervisor_libxl_soft_reset_main(const char *domid);
 
 #endif

@@ -51,9 +51,6 @@ void backend_dump_then(struct backend_op *op, backend_step *then)
     const char *name = op->config.c_info.name;
     char domid[12], path[sizeof FOLDER + BACKEND_NAME_MAX];
     char xl[] = "xl", verb[] = "dump-core", *args[] = {xl, verb, domid, path, NULL};
-    uv_stdio_container_t stdio[3] = {{.flags = UV_IGNORE}};
-    uv_process_options_t o = {
-        .exit_cb = dumped, .file = xl, .args = args, .stdio = stdio, .stdio_count = 3};
 
     if (!has_room(op)) {
         backend_queue(op, then);
@@ -62,10 +59,7 @@ void backend_dump_then(struct backend_op *op, backend_step *then)
     snprintf(domid, sizeof domid, "%u", op->domid);
     snprintf(path, sizeof path, FOLDER "/%s", name);
     op->step = then;
-    op->child.data = op;
-    op->child_open = true; /* uv_spawn() opens the handle even if it fails */
-    op->child_running = !strchr(name, '/') && uv_spawn(op->lx->loop, &op->child, &o) == 0;
-    if (op->child_running)
+    if (!strchr(name, '/') && backend_spawn(op, args, dumped))
         return;
     vi_log(VI_LOG_ERROR, "xen", "%s: `xl` can't be started to write its memory", name);
     backend_queue(op, then);

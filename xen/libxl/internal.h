@@ -168,7 +168,8 @@ struct backend_op {
     /* reboot */
     unsigned attempts, refused;
     bool restart;
-    bool dumps; /* its memory is written to a file first */
+    bool dumps;  /* its memory is written to a file first */
+    bool resets; /* a soft reset is tried first */
     struct guest_start start;
 };
 
@@ -237,6 +238,9 @@ const libxl_asyncop_how *backend_how(struct backend_op *op, backend_step *then);
 /* Call it with libxl's return value after starting with backend_how. If libxl didn't start, this
  * ends the operation with `what` and returns false. */
 bool backend_started(struct backend_op *op, int rc, const char *what);
+/* Starts the operation's only child, whose errors go to the agent's log. `ended` must clear
+ * op->child_running. False: it can't be started, which has been logged. */
+bool backend_spawn(struct backend_op *op, char **args, uv_exit_cb ended);
 void backend_close(struct hypervisor *h);
 
 /* ---- facts.c: reading */
@@ -426,6 +430,13 @@ void backend_late_wait(struct backend_op *op);
 /* ---- dump.c */
 /* Writes the memory of op's guest to a file, and then continues with `then`. */
 void backend_dump_then(struct backend_op *op, backend_step *then);
+
+/* ---- soft_reset.c */
+/* Has the guest shut down to go on with a kernel that it has loaded itself? */
+bool backend_asks_soft_reset(libxl_ctx *ctx, uint32_t domid);
+/* Resets op's guest, and then continues with `then`. If op->rc is 0, the guest is paused and has
+ * lost its notes in xenstore. Otherwise the peer has been told, and the domain may be gone. */
+void backend_soft_reset_then(struct backend_op *op, backend_step *then);
 
 /* ---- reboot.c: carries out on_poweroff, on_reboot and on_crash of our guests */
 void backend_act(struct backend *lx, struct backend_dom *dom);

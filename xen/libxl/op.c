@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
 #define OPS_MAX 256 /* one more is refused with VI_EFULL */
@@ -204,6 +205,23 @@ bool backend_started(struct backend_op *op, int rc, const char *what)
     op->ao = false;
     backend_finish(op, VI_EIO, "%s failed (libxl error %d)", what, rc);
     return false;
+}
+
+bool backend_spawn(struct backend_op *op, char **args, uv_exit_cb ended)
+{
+    uv_stdio_container_t stdio[3] = {[2] = {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
+    uv_process_options_t o = {
+        .exit_cb = ended, .file = args[0], .args = args, .stdio = stdio, .stdio_count = 3};
+    int err;
+
+    op->child.data = op;
+    op->child_open = true; /* uv_spawn() opens the handle even if it fails */
+    err = uv_spawn(op->lx->loop, &op->child, &o);
+    if (err)
+        vi_log(VI_LOG_ERROR, "xen", "`%s %s` can't be started: %s", args[0], args[1],
+               uv_strerror(err));
+    op->child_running = err == 0;
+    return op->child_running;
 }
 
 /* ---- closing: callbacks run at once; libxl's running operations are aborted and waited for */

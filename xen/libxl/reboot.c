@@ -112,19 +112,22 @@ static void on_retry(uv_timer_t *t)
     backend_queue(op, create);
 }
 
-static void created(struct backend_op *op)
+static void let_run(struct backend_op *op)
 {
     struct backend *lx = op->lx;
 
+    if (backend_mark_set(lx, op->domid, BACKEND_MARK_OWNED))
+        vi_log(VI_LOG_WARN, "xen", "domain %u can't be marked as Violin's in xenstore", op->domid);
+    backend_dm_started(op);
+    backend_started(op, libxl_domain_unpause(lx->ctx, op->domid, backend_how(op, running_again)),
+                    "unpausing");
+}
+
+static void created(struct backend_op *op)
+{
     if (op->rc == 0) {
-        if (backend_mark_set(lx, op->domid, BACKEND_MARK_OWNED))
-            vi_log(VI_LOG_WARN, "xen", "domain %u can't be marked as Violin's in xenstore",
-                   op->domid);
-        backend_dm_started(op);
-        backend_memory_started(lx, op, op->start.boot_kb);
-        backend_started(op,
-                        libxl_domain_unpause(lx->ctx, op->domid, backend_how(op, running_again)),
-                        "unpausing");
+        backend_memory_started(op->lx, op, op->start.boot_kb);
+        let_run(op);
         return;
     }
     if (++op->refused >= ATTEMPTS) {
@@ -226,6 +229,23 @@ static void destroyed(struct backend_op *op)
         create(op);
 }
 
+static void destroy(struct backend_op *op)
+{
+    backend_started(op, libxl_domain_destroy(op->lx->ctx, op->domid, backend_how(op, destroyed)),
+                    "destroying");
+}
+
+/* A guest whose soft reset has failed is started again. */
+static void was_reset(struct backend_op *op)
+{
+    if (op->rc == 0)
+        let_run(op);
+    else if (backend_lookup(op->lx, op->domid, &op->uuid, NULL) == VI_ENOTFOUND)
+        create(op);
+    else
+        destroy(op);
+}
+
 static bool astray(const char *path)
 {
     return path && images_led_astray(path);
@@ -268,23 +288,10 @@ static void begin(struct backend_op *op)
         op->config.b_info.target_memkb = guest_start_wants(&op->start);
         keep(op);
     }
-    backend_started(op, libxl_domain_destroy(op->lx->ctx, op->domid, backend_how(op, destroyed)),
-                    "destroying");
-}
-
-/* Does the guest want to go on with a kernel that it has loaded itself? libxl can do that only for
- * HVM guests, and fails in some of its versions. So it is started again instead, with its own
- * kernel. hv_reason knows only that it reboots. */
-static bool is_kexec(struct backend *lx, const struct backend_dom *dom)
-{
-    libxl_dominfo info;
-    bool is = false;
-
-    if (dom->reason == HV_REBOOT && backend_lookup(lx, dom->domid, &dom->uuid, &info) == 0) {
-        is = info.shutdown_reason == LIBXL_SHUTDOWN_REASON_SOFT_RESET;
-        libxl_dominfo_dispose(&info);
-    }
-    return is;
+    if (op->resets)
+        backend_soft_reset_then(op, was_reset);
+    else
+        destroy(op);
 }
 
 static libxl_action_on_shutdown wanted(const libxl_domain_config *c, enum hv_reason reason)
@@ -318,18 +325,20 @@ void backend_act(struct backend *lx, struct backend_dom *dom)
     backend_disk_remember(op);
     if (backend_dm_unchoose(lx, dom->domid, &op->config))
         backend_dm_restrict(op);
-    bool kexec = is_kexec(lx, dom);
+    bool kexec = backend_asks_soft_reset(lx->ctx, dom->domid);
     libxl_action_on_shutdown asked =
         kexec ? op->config.on_soft_reset : wanted(&op->config, dom->reason);
     enum hv_action action = backend_action(asked);
     op->dumps = asked == LIBXL_ACTION_ON_SHUTDOWN_COREDUMP_DESTROY ||
                 asked == LIBXL_ACTION_ON_SHUTDOWN_COREDUMP_RESTART;
+    op->resets = kexec && asked == LIBXL_ACTION_ON_SHUTDOWN_SOFT_RESET;
     backend_start_facts(lx, dom, &op->config, &op->start);
     if (op->start.died_young && action == HV_ACT_DESTROY && dom->reason != HV_REBOOT)
         action = HV_ACT_RESTART;
     vi_log(VI_LOG_INFO, "xen", "%s: %s, so it is %s", dom->name,
-           kexec ? "kexec, which Violin can't carry out" : hv_reason_name(dom->reason),
-           action == HV_ACT_RESTART && op->start.died_young
+           kexec ? "kexec" : hv_reason_name(dom->reason),
+           op->resets ? "reset if Xen can do that"
+           : action == HV_ACT_RESTART && op->start.died_young
                ? "started once more, with its maximum memory"
            : action == HV_ACT_RESTART ? "started again"
            : action == HV_ACT_DESTROY ? "destroyed"
@@ -392,11 +401,13 @@ static void go_on(struct backend *lx, const char *path, const struct vi_id *uuid
         vi_log(VI_LOG_ERROR, "xen",
                "%s isn't a valid configuration, so its guest isn't started again", path);
         backend_finish(op, VI_EIO, "unreadable");
-    } else if (half && (half->mark == BACKEND_MARK_OWNED || half->state != HV_PAUSED)) {
+    } else if (half &&
+               (half->mark == BACKEND_MARK_OWNED ||
+                (half->state != HV_PAUSED && !backend_asks_soft_reset(lx->ctx, half->domid)))) {
         forget(op); /* it wasn't destroyed yet, or runs again already; the scan handles it */
         backend_finish(op, 0, "%s", "");
     } else if (half) {
-        op->domid = half->domid; /* it was only partly made */
+        op->domid = half->domid; /* it was only partly made or reset */
         backend_queue(op, begin);
     } else {
         vi_log(VI_LOG_INFO, "xen", "%s: its reboot was interrupted, and continues now",

@@ -5,7 +5,7 @@
  *   mem NAME KIB | sched NAME WEIGHT CAP | pause|unpause|resume|destroy NAME
  *   send NAME HOST PORT       describe and send live, wait for the other side, destroy
  *   recv PORT [die|SECONDS]   receive one guest; then stay to look after it
- *   stream-check              the child that recv starts */
+ *   stream-check, soft-reset  the children that the backend starts */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -295,6 +295,8 @@ int main(int argc, char **argv)
 
     if (argc == 2 && !strcmp(argv[1], "stream-check"))
         return stream_check_main(0, 1);
+    if (argc == 3 && !strcmp(argv[1], "soft-reset"))
+        return hypervisor_libxl_soft_reset_main(argv[2]);
     for (argc--, argv++; argc >= 2 && !strcmp(argv[0], "-i"); argc -= 2, argv += 2)
         if (cfg.n_image_folders < IMAGES_FOLDERS_MAX)
             images[cfg.n_image_folders++] = argv[1];

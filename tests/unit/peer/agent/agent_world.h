@@ -35,7 +35,7 @@ struct host {
     int control; /* the supervisor's end */
     struct agent_client *client;
     struct hypervisor *hv;
-    unsigned lost, events[HV_EV_BACK + 1];
+    unsigned lost, events[HV_EV_NO_SOFT_RESET + 1];
 };
 
 static uv_loop_t loop;
