@@ -416,11 +416,13 @@ static void linger(struct daemon *d, const struct vi_id *env)
 void ethernet_away(struct daemon *d)
 {
     for (unsigned i = 0; i < ENV_MAX; i++) {
+        const struct env *e = envs_at(d, i);
+        if (!e->used || !e->open)
+            continue;
         struct switch_event ev = {.kind = SWITCH_EV_AWAY,
-                                  .env = envs_at(d, i)->def.id,
-                                  .on = host_guests(d)->known && !envs_takes_part(envs_at(d, i))};
-        if (envs_at(d, i)->used && envs_at(d, i)->open)
-            switch_step(d->vswitch, daemon_now(), &ev);
+                                  .env = e->def.id,
+                                  .on = host_guests(d)->known && !envs_takes_part(e)};
+        switch_step(d->vswitch, daemon_now(), &ev);
     }
 }
 
@@ -459,11 +461,11 @@ static void ethernet_guest(struct daemon *d, const struct hv_guest *g, bool pres
 void ethernet_guests(struct daemon *d)
 {
     for (unsigned i = 0; i < ENV_MAX; i++) { /* again, if the switch had no memory for it before */
-        struct switch_event ev = env_event(d, envs_at(d, i));
-        if (!envs_at(d, i)->open || switch_has(d->vswitch, &ev.env))
+        struct env *e = envs_at(d, i);
+        if (!e->open || switch_has(d->vswitch, &e->def.id))
             continue;
-        switch_step(d->vswitch, daemon_now(), &ev);
-        ethernet_participants(d, envs_at(d, i));
+        ethernet_env_changed(d, e);
+        ethernet_participants(d, e);
     }
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
