@@ -68,7 +68,7 @@ static void believe(struct vswitch *s, struct senv *e, const struct vi_id *peer,
     if (!vi_id_equal(&m->peer, peer))
         m->says.counter = 0; /* each host has a counter of its own */
     m->pinned &= vi_id_equal(&m->peer, peer);
-    m->gone = false;
+    m->gone = m->unstated = false;
     m->peer = *peer;
     m->guest = *guest;
     m->epoch = epoch;
@@ -223,6 +223,8 @@ static void move(struct vswitch *s, struct senv *e, struct stated *m, const stru
     switch_unlearn(e, m->mac);
     m->says.counter = 0; /* the other host has a counter of its own */
     m->gone = m->pinned = false;
+    m->unstated = true;
+    m->moved_at = s->now;
     m->peer = t->to;
     m->guest = t->guest;
     m->epoch = t->epoch;
@@ -230,6 +232,21 @@ static void move(struct vswitch *s, struct senv *e, struct stated *m, const stru
     switch_changed(s, e);
     if (had)
         switch_moved(s, e, m->mac, &from, &t->to);
+}
+
+/* A transfer that is shown in a conflict may be old, and its guest long gone from that host. The
+ * host has no reason for a new statement then, so forget_unsaid() wouldn't notice. */
+void switch_unstated_tick(struct vswitch *s, struct senv *e)
+{
+    for (unsigned i = 0; i < e->n_stated; i++) {
+        struct stated *m = &e->stated[i];
+        if (!m->used || m->gone || !m->unstated || s->now - m->moved_at <= RECORD_MOST)
+            continue;
+        m->gone = true;
+        m->unstated = false;
+        m->gone_at = m->moved_at; /* no late message of that time is under way any more */
+        switch_changed(s, e);
+    }
 }
 
 /* Believes a transfer if its signer has the MAC addresses as far as we know, or if nobody has

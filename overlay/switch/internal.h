@@ -45,6 +45,8 @@ struct stated {
     uint64_t epoch;
     uint64_t counter; /* of the last statement that contained it */
     vi_time gone_at;
+    bool unstated; /* only a transfer says where it is, since moved_at */
+    vi_time moved_at;
     struct says says;
 };
 
@@ -171,6 +173,8 @@ struct stated *switch_find_stated(struct senv *e, const uint8_t mac[6], bool mak
 int switch_known_by_transfer(struct vswitch *s, vi_time now, struct senv *e,
                              const struct vi_id *peer);
 void switch_drop_local(struct senv *e, const uint8_t mac[6]);
+/* Forgets addresses that a transfer gave to a host which has never stated them. */
+void switch_unstated_tick(struct vswitch *s, struct senv *e);
 void switch_take_message(struct vswitch *s, vi_time now, const struct switch_event *ev);
 
 void switch_chain_add(struct senv *e, const struct transfer *t, const uint8_t *data, size_t len,

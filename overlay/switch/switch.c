@@ -445,6 +445,8 @@ static void given(struct vswitch *s, vi_time now, const struct switch_event *ev)
             m->says = *says;
         m->says.counter = 0; /* the other host has a counter of its own */
         m->gone = m->pinned = false;
+        m->unstated = true;
+        m->moved_at = now;
         m->peer = t.to;
         m->guest = t.guest;
         m->epoch = t.epoch;
@@ -535,6 +537,7 @@ static void tick(struct vswitch *s, vi_time now)
         struct senv *e = s->envs[i];
         if (e) {
             drop_unconfirmed(s, e, now);
+            switch_unstated_tick(s, e);
             switch_chain_tick(s, now, e);
             switch_pinned_tick(s, e);
             switch_learned_tick(s, now, e);

@@ -81,6 +81,27 @@ static void newcomer_is_shown_the_transfers(void **state)
         assert_int_equal(where(i, mac1), 1);
 }
 
+/* The guest once went from 0 to 1, ended there, and was started on 0 anew. */
+static void old_transfer_leads_nowhere_for_long(void **state)
+{
+    uint8_t t[TRANSFER_MAX], message[TRANSFER_MAX + 32];
+    size_t len;
+    (void)state;
+    world(3);
+    len = transfer_message(t, transfer(0, 1, 0, 2, t), message, sizeof message);
+    say(2, &h[0].id, message, len);
+    settle();
+    assert_int_equal(where(2, mac1), 1);
+    local(0, mac1, 3, true);
+    pass(RECORD_MOST + 2 * REFRESH);
+    assert_int_equal(where(2, mac1), 0);
+    moves(0, 1, 4); /* a transfer that its host confirms stays, though that host falls silent */
+    pass(2 * REFRESH);
+    h[2].deaf = true;
+    pass(2 * RECORD_MOST);
+    assert_int_equal(where(2, mac1), 1);
+}
+
 static void without_transfers_the_first_stays(void **state)
 {
     struct switch_dispute c;
@@ -433,6 +454,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(who_gave_it_away_loses, tear_down),
         cmocka_unit_test_teardown(newcomer_is_shown_the_transfers, tear_down),
+        cmocka_unit_test_teardown(old_transfer_leads_nowhere_for_long, tear_down),
         cmocka_unit_test_teardown(without_transfers_the_first_stays, tear_down),
         cmocka_unit_test_teardown(old_transfers_of_other_guests_move_nothing, tear_down),
         cmocka_unit_test_teardown(nobody_else_signs_our_guests_away, tear_down),
