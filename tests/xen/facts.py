@@ -14,10 +14,12 @@ def fact(f):
 
 
 def wait_for(what, probe, seconds=300, every=2.0):
-    """What probe answers once it is true. Bounds are generous: the machine may be busy."""
+    """What probe answers once it is true. Bounds are generous: the machine may be busy. Asking takes an emulated host's CPU from
+    the work that is waited for, so a slow answer is followed by a longer rest."""
     end = time.monotonic() + seconds
     error = ""
     while True:
+        asked = time.monotonic()
         try:
             r = probe()
         except RuntimeError as e:  # a peer that was killed does not answer until it is there again
@@ -26,7 +28,7 @@ def wait_for(what, probe, seconds=300, every=2.0):
             return r
         if time.monotonic() > end:
             raise AssertionError(f"{what}: not within {seconds} s{error}")
-        time.sleep(every)
+        time.sleep(every * min(max(1, 2 * (time.monotonic() - asked)), 10))
 
 
 # ---- one host -----------------------------------------------------------------------------------
