@@ -76,6 +76,7 @@ def build(debian, program, more):
 def etc(root):
     files = {"passwd": "".join(f"{name}:x:{uid}:{uid}::/:/bin/{'bash' if uid == 0 else 'false'}\n" for name, uid in USERS.items()),
              "group": "".join(f"{name}:x:{uid}:\n" for name, uid in USERS.items()),
+             "hosts": "127.0.0.1 localhost\n",
              "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files\n"}
     for name, text in files.items():
         with open(os.path.join(root, "etc", name), "w") as f:
