@@ -148,6 +148,24 @@ def hvm_hangs():
 
 
 @fact
+def empty_stream():
+    """a migration is given up before its first byte, since the balloon doesn't rest: the destination's agent goes on"""
+    return restless("hvm", 136)
+
+
+def restless(name, mib):
+    source = where(name)
+    target = h2 if source is h1 else h1
+    agent = target.sh("pidof violin-agent")
+    said = source.sh(f"""key=/local/domain/$(xl domid {name})/memory/target; was=$(xenstore-read $key); kb={mib << 10}
+        xenstore-write $key $kb; while sleep 0.5; do xenstore-write $key $((kb -= 4)); done &
+        violin migrate {name} {target.name} --force; kill $!; wait; xenstore-write $key $was""", timeout=900)
+    wait_for("both are done with it", lambda: facts.settled((source, target)))
+    assert "changed its memory" in said, said
+    assert target.sh("pidof violin-agent") == agent and where(name) is source
+
+
+@fact
 def hvm_reboots():
     """at the other host it reboots, is started again by violin, and is in its network again"""
     if where("hvm") is h1:
@@ -220,7 +238,7 @@ def hvm_gets_disks():
     h2.violin("disk create late 8M")
     h2.sh(f"xl block-attach pc {h2.json('disk show late')['device']},raw,xvda,rw")
     wait_for("its disk is seen", lambda: h2.json("disk show late").get("guest") == "pc")
-    violin_migrate(h2, h1, "pc")
+    wait_for("it has moved back", lambda: violin_migrate(h2, h1, "pc") or True, 900)  # its BIOS reboots it every minute
     assert facts.running(lab.hosts, "pc") == [h1.name] and not restricted(h1)
     h1.sh("truncate -s 1M /mnt/shared.img; xl block-attach pc /mnt/shared.img,raw,xvdg,rw")
     why = wait_for("it can't migrate", lambda: guest(h1, "pc").get("why_not"))

@@ -4,7 +4,8 @@
  *   1. A worker thread hashes new images, and the configuration is built from the description.
  *   2. A child `violin stream-check` is started. The stream goes through it: descriptor → child →
  *      pipe → libxl.
- *   3. libxl_domain_create_restore() makes the guest asynchronously, with the name X--incoming.
+ *   3. Once the stream has begun, libxl_domain_create_restore() makes the guest asynchronously,
+ *      with the name X--incoming.
  *   4. When both have ended well, the domain is marked `incoming`, its balloon gets its target, and
  *      the callback gets the domain id.
  *
@@ -17,11 +18,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 #include "xen/stream/check.h"
+
+#define HEAD_BYTES   24 /* libxl's header, and the record at which it starts its helper */
+#define HEAD_LOOK_MS 50
 
 static void refresh_work(uv_work_t *w)
 {
@@ -385,12 +390,42 @@ static int start_checker(struct backend_op *op)
     return err ? VI_EIO : 0;
 }
 
-static void restore_now(struct backend_op *op)
+static void read_stream(struct backend_op *op)
 {
     struct backend *lx = op->lx;
     libxl_domain_restore_params params;
+    int rc;
+
+    libxl_domain_restore_params_init(&params);
+    params.stream_version = 2;
+    rc = libxl_domain_create_restore(lx->ctx, &op->config, &op->domid, op->pipe, -1, &params,
+                                     backend_how(op, restore_ended), NULL);
+    libxl_domain_restore_params_dispose(&params);
+    if (rc) {
+        op->ao = false;
+        op->rc = rc;
+        restore_ended(op);
+    }
+}
+
+/* libxl crashes if a stream ends before it has started its helper, as when the source gives up
+ * while the balloon comes to rest. So it gets the pipe only when the stream's head is in it. */
+static void look_for_head(uv_timer_t *t)
+{
+    struct backend_op *op = t->data;
+    int bytes = 0;
+
+    if (!op->child_running || ioctl(op->pipe, FIONREAD, &bytes) < 0 || bytes < HEAD_BYTES)
+        return;
+    uv_timer_stop(t);
+    backend_queue(op, read_stream);
+}
+
+static void restore_now(struct backend_op *op)
+{
+    struct backend *lx = op->lx;
     char why[160] = "";
-    int rc, err = backend_receivable(op, BACKEND_RECEIVE, why, sizeof why);
+    int err = backend_receivable(op, BACKEND_RECEIVE, why, sizeof why);
 
     if (!err)
         err = backend_has_room(op, why, sizeof why);
@@ -404,16 +439,10 @@ static void restore_now(struct backend_op *op)
     /* the guest may have grown since it was described */
     if (op->d->wanted_kb > op->config.b_info.target_memkb)
         op->config.b_info.target_memkb = op->d->wanted_kb;
-    libxl_domain_restore_params_init(&params);
-    params.stream_version = 2;
-    rc = libxl_domain_create_restore(lx->ctx, &op->config, &op->domid, op->pipe, -1, &params,
-                                     backend_how(op, restore_ended), NULL);
-    libxl_domain_restore_params_dispose(&params);
-    if (rc) {
-        op->ao = false;
-        op->rc = rc;
-        restore_ended(op);
-    }
+    uv_timer_init(lx->loop, &op->timer);
+    op->timer.data = op;
+    op->timer_open = true;
+    uv_timer_start(&op->timer, look_for_head, 0, HEAD_LOOK_MS);
 }
 
 void backend_step_restore(struct backend_op *op)

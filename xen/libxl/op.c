@@ -171,9 +171,10 @@ void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     va_end(ap);
     op->exclusive = false;
     call_back(op, err, detail);
-    if (op->child_open)
+    /* backend_close() also ends operations that only wait for their handles to close */
+    if (op->child_open && !uv_is_closing((uv_handle_t *)&op->child))
         uv_close((uv_handle_t *)&op->child, handle_closed);
-    if (op->timer_open)
+    if (op->timer_open && !uv_is_closing((uv_handle_t *)&op->timer))
         uv_close((uv_handle_t *)&op->timer, handle_closed);
     if (!op->child_open && !op->timer_open)
         op_free(op);
