@@ -71,6 +71,7 @@ struct net {
     vi_time next_address, next_routes;
     struct vi_id unstored[NET_UNSTORED]; /* members that have come or changed in this turn */
     unsigned n_unstored;
+    vi_time expired_at; /* a session has failed for a certificate's times; 0: none */
     vi_time refused_at; /* this host or another one has refused the other's certificate; 0: no */
     struct mesh_addr uplink[MESH_ALSO_MOST + 1]; /* own addresses at network cards */
     struct mesh_addr outside[2]; /* the source addresses of the default routes, IPv4 and IPv6 */

@@ -44,6 +44,11 @@ static void on_up(void *arg, const struct vi_id *peer, const struct cert *cert,
     net_gossip_session(d, peer);
 }
 
+bool net_clock_doubted(const struct daemon *d)
+{
+    return d->net->expired_at && daemon_now() - d->net->expired_at <= REFUSED_FOR;
+}
+
 static void on_down(void *arg, const struct vi_id *peer, enum mesh_down why, int err)
 {
     struct daemon *d = arg;
@@ -51,6 +56,8 @@ static void on_down(void *arg, const struct vi_id *peer, enum mesh_down why, int
     vi_id_format(peer, id);
     if (why == MESH_DOWN_REFUSED)
         d->net->refused_at = daemon_now();
+    if (why == MESH_DOWN_REFUSED && err == VI_EEXPIRED)
+        d->net->expired_at = daemon_now();
     if (why == MESH_DOWN_REFUSED && !d->net->hooks->foreign.any(d) &&
         !keyring_revoked(d->keyring, peer) && !keyring_revoked(d->keyring, &d->me.id))
         daemon_warn(d, WARN_REFUSED, "no session with peer %.8s: %s", id,

@@ -131,6 +131,8 @@ void net_gossip_self(struct daemon *d, const struct gossip_event *ev);
 /* Bulk streams use this certificate from now on. */
 void net_new_certificate(struct daemon *d, const struct cert *c);
 
+/* Has a session failed lately because a certificate has expired, or a clock is wrong? */
+bool net_clock_doubted(const struct daemon *d);
 /* Is this machine a copy of another one that runs with the same keys? Then it says nothing to other
  * peers. */
 bool net_is_copy(const struct daemon *d);

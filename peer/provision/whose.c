@@ -124,6 +124,8 @@ int provision_whose(struct daemon *d, const struct vi_id *from, const uint8_t *b
 #define ROUND_AGAIN (500 * VI_MSEC) /* after a host that didn't know its guests yet */
 /* After that the guest is started, whoever didn't answer: the other hosts may be gone for good. */
 #define WAIT_MOST (30 * VI_SEC)
+/* Hosts that answer but disagree about the time aren't gone, and NTP gets this long to mend it. */
+#define CLOCK_MOST (20 * VI_MIN)
 /* The first member that answers knows the others, and tells them in less. */
 #define MEET_MOST   (2 * VI_SEC)
 #define PROOFS      20
@@ -342,14 +344,35 @@ static void ask_next(struct daemon *d)
         end_round(d);
 }
 
+static bool is_living(const struct gossip_member *m)
+{
+    return m->state == GOSSIP_ALIVE || m->state == GOSSIP_SUSPECT;
+}
+
+/* Is there a session with a host of this domain that the gossip hasn't named yet? */
+static bool meets_more(const struct daemon *d)
+{
+    struct mesh_peer_info p;
+    struct gossip_member m;
+    size_t pos = 0;
+    while (mesh_peer_next(mesh_io_core(d->mesh), &pos, &p))
+        if (p.up && p.has_cert && !strcmp(p.cert->domain, d->me.cert.domain) &&
+            (!gossip_member_find(d->gossip, &p.id, &m) || !is_living(&m)))
+            return true;
+    return false;
+}
+
 /* Does this host know by now whom to ask? */
 static bool can_ask(struct daemon *d, vi_time now)
 {
     unsigned others = gossip_alive(d->gossip) - 1;
     if (!others)
-        return !d->provision->known_peers || now - d->started > WAIT_MOST;
+        return !d->provision->known_peers ||
+               now - d->started > (net_clock_doubted(d) ? CLOCK_MOST : WAIT_MOST);
     if (!d->provision->met)
         d->provision->met = now;
+    if (now - d->provision->met <= WAIT_MOST && meets_more(d))
+        return false;
     return others >= d->provision->known_peers || now - d->provision->met > MEET_MOST;
 }
 
@@ -365,8 +388,7 @@ static void pause_guests(struct daemon *d)
 
 static void add_peer(struct whose_round *r, const struct gossip_member *m)
 {
-    if (r->n_peers == POLICY_PEERS || m->self ||
-        (m->state != GOSSIP_ALIVE && m->state != GOSSIP_SUSPECT))
+    if (r->n_peers == POLICY_PEERS || m->self || !is_living(m))
         return;
     for (unsigned i = 0; i < r->n_peers; i++)
         if (vi_id_equal(&r->peer[i], &m->id))
@@ -415,6 +437,8 @@ void provision_whose_turn(struct daemon *d, vi_time now)
     if (!r->n_guests)
         return;
     if (!can_ask(d, now)) {
+        for (unsigned i = 0; i < r->n_guests; i++) /* WAIT_MOST counts from the first question */
+            wanted_of(d, &r->guest[i], false)->since = now;
         r->n_guests = 0;
         return;
     }
