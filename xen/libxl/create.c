@@ -95,6 +95,20 @@ static void created(struct backend_op *op)
     backend_finish(op, 0, "%s", "");
 }
 
+void backend_make_then(struct backend_op *op, backend_step *then)
+{
+    int rc;
+
+    op->domid = INVALID_DOMID_VALUE;
+    /* libxl may store a failure in op->rc during the call, and then returns 0. */
+    rc = libxl_domain_create_new(op->lx->ctx, &op->config, &op->domid, backend_how(op, then), NULL);
+    if (rc) {
+        op->ao = false;
+        op->rc = rc;
+        then(op);
+    }
+}
+
 static void create_now(struct backend_op *op)
 {
     char why[160] = "";
@@ -108,13 +122,7 @@ static void create_now(struct backend_op *op)
     }
     op->uuid = op->d->uuid;
     op->creating = true;
-    op->domid = INVALID_DOMID_VALUE;
-    op->rc = libxl_domain_create_new(op->lx->ctx, &op->config, &op->domid, backend_how(op, created),
-                                     NULL);
-    if (op->rc) {
-        op->ao = false;
-        created(op);
-    }
+    backend_make_then(op, created);
 }
 
 void backend_step_create(struct backend_op *op)

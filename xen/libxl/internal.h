@@ -327,6 +327,8 @@ void backend_step_suspend(struct backend_op *op);
 void backend_step_restore(struct backend_op *op);
 
 /* ---- create.c: new guests from images */
+/* Makes a paused domain from op->config, and continues with `then`; op->rc has the result. */
+void backend_make_then(struct backend_op *op, backend_step *then);
 void backend_step_create(struct backend_op *op);
 void backend_step_can_create(struct backend_op *op);
 void backend_step_image(struct backend_op *op);

@@ -204,14 +204,8 @@ static void create(struct backend_op *op)
         return;
     }
     forget_nodes(&op->config.b_info);
-    op->domid = INVALID_DOMID_VALUE;
     op->config.c_info.domid = INVALID_DOMID_VALUE;
-    op->rc = libxl_domain_create_new(op->lx->ctx, &op->config, &op->domid, backend_how(op, created),
-                                     NULL);
-    if (op->rc) {
-        op->ao = false;
-        created(op);
-    }
+    backend_make_then(op, created);
 }
 
 static void destroyed(struct backend_op *op)
