@@ -150,10 +150,7 @@ def hvm_hangs():
 @fact
 def empty_stream():
     """a migration is given up before its first byte, since the balloon doesn't rest: the destination's agent goes on"""
-    return restless("hvm", 136)
-
-
-def restless(name, mib):
+    name, mib = "hvm", 136
     source = where(name)
     target = h2 if source is h1 else h1
     agent = target.sh("pidof violin-agent")
@@ -231,14 +228,14 @@ def hvm_gets_disks():
     def restricted(host):
         return "-runas" in host.sh("cat /proc/$(xenstore-read /local/domain/$(xl domid pc)/image/device-model-pid)/cmdline")
 
-    # It has nothing to boot from, and stays in its BIOS.
-    h1.xl_create("pc", f'name = "pc"\ntype = "hvm"\nvga = "none"\nmemory = 32\nvif = [ "bridge={bridge(h1)},type=vif" ]\n')
+    h1.xl_create("pc", f'name = "pc"\ntype = "hvm"\nvga = "none"\nmemory = 32\nkernel = "/mnt/images/idle"\n'
+                       f'vif = [ "bridge={bridge(h1)},type=vif" ]\n')
     wait_for("it has moved", lambda: violin_migrate(h1, h2, "pc") or True, 900)  # not while its BIOS still takes memory
     assert restricted(h2)
     h2.violin("disk create late 8M")
     h2.sh(f"xl block-attach pc {h2.json('disk show late')['device']},raw,xvda,rw")
     wait_for("its disk is seen", lambda: h2.json("disk show late").get("guest") == "pc")
-    wait_for("it has moved back", lambda: violin_migrate(h2, h1, "pc") or True, 900)  # its BIOS reboots it every minute
+    violin_migrate(h2, h1, "pc")
     assert facts.running(lab.hosts, "pc") == [h1.name] and not restricted(h1)
     h1.sh("truncate -s 1M /mnt/shared.img; xl block-attach pc /mnt/shared.img,raw,xvdg,rw")
     why = wait_for("it can't migrate", lambda: guest(h1, "pc").get("why_not"))

@@ -90,8 +90,9 @@ on_crash = "coredump-restart"
 on_watchdog = "preserve"
 on_soft_reset = "restart"
 """
-# Two PCs with nothing to boot from: they stay in their BIOS, which is enough for a device model to have a state.
+# Two PCs whose kernel does nothing, which is enough for a device model to have a state. Without any, they would reboot every minute.
 SCREEN = """type = "hvm"
+kernel = "/mnt/images/idle"
 memory = 80
 vga = "stdvga"
 videoram = 32
@@ -114,6 +115,7 @@ nestedhvm = 1
 soundhw = "ac97"
 """
 BARE = """type = "hvm"
+kernel = "/mnt/images/idle"
 memory = 48
 vga = "none"
 vnc = 0
