@@ -102,6 +102,19 @@ static bool entries_whole(struct vi_reader r, uint32_t n)
     return vi_read_end(&r) == 0;
 }
 
+/* A smaller counter is that of a late message, unless the greater one has stayed away for long.
+ * Then the host was restored from a backup, and its clock is behind what it once showed. */
+static bool counts_anew(const struct vswitch *s, struct senv *e, struct other *o)
+{
+    if (s->now - o->heard <= ECHO_MOST)
+        return false;
+    o->counter = 0;
+    for (unsigned i = 0; i < e->n_stated; i++)
+        if (vi_id_equal(&e->stated[i].peer, &o->peer))
+            e->stated[i].says.counter = 0;
+    return true;
+}
+
 static void take_statement(struct vswitch *s, const struct vi_id *from, struct vi_reader *r)
 {
     struct vi_id env;
@@ -126,8 +139,9 @@ static void take_statement(struct vswitch *s, const struct vi_id *from, struct v
     if (at < 0)
         return;
     o = &e->others[at];
-    if (counter < o->counter)
+    if (counter < o->counter && !counts_anew(s, e, o))
         return;
+    o->heard = s->now;
     if (counter > o->counter) {
         o->counter = counter;
         o->parts_seen = 0;

@@ -62,6 +62,7 @@ struct other {
     struct vi_id peer;
     uint16_t number;     /* the peer's number for this environment */
     uint64_t counter;    /* of its newest statement */
+    vi_time heard;       /* when that statement came last */
     uint32_t parts_seen; /* the parts of that statement that have come */
     uint64_t acked;      /* the newest of our statements that it has acknowledged */
     vi_time last_sent;
@@ -112,9 +113,9 @@ struct senv {
     uint64_t counter; /* of our own statements */
     unsigned n_own, n_learned, next_kept;
     unsigned n_stated, n_kept; /* places in `stated` and `kept` that were ever used */
-    vi_time learn_from; /* what is heard earlier isn't learned: a LAN has just left the bridge */
+    vi_time learn_from;    /* what is heard earlier isn't learned: a LAN has just left the bridge */
     vi_time insists_until; /* after a takeover: our statement is repeated at each tick until then */
-    vi_time shown;      /* when we last showed transfers to somebody who asked */
+    vi_time shown;         /* when we last showed transfers to somebody who asked */
     struct learned own[SWITCH_LEARNED_OWN], learned[SWITCH_LEARNED];
     struct kept kept[SWITCH_TRANSFERS];
     struct dispute disputes[SWITCH_CONFLICTS];

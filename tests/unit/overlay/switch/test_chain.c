@@ -102,6 +102,24 @@ static void old_transfer_leads_nowhere_for_long(void **state)
     assert_int_equal(where(2, mac1), 1);
 }
 
+static void restored_host_counts_anew(void **state)
+{
+    (void)state;
+    world(3);
+    starts_again(0);
+    for (unsigned i = 0; i <= 10; i++) {
+        local(0, mac1, 1, i % 2 == 0);
+        settle();
+    }
+    starts_again(0); /* with the same first counter as before */
+    local(0, mac2, 1, true);
+    pass(REFRESH);
+    assert_int_equal(where(2, mac1), 0); /* these could be late messages */
+    pass(ECHO_MOST + REFRESH);
+    assert_int_equal(where(2, mac1), -1);
+    assert_int_equal(where(2, mac2), 0);
+}
+
 static void without_transfers_the_first_stays(void **state)
 {
     struct switch_dispute c;
@@ -455,6 +473,7 @@ int main(void)
         cmocka_unit_test_teardown(who_gave_it_away_loses, tear_down),
         cmocka_unit_test_teardown(newcomer_is_shown_the_transfers, tear_down),
         cmocka_unit_test_teardown(old_transfer_leads_nowhere_for_long, tear_down),
+        cmocka_unit_test_teardown(restored_host_counts_anew, tear_down),
         cmocka_unit_test_teardown(without_transfers_the_first_stays, tear_down),
         cmocka_unit_test_teardown(old_transfers_of_other_guests_move_nothing, tear_down),
         cmocka_unit_test_teardown(nobody_else_signs_our_guests_away, tear_down),
