@@ -5,7 +5,8 @@ import os
 from harness import main, test
 from lab import Lab, empty, run, wait_for
 
-lab = Lab(hosts=3, settings={"settle-time": 1, "evaluation-period": 1}, conf=lambda n: {"hypervisor": "none"} if n == 3 else {})
+lab = Lab(hosts=3, settings={"settle-time": 1, "evaluation-period": 1, "protect-tenure": 8},
+          conf=lambda n: {"hypervisor": "none"} if n == 3 else {})
 lab.form()
 h1, h2, witness = lab.hosts
 bridge = h1.json("env", "create", "cell")["bridge"]
@@ -64,6 +65,19 @@ def holds_nothing_up():
     wait_for("it runs again", lambda: lab.where("web-1") == [h2])
     witness.violin("env", "remove", "web", "--force", timeout=120)
     assert not witness.status()["warnings"], witness.status()
+
+
+@test
+def decides():
+    """with its vote, one of two hosts takes over the other's protected guest"""
+    h1.violin("undrain")
+    wait_for("the guest is known", lambda: h2.json("guests"))
+    h1.violin("env", "protect", "cell", "--wait", timeout=120)
+    guest, = h1.json("env", "protection")["guests"]
+    assert witness.name in guest["witnesses"] and guest["standbys"] == [h1.name], guest
+    assert not witness.status()["warnings"], witness.status()
+    h2.link(False)
+    wait_for("it runs on the other host", lambda: lab.where("one") == [h1], 120)
 
 
 if __name__ == "__main__":
