@@ -188,6 +188,8 @@ void power_start_turn(struct daemon *d, vi_time now)
         struct power_guest *g = &d->power->guest[i];
         const struct hv_guest *have = g->m.used ? host_guest(d, &g->m.uuid) : NULL;
         struct hv_description desc;
+        if (have && have->state == HV_RUNNING) /* somebody else may have started it */
+            g->why[0] = '\0';
         if (have && have->state == HV_PAUSED && g->m.starting && !g->busy && now >= g->again)
             go_on(d, g, have->domid);
         else if (is_missing(d, g) && !is_described(g, &desc))
