@@ -280,12 +280,15 @@ static void encode_needs(struct policy_effect *fx, const struct policy_needs *n)
 }
 
 /* With placement "pack" a host without guests may be switched off. So it is only asked if no other
- * has room. */
+ * has room within its range: a fuller one would be turned down after it has answered. */
 static unsigned empty_last(const struct policy *p, struct guest_state *g, unsigned *fit, unsigned n)
 {
     unsigned kept = 0, used = 0;
-    for (unsigned i = 0; i < n; i++)
-        used += p->peers[fit[i]].load.guests > 0;
+    for (unsigned i = 0; i < n; i++) {
+        const struct policy_load *l = &p->peers[fit[i]].load;
+        used += l->guests > 0 &&
+                l->demand_pct + p->choosing.needs.pct <= p->cfg.range_high * l->capacity_pct;
+    }
     if (!p->cfg.pack || !used)
         return n;
     for (unsigned i = 0; i < n; i++) {
