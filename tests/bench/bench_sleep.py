@@ -20,5 +20,9 @@ for case, more in (("week", {}), ("use doubles at once", {"DAYS": "1", "SURGE": 
             print(r.stdout)
         for metric, value in re.findall(r"(\w+)=(\S+)", r.stdout.split("figures:")[1]):
             report.add(case, system, metric, {"s": "s", "pct": "%", "kwh": "kWh"}.get(metric.split("_")[-1], ""), [float(value)])
+control = subprocess.run([os.path.join(ROOT, "build", "tests", "nights")], stdout=subprocess.PIPE, text=True, env={"DEAF": "20"})
+if not re.search(r"short_by_sleep_s=[1-9]", control.stdout):
+    good = False
+    print("no host woke, and yet no guest was counted as short:", control.stdout)
 report.write()
 sys.exit(not good)

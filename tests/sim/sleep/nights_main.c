@@ -4,9 +4,10 @@
  *   HOSTS=20 DAYS=1 SEED=1
  *   SLEEP=0     all hosts stay on
  *   SURGE=20    percent by which all use suddenly rises, for an hour from 23:00 and from 14:00
+ *   DEAF=2      hosts that don't wake
  *
  * The run begins on a Monday at noon. Every night at 02:00 the fullest host dies, and its guests
- * are started where there is room. At 03:00 the two hosts that have slept longest become deaf. An
+ * are started where there is room. At 03:00 the hosts that have slept longest become deaf. An
  * operator repairs all of them at 11:00. */
 #include <math.h>
 #include <stdio.h>
@@ -30,6 +31,7 @@ struct nights {
     struct dorm *dorm;
     struct vi_rng rng;
     double surge;
+    unsigned deaf;
     struct {
         double size, early_h, noise;
     } guest[DORM_HOSTS * GUESTS_EACH];
@@ -222,7 +224,7 @@ static void each_second(void *arg, struct violin *v)
         set_load(n, (unsigned)((w->now / VI_SEC + 1) / TRACE_STEP_S));
     if (at == 2 * 3600)
         kill_fullest(n, v);
-    if (at == 3 * 3600 || at == 3 * 3600 + 1)
+    if (at >= 3 * 3600 && at < 3 * 3600 + n->deaf)
         deafen_next(n->dorm);
     if (at == 11 * 3600)
         repair(n);
@@ -251,6 +253,7 @@ static bool begin(struct nights *n, unsigned hosts, uint64_t seed)
     n->dorm->cfg.on = setting("SLEEP", 1);
     n->dorm->load = load;
     n->surge = 1 + setting("SURGE", 20) / 100.0;
+    n->deaf = setting("DEAF", 2);
     n->fewest_on = hosts;
     vi_rng_seed(&n->rng, seed);
     if (!n->trace.guest || !tw_open(&n->world, &n->trace, hosts))
