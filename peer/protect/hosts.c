@@ -91,5 +91,9 @@ unsigned protect_witnesses(void *arg, const struct vi_id *env, struct vi_id *out
 unsigned protect_standbys(void *arg, const struct vi_id *guest, struct vi_id *out)
 {
     const struct ward *w = ward_find(arg, guest);
+    const struct hv_guest *g = host_guest(arg, guest);
+    /* A guest that has just come gets a new recipe, for which its disks would be copied again. */
+    if (w && g && g->state == HV_RUNNING && w->domid != g->domid && !w->why[0] && w->recipe.n_disks)
+        return 0;
     return w ? best_hosts(arg, guest, w, as_standby, out) : 0;
 }
