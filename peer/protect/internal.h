@@ -62,6 +62,7 @@ struct protect {
     vi_time stop_by; /* 0: Violin isn't being stopped */
     /* Why the hypervisor can't describe each guest of host_guests(); "": it can. */
     char indescribable[HV_GUESTS_MAX][sizeof((struct hv_guest){0}).why_not];
+    bool settling; /* a stray disk */
 };
 
 /* protect.c */
@@ -112,5 +113,8 @@ static inline bool protect_owns(const struct survive_view *v)
 {
     return v->role == SURVIVE_OWNER || v->role == SURVIVE_TAKING;
 }
+
+/* strays.c */
+void protect_settle_strays(struct daemon *d);
 
 #endif

@@ -148,6 +148,7 @@ static void look(struct daemon *d, vi_time now)
     }
     protect_look_at_guests(d, now);
     wards_sweep(d, now);
+    protect_settle_strays(d);
     if (!p->stop_by)
         protect_warn(d, now);
     p->changed |= !LIST_EMPTY(&p->wards) || p->stop_by;

@@ -67,6 +67,19 @@ def made_anew():
 
 
 @test
+def a_standby_loses_its_store():
+    """the copy that it knows nothing of any more doesn't keep its room for ever"""
+    (standby,) = [h for h, kind in kinds("root").items() if kind == "standby"]
+    (other,) = set(lab.hosts) - {h2, standby}
+    kill(standby)
+    os.unlink(os.path.join(standby.dir, "state", "violin.db"))
+    wait_for("the other host stands by", lambda: kinds("root", [other]) == {other: "standby"}, 120)
+    standby.start()
+    wait_for("its copy is an old one", lambda: kinds("root")[standby] == "old", 120)
+    protected(h2, "db", 1)
+
+
+@test
 def only_the_standby_is_left():
     """`env unprotect --force` makes the last copy an ordinary disk, and starts nothing"""
     (standby,) = wait_for("there is one standby", lambda: len(s := [h for h, kind in kinds("root").items() if kind == "standby"]) == 1 and s, 120)
