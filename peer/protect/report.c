@@ -155,8 +155,16 @@ bool protect_report_next(struct daemon *d, unsigned *pos, struct protect_report 
     return false;
 }
 
-/* A witness that was away may have missed that a register ended, or got other witnesses. */
-#define WITNESSED_AFTER_LEASE VI_HOUR
+/* A witness that was away may have missed that a register ended, or got other witnesses. That is
+ * likely only if the owner has been alive for long without renewing. A dead owner needs it. */
+static bool is_abandoned(const struct daemon *d, const struct survive_entry *e, vi_time lease_until)
+{
+    vi_time long_ago = daemon_now() - VI_HOUR;
+    struct gossip_member owner;
+    return e->state != SURVIVE_KEPT && lease_until < long_ago &&
+           gossip_member_find(d->gossip, &e->owner.host, &owner) && owner.state == GOSSIP_ALIVE &&
+           owner.since < long_ago;
+}
 
 void protect_host(const struct daemon *d, struct protect_host *out)
 {
@@ -167,8 +175,7 @@ void protect_host(const struct daemon *d, struct protect_host *out)
     *out = (struct protect_host){.watchdog = d->protect->fence.watchdog};
     out->wait = survive_lease((vi_time)d->cfg.protect_tenure * VI_SEC, out->watchdog);
     while ((e = survive_witnessed(d->survive, &pos, &lease_until)))
-        out->witnesses +=
-            e->state == SURVIVE_KEPT || daemon_now() - lease_until < WITNESSED_AFTER_LEASE;
+        out->witnesses += !is_abandoned(d, e, lease_until);
     for (pos = 0; survive_next(d->survive, &pos, &v);)
         out->stands_by += v.role == SURVIVE_STANDBY;
 }

@@ -117,3 +117,19 @@ const char *sleep_name(struct daemon *d, const struct vi_id *host, char out[CERT
     snprintf(out, CERT_NAME_MAX + 1, "%s", named ? r.name : net_member_name(d, host));
     return out;
 }
+
+bool sleep_certified_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
+{
+    struct gossip_record g;
+    struct sleep_record r;
+    struct vi_id id;
+    struct cert c;
+    (void)sleep_name(d, host, out);
+    if (!gossip_record_get(d->gossip, SLEEP_RECORD_NOTE, host, &g) ||
+        sleep_record_decode(&r, g.bytes, g.len) ||
+        !keyring_reads(d->keyring, r.cert, r.cert_len, &c))
+        return false;
+    cert_peer_id(&id, c.ed);
+    snprintf(out, CERT_NAME_MAX + 1, "%s", c.host);
+    return vi_id_equal(&id, host);
+}

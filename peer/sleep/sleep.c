@@ -165,10 +165,11 @@ static void part(struct daemon *d)
 
 static void go_down(struct daemon *d)
 {
-    int err = agent_power_off(host_agent(d), on_power_off, d);
+    const char *needed = sleep_needed(d); /* it may have been chosen during its good-bye */
+    int err = needed ? VI_ESTATE : agent_power_off(host_agent(d), on_power_off, d);
     d->sleep->parting = false;
     if (err)
-        on_power_off(d, err, vi_strerror(err));
+        on_power_off(d, err, needed ? needed : vi_strerror(err));
 }
 
 static void come_back(struct daemon *d, vi_time now, bool failed)
@@ -217,7 +218,9 @@ static void run_command(struct daemon *d, const struct vi_id *host)
     if (!w)
         return; /* the signal is repeated */
     w->d = d;
-    err = agent_power_on(host_agent(d), sleep_name(d, host, w->name), on_power_on, w);
+    err = sleep_certified_name(d, host, w->name)
+              ? agent_power_on(host_agent(d), w->name, on_power_on, w)
+              : VI_EAUTH;
     if (err)
         on_power_on(w, err, vi_strerror(err));
 }
