@@ -69,7 +69,7 @@ static void test_wide_table(void **unused)
     assert_int_equal(run("members", wide), CLI_OK);
     says(out, LONG_NAME "  00112233  alive  [2001:db8:1234:5678:9abc:def0:1234:5678]:7946");
     says(out, "1000 GiB  -     balance");
-    says(out, LONG_MAY "  -\n");
+    says(out, LONG_MAY "  -  ");
     assert_int_equal(run("members --json", wide), CLI_OK);
     says(out, LONG_NAME);
     says(out, LONG_MAY);
