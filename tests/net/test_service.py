@@ -61,8 +61,9 @@ def a_taken_port_ends_it():
     wait_for("the port is taken", lambda: ":7411" in subprocess.run(["ip", "netns", "exec", host.ns, "ss", "-lun"], capture_output=True, text=True).stdout)
     begin()
     assert host.proc.wait(60) == 1
-    assert hears("^STATUS=.*port 7411.*in use") and not hears("READY"), heard
     taken.kill()
+    wait_for("systemd hears the reason", lambda: hears("^STATUS=.*port 7411.*in use"), 20)
+    assert not hears("READY"), heard
 
 
 @test
