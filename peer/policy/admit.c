@@ -68,6 +68,9 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         return VI_EAGAIN;
     }
     err = environments_here(d, g, from, desc, why);
+    /* A peer that has just started has its bridges in a moment. */
+    if (err == VI_EAGAIN && daemon_now() - offered < LOOK_MOST)
+        return HANDOVER_LOOKS;
     if (err)
         return err;
     if (!host_hypervisor_there(d)) {
