@@ -6,6 +6,9 @@
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
+/* The daemon asks every second, but the policy looks at traffic only every five by default. */
+#define METER_EVERY (3 * VI_SEC)
+
 struct backend_dom *backend_find(struct backend *lx, uint32_t domid)
 {
     for (unsigned i = 0; i < lx->n_doms; i++)
@@ -193,7 +196,8 @@ void backend_step_host(struct backend_op *op)
     host.no_dom0_mem = v->commandline && !strstr(v->commandline, "dom0_mem=");
     host.offer = lx->offer;
     host.tsc = lx->tsc;
-    meter_host(&lx->meter, "/sys", vi_clock_boottime());
+    if (vi_clock_boottime() - (vi_time)lx->meter.total.at_us >= METER_EVERY)
+        meter_host(&lx->meter, "/sys", vi_clock_boottime());
     host.io = lx->meter.total;
     libxl_physinfo_dispose(&p);
     libxl_dominfo_dispose(&dom0);

@@ -63,14 +63,29 @@ struct entry {
     const char *name, *link;
 };
 
-static void each(int in, const char *path, void (*visit)(void *arg, const struct entry *e),
-                 void *arg)
+/* Most devices of a host are its guests' and never count. System calls are dear in a PV dom0, so
+ * they are passed over by the beginnings of their names. */
+static const char *const no_cards[] = {"vif", "vi-", "vt-", "xenbr", NULL};
+static const char *const no_disks[] = {"loop", "nbd", "dm-", NULL};
+static const char *const no_backends[] = {"console-", "vkbd-", "vfb-", NULL};
+
+static bool is_passed_over(const char *name, const char *const *prefixes)
+{
+    for (; prefixes && *prefixes; prefixes++)
+        if (!strncmp(name, *prefixes, strlen(*prefixes)))
+            return true;
+    return name[0] == '.';
+}
+
+static void each(int in, const char *path, const char *const *but,
+                 void (*visit)(void *arg, const struct entry *e), void *arg)
 {
     int fd = folder(in, path);
     DIR *list = fd < 0 ? NULL : fdopendir(fd);
     char link[PATH_MAX];
     for (const struct dirent *d; list && (d = readdir(list));) {
-        struct entry e = {d->d_name[0] == '.' ? -1 : folder(fd, d->d_name), d->d_name, link};
+        struct entry e = {is_passed_over(d->d_name, but) ? -1 : folder(fd, d->d_name), d->d_name,
+                          link};
         ssize_t len;
         if (e.dir < 0)
             continue;
@@ -173,8 +188,8 @@ void meter_host(struct meter *m, const char *sys, vi_time now)
     unsigned kept = 0;
     if (top < 0)
         return;
-    each(top, "class/net", card, &r);
-    each(top, "block", disk, &r);
+    each(top, "class/net", no_cards, card, &r);
+    each(top, "block", no_disks, disk, &r);
     close(top);
     for (unsigned i = 0; i < m->n; i++)
         if (m->device[i].at_us == r.step.at_us)
@@ -233,7 +248,7 @@ static void backend(void *arg, const struct entry *e)
             continue;
         all->present = g;
         if (!strcmp(kind, "vif"))
-            each(e->dir, "net", vif, all);
+            each(e->dir, "net", NULL, vif, all);
         else if (!strcmp(kind, "vbd") && all->is_local(all->arg, g, device))
             g->io_bytes[IO_DISK] += SECTOR * (number(e->dir, "statistics/rd_sect") +
                                               number(e->dir, "statistics/wr_sect"));
@@ -246,6 +261,6 @@ void meter_guests(const char *sys, struct hv_guest *guests, unsigned n, meter_is
     struct guests all = {folder(AT_FDCWD, sys), guests, n, is_local, arg, NULL};
     if (all.top < 0)
         return;
-    each(all.top, "bus/xen-backend/devices", backend, &all);
+    each(all.top, "bus/xen-backend/devices", no_backends, backend, &all);
     close(all.top);
 }
