@@ -246,7 +246,7 @@ static void test_returns_only_after_a_while(void **unused)
 /* The balance rule comes to an empty host last. */
 static void test_empty_last(void **unused)
 {
-    unsigned empty = host(0, 16000), used = host(100, 9000);
+    unsigned empty = host(0, 16000), used = host(20, 9000);
     (void)unused;
     h.peer[empty].load.guests = 0;
     h.pct[a] = h.pct[b] = 187.5;
@@ -256,6 +256,13 @@ static void test_empty_last(void **unused)
     ph_run(&h, 12);
     assert_true(ph_probed(&h, used) && !ph_probed(&h, empty));
     ph_close(&h);
+    h.peer[used].load.demand_pct = 100; /* the guest fits, but not within the range */
+    memset(&h.t, 0, sizeof h.t);
+    ph_open(&h);
+    ph_run(&h, 12);
+    assert_true(ph_probed(&h, empty));
+    ph_close(&h);
+    h.peer[used].load.demand_pct = 20;
     h.peer[used].load.free_kb = 0;
     memset(&h.t, 0, sizeof h.t);
     ph_open(&h);
