@@ -439,8 +439,10 @@ static void on_moves(void *arg, int err, const uint8_t *body, size_t len)
 
 void policy_arrived(struct daemon *d, const struct handover_guest *g, const struct vi_id *from)
 {
-    struct policy_event ev = {
-        .kind = POLICY_EV_ARRIVED, .guest = g->uuid, .peer = *from, .needs = {g->kb, g->pct}};
+    struct policy_event ev = {.kind = POLICY_EV_ARRIVED,
+                              .guest = g->uuid,
+                              .peer = *from,
+                              .needs = {.kb = g->kb, .pct = g->pct}};
     struct probing *p = malloc(sizeof *p);
     uint8_t b[POLICY_MOVES];
     int n = policy_moves_ask(&g->env, b);

@@ -33,7 +33,7 @@ static void draw(struct vi_rng *rng, struct sleep_record *r)
     n->ways = (struct sleep_ways){.command = vi_rng_below(rng, 2), .family = 6, .prefix = 128};
     vi_rng_bytes(rng, n->ways.mac + 1, 5);
     vi_rng_bytes(rng, n->ways.network, 16);
-    n->n_calls = n->state == SLEEP_ASLEEP ? 0 : SLEEP_CALLS >> vi_rng_below(rng, 6);
+    n->n_calls = n->state == SLEEP_ASLEEP ? 0 : (unsigned)SLEEP_CALLS >> vi_rng_below(rng, 6);
     for (unsigned i = 0; i < n->n_calls; i++) {
         vi_rng_id(rng, &n->call[i].host);
         n->call[i].version = vi_rng_u64(rng) >> 2;
