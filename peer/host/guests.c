@@ -12,6 +12,10 @@
 #include "policy/survive/survive.h"
 
 #define LIST_EVERY (1 * VI_SEC)
+/* A dom0 that is short of CPU should not spend it on lists. So the interval is at least so many
+ * times what the last list took, up to a limit. */
+#define LIST_REST       10
+#define LIST_EVERY_MOST (4 * VI_SEC)
 
 const struct hv_guest *host_guest_named(const struct daemon *d, const char *name_or_uuid)
 {
@@ -73,12 +77,25 @@ static void pin_those_with_many_disks(struct daemon *d)
     }
 }
 
+/* One slow list says nothing, and each evaluation of the policy needs a new one. */
+static void rest_after_list(struct daemon *d)
+{
+    struct host *h = d->host;
+    vi_time every = LIST_REST * (daemon_now() - h->look);
+    h->slow_lists = every > LIST_EVERY ? h->slow_lists + 1 : 0;
+    if (every > LIST_EVERY_MOST)
+        every = LIST_EVERY_MOST;
+    if (h->next_list && h->slow_lists > 2 && every < d->cfg.evaluation_period * VI_SEC)
+        h->next_list = h->look + every;
+}
+
 static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned n)
 {
     struct daemon *d = arg;
     d->host->listing = false;
     if (err)
         return;
+    rest_after_list(d);
     if (n > HV_GUESTS_MAX)
         n = HV_GUESTS_MAX;
     d->host->hooks->change(d, guests, n);

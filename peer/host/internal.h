@@ -16,6 +16,7 @@ struct host {
     unsigned env_guests; /* how many of them belong to environments */
     bool listing;        /* a list of guests is on its way */
     vi_time next_list;
+    unsigned slow_lists; /* in a row */
     /* When the latest look at guests and machine was begun, and of which look the figures are. */
     vi_time look, guests_of, machine_of;
     unsigned machine_asked; /* answers that are on their way */
