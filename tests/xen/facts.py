@@ -13,9 +13,13 @@ def fact(f):
     return f
 
 
+PATIENCE = 2  # emulation is several times slower on some machines than on others
+
+
 def wait_for(what, probe, seconds=300, every=2.0):
     """What probe answers once it is true. Bounds are generous: the machine may be busy. Asking takes an emulated host's CPU from
     the work that is waited for, so a slow answer is followed by a longer rest."""
+    seconds *= PATIENCE
     end = time.monotonic() + seconds
     error = ""
     while True:
