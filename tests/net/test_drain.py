@@ -174,6 +174,8 @@ def room_is_made():
     """an order right after a guest has ended isn't refused by the figures from before, with a destination or without"""
     for to in (["host2"], [], ["host2"], []):
         only_huge()
+        # Else the next wait may end by the figures of the round before.
+        wait_for("the others are empty", lambda: all(m["memory_free_mib"] > 1300 for m in h1.json("members") if m["name"] != "host1"), 60)
         for h in (h2, h3):
             lab.guest(h, f"fill-{h.name}", bridge=bridge, memory=1000, maxmem=1000)
         wait_for("the others are full", lambda: all(m["memory_free_mib"] < 1000 for m in h1.json("members")), 60)
