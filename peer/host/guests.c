@@ -51,7 +51,7 @@ uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid)
  * one. */
 static void note_times(struct host_guests *had, const struct hv_guest *guests, unsigned n)
 {
-    vi_time since[HV_GUESTS_MAX];
+    vi_time since[HV_GUESTS_MAX] = {0};
     for (unsigned i = 0; i < n; i++) {
         since[i] = had->known ? daemon_now() : 0;
         for (unsigned k = 0; k < had->n; k++)
