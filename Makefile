@@ -50,7 +50,7 @@ help:
 	@echo 'make            build $(BUILD)/violin'
 	@echo 'make demo       four simulated hosts adapt before your eyes (no Xen needed; KEEP=1 leaves it running)'
 	@echo 'make check      unit tests, simulator, real peers in network namespaces'
-	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 25 to 35 minutes)'
+	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 25 minutes or more)'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
 	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'

@@ -1,5 +1,5 @@
-/* Keeps the list of this host's guests up to date by asking the hypervisor for it every second. The
- * hypervisor's events only make the next question come sooner. */
+/* Keeps the list of this host's guests up to date by asking the hypervisor for it every second, or
+ * less often while it answers slowly. Its events only make the next question come sooner. */
 #include "peer/host/internal.h"
 
 #include <stdio.h>
