@@ -12,15 +12,25 @@ _Static_assert(2 * (SWITCH_MACS + SWITCH_LOCAL_MACS + SWITCH_LEARNED_OWN + SWITC
                "the set of met MACs is too small");
 
 struct met {
+    unsigned places;
     const uint8_t *mac[PLACES];
 };
+
+/* Uses only as many places as the environment needs, since this is done after every step. */
+static void met_nobody(struct met *met, const struct senv *e)
+{
+    unsigned wanted = 2 * (e->n_local + e->n_stated + e->n_own + e->n_learned) + 1;
+
+    met->places = wanted < PLACES ? wanted : PLACES;
+    memset(met->mac, 0, met->places * sizeof *met->mac);
+}
 
 /* Returns false if the address was met before. */
 static bool meet(struct met *met, const uint8_t mac[6])
 {
-    unsigned at = (unsigned)(vi_bucket(mac, 6) % PLACES);
+    unsigned at = (unsigned)(vi_bucket(mac, 6) % met->places);
 
-    for (; met->mac[at]; at = (at + 1) % PLACES)
+    for (; met->mac[at]; at = (at + 1) % met->places)
         if (!memcmp(met->mac[at], mac, 6))
             return false;
     met->mac[at] = mac;
@@ -79,9 +89,10 @@ static bool hosts_without_a_record_are_forgotten(const struct vswitch *s, const 
  * one way to go. */
 static bool macs_have_one_place(const struct vswitch *s, const struct senv *e)
 {
-    struct met met = {0};
+    struct met met;
 
     (void)s;
+    met_nobody(&met, e);
     for (unsigned i = 0; i < e->n_local; i++)
         if (!meet(&met, e->local[i].mac))
             return false;
@@ -100,9 +111,10 @@ static bool macs_have_one_place(const struct vswitch *s, const struct senv *e)
 /* An address that is gone keeps its entry. A second entry would hide the epoch of the first. */
 static bool stated_macs_have_one_entry(const struct vswitch *s, const struct senv *e)
 {
-    struct met met = {0};
+    struct met met;
 
     (void)s;
+    met_nobody(&met, e);
     for (unsigned i = 0; i < e->n_stated; i++)
         if (e->stated[i].used && !meet(&met, e->stated[i].mac))
             return false;

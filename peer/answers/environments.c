@@ -16,10 +16,10 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
     (void)params;
     if (!w)
         return;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         n += envs_at(d, i)->used;
     vi_write_array(w, n);
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (!e->used)
             continue;

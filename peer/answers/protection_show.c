@@ -122,7 +122,7 @@ static void write_host(struct vi_writer *w, const struct protection_survey *s,
 static unsigned protected_envs(const struct daemon *d)
 {
     unsigned n = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         n += envs_at(d, i)->protection.on;
     return n;
 }
@@ -180,7 +180,7 @@ void protection_write(struct vi_writer *w, const struct protection_survey *s)
     vi_write_map(w, 4);
     vi_write_str(w, "environments");
     vi_write_array(w, named ? 1 : protected_envs(s->d));
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(s->d); i++)
         if (named ? envs_at(s->d, i) == named : envs_at(s->d, i)->protection.on)
             write_env(w, s, envs_at(s->d, i));
     protection_write_guests(w, s);

@@ -184,7 +184,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 
 static bool takes_part(const struct protection_survey *s, const struct vi_id *host)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(s->d); i++) {
         const struct env *e = envs_at(s->d, i);
         if ((vi_id_is_zero(&s->env) ? e->protection.on : vi_id_equal(&e->def.id, &s->env)) &&
             answers_env_has(e, host))

@@ -78,7 +78,7 @@ static unsigned of_guests(struct daemon *d, struct vi_writer *w)
 static unsigned of_envs(struct daemon *d, struct vi_writer *w)
 {
     unsigned n = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         const struct envmove_note *last = e->used ? envmove_last_note(d, &e->def.id) : NULL;
         char command[DAEMON_COMMAND];

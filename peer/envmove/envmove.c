@@ -79,7 +79,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
  * at first, as their guests count against the home domain's limits. */
 static bool takes_in(struct daemon *d, const struct vi_id *peer, const struct vi_id *home)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         struct vi_id key;
         if (!home || !e->used || !strcmp(e->def.home, d->me.cert.domain))

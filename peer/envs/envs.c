@@ -23,7 +23,7 @@
 
 struct env *envs_by_id(struct daemon *d, const struct vi_id *id)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         if (envs_at(d, i)->used && vi_id_equal(&envs_at(d, i)->def.id, id))
             return envs_at(d, i);
     return NULL;
@@ -34,7 +34,7 @@ struct env *envs_by_bridge(struct daemon *d, const char *bridge)
     uint8_t id[ENV_BRIDGE_BYTES];
     if (!env_bridge_reads(bridge, id))
         return NULL;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         if (envs_at(d, i)->used && !memcmp(envs_at(d, i)->def.id.b, id, sizeof id))
             return envs_at(d, i);
     return NULL;
@@ -108,7 +108,7 @@ void envs_turn(struct daemon *d, vi_time now)
 {
     if (d->envs->participants_due && now >= d->envs->participants_due)
         envs_participants(d);
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         struct env *e = envs_at(d, i);
         if (e->used && e->removed && !has_guests(d, e))
             envs_record(d, ENV_RECORD_DEFINITION, &e->def.id);
@@ -191,6 +191,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
                         def->name);
             return;
         }
+        d->envs->places += i == d->envs->places;
         e->used = true;
         e->def = *def;
         envs_protection_load(d, e);
@@ -331,7 +332,7 @@ void envs_resign(struct daemon *d, bool all)
     static struct env_definition def;
     char why[300] = "";
     struct cert c;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         if (!envs_at(d, i)->used ||
             cert_decode(&c, envs_at(d, i)->def.cert, envs_at(d, i)->def.cert_len) ||
             strcmp(c.domain, d->me.cert.domain))
@@ -351,7 +352,7 @@ static bool has_room(struct daemon *d, char *why, size_t cap)
 {
     const char *older;
     unsigned n = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         n += envs_at(d, i)->used;
     if (n >= ENV_MAX) {
         snprintf(why, cap,
@@ -553,7 +554,7 @@ static void count_guest(struct daemon *d, const struct hv_guest *g)
 void envs_count_guests(struct daemon *d)
 {
     unsigned all = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         if (envs_at(d, i)->used)
             envs_at(d, i)->local_guests = 0;
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
@@ -607,6 +608,11 @@ void envs_pin_heads(struct daemon *d, struct hv_guest *guests, unsigned n)
                          "it has a leg outside its environment: it stays on this host");
             }
     }
+}
+
+unsigned envs_places(const struct daemon *d)
+{
+    return d->envs->places;
 }
 
 struct env *envs_at(const struct daemon *d, unsigned i)

@@ -26,7 +26,7 @@ struct env {
      * still arrive for the guest. */
     vi_time lingers_until;
     struct env_protection protection; /* what an operator has ordered; it may not hold yet */
-    uint32_t priority; /* this and the rules are kept by peer/places/rules.c */
+    uint32_t priority;                /* this and the rules are kept by peer/places/rules.c */
     unsigned n_rules;
     struct policy_rule rule[ENV_RULES];
     uint8_t rule_page[ENV_RULES]; /* the page of the record store that each rule is in */
@@ -79,6 +79,8 @@ struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g);
 bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest *g);
 /* Does it have interfaces in several environments? */
 bool envs_joined_by(struct daemon *d, const struct hv_guest *g);
+/* How many places of the table were ever used. Loops end there, since many run at each turn. */
+unsigned envs_places(const struct daemon *d);
 /* Place i (0 to ENV_MAX - 1) of the table. Don't write there unless it is `used`. */
 struct env *envs_at(const struct daemon *d, unsigned i);
 

@@ -28,7 +28,7 @@ static int by_tag(const void *a, const void *b)
 static void read_tags(struct daemon *d, struct tags *t)
 {
     t->n = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         struct env *e = envs_at(d, i);
         if (!e->used)
             continue;

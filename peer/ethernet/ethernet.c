@@ -170,7 +170,7 @@ static void look_at_conflicts(struct daemon *d)
 {
     struct switch_dispute c;
     bool open = false;
-    for (unsigned i = 0; i < ENV_MAX && daemon_warning(d, WARN_CONFLICT)[0]; i++) {
+    for (unsigned i = 0; i < envs_places(d) && daemon_warning(d, WARN_CONFLICT)[0]; i++) {
         unsigned pos = 0;
         while (envs_at(d, i)->used &&
                switch_dispute_next(d->vswitch, &envs_at(d, i)->def.id, &pos, &c))
@@ -300,7 +300,7 @@ static void fetch_tap(struct daemon *d, const struct env *e)
 
 static void fetch_taps(struct daemon *d)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (e && e->open && vi_id_equal(&d->ethernet->new_tap[i], &e->def.id))
             fetch_tap(d, e);
@@ -311,7 +311,7 @@ static void fetch_taps(struct daemon *d)
 static void on_tap(void *arg, const struct vi_id *env)
 {
     struct daemon *d = arg;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (!e || !e->open || !vi_id_equal(&e->def.id, env))
             continue;
@@ -415,7 +415,7 @@ static void linger(struct daemon *d, const struct vi_id *env)
 /* Until the first list of guests has come, nobody knows whether this host takes part. */
 void ethernet_away(struct daemon *d)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (!e->used || !e->open)
             continue;
@@ -460,7 +460,8 @@ static void ethernet_guest(struct daemon *d, const struct hv_guest *g, bool pres
  * addresses here until their transfer; one that arrives gets them with the transfer. */
 void ethernet_guests(struct daemon *d)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++) { /* again, if the switch had no memory for it before */
+    for (unsigned i = 0; i < envs_places(d);
+         i++) { /* again, if the switch had no memory for it before */
         struct env *e = envs_at(d, i);
         if (!e->open || switch_has(d->vswitch, &e->def.id))
             continue;

@@ -52,7 +52,7 @@ struct lan {
 
 static struct lan *lan_of(const struct daemon *d, const struct vi_id *env)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < d->ethernet->lan_places; i++)
         if (d->ethernet->lans[i] && vi_id_equal(&d->ethernet->lans[i]->env, env))
             return d->ethernet->lans[i];
     return NULL;
@@ -96,7 +96,7 @@ static void take_part(struct daemon *d, const struct vi_id *env, bool on)
 static void end_lan(struct lan *l)
 {
     struct daemon *d = l->d;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < d->ethernet->lan_places; i++)
         if (d->ethernet->lans[i] == l)
             d->ethernet->lans[i] = NULL;
     take_part(d, &l->env, false);
@@ -362,6 +362,7 @@ static struct lan *begin(struct daemon *d, const struct vi_id *env, const char *
             l->fd = -1;
             snprintf(l->iface, sizeof l->iface, "%s", iface);
             d->ethernet->lans[i] = l;
+            d->ethernet->lan_places += i == d->ethernet->lan_places;
             return l;
         }
     free(l);
@@ -405,7 +406,7 @@ void ethernet_lan_turn(struct daemon *d, vi_time now)
     /* what the agent says of the bridges is the cause of most else */
     const char *trouble = agent_client_trouble(host_agent(d));
     bool agents = trouble[0] != 0;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < d->ethernet->lan_places; i++) {
         struct lan *l = d->ethernet->lans[i];
         const struct env *e = l ? envs_by_id(d, &l->env) : NULL;
         if (!e)
@@ -428,7 +429,7 @@ void ethernet_lan_turn(struct daemon *d, vi_time now)
 vi_time ethernet_lan_deadline(const struct daemon *d)
 {
     vi_time t = VI_NEVER;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < d->ethernet->lan_places; i++)
         if (d->ethernet->lans[i] && d->ethernet->lans[i]->listening &&
             attach_deadline(&d->ethernet->lans[i]->a) < t)
             t = attach_deadline(&d->ethernet->lans[i]->a);
@@ -437,7 +438,7 @@ vi_time ethernet_lan_deadline(const struct daemon *d)
 
 void ethernet_lan_close(struct daemon *d)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < d->ethernet->lan_places; i++)
         if (d->ethernet->lans[i]) {            /* the interface stays in the bridge */
             d->ethernet->lans[i]->call = NULL; /* the control socket is closed already */
             end_lan(d->ethernet->lans[i]);

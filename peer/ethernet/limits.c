@@ -37,7 +37,7 @@ void ethernet_limits_turn(struct daemon *d, vi_time now)
     if (now < s->next_limits)
         return;
     s->next_limits = now + LOOK_EVERY;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         struct datapath_env_counters c;
         if (!e || !datapath_env_counters(d->datapath, &e->def.id, &c)) {

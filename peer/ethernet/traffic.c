@@ -108,7 +108,7 @@ void ethernet_traffic_snapshot(struct daemon *d, vi_time now, struct policy_snap
         return;
     for (unsigned i = 0; i < POLICY_TALKS; i++)
         t.pair[i].seen = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         unsigned n = e->used && e->local_guests && d->datapath
                          ? datapath_traffic(d->datapath, &e->def.id, rows, ROWS)

@@ -219,7 +219,7 @@ bool federation_takes_part(struct daemon *d, const struct vi_id *peer)
 {
     const struct federation_host *h = federation_host_of(d, peer);
     for (unsigned i = 0; h && i < h->said.n; i++)
-        for (unsigned k = 0; k < ENV_MAX; k++)
+        for (unsigned k = 0; k < envs_places(d); k++)
             if (envs_at(d, k)->used &&
                 !memcmp(envs_at(d, k)->def.id.b, h->said.envs[i], ENV_TAG_SIZE) &&
                 env_allows(&envs_at(d, k)->def, h->cert.domain))
@@ -337,7 +337,7 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     uint8_t b[FEDERATION_RECORD_MAX];
     size_t len;
     int n;
-    for (unsigned i = 0; i < ENV_MAX && p.n < FEDERATION_TAGS; i++) {
+    for (unsigned i = 0; i < envs_places(d) && p.n < FEDERATION_TAGS; i++) {
         const struct env *e = envs_at(d, i);
         if (e->used && envs_takes_part(e) &&
             (e->def.n_allowed || strcmp(e->def.home, d->me.cert.domain)))

@@ -451,7 +451,7 @@ static void carry_out(struct daemon *d)
 /* Is it an environment that may span domains? */
 static bool shared_tag(struct daemon *d, const uint8_t tag[ENV_TAG_SIZE])
 {
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         if (envs_at(d, i)->used && !memcmp(envs_at(d, i)->def.id.b, tag, ENV_TAG_SIZE))
             return envs_at(d, i)->def.n_allowed ||
                    strcmp(envs_at(d, i)->def.home, d->me.cert.domain);
@@ -594,7 +594,7 @@ static void sum_up(struct daemon *d, struct federation_summary *s)
     memset(s, 0, sizeof *s);
     snprintf(s->domain, sizeof s->domain, "%s", d->me.cert.domain);
     represent_count(d->gossip, s);
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         s->environments +=
             envs_at(d, i)->used && !strcmp(envs_at(d, i)->def.home, d->me.cert.domain);
     domain_load(d, s);

@@ -22,6 +22,7 @@ struct host {
     unsigned machine_asked; /* answers that are on their way */
     struct host_disks *disks;
     struct owned_guest owned[OWNED_MAX]; /* guests that ever migrated from or to this host */
+    unsigned owned_places;               /* no later place of `owned` was ever used */
     struct host_copy copies[HOST_COPIES];
     bool recovered;       /* the journal was read, and its migrations are resumed */
     vi_time paused_until; /* by the wall clock; 0: not paused */

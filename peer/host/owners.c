@@ -9,7 +9,7 @@
 
 struct owned_guest *host_owner_find(const struct daemon *d, const struct vi_id *guest)
 {
-    for (unsigned i = 0; i < OWNED_MAX; i++)
+    for (unsigned i = 0; i < d->host->owned_places; i++)
         if (d->host->owned[i].used && vi_id_equal(&d->host->owned[i].guest, guest))
             return &d->host->owned[i];
     return NULL;
@@ -17,7 +17,7 @@ struct owned_guest *host_owner_find(const struct daemon *d, const struct vi_id *
 
 const struct owned_guest *host_owner_next(const struct daemon *d, unsigned *pos)
 {
-    while (*pos < OWNED_MAX) {
+    while (*pos < d->host->owned_places) {
         const struct owned_guest *o = &d->host->owned[(*pos)++];
         if (o->used)
             return o;
@@ -44,6 +44,7 @@ static struct owned_guest *place(struct daemon *d)
     struct owned_guest *old = NULL;
     for (unsigned i = 0; i < OWNED_MAX; i++) {
         struct owned_guest *o = &d->host->owned[i];
+        d->host->owned_places += i == d->host->owned_places;
         if (!o->used)
             return o;
         if (!vi_id_equal(&o->owner, &d->me.id) && (!old || o->at < old->at))

@@ -44,7 +44,7 @@ static unsigned likely(struct fetching *f, struct vi_id *out, unsigned most)
 {
     const struct env *its = envs_by_id(f->d, &f->env);
     unsigned n = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(f->d); i++) {
         const struct env *e = envs_at(f->d, i);
         for (unsigned k = 0; e->used && (!its || e == its) && k < e->n_participants && n < most;
              k++)

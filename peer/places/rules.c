@@ -147,7 +147,7 @@ void places_rules_snapshot(struct daemon *d, struct policy_snapshot *s)
     s->self = d->me.id;
     s->rules.rule = rules;
     s->rules.place = places;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (!e->used || !e->local_guests)
             continue;
@@ -190,7 +190,7 @@ const struct policy_rules *places_rules_all(void *arg)
     static struct policy_rules all;
     struct daemon *d = arg;
     all = (struct policy_rules){.rule = rules};
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         for (unsigned k = 0;
              envs_at(d, i)->used && k < envs_at(d, i)->n_rules && all.n < POLICY_RULES; k++)
             rules[all.n++] = envs_at(d, i)->rule[k];
@@ -412,7 +412,7 @@ void places_rules_resign(struct daemon *d, bool all)
 {
     static struct env_rules page;
     char why[200] = "";
-    for (unsigned i = 0; i < ENV_MAX * ENV_PAGES; i++) {
+    for (unsigned i = 0; i < envs_places(d) * ENV_PAGES; i++) {
         struct env *e = envs_at(d, i / ENV_PAGES);
         if (!(d->me.cert.caps & CERT_ENV) || !e->used || strcmp(e->def.home, d->me.cert.domain) ||
             !needs_signing(d, e, i % ENV_PAGES, all))

@@ -193,7 +193,7 @@ static void evaluate(struct daemon *d, vi_time now)
         else
             s->dom0_kb += host_guests(d)->guest[i].current_kb; /* as the host's own memory */
     }
-    for (unsigned i = 0; i < ENV_MAX && s->n_envs < POLICY_ENVS; i++)
+    for (unsigned i = 0; i < envs_places(d) && s->n_envs < POLICY_ENVS; i++)
         if (envs_at(d, i)->used && envs_at(d, i)->local_guests) {
             envs[s->n_envs].id = envs_at(d, i)->def.id;
             envs[s->n_envs].priority = envs_at(d, i)->priority;

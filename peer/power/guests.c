@@ -23,7 +23,7 @@
 
 struct power_guest *power_find(const struct daemon *d, const struct vi_id *guest)
 {
-    for (unsigned i = 0; i < MOVED_MOST; i++)
+    for (unsigned i = 0; i < d->power->places; i++)
         if (d->power->guest[i].m.used && vi_id_equal(&d->power->guest[i].m.uuid, guest))
             return &d->power->guest[i];
     return NULL;
@@ -36,6 +36,7 @@ static struct power_guest *place(struct daemon *d)
     struct power_guest *old = NULL;
     for (unsigned i = 0; i < MOVED_MOST && (!old || old->m.used); i++) {
         struct power_guest *g = &d->power->guest[i];
+        d->power->places += i == d->power->places;
         if (!g->m.used || (!g->m.here && !g->busy && (!old || g->m.at < old->m.at)))
             old = g;
     }
@@ -246,7 +247,7 @@ static void describe(struct daemon *d, vi_time now, struct power_guest *g,
 /* The operator has started the guest here again, so it is his. */
 static void forget_named(struct daemon *d, const struct hv_guest *have)
 {
-    for (unsigned i = 0; i < MOVED_MOST; i++) {
+    for (unsigned i = 0; i < d->power->places; i++) {
         struct power_guest *g = &d->power->guest[i];
         if (g->m.used && !g->busy && !strcmp(g->m.name, have->name) &&
             !vi_id_equal(&g->m.uuid, &have->uuid) && !host_guest(d, &g->m.uuid))
@@ -308,7 +309,7 @@ void power_turn(struct daemon *d, vi_time now)
         else
             forget_named(d, have);
     }
-    for (unsigned i = 0; i < MOVED_MOST; i++) {
+    for (unsigned i = 0; i < d->power->places; i++) {
         struct power_guest *g = &d->power->guest[i];
         if (g->m.used && g->m.here && !host_guest(d, &g->m.uuid) && !d->power->leaving &&
             !host_is_moving(d, &g->m.uuid) && vi_id_equal(&g->m.boot, &host_machine(d)->boot_id))

@@ -31,6 +31,7 @@ struct power_asked {
 
 struct power {
     struct power_guest guest[MOVED_MOST];
+    unsigned places;      /* no later place of `guest` was ever used */
     vi_time next;         /* turn */
     char text[TOLD_MOST]; /* of the file for xendomains, while it is put together */
     uint64_t told;        /* a hash of what is in that file; 0: it was not written yet */

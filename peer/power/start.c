@@ -153,7 +153,7 @@ static void warn_of_namesakes(struct daemon *d)
 {
     const struct power_guest *last = NULL;
     vi_time wall = vi_clock_wall();
-    for (unsigned i = 0; i < MOVED_MOST; i++) {
+    for (unsigned i = 0; i < d->power->places; i++) {
         const struct power_guest *g = &d->power->guest[i];
         if (moved_has_namesake(&g->m, wall) && (!last || g->m.at > last->m.at))
             last = g;
@@ -170,7 +170,7 @@ static void warn_of_namesakes(struct daemon *d)
 static void warn(struct daemon *d)
 {
     warn_of_namesakes(d);
-    for (unsigned i = 0; i < MOVED_MOST; i++) {
+    for (unsigned i = 0; i < d->power->places; i++) {
         const struct power_guest *g = &d->power->guest[i];
         if (g->m.used && g->why[0]) {
             daemon_warn(d, WARN_START,
@@ -184,7 +184,7 @@ static void warn(struct daemon *d)
 
 void power_start_turn(struct daemon *d, vi_time now)
 {
-    for (unsigned i = 0; i < MOVED_MOST && !strcmp(d->cfg.start_guests, "yes"); i++) {
+    for (unsigned i = 0; i < d->power->places && !strcmp(d->cfg.start_guests, "yes"); i++) {
         struct power_guest *g = &d->power->guest[i];
         const struct hv_guest *have = g->m.used ? host_guest(d, &g->m.uuid) : NULL;
         struct hv_description desc;

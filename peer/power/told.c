@@ -42,7 +42,7 @@ void power_tell(struct daemon *d)
     uint64_t sum;
     while (provision_guest_next(provision_core(d), &pos, &v))
         n += line(text + n, sizeof d->power->text - n, &v.uuid, v.description.name);
-    for (unsigned i = 0; i < MOVED_MOST; i++)
+    for (unsigned i = 0; i < d->power->places; i++)
         if (d->power->guest[i].m.used)
             n += line(text + n, sizeof d->power->text - n, &d->power->guest[i].m.uuid,
                       d->power->guest[i].m.name);

@@ -52,6 +52,7 @@ struct provision_daemon {
     struct env_closing closing[PROVISION_JOBS];
     struct left_disk left[DISKS_MAX];
     struct whose_wanted wanted[PROVISION_HERE];
+    unsigned wanted_places; /* no later place of `wanted` was ever used */
     struct whose_round round;
     unsigned known_peers;    /* members of earlier runs */
     vi_time met, next_round; /* met: when this host reached another one for the first time */

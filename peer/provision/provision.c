@@ -461,7 +461,7 @@ static void close_some(struct daemon *d, vi_time now)
 static void count_kept(struct daemon *d)
 {
     bool changed = false;
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         struct env *e = envs_at(d, i);
         unsigned n = e->used ? provision_kept_of(d->provision->core, &e->def.id) : 0;
         changed |= (n > 0) != (e->kept > 0);

@@ -149,13 +149,15 @@ void provision_whose_load(struct daemon *d)
 static struct whose_wanted *wanted_of(struct daemon *d, const struct vi_id *guest, bool make)
 {
     struct whose_wanted *unused = NULL;
-    for (unsigned i = 0; i < PROVISION_HERE; i++) {
+    for (unsigned i = 0; i < d->provision->wanted_places; i++) {
         struct whose_wanted *w = &d->provision->wanted[i];
         if (w->used && vi_id_equal(&w->guest, guest))
             return w;
         if (!w->used)
             unused = w;
     }
+    if (make && !unused && d->provision->wanted_places < PROVISION_HERE)
+        unused = &d->provision->wanted[d->provision->wanted_places++];
     if (!make || !unused)
         return NULL;
     *unused = (struct whose_wanted){.used = true, .guest = *guest, .since = daemon_now()};
@@ -402,7 +404,7 @@ static void choose_peers(struct daemon *d, struct whose_round *r)
 {
     struct gossip_member m;
     size_t pos = 0;
-    for (unsigned i = 0; gossip_is_large(d->gossip) && i < ENV_MAX; i++) {
+    for (unsigned i = 0; gossip_is_large(d->gossip) && i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         for (unsigned k = 0; e->used && envs_takes_part(e) && k < e->n_participants; k++)
             if (gossip_member_find(d->gossip, &e->participants[k], &m))
@@ -415,7 +417,7 @@ static void choose_peers(struct daemon *d, struct whose_round *r)
 void provision_whose_turn(struct daemon *d, vi_time now)
 {
     struct whose_round *r = &d->provision->round;
-    for (unsigned i = 0; i < PROVISION_HERE; i++) {
+    for (unsigned i = 0; i < d->provision->wanted_places; i++) {
         struct whose_wanted *w = &d->provision->wanted[i];
         ask_for_proof(d, w, now);
         w->used &= w->proofs || now - w->asked < UNWANTED;
@@ -427,7 +429,7 @@ void provision_whose_turn(struct daemon *d, vi_time now)
         pause_guests(d);
         return;
     }
-    for (unsigned i = 0; i < PROVISION_HERE && r->n_guests < WHOSE_GUESTS; i++) {
+    for (unsigned i = 0; i < d->provision->wanted_places && r->n_guests < WHOSE_GUESTS; i++) {
         struct whose_wanted *w = &d->provision->wanted[i];
         if (!w->used || w->known)
             continue;

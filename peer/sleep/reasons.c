@@ -57,7 +57,7 @@ static const char *by_guests(struct daemon *d)
 
 static const char *by_environments(struct daemon *d)
 {
-    for (unsigned i = 0; i < ENV_MAX; i++) {
+    for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (!e->used)
             continue;

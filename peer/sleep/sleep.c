@@ -86,7 +86,7 @@ static void find_guest(struct daemon *d, vi_time now, struct sleep_facts *f)
 static unsigned most_witnesses(struct daemon *d)
 {
     unsigned most = 0;
-    for (unsigned i = 0; i < ENV_MAX; i++)
+    for (unsigned i = 0; i < envs_places(d); i++)
         if (envs_at(d, i)->used && envs_at(d, i)->protection.witnesses > most)
             most = envs_at(d, i)->protection.witnesses;
     return most;
