@@ -4,12 +4,13 @@
  *   both hosts state the address, or the other one had it first      a rivalry begins
  *   the other host says that it runs that guest, and ours is new     ours is paused: it is a copy
  *   this host has given the guest away, and it is started here       it is paused: it is a copy
+ *   both have run for a while, as after a partition                  the later one is paused
  *   the original is gone from every host for GONE_FOR                the copy runs on
  *   the original is back on its host within BACK_MOST                the copy is paused again
  *
- * A guest that has been here for a while is no copy just because another host says so. If the other
- * host keeps the address, it is paused after CLASH_MOST. A guest that came by a handover has this
- * host's proof. */
+ * A guest that has been here for a while is no copy just because another host states its address.
+ * It is paused if the other host keeps the address for CLASH_MOST, or if a host of this domain says
+ * that its guest is the older one (standoff.h). */
 #include "peer/handover/internal.h"
 
 #include <stdio.h>
@@ -18,6 +19,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/handover/standoff.h"
 
 #define NEW_FOR    60000           /* milliseconds */
 #define ASK_SOON   (300 * VI_MSEC) /* the answer was from before the guest ran here */
@@ -119,6 +121,17 @@ static bool is_later(const struct daemon *d, const struct rivalry *r, uint32_t o
            (here != other_for ? here < other_for : vi_id_compare(&d->me.id, &r->peer) > 0);
 }
 
+/* Both hosts state the address, and both guests go on running. Must this host's give way? The
+ * witnesses decide that for a protected guest. */
+static bool loses_standoff(struct daemon *d, const struct rivalry *r, const struct whose_found *f)
+{
+    struct standoff_side own = {host_guest_for(d, &r->guest), host_guest_epoch(d, &r->guest),
+                                d->me.id};
+    struct standoff_side other = {f->for_ms, f->epoch, r->peer};
+    return r->both_run && !host_guest_protected(d, &r->guest) &&
+           standoff_yields(&own, &other, daemon_now() - r->both_run);
+}
+
 /* ---- the store remembers which copies stand in ---- */
 
 static void stand_in_keep(struct daemon *d, const struct rivalry *r)
@@ -209,7 +222,7 @@ static void make_copy(struct daemon *d, struct rivalry *r, const struct hv_guest
     pause_it(d, g);
     if (!host_copy_set(d, &c))
         return;
-    r->gone = 0;
+    r->gone = r->both_run = 0;
     r->silent = r->rests = false;
     give_back(d, r);
     stand_in_end(d, r);
@@ -320,11 +333,16 @@ static void about_rival(struct daemon *d, struct rivalry *r, const struct hv_gue
                         const struct whose_found *f, vi_time seen, bool knows)
 {
     bool late = daemon_now() - r->since > CLASH_MOST && r->stated;
+    if (f->state != WHOSE_RUNS || !knows || !r->disputed)
+        r->both_run = 0;
+    else if (!r->both_run)
+        r->both_run = daemon_now();
     if (f->state != WHOSE_RUNS)
         return;
     r->other = f->uuid;
     snprintf(r->name, sizeof r->name, "%s", f->name);
-    if (late || (knows && seen > r->since && (is_back(r) || is_later(d, r, f->for_ms))))
+    if (late || loses_standoff(d, r, f) ||
+        (knows && seen > r->since && (is_back(r) || is_later(d, r, f->for_ms))))
         make_copy(d, r, g);
     else if (seen <= r->since)
         r->next = daemon_now() + ASK_SOON;
@@ -403,6 +421,7 @@ static void look_at(struct daemon *d, const struct hv_guest *g)
     if (!r)
         return;
     r->stated = first;
+    r->disputed = has && !first;
     if (has) {
         r->peer = peer;
         memcpy(r->mac, mac, 6);

@@ -35,19 +35,21 @@ struct moved {
 /* Another host states a MAC address of a guest here: copies.c. */
 struct rivalry {
     bool used;
-    bool asking; /* the other host hasn't answered yet */
-    bool stated; /* the others take the address for that host's */
-    bool silent; /* it didn't answer the last question, or can't */
-    bool rests;  /* the copy was seen paused, so whoever lets it run means it */
+    bool asking;   /* the other host hasn't answered yet */
+    bool stated;   /* the others take the address for that host's */
+    bool disputed; /* both hosts state it */
+    bool silent;   /* it didn't answer the last question, or can't */
+    bool rests;    /* the copy was seen paused, so whoever lets it run means it */
     struct vi_id guest, peer;
     struct vi_id other; /* the guest that the other host has; zero: not known */
     uint8_t mac[6];
     char name[WHOSE_NAME]; /* of the other guest */
     vi_time since, next;   /* next: when to ask again */
-    vi_time gone;          /* since when no other host has the original; 0: one has */
-    struct {               /* the copy runs on, because the original had ended */
-        vi_time since;     /* 0: it doesn't */
-        bool took;         /* this host had given the guest away, and owns it for that time */
+    vi_time both_run;  /* since when the other host says that its guest runs, too; 0: it doesn't */
+    vi_time gone;      /* since when no other host has the original; 0: one has */
+    struct {           /* the copy runs on, because the original had ended */
+        vi_time since; /* 0: it doesn't */
+        bool took;     /* this host had given the guest away, and owns it for that time */
         struct vi_id host, original;
     } stands_in;
 };

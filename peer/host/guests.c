@@ -36,31 +36,6 @@ const struct hv_guest *host_guest(const struct daemon *d, const struct vi_id *uu
     return NULL;
 }
 
-uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid)
-{
-    const struct host_guests *g = &d->host->guests;
-    for (unsigned i = 0; i < g->n; i++)
-        if (vi_id_equal(&g->guest[i].uuid, uuid)) {
-            vi_time ms = (daemon_now() - g->since[i]) / VI_MSEC;
-            return g->since[i] && ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
-        }
-    return 0;
-}
-
-/* Notes since when the guests of a new list are here. Call it before the list replaces the old
- * one. */
-static void note_times(struct host_guests *had, const struct hv_guest *guests, unsigned n)
-{
-    vi_time since[HV_GUESTS_MAX] = {0};
-    for (unsigned i = 0; i < n; i++) {
-        since[i] = had->known ? daemon_now() : 0;
-        for (unsigned k = 0; k < had->n; k++)
-            if (vi_id_equal(&had->guest[k].uuid, &guests[i].uuid))
-                since[i] = had->since[k];
-    }
-    memcpy(had->since, since, n * sizeof *since);
-}
-
 /* A migration carries HANDOVER_DISKS disks at most, so a guest with more stays here. */
 static void pin_those_with_many_disks(struct daemon *d)
 {
@@ -99,7 +74,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     if (n > HV_GUESTS_MAX)
         n = HV_GUESTS_MAX;
     d->host->hooks->change(d, guests, n);
-    note_times(&d->host->guests, guests, n);
+    host_ages_note(d, guests, n);
     memcpy(d->host->guests.guest, guests, n * sizeof *guests);
     d->host->guests.n = n;
     d->host->hooks->pin(d, d->host->guests.guest, n);

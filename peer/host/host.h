@@ -16,7 +16,6 @@ struct host_guests {
     vi_time at; /* when the list came */
     unsigned n;
     struct hv_guest guest[HV_GUESTS_MAX];
-    vi_time since[HV_GUESTS_MAX]; /* when each has appeared; 0: before this process began */
 };
 
 /* The agent's latest list of disks. */
@@ -77,8 +76,8 @@ const struct host_guests *host_guests(const struct daemon *d);
 /* Both return NULL if this host has no such guest. */
 const struct hv_guest *host_guest(const struct daemon *d, const struct vi_id *uuid);
 const struct hv_guest *host_guest_named(const struct daemon *d, const char *name_or_uuid);
-/* Milliseconds since the guest has appeared here. UINT32_MAX: it was here when this process began,
- * or has been for weeks. */
+/* Milliseconds since the guest was started here. UINT32_MAX: it has come by a migration, was here
+ * before Violin, or has been for weeks. */
 uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid);
 /* Does the configuration forbid the guest to migrate? */
 bool host_pinned(const struct daemon *d, const char *name);

@@ -6,6 +6,14 @@
 
 #define OWNED_MAX 1024 /* guests whose owner is remembered */
 
+struct host_ages {
+    unsigned n;
+    struct {
+        struct vi_id uuid;
+        vi_time since; /* 0: not known */
+    } guest[HV_GUESTS_MAX];
+};
+
 struct host {
     const struct host_hooks *hooks;
     struct agent_client *agent;
@@ -13,6 +21,7 @@ struct host {
     bool hv_there;
     struct hv_host machine;
     struct host_guests guests;
+    struct host_ages ages;
     unsigned env_guests; /* how many of them belong to environments */
     bool listing;        /* a list of guests is on its way */
     vi_time next_list;
@@ -29,5 +38,8 @@ struct host {
     bool draining;
     uint64_t promised_kb; /* in the policy's last snapshot */
 };
+
+/* ages.c: notes since when the guests of a new list are here, before it replaces the old one. */
+void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n);
 
 #endif

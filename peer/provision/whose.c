@@ -86,7 +86,7 @@ static void find(struct daemon *d, const struct vi_id *from, const struct whose_
             g->state == HV_RUNNING && !g->incoming && !handover_stands_in(d, &g->uuid, from)
                 ? WHOSE_RUNS
                 : WHOSE_RESTS;
-        out->for_ms = host_guest_for(d, &g->uuid);
+        out->for_ms = host_guest_protected(d, &g->uuid) ? UINT32_MAX : host_guest_for(d, &g->uuid);
         snprintf(out->name, sizeof out->name, "%.*s", WHOSE_NAME - 1, g->name);
         if (q->here != WHOSE_NOT_HERE)
             handover_copy_told(d, from, g, q->here == WHOSE_PAUSED_HERE);
