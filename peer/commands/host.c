@@ -115,7 +115,9 @@ const struct cli_command cli_host_commands[] = {
     {.name = "join",
      .args = "TOKEN",
      .what = "Make this host a member of a domain.",
-     .text = "`violin invite` on a member prints TOKEN.",
+     .text =
+         "`violin invite` on a member prints TOKEN. A host that is in that domain already stays "
+         "what it is, and only learns of the members that the token names.",
      .options = join_options,
      .here = do_join},
     {.name = "backup",

@@ -38,8 +38,8 @@ void env_definition_identify(struct env_definition *d)
 
 char *env_bridge_name(const struct vi_id *env, char out[ENV_BRIDGE_MAX])
 {
-    snprintf(out, ENV_BRIDGE_MAX, "vi-%02x%02x%02x%02x", env->b[0], env->b[1], env->b[2],
-             env->b[3]);
+    memcpy(out, "vi-", sizeof "vi-");
+    sodium_bin2hex(out + 3, ENV_BRIDGE_MAX - 3, env->b, ENV_BRIDGE_BYTES);
     return out;
 }
 

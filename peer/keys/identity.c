@@ -213,3 +213,28 @@ unsigned identity_seeds(const char *dir, struct seed *seeds, unsigned max)
             n++;
     return n;
 }
+
+/* Appends the seed's line to text unless it is there, or the file would have too many. */
+static void add_line(char *text, unsigned *lines, const struct seed *s)
+{
+    char line[SEED_TEXT + 1];
+    if (*lines == IDENTITY_SEEDS || seed_format(s, line))
+        return;
+    strcat(line, "\n");
+    if (strstr(text, line))
+        return;
+    strcat(text, line);
+    ++*lines;
+}
+
+int identity_add_seeds(const char *dir, const struct seed *seeds, unsigned n, char *why, size_t cap)
+{
+    char text[IDENTITY_SEEDS * SEED_TEXT + 1] = "";
+    struct seed had[IDENTITY_SEEDS];
+    unsigned lines = 0, n_had = identity_seeds(dir, had, IDENTITY_SEEDS);
+    for (unsigned i = 0; i < n; i++)
+        add_line(text, &lines, &seeds[i]);
+    for (unsigned i = 0; i < n_had; i++)
+        add_line(text, &lines, &had[i]);
+    return identity_write_file(dir, "seeds", text, strlen(text), why, cap);
+}

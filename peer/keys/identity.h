@@ -53,5 +53,9 @@ int identity_read_file(const char *dir, const char *name, void *data, size_t cap
 /* Reads the seeds file and returns how many seeds it has, at most IDENTITY_SEEDS. Invalid lines are
  * skipped. */
 unsigned identity_seeds(const char *dir, struct seed *seeds, unsigned max);
+/* Puts these seeds before those that the file has. If there are too many, the last ones go. Returns
+ * 0, or VI_EIO with why. */
+int identity_add_seeds(const char *dir, const struct seed *seeds, unsigned n, char *why,
+                       size_t cap);
 
 #endif

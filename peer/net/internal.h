@@ -126,6 +126,8 @@ void net_seeds_known(struct daemon *d, const struct vi_id *peer, const struct me
 bool net_reached(struct daemon *d, const struct vi_id *peer);
 
 /* nearby.c */
+/* Was it ever a member of this domain, and not a host of another one? */
+bool net_was_member(struct daemon *d, const struct vi_id *id);
 void net_nearby_turn(struct daemon *d, vi_time now);
 /* There is a session with this peer. */
 void net_nearby_found(struct daemon *d, const struct vi_id *peer, const struct mesh_addr *at);

@@ -12,8 +12,7 @@
 #define AFTER_START (10 * VI_MIN) /* later only a host that is alone goes on */
 #define AT_ONCE     8
 
-/* Was it ever a member of this domain? Hosts of other domains are none of this file's business. */
-static bool was_member(struct daemon *d, const struct vi_id *id)
+bool net_was_member(struct daemon *d, const struct vi_id *id)
 {
     uint8_t b[GOSSIP_CERT_MAX + GOSSIP_ADDR_MAX + 1];
     size_t len;
@@ -30,7 +29,7 @@ static unsigned choose(struct daemon *d, struct mesh_peer_info out[AT_ONCE], uns
     while (mesh_peer_next(mesh_io_core(d->mesh), &pos, &p)) {
         uint32_t at = n;
         if (!p.addr.port || keyring_revoked(d->keyring, &p.id) || net_reached(d, &p.id) ||
-            !was_member(d, &p.id))
+            !net_was_member(d, &p.id))
             continue;
         if (n++ >= most)
             at = vi_rng_below(&d->rng, n);

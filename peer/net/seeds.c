@@ -12,7 +12,8 @@
 #define TRY        (2 * VI_SEC) /* for each address */
 #define PAUSE      (4 * VI_SEC) /* after all of them; doubled each time up to: */
 #define PAUSE_MOST (20 * VI_SEC)
-#define WAYS       16 /* addresses of one seed; further ones are ignored */
+#define ALONE_LONG VI_MIN /* after a power cut, the others are there by then */
+#define WAYS       16     /* addresses of one seed; further ones are ignored */
 
 bool net_reached(struct daemon *d, const struct vi_id *peer)
 {
@@ -27,7 +28,7 @@ static void add(struct daemon *d, const struct seed *s)
     struct net_seed *to = &d->net->seed[d->net->n_seeds];
     struct vi_id id;
     cert_peer_id(&id, s->ed);
-    if (vi_id_equal(&id, &d->me.id))
+    if (vi_id_equal(&id, &d->me.id) || d->net->n_seeds == sizeof d->net->seed / sizeof *to)
         return;
     for (unsigned i = 0; i < d->net->n_seeds; i++)
         if (vi_id_equal(&d->net->seed[i].id, &id) && !strcmp(d->net->seed[i].seed.addr, s->addr))
@@ -36,19 +37,25 @@ static void add(struct daemon *d, const struct seed *s)
     d->net->n_seeds++;
 }
 
+static void add_joined(struct daemon *d)
+{
+    struct seed seeds[IDENTITY_SEEDS];
+    unsigned n = identity_seeds(d->cfg.state_dir, seeds, IDENTITY_SEEDS);
+    for (unsigned i = 0; i < n; i++)
+        add(d, &seeds[i]);
+}
+
 /* The seeds are those of the configuration and then the ones that this host joined with. */
 void net_seeds_open(struct daemon *d)
 {
-    struct seed seeds[IDENTITY_SEEDS], s;
-    unsigned n = identity_seeds(d->cfg.state_dir, seeds, IDENTITY_SEEDS);
+    struct seed s;
     for (unsigned i = 0; i < d->cfg.n_seeds; i++)
         if (seed_parse(&s, d->cfg.seeds[i]))
             vi_log(VI_LOG_WARN, "mesh", "seeds: `%.60s…` does not have the form KEY@HOST:PORT",
                    d->cfg.seeds[i]);
         else
             add(d, &s);
-    for (unsigned i = 0; i < n; i++)
-        add(d, &seeds[i]);
+    add_joined(d);
 }
 
 /* Tries another address than before. */
@@ -146,6 +153,36 @@ void net_seeds_known(struct daemon *d, const struct vi_id *peer, const struct me
         s->known = *at;
 }
 
+/* Does this host call members that should answer? Those that sleep or were revoked don't count. */
+static bool misses_members(struct daemon *d)
+{
+    struct mesh_peer_info p;
+    size_t pos = 0;
+    while (mesh_peer_next(mesh_io_core(d->mesh), &pos, &p))
+        if (!keyring_revoked(d->keyring, &p.id) && !d->net->hooks->sleeps(d, &p.id) &&
+            (first_of(d, &p.id) || net_was_member(d, &p.id)))
+            return true;
+    return false;
+}
+
+/* A handshake needs the other's key. If all hosts that this one knew were installed anew while it
+ * was off, only an operator can tell it another one. Members that it has seen die are in its list,
+ * and need no such warning. */
+static void alone(struct daemon *d, vi_time now)
+{
+    struct gossip_member m;
+    size_t pos = 0;
+    add_joined(d);
+    while (gossip_member_next(d->gossip, &pos, &m))
+        if (!m.self)
+            return;
+    if (now - d->started > ALONE_LONG && !d->net->wrong_seed[0] && misses_members(d))
+        snprintf(d->net->wrong_seed, sizeof d->net->wrong_seed,
+                 "this host finds no other: none of those that it knows answers. If they were "
+                 "replaced, run `violin join TOKEN` here, with a token of `violin invite`. If they "
+                 "are gone for good, `violin revoke` them");
+}
+
 void net_seeds_turn(struct daemon *d, vi_time now)
 {
     if (now < d->net->next_seeds)
@@ -155,6 +192,8 @@ void net_seeds_turn(struct daemon *d, vi_time now)
     for (unsigned i = 0; i < d->net->n_seeds; i++)
         if (first_of(d, &d->net->seed[i].id) == &d->net->seed[i])
             seed_turn(d, &d->net->seed[i], now);
+    if (gossip_alive(d->gossip) <= 1)
+        alone(d, now);
 }
 
 void net_connect_seeds(struct daemon *d)

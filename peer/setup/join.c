@@ -206,6 +206,16 @@ static int check_expiry(const struct token *t)
     return 0;
 }
 
+/* A member whose acquaintances have all been replaced finds its domain again by these. */
+static int add_seeds(const struct setup *s, const struct token *t)
+{
+    char why[600] = "";
+    if (identity_add_seeds(s->state_dir, t->seed, t->seeds, why, sizeof why))
+        return setup_fail("%s", why);
+    fprintf(stderr, "if it finds no other host, it asks %s\n", t->seed[0].addr);
+    return 0;
+}
+
 int setup_join(const struct setup *s, const char *token, const char *host, bool anew)
 {
     struct identity me;
@@ -218,7 +228,7 @@ int setup_join(const struct setup *s, const char *token, const char *host, bool 
         return setup_fail("the peer runs: stop it first (systemctl stop violin)");
     err = token_decode(&t, token, &phrase);
     if (!anew && identity_exists(s->state_dir)) /* the token may be used up or expired by now */
-        return setup_again(s, err ? "" : t.domain, host, t.authority);
+        return setup_again(s, err ? "" : t.domain, host, t.authority) || add_seeds(s, &t);
     if (err) {
         setup_fail("the token can't be read: %s", phrase);
         return 2;

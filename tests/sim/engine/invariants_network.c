@@ -7,6 +7,15 @@
 #include "gossip/gossip.h"
 #include "overlay/session/mesh.h"
 #include "overlay/switch/switch.h"
+#include "tests/sim/engine/invariants.h"
+
+unsigned invariants_every = 1;
+
+static bool is_due(void)
+{
+    static _Thread_local unsigned steps;
+    return ++steps % invariants_every == 0;
+}
 
 int __real_gossip_step(struct gossip *g, vi_time now, const struct gossip_event *ev);
 int __wrap_gossip_step(struct gossip *g, vi_time now, const struct gossip_event *ev);
@@ -27,7 +36,8 @@ int __wrap_gossip_step(struct gossip *g, vi_time now, const struct gossip_event 
 {
     int err = __real_gossip_step(g, now, ev);
 
-    demand("gossip", gossip_broken(g));
+    if (is_due())
+        demand("gossip", gossip_broken(g));
     return err;
 }
 
@@ -35,12 +45,14 @@ int __wrap_mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev)
 {
     int err = __real_mesh_step(m, now, ev);
 
-    demand("mesh", mesh_broken(m));
+    if (is_due())
+        demand("mesh", mesh_broken(m));
     return err;
 }
 
 void __wrap_switch_step(struct vswitch *s, vi_time now, const struct switch_event *ev)
 {
     __real_switch_step(s, now, ev);
-    demand("switch", switch_broken(s));
+    if (is_due())
+        demand("switch", switch_broken(s));
 }

@@ -8,8 +8,9 @@
  *   fence.c     the agent's fence
  *   streams.c   bulk streams, and a data path that carries nothing
  *   records.c   the journal's thread, the control socket, and what a dead process may still write
+ *   curve.c     the key exchange of handshakes
  *
- * Real are the store (SQLite in the machine's folder), keys, certificates, and all encryption. */
+ * Real are the store (SQLite in the machine's folder), certificates, signatures and ciphers. */
 #ifndef TESTS_SIM_MACHINE_H
 #define TESTS_SIM_MACHINE_H
 

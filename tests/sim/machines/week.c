@@ -77,13 +77,18 @@ void week_new_address(struct week *w, struct machine *m)
 
 /* ---- `violin join` ---- */
 
+void week_seed(const struct machine *m, struct seed *out)
+{
+    memcpy(out->ed, m->p->d->me.ed_pk, sizeof out->ed);
+    memcpy(out->x, m->p->d->me.x_pk, sizeof out->x);
+    snprintf(out->addr, sizeof out->addr, "%.32s:%d", m->name, MACHINE_PORT);
+}
+
 static void add_seed(const struct machine *m, char *text, size_t cap)
 {
     struct seed s;
     char line[SEED_TEXT];
-    memcpy(s.ed, m->p->d->me.ed_pk, sizeof s.ed);
-    memcpy(s.x, m->p->d->me.x_pk, sizeof s.x);
-    snprintf(s.addr, sizeof s.addr, "%s:%d", m->name, MACHINE_PORT);
+    week_seed(m, &s);
     if (!seed_format(&s, line))
         snprintf(text + strlen(text), cap - strlen(text), "%s\n", line);
 }

@@ -16,11 +16,12 @@
 /* What the test knows of a machine beside what the machine knows. Times are of the engine; 0:
  * never. */
 struct week_host {
-    vi_time disturbed;  /* awake time: something happened to it */
-    vi_time back_at;    /* it is off until then */
-    vi_time clock_at;   /* its clock is put right then */
-    vi_time copy_since; /* awake time: it says that it is a copy */
-    bool kept;          /* there is a backup of its disk */
+    vi_time disturbed;   /* awake time: something happened to it */
+    vi_time back_at;     /* it is off until then */
+    vi_time clock_at;    /* its clock is put right then */
+    vi_time copy_since;  /* awake time: it says that it is a copy */
+    vi_time alone_since; /* awake time: it says that it finds nobody, and nobody knows it */
+    bool kept;           /* there is a backup of its disk */
     char backup[MACHINE_PATH];
     unsigned started;  /* how often its daemon did */
     unsigned restarts; /* since something happened to the host */
@@ -67,6 +68,8 @@ void week_disturbed_all(struct week *w);
 /* `violin join` on a machine without a daemon: a new identity, with a running member as its seed.
  */
 void week_join(struct week *w, struct machine *m);
+/* What a token of this running member says of it. */
+void week_seed(const struct machine *m, struct seed *out);
 /* That needs an answer from a member. */
 bool week_can_join(const struct week *w, const struct machine *m);
 void week_new_address(struct week *w, struct machine *m);

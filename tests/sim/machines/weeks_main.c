@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
+#include "tests/sim/engine/invariants.h"
 #include "tests/sim/machines/week.h"
 
 #define DAY        (24 * VI_HOUR)
@@ -102,6 +103,8 @@ int main(void)
     char dir[] = "/tmp/violin-weeks-XXXXXX";
     if (!w || !mkdtemp(dir))
         return 1;
+    if (span > DAY) /* they take a quarter of the time */
+        invariants_every = 31;
     setvbuf(stdout, NULL, _IOLBF, 0);
     vi_log_level(getenv("TRACE") ? "debug" : "error");
     for (unsigned s = first; s < first + seeds; s++) {
