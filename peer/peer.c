@@ -225,7 +225,6 @@ static void close_all(struct peer *p)
     standby_close(d);
     handover_close(d);
     net_stop_listening(d);
-    policy_close(d);
     ethernet_lan_close(d);
     ethernet_close(d);
     daemon_journal_close(d);
@@ -254,6 +253,7 @@ static void free_all(struct daemon *d)
     host_disks_free(d);
     envmove_free(d);
     provision_end(d);
+    policy_close(d); /* what is cancelled while the folders close still tells the policy */
     policy_orders_free(d);
     power_free(d);
     places_free(d);

@@ -131,8 +131,6 @@ void ethernet_close(struct daemon *d)
 {
     datapath_stop(d->datapath);
     d->datapath = NULL;
-    switch_free(d->vswitch);
-    d->vswitch = NULL;
     if (net_sockets(d)->control > 0 || net_sockets(d)->n > 0)
         net_close_sockets(d);
 }
@@ -545,5 +543,7 @@ struct ethernet *ethernet_new(void)
 
 void ethernet_free(struct daemon *d)
 {
+    switch_free(d->vswitch);
+    d->vswitch = NULL;
     free(d->ethernet);
 }
