@@ -261,6 +261,8 @@ int mesh_response_build(struct mesh *m, struct noise_handshake *hs, int kind, ui
 /* May this handshake replace what we have with the peer? */
 static bool acceptable(struct mesh *m, struct mesh_peer *p, uint64_t counter, vi_time now)
 {
+    bool ahead = p->greatest > (uint64_t)(now + m->cfg.wall_minus_now + VI_MIN);
+
     if (p->next && counter <= p->next->counter &&
         (counter == p->next->counter || now - p->next->born < 5 * VI_SEC)) {
         m->n.rx_stale_init++;
@@ -268,8 +270,10 @@ static bool acceptable(struct mesh *m, struct mesh_peer *p, uint64_t counter, vi
     }
     /* An old counter means a replay, or a peer whose clock was set back. In the second case the
      * peer's session, if there is one, is silent. A replay only makes a session that never
-     * begins. */
-    if (counter <= p->greatest && p->cur && now - p->last_rx < MESH_EXPECT) {
+     * begins. A counter from the future was of a wrong clock, and bars only itself: the session may
+     * be with a copy of the peer, and must not keep the original out for as long as it lasts. */
+    if ((ahead ? counter == p->greatest : counter <= p->greatest) && p->cur &&
+        now - p->last_rx < MESH_EXPECT) {
         m->n.rx_stale_init++;
         return false;
     }

@@ -228,8 +228,7 @@ static void promote(struct mesh *m, struct mesh_peer *p, const struct mesh_addr 
     memcpy(p->x, p->cert.x, CERT_KEY);
     p->has_x = true;
     mesh_path_set(p, from, now);
-    if (p->cur->counter > p->greatest)
-        p->greatest = p->cur->counter;
+    p->greatest = p->cur->counter; /* it is smaller if the peer's clock was set back */
     /* later than the initiator, which should begin the next handshake */
     p->rekey_at = p->cur->born + m->cfg.rekey_after + m->cfg.rekey_after / 8;
     p->expect_at = VI_NEVER;

@@ -464,6 +464,27 @@ static void test_idle_and_keepalive(void **state)
     assert_int_equal(A->delivered, 1);
 }
 
+/* A peer's clock was ahead once. That must not bar its later handshakes while a session is in use,
+ * which may be one with a copy of it. */
+static void test_clock_was_ahead(void **state)
+{
+    unsigned before;
+
+    (void)state;
+    mesh_set_wall(A->m, WALL + 10 * VI_MIN);
+    connect_to(A, B);
+    send_to(A, B, "x");
+    run(VI_SEC);
+    mesh_free(A->m);
+    start(A);
+    before = B->delivered;
+    connect_to(A, B);
+    send_to(A, B, "y");
+    run(VI_SEC);
+    assert_int_equal(mesh_counters(B->m)->rx_stale_init, 0);
+    assert_int_equal(B->delivered, before + 1);
+}
+
 static void test_replay(void **state)
 {
     uint64_t done;
@@ -743,6 +764,7 @@ int main(void)
         T(test_restart_heals),
         T(test_silent_restart),
         T(test_idle_and_keepalive),
+        T(test_clock_was_ahead),
         T(test_replay),
         T(test_replayed_transport),
         T(test_wrong_domain),
