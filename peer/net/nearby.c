@@ -57,6 +57,11 @@ void net_nearby_turn(struct daemon *d, vi_time now)
     for (unsigned i = n ? interfaces_list(a, false) : 0; i > 0; i--)
         if (a[i - 1].broadcast.family && a[i - 1].rank == INTERFACE_OUTWARD)
             to[networks++] = a[i - 1].broadcast;
+    if (alone && networks) { /* the only one left may be a machine with this host's own keys */
+        struct mesh_addr b = to[vi_rng_below(&d->rng, networks)];
+        b.port = d->net->own_addr.port;
+        twin_ask(&d->net->twins.t, now, &b);
+    }
     for (unsigned i = 0; networks && i < n; i++) {
         struct mesh_addr *b = &to[d->net->nearby % networks];
         d->net->nearby++;
