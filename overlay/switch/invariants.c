@@ -168,9 +168,10 @@ static bool has_all_of(const struct switch_env_table *t, const struct switch_env
     for (unsigned i = 0; i < of->mac_slots; i++) {
         const struct switch_mac *want = &of->macs[i], *m = switch_table_find(t, want->mac);
 
-        if (want->used && (!m || m->local != want->local || m->learned != want->learned ||
-                           !vi_id_equal(&t->peers[m->peer], &of->peers[want->peer]) ||
-                           t->number[m->peer] != of->number[want->peer]))
+        if (want->used &&
+            (!m || m->local != want->local || m->learned != want->learned ||
+             (!want->local && (!vi_id_equal(&t->peers[m->peer], &of->peers[want->peer]) ||
+                               t->number[m->peer] != of->number[want->peer]))))
             return false;
     }
     return true;

@@ -36,6 +36,44 @@ static bool is_copy(const struct machine *m)
     return net_is_copy(m->p->d);
 }
 
+static bool knows(const struct machine *m, const struct machine *other)
+{
+    uint8_t b[STORE_RECORD_MAX];
+    size_t len;
+    return store_get(m->p->d->store, STORE_PEER, &other->p->d->me.id, b, sizeof b, &len) == 0;
+}
+
+/* Certificates can't be judged with a wrong clock, so such a host has no session. */
+static bool reach(const struct machine *a, const struct machine *b)
+{
+    return machine_hears(a, b) && machine_hears(b, a) && llabs(a->wall) < CERT_SKEW &&
+           llabs(b->wall) < CERT_SKEW;
+}
+
+unsigned week_acquainted(const struct week *w, const struct machine *m)
+{
+    unsigned found = 1U << m->n, before = 0;
+    while (found != before) {
+        before = found;
+        for (unsigned i = 0; i < w->all->n * w->all->n; i++) {
+            const struct machine *a = &w->all->m[i / w->all->n], *b = &w->all->m[i % w->all->n];
+            if (found >> a->n & 1 && !(found >> b->n & 1) && runs(b) && !is_copy(b) &&
+                week_is_settled(w, b) && reach(a, b) && (knows(a, b) || knows(b, a)))
+                found |= 1U << b->n;
+        }
+    }
+    return found;
+}
+
+static unsigned members_of(const struct machine *m)
+{
+    struct gossip_member member;
+    unsigned n = 0;
+    for (size_t pos = 0; gossip_member_next(m->p->d->gossip, &pos, &member);)
+        n++;
+    return n;
+}
+
 static void look_at_pair(struct week *w, struct machine *a, struct machine *b)
 {
     struct gossip_member m;
@@ -49,8 +87,13 @@ static void look_at_pair(struct week *w, struct machine *a, struct machine *b)
     }
     if (is_copy(a) || is_copy(b))
         return;
-    if (!gossip_member_find(a->p->d->gossip, &b->p->d->me.id, &m) || m.state != GOSSIP_ALIVE)
+    if (gossip_member_find(a->p->d->gossip, &b->p->d->me.id, &m) &&
+        (m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT))
+        return;
+    if (week_acquainted(w, a) >> b->n & 1)
         week_fail(w, "%s reaches %s, which is no living member for it", a->name, b->name);
+    else if (members_of(a) == 1 && !daemon_warning(a->p->d, WARN_ASIDE)[0])
+        week_fail(w, "%s finds no other host, and doesn't say so", a->name);
 }
 
 static void look_at_members(struct week *w)
@@ -88,7 +131,7 @@ static void look_at_guest(struct week *w, struct week_guest *g)
         struct machine *m = &w->all->m[i];
         if (!runs_on(m, &g->is.uuid))
             continue;
-        if (on && machine_hears(on, m) && machine_hears(m, on))
+        if (on && reach(on, m))
             also = m;
         else
             on = m;
@@ -149,6 +192,9 @@ void week_look_settled(struct week *w)
 {
     for (unsigned i = 0; i < w->all->n; i++) {
         struct machine *m = &w->all->m[i];
+        for (unsigned k = 0; k < i && runs(m) && !is_copy(m); k++)
+            if (runs(&w->all->m[k]) && !is_copy(&w->all->m[k]) && !(week_acquainted(w, m) >> k & 1))
+                week_fail(w, "%s and %s remain strangers", m->name, w->all->m[k].name);
         if (runs(m) && !is_copy(m) && !envs_by_id(m->p->d, &w->env))
             week_fail(w, "%s doesn't know the environment", m->name);
     }

@@ -114,48 +114,25 @@ static void follow(struct week *w, struct machine *m)
     week_disturbed_all(w);
 }
 
-static bool knows(const struct machine *m, const struct machine *other)
-{
-    uint8_t b[STORE_RECORD_MAX];
-    size_t len;
-    return store_get(m->p->d->store, STORE_PEER, &other->p->d->me.id, b, sizeof b, &len) == 0;
-}
-
-/* A running member, if neither it nor any other has ever met m. Else m must find them itself. */
-static const struct machine *stranger_to(const struct week *w, const struct machine *m)
-{
-    const struct machine *one = NULL;
-    for (unsigned i = 0; i < w->all->n; i++) {
-        const struct machine *o = &w->all->m[i];
-        if (o == m || !o->p || !o->p->methods || net_is_copy(o->p->d) ||
-            vi_id_equal(&o->p->d->me.id, &m->p->d->me.id))
-            continue;
-        if (knows(m, o) || knows(o, m))
-            return NULL;
-        one = o;
-    }
-    return one;
-}
-
 /* "If they were replaced, run `violin join TOKEN` here." */
 static void introduce(struct week *w, struct machine *m)
 {
-    struct week_host *h = &w->host[m->n];
-    const struct machine *by;
+    const struct machine *by = NULL;
     struct seed s;
     char why[300];
-    if (!m->p || !m->p->methods || !strstr(daemon_warning(m->p->d, WARN_ASIDE), "finds no other") ||
-        !(by = stranger_to(w, m))) {
-        h->alone_since = 0;
+    if (!m->p || !m->p->methods || !week_is_settled(w, m) || !week_is_alone(m) ||
+        w->all->names != NAMES_WORK || w->parted_until || week_acquainted(w, m) != 1U << m->n)
         return;
+    for (unsigned i = 0; i < w->all->n; i++) {
+        const struct machine *o = &w->all->m[i];
+        if (o != m && o->p && o->p->methods && !net_is_copy(o->p->d) && week_is_settled(w, o) &&
+            (!by || week_is_alone(by)))
+            by = o;
     }
-    week_disturbed(w, m);
-    if (!h->alone_since)
-        h->alone_since = w->awake;
-    if (w->awake - h->alone_since < ACTS_AFTER || !week_can_join(w, m))
+    if (!by)
         return;
     week_say(w, "%s knows none of today's members: `violin join` there", m->name);
-    h->alone_since = 0;
+    week_disturbed(w, m);
     week_seed(by, &s);
     if (identity_add_seeds(m->dir, &s, 1, why, sizeof why))
         week_fail(w, "%s", why);

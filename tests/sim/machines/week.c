@@ -77,6 +77,11 @@ void week_new_address(struct week *w, struct machine *m)
 
 /* ---- `violin join` ---- */
 
+bool week_is_alone(const struct machine *m)
+{
+    return strstr(daemon_warning(m->p->d, WARN_ASIDE), "finds no other") != NULL;
+}
+
 void week_seed(const struct machine *m, struct seed *out)
 {
     memcpy(out->ed, m->p->d->me.ed_pk, sizeof out->ed);

@@ -16,12 +16,11 @@
 /* What the test knows of a machine beside what the machine knows. Times are of the engine; 0:
  * never. */
 struct week_host {
-    vi_time disturbed;   /* awake time: something happened to it */
-    vi_time back_at;     /* it is off until then */
-    vi_time clock_at;    /* its clock is put right then */
-    vi_time copy_since;  /* awake time: it says that it is a copy */
-    vi_time alone_since; /* awake time: it says that it finds nobody, and nobody knows it */
-    bool kept;           /* there is a backup of its disk */
+    vi_time disturbed;  /* awake time: something happened to it */
+    vi_time back_at;    /* it is off until then */
+    vi_time clock_at;   /* its clock is put right then */
+    vi_time copy_since; /* awake time: it says that it is a copy */
+    bool kept;          /* there is a backup of its disk */
     char backup[MACHINE_PATH];
     unsigned started;  /* how often its daemon did */
     unsigned restarts; /* since something happened to the host */
@@ -68,6 +67,8 @@ void week_disturbed_all(struct week *w);
 /* `violin join` on a machine without a daemon: a new identity, with a running member as its seed.
  */
 void week_join(struct week *w, struct machine *m);
+/* Does this running host warn that it finds no other? */
+bool week_is_alone(const struct machine *m);
 /* What a token of this running member says of it. */
 void week_seed(const struct machine *m, struct seed *out);
 /* That needs an answer from a member. */
@@ -90,6 +91,9 @@ void week_guests(struct week *w);
 
 /* look.c */
 void week_look(struct week *w);
+/* The settled machines that m can find, one bit each: a handshake needs the other's key, so one of
+ * two must have met the other, or both a third that they reach. */
+unsigned week_acquainted(const struct week *w, const struct machine *m);
 /* Once all is well: what every host must know. */
 void week_look_settled(struct week *w);
 /* A warning that some host has; NULL: there is none. */
