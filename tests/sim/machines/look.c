@@ -50,7 +50,7 @@ static bool reach(const struct machine *a, const struct machine *b)
            llabs(b->wall) < CERT_SKEW;
 }
 
-unsigned week_acquainted(const struct week *w, const struct machine *m)
+static unsigned acquainted(const struct week *w, const struct machine *m, bool settled)
 {
     unsigned found = 1U << m->n, before = 0;
     while (found != before) {
@@ -58,11 +58,16 @@ unsigned week_acquainted(const struct week *w, const struct machine *m)
         for (unsigned i = 0; i < w->all->n * w->all->n; i++) {
             const struct machine *a = &w->all->m[i / w->all->n], *b = &w->all->m[i % w->all->n];
             if (found >> a->n & 1 && !(found >> b->n & 1) && runs(b) && !is_copy(b) &&
-                week_is_settled(w, b) && reach(a, b) && (knows(a, b) || knows(b, a)))
+                (!settled || week_is_settled(w, b)) && reach(a, b) && (knows(a, b) || knows(b, a)))
                 found |= 1U << b->n;
         }
     }
     return found;
+}
+
+unsigned week_acquainted(const struct week *w, const struct machine *m)
+{
+    return acquainted(w, m, true);
 }
 
 static unsigned members_of(const struct machine *m)
@@ -123,7 +128,13 @@ static bool runs_on(const struct machine *m, const struct vi_id *uuid)
     return g && g->state == HV_RUNNING;
 }
 
-/* Two hosts that can't reach each other may both run a guest: nobody knows better. */
+static bool are_strangers(const struct week *w, const struct machine *a, const struct machine *b)
+{
+    return runs(a) && runs(b) && !is_copy(a) && !is_copy(b) && !same_keys(a, b) &&
+           !(acquainted(w, a, false) >> b->n & 1);
+}
+
+/* Two hosts that can't reach or find each other may both run a guest: nobody knows better. */
 static void look_at_guest(struct week *w, struct week_guest *g)
 {
     struct machine *on = NULL, *also = NULL;
@@ -131,7 +142,7 @@ static void look_at_guest(struct week *w, struct week_guest *g)
         struct machine *m = &w->all->m[i];
         if (!runs_on(m, &g->is.uuid))
             continue;
-        if (on && reach(on, m))
+        if (on && reach(on, m) && !are_strangers(w, on, m))
             also = m;
         else
             on = m;
