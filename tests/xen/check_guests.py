@@ -11,6 +11,7 @@ from statistics import median
 sys.dont_write_bytecode = True
 import blocks, facts
 from facts import Talk, fact, guest, know_each_other, report, wait_for, xl_migrate
+from images import CMDLINE
 from xenlab import XenLab
 
 TIMES = int(os.environ.get("TIMES", "1"))
@@ -78,10 +79,14 @@ def starts():
     h1.start()
     h1.violin("env create web")
     joins(h2)
-    # A kernel outside of the image folders: the server is one that can't move, the clocks of its log go on.
-    h1.sh("cp /mnt/images/vmlinuz /root/vmlinuz")
-    h1.create("server", bridge(h1), "00:16:3e:09:00:01", 96, 96, f"ip4={SERVER}/24 serve=7000,7001 {SELDOM}", "/root/vmlinuz")
     return {"boot_s": round(time.monotonic() - began, 1), "xen": h1.json("status")["hypervisor"]["version"]}
+
+
+def serves():
+    """The other end of the guests' connections. Its kernel is outside of the image folders: it can't move, and its clocks go on."""
+    if h1.domid("server") is None:
+        h1.sh("cp /mnt/images/vmlinux.gz /root/vmlinux.gz")
+        h1.create("server", bridge(h1), "00:16:3e:09:00:01", 96, 96, f"ip4={SERVER}/24 serve=7000,7001 {SELDOM}", "/root/vmlinux.gz")
 
 
 def boot(*hosts):
@@ -100,6 +105,7 @@ def joins(host):
 @fact
 def hvm_made():
     """an HVM guest boots by its BIOS, and its balloon follows"""
+    serves()
     began = time.monotonic()
     h1.create_hvm("hvm", bridge(h1), "00:16:3e:09:00:02", 128, 192, f"ip4=10.9.0.2/24 talk={SERVER}:7000:500 {SELDOM}")
     booted(h1, "hvm")
@@ -185,6 +191,7 @@ def hvm_ends():
     """it powers off, and is gone from every host"""
     where("hvm").type("hvm", "poweroff -f")
     wait_for("it is gone", lambda: not facts.copies(lab.hosts, "hvm"))
+    h1.sh("xl destroy server")  # it would take CPU time from the next guests
 
 
 # ---- an HVM guest with writable disks -----------------------------------------------------------
@@ -252,7 +259,7 @@ def kexec(host, name):
     old = host.domid(name)
     host.sh(f"tar -cf /mnt/kernel.tar -C /mnt/images vmlinuz domu.cpio; xl block-attach {name} /mnt/kernel.tar,raw,xvdg,ro")
     host.type(name, "cd /tmp; until tar -xf /dev/xvdg; do sleep 1; done; "
-                    f"kexec vmlinuz domu.cpio 'console=hvc0 quiet {SELDOM} second'")
+                    f"kexec vmlinuz domu.cpio '{CMDLINE} {SELDOM} second'")
     return old
 
 
@@ -273,7 +280,7 @@ def hvm_kexec():
 @fact
 def pvh_kexec():
     """Xen has no soft reset for a PVH guest: it is started again, and the history says why"""
-    h1.violin(f"env create anew --guests 1 --kernel vmlinuz --ramdisk domu.cpio --memory 256 --append 'console=hvc0 quiet {SELDOM}'")
+    h1.violin(f"env create anew --guests 1 --kernel vmlinux.gz --ramdisk domu.cpio --memory 256 --append '{CMDLINE} {SELDOM}'")
     host = where("anew-1")
     old = kexec(host, "anew-1")
     wait_for("another domain of the same name", lambda: host.domid("anew-1") not in (None, old))
@@ -297,6 +304,7 @@ def newer_xen():
 @fact
 def moves_to_newer_xen():
     """a guest moves live from Debian 12 to Debian 13, and its TCP connection goes on"""
+    serves()
     return often(to_newer_xen)
 
 

@@ -141,8 +141,8 @@ def joins():
 def balloon():
     """a guest that uses 80 % of its memory is given double within five evaluations"""
     # A kernel outside of the image folders: the server is one that can't move, the clocks of its log go on.
-    h1.sh("cp /mnt/images/vmlinuz /root/vmlinuz")
-    h1.create("server", bridge("web"), "00:16:3e:09:00:01", 128, 128, f"ip4={SERVER}/24 serve=7000", "/root/vmlinuz")
+    h1.sh("cp /mnt/images/vmlinux.gz /root/vmlinux.gz")
+    h1.create("server", bridge("web"), "00:16:3e:09:00:01", 128, 128, f"ip4={SERVER}/24 serve=7000", "/root/vmlinux.gz")
     h1.create("mover", bridge("web"), "00:16:3e:09:00:02", 128, 384, f"ip4={MOVER}/24 talk={SERVER}:7000")
     wait_for("both report", lambda: reported(h1, "server") and reported(h1, "mover"))
     wait_for("they talk", lambda: messages() > 50)
