@@ -84,7 +84,10 @@ def neighbours_start_again():
     """what they do to the network then changes nothing for the guests"""
     docker.sh("systemctl restart docker")
     all_reach_all("after Docker's restart")
-    manager.sh("systemctl restart NetworkManager && nmcli networking off && nmcli networking on")
+    manager.sh("systemctl restart NetworkManager")
+    for state, said in (("off", "disabled"), ("on", "enabled")):  # just after its start, it may not answer in time
+        wait_for(f"its networking is {state}", lambda state=state, said=said: said in manager.sh(
+            f"nmcli networking {state}; nmcli networking").stdout, 120)
     all_reach_all("after NetworkManager's")
     wall.sh("firewall-cmd --reload && systemctl restart firewalld")
     all_reach_all("after firewalld's")
