@@ -16,6 +16,11 @@ def kinds(disk, hosts=lab.hosts):
     return {h: d["kind"] for h in hosts for d in h.json("disk", "list")["disks"] if d["name"] == disk}
 
 
+def the_standby():
+    """A former one gives its copy up a little later."""
+    return wait_for("there is one standby", lambda: len(s := [h for h, kind in kinds("root").items() if kind == "standby"]) == 1 and s, 120)[0]
+
+
 def held():
     return len(glob.glob(f"{lab.dir}/**/*.held", recursive=True))
 
@@ -69,7 +74,7 @@ def made_anew():
 @test
 def a_standby_loses_its_store():
     """the copy that it knows nothing of any more doesn't keep its room for ever"""
-    (standby,) = [h for h, kind in kinds("root").items() if kind == "standby"]
+    standby = the_standby()
     (other,) = set(lab.hosts) - {h2, standby}
     kill(standby)
     os.unlink(os.path.join(standby.dir, "state", "violin.db"))
@@ -82,7 +87,7 @@ def a_standby_loses_its_store():
 @test
 def only_the_standby_is_left():
     """`env unprotect --force` makes the last copy an ordinary disk, and starts nothing"""
-    (standby,) = wait_for("there is one standby", lambda: len(s := [h for h, kind in kinds("root").items() if kind == "standby"]) == 1 and s, 120)
+    standby = the_standby()
     for h in sorted(set(lab.hosts) - {standby}, key=lambda h: h is not h2):
         kill(h)
     wait_for("they count as dead", lambda: sum(m["state"] == "dead" for m in standby.json("members")) == 2, 180)
