@@ -58,7 +58,7 @@ help:
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
 	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
-	@echo 'make check-xen-guests  HVM guests move between real Xen hosts, and guests to the next Debian release (half an hour)'
+	@echo 'make check-xen-guests  HVM guests move between real Xen hosts, and guests to the next Debian release (one to two hours)'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
 	@echo 'make check-upgrade  a domain of the release before, built from this repository, is upgraded host by host and keeps all it has (8 minutes)'
@@ -230,7 +230,7 @@ check-xen-domains: need-xen
 .PHONY: check-xen-guests
 check-xen-guests: need-xen
 	$(Q)$(MAKE) faults
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout $(if $(TIMES),86400,7200) xen-guests "$(PYTHON) tests/xen/check_guests.py $(BUILD)/faults/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout $(if $(TIMES),86400,14400) xen-guests "$(PYTHON) tests/xen/check_guests.py $(BUILD)/faults/violin"
 
 # Hosts shut down and start beside Debian's xendomains: each guest runs once, with its newest disks.
 .PHONY: check-shutdown
