@@ -337,7 +337,7 @@ def main():
     global lab, h1, h2, h3
     only = sys.argv[2:]
     newer = not only or newer_xen.__name__ in only  # the program must be built for it first
-    lab = XenLab(sys.argv[1], (12, 12, 13) if newer else 2, "guests")
+    lab = XenLab(sys.argv[1], (12, 12, 13) if newer else 2, "guests", calm=True)
     h1, h2, h3 = lab.hosts if newer else (*lab.hosts, None)
     talks.update({"hvm": Talk(lab.hosts, "server", h1, "hvm", 7000), "pvh": Talk(lab.hosts, "server", h1, "pvh", 7001)})
     failed = facts.run(lab, "guests.json", only)
