@@ -10,11 +10,11 @@
 #include "tests/sim/engine/invariants.h"
 
 unsigned invariants_every = 1;
+static unsigned steps;
 
 static bool is_due(void)
 {
-    static _Thread_local unsigned steps;
-    return ++steps % invariants_every == 0;
+    return invariants_every == 1 || ++steps % invariants_every == 0;
 }
 
 int __real_gossip_step(struct gossip *g, vi_time now, const struct gossip_event *ev);
