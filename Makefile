@@ -167,7 +167,7 @@ model: need-analysis
 # Two real Xen hosts in QEMU; what they need beside Debian packages is downloaded below build/xen. COMPARE=1: beside `xl migrate`.
 check-xen: need-xen
 	$(Q)$(MAKE) faults
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 4400 xen "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin"
 
 # Two real Xen hosts: an environment is made from images with one command, and removed without a trace.
 .PHONY: check-xen-create

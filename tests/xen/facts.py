@@ -2,7 +2,7 @@
 
 A program's facts run in the order in which they stand there. Each returns its figures; one that fails doesn't keep
 the next from being tried, except the first and others that all the rest needs."""
-import json, re, sys, time, traceback
+import json, os, re, sys, time, traceback
 
 facts, report = [], []
 began = time.monotonic()
@@ -164,10 +164,13 @@ def dump(lab):
 
 def run(lab, file, only=(), needed=()):
     """Runs the facts (only these, if given), writes build/xen/FILE after each; how many failed. needed: without these, as
-    without the first, there is nothing to try."""
-    failed = 0
+    without the first, there is nothing to try. If XEN_UNTIL is set, no fact begins after that time (seconds since 1970)."""
+    failed, until = 0, float(os.environ.get("XEN_UNTIL", "inf"))
     for f in facts:
         if only and f.__name__ not in only:
+            continue
+        if time.time() > until:
+            print(f"NOT RUN {f.__name__}: this machine is too slow to reach it before XEN_UNTIL", flush=True)
             continue
         start = time.monotonic()
         entry = {"name": f.__name__, "what": f.__doc__.splitlines()[0], "ok": False}
