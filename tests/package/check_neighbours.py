@@ -37,7 +37,7 @@ def all_reach_all(when):
                 wait_for(f"{when}, the guest on {a.name} reaches the one on {b.name}", lambda a=a, b=b: run(
                     "ip", "netns", "exec", f"{lab.prefix}g-g{a.n}", "ping", "-n", "-c", "1", "-W", "1", f"10.6.0.{b.n}"), 60)
     for h in lab.hosts:
-        wait_for(f"{when}, {h.name} warns of nothing", lambda h=h: silent(h), 30)
+        wait_for(f"{when}, {h.name} warns of nothing", lambda h=h: silent(h), 180)  # one that was cut off trusts its probes slowly
 
 
 @test
