@@ -128,9 +128,23 @@ def shares():
             "ratio": round(ratio, 2), "explained_ratio": round(e, 2)}
 
 
+def calm_down():
+    """Only `shares` needs Xen's usual timers, which leave a slow machine no time for the later facts."""
+    h1.stop()
+    h1.sh("sync")
+    h1.kill()
+    h1.calm = True
+    lab.boot((h1,))
+    h1.configure(evaluation_period=PERIOD, settle_time=3600)
+    h1.start()
+    wait_for("bridges", lambda: all("bridge" in e for e in h1.json("env list")), 60)
+
+
 @fact
 def joins():
     """the second host is admitted by a token"""
+    if not h1.calm:
+        calm_down()
     token = h1.json("invite")["token"]
     h2.violin("join " + token)
     h2.start()
@@ -449,8 +463,9 @@ def streams():
 
 def main():
     global lab, h1, h2, h3
-    lab = XenLab(sys.argv[1], 3)
+    lab = XenLab(sys.argv[1], 3, calm=True)
     h1, h2, h3 = lab.hosts
+    h1.calm = bool(sys.argv[2:]) and shares.__name__ not in sys.argv[2:]
     compared = bool(os.environ.get("COMPARE"))
     failed = facts.run(lab, "report.json", sys.argv[2:] or [f.__name__ for f in facts.facts if compared or f is not xl_baseline])
     compare()
