@@ -7,7 +7,7 @@
 struct envs {
     const struct envs_hooks *hooks;
     struct env *env[ENV_MAX]; /* NULL: this place has never been used */
-    unsigned places;          /* no later one has */
+    unsigned places;          /* no later place of `env` was ever used */
     /* The lists of environments in which this host takes part, as others were told last. */
     struct {
         bool told;
