@@ -32,6 +32,8 @@
 /* How often the environments' devices and firewall chains are checked, even if the kernel reports
  * no change. `nft flush ruleset` removes the chains. */
 #define GUARD_MS       2000
+#define GUARD_PARTS    50 /* see vi_rest(); a change of a link is looked at in any case */
+#define GUARD_MOST     (20 * VI_SEC)
 #define SETTLE_MS      300 /* from a change of an interface to the check: scripts make several */
 #define EXIT_TRY_LATER 75
 #define EXIT_CONFIG    78
@@ -272,10 +274,13 @@ static void on_control_lost(void *arg, const char *why)
 static void on_guard(uv_timer_t *t)
 {
     struct agent *a = t->data;
+    vi_time began = vi_clock_boottime(), rest;
     a->look_soon = false;
     agent_repair_all(a);
     agent_env_guard_all(a);
     agent_probe_all(a);
+    rest = vi_rest(vi_clock_boottime() - began, GUARD_PARTS, GUARD_MS * VI_MSEC, GUARD_MOST);
+    uv_timer_start(t, on_guard, (uint64_t)(rest / VI_MSEC), GUARD_MS);
 }
 
 /* What exactly has changed doesn't matter, because agent_repair_all() looks at everything. */

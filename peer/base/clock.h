@@ -17,6 +17,15 @@ typedef int64_t vi_time; /* microseconds since an arbitrary start, or a duration
 #define VI_HOUR  (60 * VI_MIN)
 #define VI_NEVER INT64_MAX /* a deadline that never comes */
 
+/* The pause after a periodic job that took `took`, so that the job fills about one part in `parts`
+ * of the time, but no shorter than `least` and no longer than `most`. A dom0 that is short of CPU,
+ * or has hundreds of guests, then keeps its time for their traffic and migrations. */
+static inline vi_time vi_rest(vi_time took, int parts, vi_time least, vi_time most)
+{
+    vi_time rest = took > most / parts ? most : took * parts;
+    return rest > least ? rest : least;
+}
+
 /* CLOCK_BOOTTIME in microseconds. Only for peer/ and the files that need Linux, never for a
  * core. */
 vi_time vi_clock_boottime(void);

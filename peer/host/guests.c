@@ -14,8 +14,8 @@
 #define LIST_EVERY (1 * VI_SEC)
 /* A dom0 that is short of CPU should not spend it on lists. So the interval is at least so many
  * times what the last list took, up to a limit. */
-#define LIST_REST       10
-#define LIST_EVERY_MOST (4 * VI_SEC)
+#define LIST_REST       20
+#define LIST_EVERY_MOST (12 * VI_SEC)
 
 const struct hv_guest *host_guest_named(const struct daemon *d, const char *name_or_uuid)
 {
@@ -56,11 +56,11 @@ static void pin_those_with_many_disks(struct daemon *d)
 static void rest_after_list(struct daemon *d)
 {
     struct host *h = d->host;
-    vi_time every = LIST_REST * (daemon_now() - h->look);
+    vi_time most = d->cfg.evaluation_period * VI_SEC * 4 / 5;
+    vi_time every = vi_rest(daemon_now() - h->look, LIST_REST, LIST_EVERY,
+                            most < LIST_EVERY_MOST ? most : LIST_EVERY_MOST);
     h->slow_lists = every > LIST_EVERY ? h->slow_lists + 1 : 0;
-    if (every > LIST_EVERY_MOST)
-        every = LIST_EVERY_MOST;
-    if (h->next_list && h->slow_lists > 2 && every < d->cfg.evaluation_period * VI_SEC)
+    if (h->next_list && h->slow_lists > 2)
         h->next_list = h->look + every;
 }
 

@@ -9,6 +9,12 @@
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
+/* from a scan to the next by the timer, which finds pauses, renames, and lost watches */
+#define SCAN_EVERY      (2 * VI_SEC)
+#define SCAN_EVERY_MOST (10 * VI_SEC)
+#define SCAN_PARTS      50
+#define CONFIG_TOKEN    "config"
+
 static void tell(struct backend *lx, enum hv_event_kind kind, const struct backend_dom *dom)
 {
     struct hv_event ev = {.kind = kind};
@@ -104,37 +110,65 @@ static void act_where_due(struct backend *lx)
     }
 }
 
-void backend_scan(struct backend *lx, bool quiet)
+static void on_scan_timer(uv_timer_t *t)
 {
-    int n = 0;
+    backend_scan(t->data, false);
+}
+
+static void scan_again(struct backend *lx, vi_time took)
+{
+    uint64_t ms = (uint64_t)(vi_rest(took, SCAN_PARTS, SCAN_EVERY, SCAN_EVERY_MOST) / VI_MSEC);
+    (void)uv_timer_start(&lx->scan_timer, on_scan_timer, ms, ms);
+}
+
+libxl_dominfo *backend_scan_list(struct backend *lx, bool quiet, int *n)
+{
+    vi_time began = vi_clock_boottime();
     libxl_dominfo *info;
 
     if (lx->closing)
-        return;
-    info = libxl_list_domain(lx->ctx, &n);
+        return NULL;
+    info = libxl_list_domain(lx->ctx, n);
     if (!info) {
         if (!lx->lost)
             tell(lx, HV_EV_LOST, NULL);
         lx->lost = true;
-        return;
+        return NULL;
     }
     if (lx->lost)
         tell(lx, HV_EV_BACK, NULL);
     lx->lost = false;
     for (unsigned i = 0; i < lx->n_doms; i++)
         lx->doms[i].seen = false;
-    for (int i = 0; i < n; i++)
+    for (int i = 0; i < *n; i++)
         if (info[i].domid != 0 && !info[i].dying)
             note(lx, &info[i], quiet);
-    libxl_dominfo_list_free(info, n);
+    scan_again(lx, vi_clock_boottime() - began);
     drop_gone(lx);
     act_where_due(lx);
     backend_memory_sweep(lx);
+    return info;
 }
 
-static void on_scan_timer(uv_timer_t *t)
+void backend_scan(struct backend *lx, bool quiet)
 {
-    backend_scan(t->data, false);
+    int n = 0;
+    libxl_dominfo *info = backend_scan_list(lx, quiet, &n);
+
+    if (info)
+        libxl_dominfo_list_free(info, n);
+}
+
+/* libxl keeps a guest's devices below /libxl/DOMID/device. */
+static void config_touched(struct backend *lx, const char *path)
+{
+    char own[48];
+
+    for (unsigned i = 0; i < lx->n_doms; i++) {
+        int n = snprintf(own, sizeof own, "/libxl/%u/device", lx->doms[i].domid);
+        if (strncmp(path, own, (size_t)n) == 0 && (path[n] == '/' || !path[n]))
+            lx->doms[i].st.good_until = 0;
+    }
 }
 
 bool backend_watches(struct backend *lx)
@@ -145,6 +179,8 @@ bool backend_watches(struct backend *lx)
     while ((v = xs_check_watch(lx->xs))) {
         if (strcmp(v[XS_WATCH_TOKEN], BACKEND_TARGET_TOKEN) == 0)
             backend_target_touched(lx, v[XS_WATCH_PATH]);
+        else if (strcmp(v[XS_WATCH_TOKEN], CONFIG_TOKEN) == 0)
+            config_touched(lx, v[XS_WATCH_PATH]);
         else
             domains = true;
         free(v);
@@ -167,7 +203,8 @@ static void on_watch(uv_poll_t *p, int status, int events)
 
 int backend_events_open(struct backend *lx)
 {
-    if (!xs_watch(lx->xs, "@introduceDomain", "in") || !xs_watch(lx->xs, "@releaseDomain", "out"))
+    if (!xs_watch(lx->xs, "@introduceDomain", "in") || !xs_watch(lx->xs, "@releaseDomain", "out") ||
+        !xs_watch(lx->xs, "/libxl", CONFIG_TOKEN))
         return VI_EIO;
     if (uv_poll_init(lx->loop, &lx->xs_poll, xs_fileno(lx->xs)))
         return VI_EIO;
@@ -176,8 +213,6 @@ int backend_events_open(struct backend *lx)
     uv_timer_init(lx->loop, &lx->scan_timer);
     lx->scan_timer.data = lx;
     lx->handles++;
-    if (uv_poll_start(&lx->xs_poll, UV_READABLE, on_watch) ||
-        uv_timer_start(&lx->scan_timer, on_scan_timer, BACKEND_SCAN_MS, BACKEND_SCAN_MS))
-        return VI_EIO;
-    return 0;
+    scan_again(lx, 0);
+    return uv_poll_start(&lx->xs_poll, UV_READABLE, on_watch) ? VI_EIO : 0;
 }

@@ -8,6 +8,11 @@
 
 /* The daemon asks every second, but the policy looks at traffic only every five by default. */
 #define METER_EVERY (3 * VI_SEC)
+/* A guest's configuration costs some hundred questions to xenstore. A watch reports new and removed
+ * devices at once (events.c), so only the rest, such as `xl vcpu-set`, waits for this age. */
+#define STATIC_AGE      (20 * VI_SEC)
+#define STATIC_AGE_MOST (5 * VI_MIN)
+#define STATIC_PARTS    100
 
 struct backend_dom *backend_find(struct backend *lx, uint32_t domid)
 {
@@ -121,7 +126,7 @@ struct backend_static *backend_static_of(struct backend *lx, struct backend_dom 
     vi_time now = vi_clock_boottime();
     libxl_domain_config c;
 
-    if (dom->st.read_at && now - dom->st.read_at < BACKEND_STATIC_AGE)
+    if (dom->st.read_at && now < dom->st.good_until)
         return &dom->st;
     libxl_domain_config_init(&c);
     if (backend_present(lx, dom->domid, &dom->uuid, &c) == 0) {
@@ -129,7 +134,9 @@ struct backend_static *backend_static_of(struct backend *lx, struct backend_dom 
         backend_cpu_guest(lx, dom->domid, dom->st.type, &dom->st.cpu);
         dom->st.tsc_khz = backend_cpu_tsc(lx, dom->domid);
         dom->st.extra_kb = backend_extra_kb(lx, &c);
-        dom->st.read_at = now;
+        dom->st.read_at = vi_clock_boottime();
+        dom->st.good_until = dom->st.read_at + vi_rest((dom->st.read_at - now) * lx->n_doms,
+                                                       STATIC_PARTS, STATIC_AGE, STATIC_AGE_MOST);
     } else if (!dom->st.read_at) {
         snprintf(dom->st.why_not, sizeof dom->st.why_not,
                  "libxl doesn't know its configuration yet");
@@ -239,7 +246,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     struct backend_dom *dom = backend_find(lx, info->domid);
 
     if (!dom || memcmp(dom->uuid.b, libxl_uuid_bytearray_const(&info->uuid), VI_ID_SIZE) != 0)
-        return false; /* it appeared after the scan; the next list will have it */
+        return false; /* the table is full */
     const struct backend_static *st = backend_static_of(lx, dom);
     memset(g, 0, sizeof *g);
     g->domid = info->domid;
@@ -254,7 +261,10 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     g->max_kb = st->max_kb ? st->max_kb : info->max_memkb;
     g->target_kb = backend_memory_target(lx, info->domid);
     backend_memory_looked(lx, dom, g->target_kb);
-    g->target_kb = g->target_kb ? backend_target_kb(lx, info->domid) : g->current_kb;
+    if (!g->target_kb)
+        g->target_kb = g->current_kb;
+    else
+        g->target_kb += backend_memory_kb(lx, info->domid, "videoram");
     read_sched(lx, info->domid, g);
     g->n_vifs = st->n_vifs;
     g->n_disks = st->n_disks;
@@ -300,8 +310,7 @@ void backend_step_list(struct backend_op *op)
         backend_finish(op, VI_ENOMEM, "out of memory");
         return;
     }
-    backend_scan(lx, false);
-    libxl_dominfo *info = libxl_list_domain(lx->ctx, &n_info);
+    libxl_dominfo *info = backend_scan_list(lx, false, &n_info);
     for (int i = 0; info && i < n_info; i++) {
         if (info[i].domid == 0 || info[i].dying)
             continue;

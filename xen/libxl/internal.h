@@ -25,9 +25,6 @@
 
 #define BACKEND_DOMS_MAX (HV_GUESTS_MAX + 64)
 #define BACKEND_NAME_MAX (HV_NAME_MAX + 32) /* room for the suffix that we add */
-/* finds what no watch reports: pauses, renames, and lost watches */
-#define BACKEND_SCAN_MS    2000
-#define BACKEND_STATIC_AGE (20 * VI_SEC) /* age at which a guest's configuration is read again */
 /* The image folders are searched for a guest's new image at most once in this time. */
 #define BACKEND_LOOK_AGAIN (20 * VI_SEC)
 #define BACKEND_INCOMING   "--incoming"
@@ -41,7 +38,8 @@ enum backend_mark { BACKEND_UNMARKED, BACKEND_MARK_INCOMING, BACKEND_MARK_OWNED 
 
 /* What rarely changes about a guest, from its configuration. */
 struct backend_static {
-    vi_time read_at; /* 0: not read yet */
+    vi_time read_at;    /* 0: not read yet */
+    vi_time good_until; /* then it is read again */
     enum hv_type type;
     uint32_t vcpus;
     uint64_t max_kb;
@@ -421,6 +419,8 @@ int backend_events_open(struct backend *lx);
 /* Handles what xenstore has reported. True if domains appeared, disappeared or shut down. */
 bool backend_watches(struct backend *lx);
 void backend_scan(struct backend *lx, bool quiet);
+/* The same, and the caller gets the `n` domains that it saw, to free them. NULL: Xen is gone. */
+libxl_dominfo *backend_scan_list(struct backend *lx, bool quiet, int *n);
 
 /* ---- late.c: guests that suspend only when libxl no longer waits */
 /* Notices libxl's message about that. Its error code is the same for other failures. */
