@@ -11,12 +11,11 @@ from statistics import median
 sys.dont_write_bytecode = True
 import blocks, facts
 from facts import Talk, fact, guest, know_each_other, report, wait_for, xl_migrate
-from images import CMDLINE
-from xenlab import XenLab
+from images import CMDLINE, SELDOM
+from xenlab import JUMBO, OBSERVE, XenLab
 
 TIMES = int(os.environ.get("TIMES", "1"))
 SERVER = "10.9.0.1"
-SELDOM = "report=20"  # a report costs a guest a second of its host's emulated CPU, which all share
 lab = h1 = h2 = h3 = None
 talks = {}
 
@@ -37,20 +36,20 @@ def booted(host, name):
     wait_for(f"{name} reports", lambda: "report_age_s" in (guest(host, name) or {}), 900)
 
 
-def often(once):
-    """Does it TIMES times, also after a failure: the medians of its figures, and how many failed."""
+def often(once, times=TIMES):
+    """Does it so many times, also after a failure: the medians of its figures, and how many failed."""
     figures, failed = [], []
-    for n in range(1, TIMES + 1):
+    for n in range(1, times + 1):
         try:
             figures.append(once())
             said = ", ".join(f"{k} {v}" for k, v in figures[-1].items())
         except (AssertionError, RuntimeError) as e:
             said = f"failed: {e}"
             failed.append(f"{n}: {e}")
-        if TIMES > 1:
-            print(f"      {n} of {TIMES}: {said}", flush=True)
-    assert not failed, f"{len(failed)} of {TIMES} failed: " + "; ".join(failed)
-    return {**{k: median(f[k] for f in figures) for k in figures[0]}, "times": TIMES, "failed": 0}
+        if times > 1:
+            print(f"      {n} of {times}: {said}", flush=True)
+    assert not failed, f"{len(failed)} of {times} failed: " + "; ".join(failed)
+    return {**{k: median(f[k] for f in figures) for k in figures[0]}, "times": times, "failed": 0}
 
 
 def violin_migrate(source, target, name):
@@ -74,7 +73,7 @@ def starts():
     """two hosts with Debian 12 boot and are a domain"""
     began = time.monotonic()
     boot(h1, h2)
-    h1.configure(mode="observe")
+    h1.configure(**OBSERVE)
     h1.violin("init --domain lab")
     h1.start()
     h1.violin("env create web")
@@ -96,7 +95,7 @@ def boot(*hosts):
 
 
 def joins(host):
-    host.configure(mode="observe")
+    host.configure(**OBSERVE)
     host.violin("join " + h1.json("invite")["token"])
     host.start()
     know_each_other([h for h in lab.hosts if h.up], 240)
@@ -107,7 +106,7 @@ def hvm_made():
     """an HVM guest boots by its BIOS, and its balloon follows"""
     serves()
     began = time.monotonic()
-    h1.create_hvm("hvm", bridge(h1), "00:16:3e:09:00:02", 128, 192, f"ip4=10.9.0.2/24 talk={SERVER}:7000:500 {SELDOM}")
+    h1.create_hvm("hvm", bridge(h1), "00:16:3e:09:00:02", 128, 192, f"ip4=10.9.0.2/24 talk={SERVER}:7000:2000 {SELDOM}")
     booted(h1, "hvm")
     boots = time.monotonic() - began
     talks["hvm"].flows()
@@ -127,7 +126,7 @@ def hvm_moves_by_xl():
 def hvm_moves():
     """it moves live to the other host and back with its device model, and its TCP connection goes on"""
     booted(h1, "hvm")
-    return often(lambda: there_and_back("hvm", violin_migrate))
+    return often(lambda: there_and_back("hvm", violin_migrate), (TIMES + 1) // 2)  # each is two moves
 
 
 @fact
@@ -142,7 +141,9 @@ def hvm_hangs():
         host.sh("xl sched-credit2 -d hvm -w 300")
         wait_for("its weight is seen", lambda: guest(host, "hvm")["weight"] == 300, every=0.2)
         took = time.monotonic() - began
-        time.sleep(25)  # its configuration is read again meanwhile
+        host.sh("key=/libxl/$(xl domid hvm)/device/vif/0/mac; xenstore-write $key $(xenstore-read $key)")  # its devices are read again
+        host.sh("xl sched-credit2 -d hvm -w 256")
+        wait_for("its old weight is seen", lambda: guest(host, "hvm")["weight"] == 256)
         said = host.sh(f"tail -n +{seen + 1} {log}")
         assert "qmp" not in said.lower(), said  # libxl has waited for the device model
         said = host.violin(f"migrate hvm {(h2 if host is h1 else h1).name}", check=False)
@@ -311,7 +312,7 @@ def moves_to_newer_xen():
 def to_newer_xen():
     for h in lab.hosts:
         h.sh("xl destroy pvh", check=False)
-    h1.create("pvh", bridge(h1), "00:16:3e:09:00:03", 96, 96, f"ip4=10.9.0.3/24 talk={SERVER}:7001:500 {SELDOM}")
+    h1.create("pvh", bridge(h1), "00:16:3e:09:00:03", 96, 96, f"ip4=10.9.0.3/24 talk={SERVER}:7001:2000 {SELDOM}")
     booted(h1, "pvh")
     talks["pvh"].flows()
     return talks["pvh"].measure(lambda: violin_migrate(h1, h3, "pvh"), lambda: where("pvh") is h3)
@@ -337,7 +338,7 @@ def main():
     global lab, h1, h2, h3
     only = sys.argv[2:]
     newer = not only or newer_xen.__name__ in only  # the program must be built for it first
-    lab = XenLab(sys.argv[1], (12, 12, 13) if newer else 2, "guests", calm=True)
+    lab = XenLab(sys.argv[1], (12, 12, 13) if newer else 2, "guests", calm=True, mtu=JUMBO)
     h1, h2, h3 = lab.hosts if newer else (*lab.hosts, None)
     talks.update({"hvm": Talk(lab.hosts, "server", h1, "hvm", 7000), "pvh": Talk(lab.hosts, "server", h1, "pvh", 7001)})
     failed = facts.run(lab, "guests.json", only)

@@ -8,12 +8,13 @@ import json, os, re, subprocess, sys, time
 
 sys.dont_write_bytecode = True
 import facts
-from facts import fact, guest, know_each_other, reported, wait_for
-from xenlab import XenLab
+from facts import fact, guest, know_each_other, wait_for
+from images import CMDLINE, SELDOM
+from xenlab import JUMBO, OBSERVE, XenLab
 
 lab = h1 = h2 = tool = None
 table = {}  # option: {"fate", "keys", "why", "shown"}
-LINUX = 'kernel = "/mnt/images/vmlinuz"\nramdisk = "/mnt/images/domu.cpio"\n'
+LINUX = 'kernel = "/mnt/images/vmlinux.gz"\nramdisk = "/mnt/images/domu.cpio"\n'
 BASE = {"pvh": 'name = "base"\ntype = "pvh"\nuuid = "11111111-2222-3333-4444-555555555555"\nmemory = 96\nvcpus = 1\n' + LINUX}
 BASE["hvm"], BASE["pv"] = (BASE["pvh"].replace('"pvh"', f'"{t}"') for t in ("hvm", "pv"))
 
@@ -65,8 +66,8 @@ FATES = "told", "harmless", "carried", "refused", "unknown"  # the worst key's i
 # ---- the guests: all that is carried and goes together ----------------------------------------------
 
 # Linux, so that its memory and its card are real ones.
-SETTINGS = LINUX + """type = "pvh"
-extra = "console=hvc0 quiet ip4=10.9.0.3/24"
+SETTINGS = LINUX + f"""type = "pvh"
+extra = "{CMDLINE} ip4=10.9.0.3/24 {SELDOM}"
 memory = 96
 maxmem = 160
 vcpus = 1
@@ -187,7 +188,7 @@ def starts():
     lab.boot((h1, h2))
     for h in (h1, h2):
         h.sh("cp /etc/xen/scripts/vif-bridge /etc/xen/scripts/vif-own")
-        h.configure(mode="observe", settle_time=0, vif_scripts=["vif-own"])
+        h.configure(settle_time=0, vif_scripts=["vif-own"], **OBSERVE)
     h1.violin("init --domain lab")
     h1.start()
     h1.violin("env create web")
@@ -250,14 +251,17 @@ def lost(before, after):
     return wrong
 
 
+def bridge():
+    return next(e["bridge"] for e in h1.json("env list") if e["name"] == "web")
+
+
 def moves(name, n):
-    bridge = next(e["bridge"] for e in h1.json("env list") if e["name"] == "web")
-    vif = f'vif = [ "mac=00:16:3e:09:00:{n:02x},bridge={bridge},{VIF.format(n=n)}" ]\n'
+    vif = f'vif = [ "mac=00:16:3e:09:00:{n:02x},bridge={bridge()},{VIF.format(n=n)}" ]\n'
     h1.sh(f"cat >/root/{name}.cfg <<'X'\nname = \"{name}\"\n{GUESTS[name]}{vif}X\nxl create -q /root/{name}.cfg\n"
           f"xenstore-write /local/domain/$(xl domid {name})/vm-data/role 'a web server'")
     g = wait_for(f"{name} can migrate", lambda: next((g for g in h1.json("guests") if g["name"] == name and g["movable"]), None), 120)
     if name == "settings":  # until its balloon has given back what it has beyond `memory`, Xen can't copy it
-        wait_for(f"{name} reports", lambda: reported(h1, name), 600)
+        wait_for(f"{name} reports", lambda: "report_age_s" in guest(h1, name), 600)
     before = config(h1, name)
     for _ in range(3):  # while its BIOS still takes memory, a copy isn't whole
         said = h1.violin(f"migrate {name} host2", check=False, timeout=1200)
@@ -295,6 +299,29 @@ def bare():
 
 
 @fact
+def explains():
+    """explain names an option that keeps a guest on its host, and what the other host lacks"""
+    def make(name, option, vif):
+        h1.xl_create(name, f'name = "{name}"\ntype = "hvm"\nvga = "none"\nmemory = 32\nkernel = "/mnt/images/idle"\n{option}\n'
+                           f'vif = [ "bridge={bridge()},type=vif,{vif}" ]\n')
+        wait_for(f"{name} is known", lambda: guest(h1, name))
+
+    def says(name, words):
+        wait_for(f"explain says {words}", lambda: words in h1.violin(f"explain {name} --on host2", check=False))
+
+    make("fixed", "nomigrate = 1", "devid=0")
+    says("fixed", "nomigrate")
+    h1.sh("xl destroy fixed; cp /etc/xen/scripts/vif-bridge /etc/xen/scripts/vif-other")
+    make("picky", "", "script=vif-other")
+    says("picky", "`script` isn't in this host's vif-scripts")
+    h1.sh("xl destroy picky")
+    make("named", "", "vifname=uplink")
+    h2.sh("ip link add uplink type bridge")
+    says("named", "called as its `vifname`")
+    h1.sh("xl destroy named")
+
+
+@fact
 def nothing_lost():
     """each option is carried by a guest that moved, harmless, or refused by its name"""
     print(f"{'OPTION':34}{'FATE':10}WHY")
@@ -313,7 +340,7 @@ def nothing_lost():
 def main():
     global lab, h1, h2, tool
     program, tool, *only = sys.argv[1:]
-    lab = XenLab(program, 2, "options")
+    lab = XenLab(program, 2, "options", calm=True, mtu=JUMBO)
     h1, h2 = lab.hosts
     facts.ends("options", facts.run(lab, "options-facts.json", only))
 

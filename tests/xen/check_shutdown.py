@@ -9,7 +9,8 @@ import os, re, shutil, sys, time
 sys.dont_write_bytecode = True
 import facts
 from facts import alive_inside, copies, fact, know_each_other, wait_for
-from xenlab import XenLab
+from images import CMDLINE, SELDOM
+from xenlab import JUMBO, OBSERVE, XenLab
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "net"))
 from units import Units, shipped
@@ -121,7 +122,7 @@ def stop(host):
 
 
 def configured(host):
-    host.configure(settle_time=3600, mode="observe")
+    host.configure(settle_time=3600, **OBSERVE)
 
 
 def start(host):
@@ -153,7 +154,8 @@ def starts():
     h2.violin("join " + h1.json("invite")["token"])
     h2.start()
     know_each_other((h1, h2), 180)
-    h1.violin("env create web --guests 1 --kernel vmlinuz --ramdisk domu.cpio --disk 8M --memory 96 --append 'console=hvc0 quiet'", timeout=900)
+    h1.violin("env create web --guests 1 --kernel vmlinux.gz --ramdisk domu.cpio --disk 8M --memory 96 "
+              f"--append '{CMDLINE} {SELDOM}'", timeout=900)
     if where("made") != ["host1"]:
         h2.violin("migrate web-1 host1", timeout=1500)
     bridge = h1.json("env show web")["bridge"]
@@ -162,7 +164,7 @@ def starts():
         device = h1.json(f"disk show {name}")["device"]
         # libxl gives up a disk's script after 10 s, which is little for a busy machine.
         wait_for(f"{name} is made", lambda name=name, n=n, device=device:
-                 h1.create(name, bridge, f"00:16:3e:00:00:0{n + 1}", 96, 96, "", disks=(device,)) or True, 600)
+                 h1.create(name, bridge, f"00:16:3e:00:00:0{n + 1}", 96, 96, SELDOM, disks=(device,)) or True, 600)
     h1.sh("mkdir -p /var/lib/auto; cp /root/roamer.cfg /var/lib/auto/")  # for /etc/xen/auto
     for g in GUESTS:
         alive_inside(h1, NAMES.get(g, g))
@@ -229,7 +231,7 @@ def nobody_takes_them():
 
 def main():
     global lab, h1, h2, units
-    lab = XenLab(sys.argv[1], 2)
+    lab = XenLab(sys.argv[1], 2, "shutdown", calm=True, mtu=JUMBO)
     h1, h2 = lab.hosts
     units = Units(os.path.join(lab.images.pkgs, "etc/init.d"))
     try:

@@ -16,7 +16,7 @@ INIT = r"""#!/bin/bash
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
 mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev; mkdir -p /dev/pts /dev/shm; mount -t devpts devpts /dev/pts
 ln -s /proc/self/fd /dev/fd; ln -s fd/0 /dev/stdin; ln -s fd/1 /dev/stdout; ln -s fd/2 /dev/stderr
-for w in $(cat /proc/cmdline); do case $w in lab.name=*) NAME=${w#*=};; lab.addr=*) ADDR=${w#*=};; lab.store=*) STORE=${w#*=};; esac; done
+for w in $(cat /proc/cmdline); do case $w in lab.name=*) NAME=${w#*=};; lab.addr=*) ADDR=${w#*=};; lab.mtu=*) MTU=${w#*=};; lab.store=*) STORE=${w#*=};; esac; done
 hostname $NAME
 mkdir -p /run/xen /run/xenstored
 for m in virtio_pci virtio_net virtio_blk crc32c_generic ext4 9pnet_virtio 9p xen-evtchn xen-gntdev xen-gntalloc xen-privcmd xenfs xen-netback xen-blkback loop dm-mod dm-mirror nbd nf_tables bridge tun; do modprobe $m || echo "modprobe $m failed"; done
@@ -28,7 +28,7 @@ mkdir -p /var/lib/xen/dump /var/lib/xenstored
 mount -t 9p -o trans=virtio,version=9p2000.L,msize=262144 share /mnt
 ip link set lo up
 ip addr add 10.0.2.15/24 dev eth0; ip link set eth0 up
-ip addr add $ADDR dev eth1; ip link set eth1 up
+ip addr add $ADDR dev eth1; ip link set eth1 mtu ${MTU:-1500} up
 B=/usr/lib/xen-@XEN@/bin
 $B/$STORE --pid-file /run/xen/xenstored.pid
 i=0; until xenstore-read / >/dev/null 2>&1 || [ $i -ge 200 ]; do sleep 0.05; i=$((i+1)); done

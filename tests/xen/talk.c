@@ -105,11 +105,14 @@ static int serve(const struct sockaddr_in *at)
     uint8_t half[MESSAGE], datagram[MESSAGE];
     uint64_t next = 0;
     size_t have = 0;
+    int spoken_to = 0; /* until then it sleeps: an emulated host has no time to spare */
     long say = now_ms() + SAY_MS;
     if (p[0].fd < 0 || p[1].fd < 0)
         return broken("no socket");
     for (;;) {
-        (void)poll(p, 3, 200);
+        long left = say - now_ms();
+        (void)poll(p, 3, !spoken_to ? -1 : left > 0 ? (int)left : 0);
+        spoken_to = 1;
         if (p[0].revents & POLLIN) {
             if (p[2].fd >= 0) /* its speaker began anew */
                 close(p[2].fd);
