@@ -212,7 +212,7 @@ static int add_seeds(const struct setup *s, const struct token *t)
     char why[600] = "";
     if (identity_add_seeds(s->state_dir, t->seed, t->seeds, why, sizeof why))
         return setup_fail("%s", why);
-    fprintf(stderr, "if it finds no other host, it asks %s\n", t->seed[0].addr);
+    fprintf(stderr, "whenever this host finds no other, it will call %s\n", t->seed[0].addr);
     return 0;
 }
 
