@@ -38,6 +38,7 @@ struct power {
     bool leaving;         /* the host shuts down */
     bool cut;             /* the time for migrations is over */
     struct leaving_time time;
+    vi_time ran; /* when a guest that must leave was last seen running */
     unsigned n_asked;
     struct power_asked asked[HV_GUESTS_MAX];
 };

@@ -161,6 +161,7 @@ void power_leave_turn(struct daemon *d, vi_time now)
         struct leaving_guest l;
         if (!is_leaving(d, g))
             continue;
+        d->power->ran = now;
         l = look(d, now, g);
         switch (leaving_next(&d->power->time, now, &l)) {
         case LEAVING_WAIT: break;
@@ -210,6 +211,16 @@ static const char *why_here(struct daemon *d, vi_time now, const struct hv_guest
                                    : "it waits for its turn to migrate";
 }
 
+static bool any_is_being_removed(const struct daemon *d, vi_time now)
+{
+    for (unsigned i = 0; i < host_guests(d)->n; i++) {
+        const struct hv_guest *g = &host_guests(d)->guest[i];
+        if (is_off(g) && asked(d, &g->uuid))
+            return leaving_awaits_removal(&d->power->time, now, d->power->ran);
+    }
+    return false;
+}
+
 /* Only with a new list of guests is it known that all have gone. */
 static bool is_clear(const struct daemon *d, unsigned here)
 {
@@ -235,7 +246,7 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
         return;
     vi_write_map(w, 4);
     put_text(w, "host", d->me.name);
-    put_bool(w, "clear", is_clear(d, here));
+    put_bool(w, "clear", is_clear(d, here) && !any_is_being_removed(d, now));
     put_bool(w, "over", now >= d->power->time.until);
     vi_write_str(w, "guests");
     vi_write_array(w, here);

@@ -2,7 +2,8 @@
 #include "peer/power/leaving.h"
 
 /* A guest that is just booting doesn't hear the first request. */
-#define ASK_AGAIN (20 * VI_SEC)
+#define ASK_AGAIN    (20 * VI_SEC)
+#define REMOVAL_MOST VI_MIN
 
 vi_time leaving_half(const struct leaving_time *t)
 {
@@ -27,4 +28,9 @@ enum leaving_step leaving_next(const struct leaving_time *t, vi_time now,
     if (!g->running || (g->head && now < heads_turn(t)))
         return LEAVING_WAIT;
     return !g->asked || now - g->asked >= ASK_AGAIN ? LEAVING_POWER_OFF : LEAVING_WAIT;
+}
+
+bool leaving_awaits_removal(const struct leaving_time *t, vi_time now, vi_time ran)
+{
+    return now < t->until && now - ran < REMOVAL_MOST;
 }

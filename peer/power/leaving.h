@@ -33,5 +33,9 @@ enum leaving_step {
 vi_time leaving_half(const struct leaving_time *t);
 enum leaving_step leaving_next(const struct leaving_time *t, vi_time now,
                                const struct leaving_guest *g);
+/* Does the host wait for a guest that has powered off, and was last seen running at `ran`? Until
+ * its domain is removed, its disks are open. But `on_poweroff = "preserve"` keeps a domain for
+ * good. */
+bool leaving_awaits_removal(const struct leaving_time *t, vi_time now, vi_time ran);
 
 #endif

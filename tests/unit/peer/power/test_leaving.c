@@ -60,11 +60,19 @@ static void test_paused(void **unused)
     assert_int_equal(at(1399, (struct leaving_guest){.hopeless = true}), LEAVING_WAIT);
 }
 
+static void test_waits_for_removal(void **unused)
+{
+    (void)unused;
+    assert_true(leaving_awaits_removal(&t, 1159 * VI_SEC, 1100 * VI_SEC));
+    assert_false(leaving_awaits_removal(&t, 1160 * VI_SEC, 1100 * VI_SEC));
+    assert_false(leaving_awaits_removal(&t, 1400 * VI_SEC, 1399 * VI_SEC));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_waits_for_a_host), cmocka_unit_test(test_a_migration_goes_on),
-        cmocka_unit_test(test_is_asked_again), cmocka_unit_test(test_head_comes_last),
-        cmocka_unit_test(test_paused)};
+        cmocka_unit_test(test_is_asked_again),   cmocka_unit_test(test_head_comes_last),
+        cmocka_unit_test(test_paused),           cmocka_unit_test(test_waits_for_removal)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
