@@ -35,7 +35,8 @@ def where(guest):
 def inside(guest, script):
     """What a script says in a guest, by its console."""
     name, mark = NAMES.get(guest, guest), time.monotonic_ns()
-    host = next(h for h in (h1, h2) if where(guest) == [h.name])
+    # Not yet while it is paused: on a slow host libxl may give its start up, and Violin begins again.
+    host = wait_for(f"{name} runs", lambda: next((h for h in (h1, h2) if facts.state_of(h, name) == "running"), None), 900)
     host.type(name, f"echo begin''-{mark}; ({script}) 2>&1; echo end''-{mark}")
     said = wait_for(f"{name} answers", lambda: re.search(rf"begin-{mark}\s(.*)end-{mark}", host.guest_log(name), re.S), 300)
     return said.group(1).replace("\r", "").strip()

@@ -13,7 +13,10 @@
 #define SCAN_EVERY      (2 * VI_SEC)
 #define SCAN_EVERY_MOST (10 * VI_SEC)
 #define SCAN_PARTS      50
-#define CONFIG_TOKEN    "config"
+/* Devices of a new guest come one by one, and libxl warns of each that it misses when it is asked.
+ */
+#define DEVICES_SETTLE (2 * VI_SEC)
+#define CONFIG_TOKEN   "config"
 
 static void tell(struct backend *lx, enum hv_event_kind kind, const struct backend_dom *dom)
 {
@@ -167,7 +170,7 @@ static void config_touched(struct backend *lx, const char *path)
     for (unsigned i = 0; i < lx->n_doms; i++) {
         int n = snprintf(own, sizeof own, "/libxl/%u/device", lx->doms[i].domid);
         if (strncmp(path, own, (size_t)n) == 0 && (path[n] == '/' || !path[n]))
-            lx->doms[i].st.good_until = 0;
+            lx->doms[i].st.good_until = vi_clock_boottime() + DEVICES_SETTLE;
     }
 }
 

@@ -9,7 +9,7 @@
 /* The daemon asks every second, but the policy looks at traffic only every five by default. */
 #define METER_EVERY (3 * VI_SEC)
 /* A guest's configuration costs some hundred questions to xenstore. A watch reports new and removed
- * devices at once (events.c), so only the rest, such as `xl vcpu-set`, waits for this age. */
+ * devices (events.c), so only the rest, such as `xl vcpu-set`, waits for this age. */
 #define STATIC_AGE      (20 * VI_SEC)
 #define STATIC_AGE_MOST (5 * VI_MIN)
 #define STATIC_PARTS    100
