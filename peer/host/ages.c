@@ -1,17 +1,7 @@
 /* Knows since when each guest has run on this host. If a guest runs twice, that tells the copy from
  * the original (peer/handover/copies.c). The store keeps it, because a restart of this process must
- * not make a copy look old:
- *
- *   [boot id, uuid, since, uuid, since…]
- *
- * `since` is on the clock that counts from the boot, so a record of another boot knows no guest. */
+ * not make a copy look old. */
 #include "peer/host/internal.h"
-
-#include <string.h>
-
-#include "peer/base/err.h"
-
-#define RECORD_MOST (32 + HV_GUESTS_MAX * (VI_ID_SIZE + 2 + 9))
 
 static const struct vi_id only_key;
 
@@ -29,40 +19,18 @@ uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid)
 /* Returns false if nothing is known about the guests that were here before this process began. */
 static bool load(struct daemon *d)
 {
-    struct host_ages *a = &d->host->ages;
-    uint8_t b[RECORD_MOST];
-    struct vi_reader r;
-    struct vi_id boot;
-    uint32_t fields;
+    uint8_t b[AGES_RECORD_MAX];
     size_t len;
-    if (vi_id_is_zero(&d->host->machine.boot_id) ||
-        store_get(d->store, STORE_AGES, &only_key, b, sizeof b, &len))
-        return false;
-    vi_reader_init(&r, b, len);
-    fields = vi_read_array(&r, 1 + 2 * HV_GUESTS_MAX);
-    vi_read_id(&r, &boot);
-    for (a->n = 0; a->n < fields / 2 && !r.err; a->n++) {
-        vi_read_id(&r, &a->guest[a->n].uuid);
-        a->guest[a->n].since = (vi_time)vi_read_uint(&r, INT64_MAX);
-    }
-    if (vi_read_end(&r) || !vi_id_equal(&boot, &d->host->machine.boot_id))
-        a->n = 0;
-    return vi_read_end(&r) == 0;
+    return !vi_id_is_zero(&d->host->machine.boot_id) &&
+           !store_get(d->store, STORE_AGES, &only_key, b, sizeof b, &len) &&
+           !ages_decode(&d->host->ages, &d->host->machine.boot_id, b, len);
 }
 
 static void keep(struct daemon *d)
 {
-    const struct host_ages *a = &d->host->ages;
-    uint8_t b[RECORD_MOST];
-    struct vi_writer w;
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 1 + 2 * a->n);
-    vi_write_id(&w, &d->host->machine.boot_id);
-    for (unsigned i = 0; i < a->n; i++) {
-        vi_write_id(&w, &a->guest[i].uuid);
-        vi_write_uint(&w, (uint64_t)a->guest[i].since);
-    }
-    if (store_put(d->store, STORE_AGES, &only_key, b, w.len))
+    uint8_t b[AGES_RECORD_MAX];
+    size_t len = ages_encode(&d->host->ages, &d->host->machine.boot_id, b);
+    if (store_put(d->store, STORE_AGES, &only_key, b, len))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 

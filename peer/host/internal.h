@@ -2,17 +2,10 @@
 #ifndef PEER_HOST_INTERNAL_H
 #define PEER_HOST_INTERNAL_H
 
+#include "peer/host/ages_record.h"
 #include "peer/host/host.h"
 
 #define OWNED_MAX 1024 /* guests whose owner is remembered */
-
-struct host_ages {
-    unsigned n;
-    struct {
-        struct vi_id uuid;
-        vi_time since; /* 0: not known */
-    } guest[HV_GUESTS_MAX];
-};
 
 struct host {
     const struct host_hooks *hooks;
