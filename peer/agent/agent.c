@@ -17,6 +17,7 @@
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/agent/links.h"
@@ -271,15 +272,23 @@ static void on_control_lost(void *arg, const char *why)
     stop(arg);
 }
 
+/* Not the time on the clock: a host on which others were busy for a moment is guarded as often. */
+static vi_time cpu_time(void)
+{
+    struct timespec t = {0};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return t.tv_sec * VI_SEC + t.tv_nsec / 1000;
+}
+
 static void on_guard(uv_timer_t *t)
 {
     struct agent *a = t->data;
-    vi_time began = vi_clock_boottime(), rest;
+    vi_time began = cpu_time(), rest;
     a->look_soon = false;
     agent_repair_all(a);
     agent_env_guard_all(a);
     agent_probe_all(a);
-    rest = vi_rest(vi_clock_boottime() - began, GUARD_PARTS, GUARD_MS * VI_MSEC, GUARD_MOST);
+    rest = vi_rest(cpu_time() - began, GUARD_PARTS, GUARD_MS * VI_MSEC, GUARD_MOST);
     uv_timer_start(t, on_guard, (uint64_t)(rest / VI_MSEC), GUARD_MS);
 }
 

@@ -14,7 +14,7 @@
 #define LIST_EVERY (1 * VI_SEC)
 /* A dom0 that is short of CPU should not spend it on lists. So the interval is at least so many
  * times what the last list took, up to a limit. */
-#define LIST_REST       20
+#define LIST_REST       10
 #define LIST_EVERY_MOST (12 * VI_SEC)
 
 const struct hv_guest *host_guest_named(const struct daemon *d, const char *name_or_uuid)
