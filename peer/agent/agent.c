@@ -272,7 +272,7 @@ static void on_control_lost(void *arg, const char *why)
     stop(arg);
 }
 
-/* Not the time on the clock: a host on which others were busy for a moment is guarded as often. */
+/* This thread's CPU time. Unlike the clock, it does not grow while other processes have the CPU. */
 static vi_time cpu_time(void)
 {
     struct timespec t = {0};
