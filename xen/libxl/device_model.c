@@ -65,9 +65,7 @@ static bool is_installed(struct backend *lx, const libxl_domain_config *c)
     uint64_t kb;
     bool there;
 
-    libxl_domain_config_init(&whole);
-    libxl_domain_config_copy(lx->ctx, &whole, c);
-    (void)backend_need_kb(lx, &whole, &kb);
+    (void)backend_defaults(lx, c, &whole, &kb);
     there = whole.b_info.device_model_version == LIBXL_DEVICE_MODEL_VERSION_QEMU_XEN;
     libxl_domain_config_dispose(&whole);
     return there;

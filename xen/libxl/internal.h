@@ -362,13 +362,14 @@ void backend_step_shutdown(struct backend_op *op);
 
 /* ---- memory.c: the balloon, and what a guest was configured with */
 uint64_t backend_free_kb(struct backend *lx);
-/* libxl_domain_need_memory(), which fills in c's defaults as libxl does when it makes the guest. It
- * first removes `cpumap`: libxl would turn that into a list that it frees, though c still has it.
- */
-int backend_need_kb(struct backend *lx, libxl_domain_config *c, uint64_t *kb);
+/* Fills `whole`, which the caller disposes of, with c and libxl's defaults for a new guest, and kb
+ * with the memory that it needs. c must stay without them, because a guest that arrives has other
+ * defaults: one from Xen 4.17 has `hvm_pirq`, and a new one on 4.20 hasn't. */
+int backend_defaults(struct backend *lx, const libxl_domain_config *c, libxl_domain_config *whole,
+                     uint64_t *kb);
 /* Memory that the host needs for a guest in addition to the guest's own, as libxl counts it: for
- * page tables (`shadow_memory`) and the like. Fills in c's defaults, too. */
-uint64_t backend_extra_kb(struct backend *lx, libxl_domain_config *c);
+ * page tables (`shadow_memory`) and the like. */
+uint64_t backend_extra_kb(struct backend *lx, const libxl_domain_config *c);
 /* Has this host room for op->d, whose configuration is op->config? Returns 0, or VI_EFULL with the
  * reason. */
 int backend_has_room(struct backend_op *op, char *why, size_t cap);

@@ -47,17 +47,23 @@ uint64_t backend_free_kb(struct backend *lx)
     return pages * 4;
 }
 
-int backend_need_kb(struct backend *lx, libxl_domain_config *c, uint64_t *kb)
+int backend_defaults(struct backend *lx, const libxl_domain_config *c, libxl_domain_config *whole,
+                     uint64_t *kb)
 {
-    libxl_bitmap_dispose(&c->b_info.cpumap);
-    return libxl_domain_need_memory(lx->ctx, c, INVALID_DOMID_VALUE, kb);
+    libxl_domain_config_init(whole);
+    libxl_domain_config_copy(lx->ctx, whole, c);
+    /* libxl would turn it into a list that it frees, though the configuration still has it */
+    libxl_bitmap_dispose(&whole->b_info.cpumap);
+    return libxl_domain_need_memory(lx->ctx, whole, INVALID_DOMID_VALUE, kb);
 }
 
-uint64_t backend_extra_kb(struct backend *lx, libxl_domain_config *c)
+uint64_t backend_extra_kb(struct backend *lx, const libxl_domain_config *c)
 {
     uint64_t need = 0, target = c->b_info.target_memkb;
-    int rc = backend_need_kb(lx, c, &need);
+    libxl_domain_config whole;
+    int rc = backend_defaults(lx, c, &whole, &need);
 
+    libxl_domain_config_dispose(&whole);
     return rc == 0 && need > target ? need - target : OVERHEAD_KB;
 }
 
