@@ -120,7 +120,8 @@ static bool take(struct leaving *l, const struct option *o, json_t *v)
         return refuse(l, o->name, o->why);
     if (strcmp(o->name, "script") == 0 && strncmp(text, SCRIPTS, strlen(SCRIPTS)) == 0)
         text += strlen(SCRIPTS);
-    if (!text[0] || option_usual(o, text, l->number) || chosen(l, o, text))
+    if (!text[0] || chosen(l, o, text) ||
+        (option_usual(o, text, l->number) && !(l->hvm && o->open_for_hvm)))
         return true;
     back = o->fate == OPTION_CARRIED ? option_json(o, text, l->cpus) : NULL;
     json_decref(back);

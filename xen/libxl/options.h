@@ -39,6 +39,7 @@ struct option {
     /* Values as text, separated by spaces, that need no mention: libxl's defaults, and what the
      * description says. `#` is the number of the device. NULL: none. */
     const char *usual;
+    bool open_for_hvm; /* without a mention, an HVM guest may get another value than the usual */
     const char *words;
     uint64_t least, most; /* OPTION_NUMBER, and each number of a list */
     bool (*ok)(const char *text);

@@ -165,6 +165,8 @@ static void test_there_and_back(void **unused)
                            "ms_vm_genid=000102030405060708090a0b0c0d0eff\nserial_list=pty,null\n"
                            "disk0.removable=1\ndisk0.cdrom=1\nvif0.model=e1000\n"
                            "vif0.type=vif_ioemu\n");
+    /* a destination would restrict the device model, and emulate the card after a reboot */
+    there_and_back(HV_HVM, "dm_restrict=0\nvif0.type=vif\n");
     /* libxl leaves `destroy` out of what it writes */
     there_and_back(HV_PVH, "on_crash=coredump_restart\n~on_watchdog=destroy\n");
     there_and_back(HV_PVH, "~on_soft_reset=destroy\n");
