@@ -135,6 +135,7 @@ static void created(struct backend_op *op)
                "%s could not be started again (libxl error %d), and stays down; start it with `xl "
                "create`",
                op->config.c_info.name, op->rc);
+        forget(op); /* the operator may start it on another host */
         backend_finish(op, VI_EIO, "canceled");
         return;
     }
