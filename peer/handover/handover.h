@@ -52,8 +52,11 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
  * handover, now or when it has begun. Otherwise returns false, and call is still the caller's. */
 bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                    struct rpc_call *call);
-/* Encodes a guest's description as other hosts get it. Returns its length, or an error with a
+/* Encodes a guest's description with its environments. Returns its length, or an error with a
  * sentence in *why, which is static. */
+int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct hv_description *desc,
+                      uint8_t *out, size_t cap, const char **why);
+/* The same as other hosts get it: without the options that a host may do without. */
 int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
                             const struct hv_description *desc, uint8_t *out, size_t cap,
                             const char **why);

@@ -65,14 +65,12 @@ static void fill_guest(struct daemon *d, struct handover_guest *g, const struct 
             memcpy(g->macs[g->n_macs++], have->vifs[i].mac, 6);
 }
 
-int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
-                            const struct hv_description *desc, uint8_t *out, size_t cap,
-                            const char **why)
+int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct hv_description *desc,
+                      uint8_t *out, size_t cap, const char **why)
 {
     const struct hv_guest *have = host_guest(d, uuid);
     const struct env *e = have ? envs_of_guest(d, have) : NULL;
     struct hv_description full = *desc;
-    int n;
     *why = "the guest is gone";
     if (!e)
         return VI_ENOTFOUND;
@@ -86,12 +84,19 @@ int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
     }
     /* The previous release refuses a description that has these. */
     full.boot_kb = full.wanted_kb = 0;
-    hv_options_split(full.options, NULL, 0);
     *why = "its description is larger than an offer can hold";
     if (envs_joined_by(d, have) && !hv_options_add(full.options, HV_OPTION_ENVIRONMENTS "\n"))
         return VI_EFULL;
-    n = hv_description_encode(&full, out, cap);
-    return n;
+    return hv_description_encode(&full, out, cap);
+}
+
+int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
+                            const struct hv_description *desc, uint8_t *out, size_t cap,
+                            const char **why)
+{
+    struct hv_description plain = *desc;
+    hv_options_split(plain.options, NULL, 0); /* the previous release would refuse them */
+    return handover_describe(d, uuid, &plain, out, cap, why);
 }
 
 void handover_explain_refusal(enum handover_role role, const struct handover_guest *g,

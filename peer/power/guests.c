@@ -149,7 +149,12 @@ static void take_over(struct daemon *d, const struct handover_guest *offered, bo
     if (!g)
         return;
     desc.target_kb = handover_boot_kb(&desc, offered);
+    (void)hv_options_add(desc.options, offered->options);
     n = hv_description_encode(&desc, g->m.description, sizeof g->m.description);
+    if (n < 0) { /* it shall rather start without these than not at all */
+        hv_options_split(desc.options, NULL, 0);
+        n = hv_description_encode(&desc, g->m.description, sizeof g->m.description);
+    }
     g->m.len = n > 0 ? (size_t)n : 0;
     g->m.starting = false;
     g->made_of = 0;
@@ -198,7 +203,7 @@ static int take(struct daemon *d, struct power_guest *g, const struct hv_descrip
     /* Its present memory may be too little to boot with. */
     if (desc->boot_kb)
         full.target_kb = desc->boot_kb;
-    n = handover_offer_describe(d, &g->m.uuid, &full, b, sizeof b, why);
+    n = handover_describe(d, &g->m.uuid, &full, b, sizeof b, why);
     if (n < 0)
         return n; /* what was known before still counts */
     memcpy(g->m.description, b, (size_t)n);
