@@ -546,7 +546,8 @@ static void warn(struct daemon *d, vi_time now)
                     w.state == HANDOVER_SOURCE_GO
                         ? "%s was given to %s, which does not answer: the copy here stays "
                           "suspended until that host says whether it runs the guest"
-                        : "%s is suspended here, because %s, to which it migrates, does not answer",
+                        : "%s is suspended here, because %s, to which it migrates, is slow or does "
+                          "not answer",
                     w.guest->name, net_member_name(d, &w.peer));
     else
         daemon_warn(d, WARN_HANDOVER, NULL);
