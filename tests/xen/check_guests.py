@@ -10,7 +10,7 @@ from statistics import median
 
 sys.dont_write_bytecode = True
 import blocks, facts
-from facts import Talk, fact, guest, know_each_other, report, wait_for, xl_migrate
+from facts import Talk, booted, bridge, fact, guest, know_each_other, report, wait_for, xl_migrate
 from images import CMDLINE, SELDOM
 from xenlab import JUMBO, OBSERVE, XenLab
 
@@ -20,20 +20,11 @@ lab = h1 = h2 = h3 = None
 talks = {}
 
 
-def bridge(host):
-    return next(e["bridge"] for e in host.json("env list") if e["name"] == "web")
-
-
 def where(name):
     """The one host that has it."""
     have = facts.copies(lab.hosts, name)
     assert len(have) == 1, f"{name} is at {have}"
     return next(h for h in lab.hosts if h.name == have[0])
-
-
-def booted(host, name):
-    """It has reported since it was started there."""
-    wait_for(f"{name} reports", lambda: "report_age_s" in (guest(host, name) or {}), 900)
 
 
 def often(once, times=TIMES):
@@ -85,7 +76,7 @@ def serves():
     """The other end of the guests' connections. Its kernel is outside of the image folders: it can't move, and its clocks go on."""
     if h1.domid("server") is None:
         h1.sh("cp /mnt/images/vmlinux.gz /root/vmlinux.gz")
-        h1.create("server", bridge(h1), "00:16:3e:09:00:01", 96, 96, f"ip4={SERVER}/24 serve=7000,7001 {SELDOM}", "/root/vmlinux.gz")
+        h1.create("server", bridge(h1, "web"), "00:16:3e:09:00:01", 96, 96, f"ip4={SERVER}/24 serve=7000,7001 {SELDOM}", "/root/vmlinux.gz")
 
 
 def boot(*hosts):
@@ -101,15 +92,21 @@ def joins(host):
     know_each_other([h for h in lab.hosts if h.up], 240)
 
 
-@fact
-def hvm_made():
-    """an HVM guest boots by its BIOS, and its balloon follows"""
+def make_hvm():
+    """How many seconds it takes to boot."""
     serves()
     began = time.monotonic()
-    h1.create_hvm("hvm", bridge(h1), "00:16:3e:09:00:02", 128, 192, f"ip4=10.9.0.2/24 talk={SERVER}:7000:2000 {SELDOM}")
+    h1.create_hvm("hvm", bridge(h1, "web"), "00:16:3e:09:00:02", 128, 192, f"ip4=10.9.0.2/24 talk={SERVER}:7000:2000 {SELDOM}")
     booted(h1, "hvm")
     boots = time.monotonic() - began
     talks["hvm"].flows()
+    return boots
+
+
+@fact
+def hvm_made():
+    """an HVM guest boots by its BIOS, and its balloon follows"""
+    boots = make_hvm()
     for mib in (112, 144):
         h1.sh(f"xl mem-set hvm {mib}")
         wait_for(f"it has {mib} MiB", lambda mib=mib: abs(guest(h1, "hvm")["memory_mib"] - mib) < 4)
@@ -202,7 +199,7 @@ def hvm_disks_move():
     """an HVM guest that has booted from a writable disk moves with it and with another that it writes to, and no block is bad"""
     for name in ("system", "data"):
         h1.violin(f"disk create {name} 16M")
-    h1.create_hvm("writer", bridge(h1), "00:16:3e:09:00:04", 128, 128, f"writes=xvdb:2 {SELDOM}",
+    h1.create_hvm("writer", bridge(h1, "web"), "00:16:3e:09:00:04", 128, 128, f"writes=xvdb:2 {SELDOM}",
                   [h1.json(f"disk show {name}")["device"] for name in ("system", "data")])
     booted(h1, "writer")
     wait_for("it writes", lambda: blocks.writes(h1, "writer", "xvdb"))
@@ -237,7 +234,7 @@ def hvm_gets_disks():
         return "-runas" in host.sh("cat /proc/$(xenstore-read /local/domain/$(xl domid pc)/image/device-model-pid)/cmdline")
 
     h1.xl_create("pc", f'name = "pc"\ntype = "hvm"\nvga = "none"\nmemory = 32\nkernel = "/mnt/images/idle"\n'
-                       f'vif = [ "bridge={bridge(h1)},type=vif" ]\n')
+                       f'vif = [ "bridge={bridge(h1, "web")},type=vif" ]\n')
     wait_for("it has moved", lambda: violin_migrate(h1, h2, "pc") or True, 900)  # not while its BIOS still takes memory
     assert restricted(h2)
     h2.violin("disk create late 8M")
@@ -267,7 +264,7 @@ def kexec(host, name):
 @fact
 def hvm_kexec():
     """an HVM guest that has moved starts another kernel by kexec in the same domain, and Violin still ends it when it powers off"""
-    h1.create_hvm("twice", bridge(h1), "00:16:3e:09:00:05", 256, 256, SELDOM)
+    h1.create_hvm("twice", bridge(h1, "web"), "00:16:3e:09:00:05", 256, 256, SELDOM)
     booted(h1, "twice")
     violin_migrate(h1, h2, "twice")
     old = kexec(h2, "twice")
@@ -303,6 +300,19 @@ def newer_xen():
 
 
 @fact
+def hvm_moves_to_newer_xen():
+    """an HVM guest moves live from Debian 12 to Debian 13, and keeps the PIRQs that new guests don't get there"""
+    make_hvm()
+    blocks.inside(h1, "hvm", "cat /proc/interrupts", "xen-pirq")
+    figures = talks["hvm"].measure(lambda: violin_migrate(h1, h3, "hvm"), lambda: where("hvm") is h3)
+    assert '"pirq": "True"' in h3.sh("xl list -l hvm")
+    failed = blocks.inside(h3, "hvm", "echo failed=$(dmesg | grep -c 'map irq failed')", r"failed=(\d+)").group(1)
+    h3.sh("xl destroy hvm")
+    assert failed == "0", f"{failed} of its interrupts are lost"
+    return figures
+
+
+@fact
 def moves_to_newer_xen():
     """a guest moves live from Debian 12 to Debian 13, and its TCP connection goes on"""
     serves()
@@ -312,7 +322,7 @@ def moves_to_newer_xen():
 def to_newer_xen():
     for h in lab.hosts:
         h.sh("xl destroy pvh", check=False)
-    h1.create("pvh", bridge(h1), "00:16:3e:09:00:03", 96, 96, f"ip4=10.9.0.3/24 talk={SERVER}:7001:2000 {SELDOM}")
+    h1.create("pvh", bridge(h1, "web"), "00:16:3e:09:00:03", 96, 96, f"ip4=10.9.0.3/24 talk={SERVER}:7001:2000 {SELDOM}")
     booted(h1, "pvh")
     talks["pvh"].flows()
     return talks["pvh"].measure(lambda: violin_migrate(h1, h3, "pvh"), lambda: where("pvh") is h3)

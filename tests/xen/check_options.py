@@ -3,16 +3,17 @@
 
 For each option, `xl create -n` says which keys of libxl's configuration it sets, and OPTIONS (build/tests/options) what the
 program does with them. A few guests have all that is carried and goes together; each moves once, and both hosts' `xl list -l`
-must agree. The table is printed and written to build/xen/options.json. An option that this file has no example for fails."""
+must agree, also after a reboot of the second. The table is printed and written to build/xen/options.json. An option that this file has no example for fails."""
 import json, os, re, subprocess, sys, time
 
 sys.dont_write_bytecode = True
 import facts
-from facts import fact, guest, know_each_other, wait_for
+from facts import bridge, fact, guest, wait_for
 from images import CMDLINE, SELDOM
 from xenlab import JUMBO, OBSERVE, XenLab
 
 lab = h1 = h2 = tool = None
+left = {}  # guest: its configuration at the first host
 table = {}  # option: {"fate", "keys", "why", "shown"}
 LINUX = 'kernel = "/mnt/images/vmlinux.gz"\nramdisk = "/mnt/images/domu.cpio"\n'
 BASE = {"pvh": 'name = "base"\ntype = "pvh"\nuuid = "11111111-2222-3333-4444-555555555555"\nmemory = 96\nvcpus = 1\n' + LINUX}
@@ -60,7 +61,7 @@ NOT_HERE = {"hap": "Debian's Xen has no shadow paging", "oos": "Debian's Xen has
             "bios": "the lab has no OVMF", "firmware": "the lab has no OVMF"}
 
 # What libxl leaves open for the guest at first, and the host to which it migrates is told.
-FILLED = "b_info/avail_vcpus", "b_info/dm_restrict", "b_info/shadow_memkb"
+FILLED = "b_info/avail_vcpus", "b_info/max_vcpus", "b_info/dm_restrict"
 FATES = "told", "harmless", "carried", "refused", "unknown"  # the worst key's is the option's
 
 # ---- the guests: all that is carried and goes together ----------------------------------------------
@@ -90,8 +91,9 @@ on_reboot = "rename-restart"
 on_crash = "coredump-restart"
 on_watchdog = "preserve"
 on_soft_reset = "restart"
+disk = [ "vdev=xvda,direct-io-safe,target=DISK", "vdev=xvdb,access=ro,target=/mnt/images/idle" ]
 """
-# Two PCs whose kernel does nothing, which is enough for a device model to have a state. Without any, they would reboot every minute.
+# PCs whose kernel does nothing, which is enough for a device model to have a state. Without any, they would reboot every minute.
 SCREEN = """type = "hvm"
 kernel = "/mnt/images/idle"
 memory = 80
@@ -114,6 +116,7 @@ vpt_align = 0
 viridian = [ "base", "freq" ]
 nestedhvm = 1
 soundhw = "ac97"
+disk = [ "vdev=hdc,cdrom,target=/mnt/images/idle", ",,hdd,cdrom" ]
 """
 BARE = """type = "hvm"
 kernel = "/mnt/images/idle"
@@ -135,8 +138,16 @@ ms_vm_genid = "generate"
 vendor_device = "xenserver"
 dm_restrict = 1
 """
-GUESTS = {"settings": SETTINGS, "screen": SCREEN, "bare": BARE}
+PLAIN = """type = "hvm"
+kernel = "/mnt/images/idle"
+memory = 32
+vga = "none"
+dm_restrict = 0
+"""
+# Each guest's configuration, and the environments and settings of its network cards.
 VIF = "vifname=web-{n},ip=10.9.0.{n},rate=10Mb/s,devid=2,mtu=1400,script=vif-own"
+GUESTS = {"settings": (SETTINGS, {"web": VIF, "db": "devid=5"}), "screen": (SCREEN, {"web": VIF + ",model=e1000"}),
+          "bare": (BARE, {"web": VIF}), "plain": (PLAIN, {"web": "type=vif"})}
 
 
 def examples():
@@ -163,13 +174,22 @@ def manual():
     return names
 
 
-def leaves(config, path=""):
-    """(key, value) of all that a configuration sets; # stands for any element of a list of devices."""
-    if isinstance(config, dict):
-        return [x for k, v in config.items() for x in leaves(v, f"{path}/{k}" if path else k)]
+def numbered(config, path=""):
+    """The keys and values of all that a configuration sets, with each device's place in its list."""
     if isinstance(config, list) and config and isinstance(config[0], dict):
-        return [x for v in config for x in leaves(v, path + "/#")]
-    return [(path, json.dumps(config))]
+        config = dict(enumerate(config))
+    if not isinstance(config, dict):
+        return {path: json.dumps(config)}
+    return {key: value for k, v in config.items() for key, value in numbered(v, f"{path}/{k}" if path else k).items()}
+
+
+def of_any(key):
+    """As the program's table has it: # stands for any device of a list."""
+    return re.sub(r"/\d+/", "/#/", key)
+
+
+def leaves(config):
+    return [(of_any(key), value) for key, value in numbered(config).items()]
 
 
 def decided(keys):
@@ -185,16 +205,17 @@ def decided(keys):
 @fact
 def starts():
     """two hosts boot and are a domain"""
-    lab.boot((h1, h2))
-    for h in (h1, h2):
+    boot(h1, h2)
+    facts.found(h1, h2)
+    for name in ("web", "db"):
+        h1.violin("env create " + name)
+
+
+def boot(*hosts):
+    lab.boot(hosts)
+    for h in hosts:
         h.sh("cp /etc/xen/scripts/vif-bridge /etc/xen/scripts/vif-own")
         h.configure(settle_time=0, vif_scripts=["vif-own"], **OBSERVE)
-    h1.violin("init --domain lab")
-    h1.start()
-    h1.violin("env create web")
-    h2.violin("join " + h1.json("invite")["token"])
-    h2.start()
-    know_each_other((h1, h2))
 
 
 @fact
@@ -235,60 +256,62 @@ def config(host, name):
 
 def lost(before, after):
     """What a guest doesn't have any more, or has now."""
-    a, b = leaves(before), leaves(after)
-    fates, wrong = decided({k for k, _ in a + b}), []
-    for key, value in set(a) ^ set(b):
-        fate, _, _, usual = fates[key]
+    a, b = numbered(before), numbered(after)
+    fates, wrong = decided({of_any(k) for k in {*a, *b}}), []
+    for key in sorted(k for k in {*a, *b} if a.get(k) != b.get(k)):
+        fate, _, _, usual = fates[of_any(key)]
+        value = a.get(key) or b[key]
         plain = {'"True"': "1", '"False"': "0"}.get(value, value.strip('"'))
-        first = (key, value) in a
-        other = [v for k, v in (b if first else a) if k == key]
-        if key.startswith("c_info/xsdata/"):  # written into xenstore, of which libxl knows only after a move; moves() compares it there
+        if key.startswith("c_info/xsdata/"):  # written into xenstore, of which libxl knows only after a move; kept() compares it there
             continue
-        if key in FILLED and not first and not other:
+        if key not in a and key in FILLED or (key not in a or key not in b) and plain in usual.split():
             continue
-        if fate == "carried" and (other or plain not in usual.split()):
-            wrong.append(f"{key}: {value} {'before' if first else 'afterwards'}, {other} {'afterwards' if first else 'before'}")
+        if fate != "harmless":
+            wrong.append(f"{key}: {a.get(key)} before, {b.get(key)} afterwards")
     return wrong
 
 
-def bridge():
-    return next(e["bridge"] for e in h1.json("env list") if e["name"] == "web")
+def kept(name):
+    """The guest at the second host is the one that left the first."""
+    wrong = lost(left[name], config(h2, name))
+    assert not wrong, f"{name}: " + "\n".join(wrong)
+    assert h2.sh(f"xenstore-read /local/domain/$(xl domid {name})/vm-data/role").strip() == "a web server"
 
 
 def moves(name, n):
-    vif = f'vif = [ "mac=00:16:3e:09:00:{n:02x},bridge={bridge()},{VIF.format(n=n)}" ]\n'
-    h1.sh(f"cat >/root/{name}.cfg <<'X'\nname = \"{name}\"\n{GUESTS[name]}{vif}X\nxl create -q /root/{name}.cfg\n"
-          f"xenstore-write /local/domain/$(xl domid {name})/vm-data/role 'a web server'")
+    text, cards = GUESTS[name]
+    vifs = ", ".join(f'"mac=00:16:3e:09:{i:02x}:{n:02x},bridge={bridge(h1, e)},{v.format(n=n)}"' for i, (e, v) in enumerate(cards.items()))
+    if "DISK" in text:
+        h1.violin(f"disk create {name} 8M")
+        text = text.replace("DISK", h1.json(f"disk show {name}")["device"])
+    h1.xl_create(name, f'name = "{name}"\n{text}vif = [ {vifs} ]\n')
+    h1.sh(f"xenstore-write /local/domain/$(xl domid {name})/vm-data/role 'a web server'")
     g = wait_for(f"{name} can migrate", lambda: next((g for g in h1.json("guests") if g["name"] == name and g["movable"]), None), 120)
     if name == "settings":  # until its balloon has given back what it has beyond `memory`, Xen can't copy it
         wait_for(f"{name} reports", lambda: "report_age_s" in guest(h1, name), 600)
-    before = config(h1, name)
+    left[name] = config(h1, name)
     for _ in range(3):  # while its BIOS still takes memory, a copy isn't whole
         said = h1.violin(f"migrate {name} host2", check=False, timeout=1200)
         if "its memory was changed" not in said:
             break
         wait_for("both sides are done with it", lambda: facts.settled((h1, h2)))
     assert facts.running((h1, h2), name) == ["host2"], said
-    after = config(h2, name)
-    assert h2.sh(f"xenstore-read /local/domain/$(xl domid {name})/vm-data/role").strip() == "a web server"
-    wrong = lost(before, after)
-    for option, t in table.items():
-        if t["fate"] == "carried" and {k for k, _ in leaves(before)} & set(t["keys"]):
+    kept(name)
+    for t in table.values():
+        if t["fate"] in ("carried", "told") and {k for k, _ in leaves(left[name])} & set(t["keys"]):
             t["shown"] = name
-    h2.sh(f"xl destroy {name}")
-    assert not wrong, "\n".join(wrong)
     return {"memory_mib": g["memory_mib"]}
 
 
 @fact
 def settings():
-    """a Linux guest keeps the settings of its configuration"""
+    """a Linux guest keeps its settings, its disks, and its cards in two environments"""
     return moves("settings", 3)
 
 
 @fact
 def screen():
-    """a PC with an emulated screen, sound and USB keeps them"""
+    """a PC with an emulated screen, sound, USB and two drives keeps them"""
     return moves("screen", 4)
 
 
@@ -299,11 +322,33 @@ def bare():
 
 
 @fact
+def plain():
+    """a PC keeps a card that isn't emulated, and a device model that its operator wants unrestricted"""
+    return moves("plain", 6)
+
+
+@fact
+def after_a_power_cut():
+    """their new host loses its power, and starts them again with all their settings"""
+    h2.kill()
+    boot(h2)
+    h2.start()
+    for name in left:
+        wait_for(f"{name} runs", lambda name=name: facts.state_of(h2, name) == "running", 600)
+    try:
+        for name in left:
+            kept(name)
+    finally:
+        h2.sh("; ".join(f"xl destroy {name}" for name in left))
+    return {"guests": len(left)}
+
+
+@fact
 def explains():
     """explain names an option that keeps a guest on its host, and what the other host lacks"""
     def make(name, option, vif):
         h1.xl_create(name, f'name = "{name}"\ntype = "hvm"\nvga = "none"\nmemory = 32\nkernel = "/mnt/images/idle"\n{option}\n'
-                           f'vif = [ "bridge={bridge()},type=vif,{vif}" ]\n')
+                           f'vif = [ "bridge={bridge(h1, "web")},type=vif,{vif}" ]\n')
         wait_for(f"{name} is known", lambda: guest(h1, name))
 
     def says(name, words):
@@ -326,9 +371,7 @@ def nothing_lost():
     """each option is carried by a guest that moved, harmless, or refused by its name"""
     print(f"{'OPTION':34}{'FATE':10}WHY")
     for name, t in table.items():
-        if t["fate"] == "told":
-            t.update(fate="carried", why="each migration has it")
-        elif t["fate"] == "carried":
+        if t["fate"] in ("carried", "told"):
             t["why"] = f"the guest {t['shown']} kept it" if "shown" in t else f"not tried: {NOT_HERE.get(name, '')}"
             t["fate"] = "carried" if "shown" in t or name in NOT_HERE else "lost"
         print(f"{name:34}{t['fate']:10}{t['why']}")

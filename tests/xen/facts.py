@@ -41,6 +41,15 @@ def guest(host, name):
     return next((g for g in host.json("guests") if g["name"] == name), None)
 
 
+def bridge(host, environment):
+    return next(e["bridge"] for e in host.json("env list") if e["name"] == environment)
+
+
+def booted(host, name):
+    """It has reported since it was started there."""
+    wait_for(f"{name} reports", lambda: "report_age_s" in (guest(host, name) or {}), 900)
+
+
 def state_of(host, name):
     """running, paused, … as the hypervisor has it, or None."""
     for line in host.sh("xl list").splitlines()[1:]:
@@ -94,6 +103,16 @@ def know_each_other(hosts, seconds=120):
 
     for h in hosts:
         wait_for(f"{h.name} knows all {len(hosts)}", lambda h=h: known(h), seconds)
+
+
+def found(first, *others):
+    """Hosts that are configured become a domain."""
+    first.violin("init --domain lab")
+    first.start()
+    for h in others:
+        h.violin("join " + first.json("invite")["token"])
+        h.start()
+    know_each_other((first, *others), 240)
 
 
 def xl_migrate(source, target, name):

@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""check_mishaps.py PROGRAM [FACT…]: what Violin does on real Xen when a guest that it has made or received doesn't boot, crashes,
+hangs, or suspends too late. Facts and figures: build/xen/mishaps.json."""
+import re, sys
+
+sys.dont_write_bytecode = True
+import facts
+from facts import alive_inside, booted, bridge, fact, guest, wait_for
+from images import CMDLINE, SELDOM
+from xenlab import JUMBO, OBSERVE, XenLab
+
+lab = h1 = h2 = None
+LOG, DUMP = "cat /var/log/violin.log", "/var/lib/xen/dump/frail"
+
+
+def maker(name):
+    """The host on which Violin has made it."""
+    return next(h for h in lab.hosts if h.domid(name) is not None)
+
+
+def starts_again(host, name, line, meanwhile=lambda: None):
+    """The guest runs a line that is its end; what the agent has logged since."""
+    old, seen = host.domid(name), len(host.sh(LOG))
+    host.type(name, line)
+    meanwhile()
+    wait_for("another domain of the same name", lambda: host.domid(name) not in (None, old))
+    booted(host, name)
+    return host.sh(LOG)[seen:]
+
+
+@fact
+def starts():
+    """two hosts boot and are a domain"""
+    lab.boot(lab.hosts)
+    for h in lab.hosts:
+        h.configure(**OBSERVE)
+    facts.found(h1, h2)
+    h1.violin("env create web")
+
+
+@fact
+def too_small():
+    """a guest that can't boot with its memory is started once more with its maximum"""
+    h1.violin(f"env create small --guests 1 --kernel vmlinux.gz --ramdisk domu.cpio --memory 72 --max-memory 256 --append '{CMDLINE} {SELDOM}'")
+    host = wait_for("it is started again", lambda: next((h for h in lab.hosts if "small-1: crash, so it is started once more" in h.sh(LOG)), None))
+    booted(host, "small-1")
+    mib = round(guest(host, "small-1")["memory_mib"])
+    h1.violin("env remove small --force")
+    assert mib == 256, mib
+    return {"memory_mib": mib}
+
+
+@fact
+def made_as_a_pc():
+    """`env create --type hvm` makes a guest with a device model and an emulated disk"""
+    h1.violin("env create pc --guests 1 --type hvm --kernel idle --disk 8M --memory 32 --max-memory 32")
+    host = maker("pc-1")
+    model = host.sh("cat /proc/$(xenstore-read /local/domain/$(xl domid pc-1)/image/device-model-pid)/cmdline")
+    assert facts.state_of(host, "pc-1") == "running" and "if=ide" in model, model
+    h1.violin("env remove pc --force")
+    wait_for("it is gone", lambda: not facts.copies(lab.hosts, "pc-1"))
+
+
+@fact
+def suspends_late():
+    """a guest suspends itself only after Xen has given up waiting: it goes on at the source, and `violin migrate` says so"""
+    h1.xl_create("frail", f'name = "frail"\ntype = "pvh"\nkernel = "/mnt/images/vmlinux.gz"\nramdisk = "/mnt/images/domu.cpio"\n'
+                          f'extra = "{CMDLINE} {SELDOM} panic=0"\nmemory = 96\nvif = [ "bridge={bridge(h1, "web")}" ]\n'
+                          'on_crash = "coredump-restart"\non_watchdog = "restart"\n')
+    booted(h1, "frail")
+    # The guest can't read the request. dom0 acknowledges it instead, and passes it on when libxl has stopped waiting.
+    said = h1.sh("""id=$(xl domid frail); key=/local/domain/$id/control/shutdown; xenstore-chmod $key n0
+        (until [ "$(xenstore-read $key)" = suspend ]; do sleep 2; done; xenstore-write $key ''
+         until grep -q 'did not suspend within' /var/log/violin.log; do sleep 2; done
+         xenstore-chmod $key n$id; xenstore-write $key suspend) &
+        violin migrate frail host2 --force 2>&1; kill $! 2>/dev/null; true""", timeout=1200)
+    late = re.search(r"it suspended only after (\d+) s, and Xen waits for 60 s: it goes on here", said)
+    assert late, said
+    wait_for("both are done with it", lambda: facts.settled(lab.hosts))
+    assert facts.copies(lab.hosts, "frail") == [h1.name]
+    alive_inside(h1, "frail")
+    return {"suspended_after_s": int(late.group(1))}
+
+
+@fact
+def crashes():
+    """it moves and crashes: its memory goes to a file, as `on_crash` says, and it is started again even if that is cut short"""
+    if h1.domid("frail") is not None:
+        h1.violin("migrate frail host2 --force")
+
+    def cut_short():
+        """After the guest's memory `xl dump-core` tries each page up to 4 GiB, which takes an emulated host too long."""
+        wait_for("most of its memory is written", lambda: int(h2.sh(f"stat -c %s {DUMP}")) >= 80 << 20)
+        h2.sh(f"head -c 4 {DUMP} | grep -q ELF && kill $(pidof xl)")
+
+    h2.sh(f"rm -f {DUMP}")
+    said = starts_again(h2, "frail", "echo c >/proc/sysrq-trigger", cut_short)
+    assert "frail: crash, so it is started again" in said and "its memory can't be written" in said, said
+
+
+@fact
+def hangs():
+    """its watchdog runs out, and it is started again, as `on_watchdog` says"""
+    said = starts_again(h2, "frail", "modprobe xen_wdt timeout=5; echo >/dev/watchdog")
+    assert "frail: watchdog, so it is started again" in said, said
+
+
+def main():
+    global lab, h1, h2
+    lab = XenLab(sys.argv[1], 2, "mishaps", calm=True, mtu=JUMBO)
+    h1, h2 = lab.hosts
+    facts.ends("check_mishaps", facts.run(lab, "mishaps.json", sys.argv[2:]))
+
+
+if __name__ == "__main__":
+    main()
