@@ -233,7 +233,7 @@ struct hypervisor_ops {
                     hv_describe_done *done, void *arg);
     /* Could this host receive the guest? It must have the images and support the guest's type,
      * and no guest here may use the same UUID or a MAC of it. VI_ENOTFOUND: this host lacks one
-     * of the images. */
+     * of the images. VI_EAGAIN: it still reads them. */
     int (*can_receive)(struct hypervisor *h, const struct hv_description *d, hv_done *done,
                        void *arg);
     /* Sets the guest's balloon target, which Xen also enforces as a limit. `done` runs when the

@@ -296,6 +296,8 @@ def newer_xen():
     """a host with Debian 13 boots and joins the domain"""
     boot(h3)
     joins(h3)
+    # This is answered only when it has read its images. Until then it takes no guest.
+    wait_for("it knows its images", lambda: "no file called" in h3.violin("disk create none --copy missing", check=False))
     return {"xen": h3.json("status")["hypervisor"]["version"]}
 
 

@@ -10,7 +10,7 @@ from images import CMDLINE, SELDOM
 from xenlab import JUMBO, OBSERVE, XenLab
 
 lab = h1 = h2 = None
-LOG, DUMP = "cat /var/log/violin.log", "/var/lib/xen/dump/frail"
+LOG, DUMP, LARGE = "cat /var/log/violin.log", "/var/lib/xen/dump/frail", "/var/lib/large"
 
 
 def maker(name):
@@ -33,7 +33,8 @@ def starts():
     """two hosts boot and are a domain"""
     lab.boot(lab.hosts)
     for h in lab.hosts:
-        h.configure(**OBSERVE)
+        h.sh(f"mkdir {LARGE}")
+        h.configure(images=("/mnt/images", LARGE), **OBSERVE)
     facts.found(h1, h2)
     h1.violin("env create web")
 
@@ -80,6 +81,17 @@ def suspends_late():
     assert facts.copies(lab.hosts, "frail") == [h1.name]
     alive_inside(h1, "frail")
     return {"suspended_after_s": int(late.group(1))}
+
+
+@fact
+def reads_images():
+    """a destination that still reads a large image says so, and isn't taken for one that doesn't answer"""
+    h2.sh(f"truncate -s 100G {LARGE}/image")
+    try:
+        wait_for("it says so", lambda: "it still reads" in h1.violin("migrate frail host2 --force", check=False), 60)
+    finally:
+        h2.sh(f"truncate -s 0 {LARGE}/image")
+    wait_for("both are done with it", lambda: facts.settled(lab.hosts))
 
 
 @fact

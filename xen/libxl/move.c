@@ -27,6 +27,7 @@
 
 #define HEAD_BYTES   24 /* libxl's header, and the record at which it starts its helper */
 #define HEAD_LOOK_MS 50
+#define READS_MS     9000 /* a source waits for 10 s for the answer to its offer */
 
 static void refresh_work(uv_work_t *w)
 {
@@ -193,8 +194,23 @@ static void can_receive_now(struct backend_op *op)
     backend_finish(op, err, "%s", why);
 }
 
+/* Hashing large images takes minutes. The answer is given now, and the operation ends later. */
+static void still_reads(uv_timer_t *t)
+{
+    struct backend_op *op = t->data;
+
+    if (!op->working || !op->callback)
+        return;
+    op->callback = false;
+    op->cb.done(op->arg, VI_EAGAIN, "it still reads the files in its image-dirs; try again soon");
+}
+
 void backend_step_can_receive(struct backend_op *op)
 {
+    uv_timer_init(op->lx->loop, &op->timer);
+    op->timer.data = op;
+    op->timer_open = true;
+    uv_timer_start(&op->timer, still_reads, READS_MS, 0);
     backend_refresh_then(op, can_receive_now);
 }
 
