@@ -297,8 +297,9 @@ def moves(name, n):
         wait_for("both sides are done with it", lambda: facts.settled((h1, h2)))
     assert facts.running((h1, h2), name) == ["host2"], said
     kept(name)
-    for t in table.values():
-        if t["fate"] in ("carried", "told") and {k for k, _ in leaves(left[name])} & set(t["keys"]):
+    for option, t in table.items():
+        has = {k for k, _ in leaves(left[name])} & set(t["keys"])
+        if has and ("shown" not in t or f"\n{option} = " in text):  # rather a guest that sets it than one that has its default
             t["shown"] = name
     return {"memory_mib": g["memory_mib"]}
 
