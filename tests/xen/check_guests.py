@@ -297,7 +297,7 @@ def newer_xen():
     boot(h3)
     joins(h3)
     # This is answered only when it has read its images. Until then it takes no guest.
-    wait_for("it knows its images", lambda: "no file called" in h3.violin("disk create none --copy missing", check=False))
+    wait_for("it knows its images", lambda: "no such image" in h3.violin("disk create none --copy missing", check=False))
     return {"xen": h3.json("status")["hypervisor"]["version"]}
 
 
