@@ -269,7 +269,8 @@ void backend_close(struct hypervisor *h)
     struct backend_op *op, *next;
 
     lx->closing = true;
-    uv_timer_stop(&lx->scan_timer);
+    if (lx->scan_timer.data) /* it isn't set up if Xen wasn't found */
+        uv_timer_stop(&lx->scan_timer);
     for (op = lx->ops; op; op = next) {
         next = op->next;
         call_back(op, VI_ECANCELED, "closing");
