@@ -6,6 +6,7 @@ import os, re, shutil, subprocess, tempfile
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SYSTEMD = "/usr/lib/systemd/systemd"
 GENERATOR = "/usr/lib/systemd/system-generators/systemd-sysv-generator"
+ARROW = "(?:->|→)"  # Debian 12 prints the first, 13 the second
 SERVICES = ["xen.service", "violin-agent.service", "violin.service", "xendomains.service"]
 
 
@@ -48,7 +49,7 @@ class Units:
 
     def unit(self, name):
         """Its part of the output."""
-        return re.search(rf"-> Unit {re.escape(name)}:\n(.*?)(?=^\s*-> Unit |\Z)", self.text, re.S | re.M).group(1)
+        return re.search(rf"{ARROW} Unit {re.escape(name)}:\n(.*?)(?=^\s*{ARROW} Unit |\Z)", self.text, re.S | re.M).group(1)
 
     def after(self, name):
         return re.findall(r"^\s*After: (\S+)", self.unit(name), re.M)
