@@ -97,15 +97,13 @@ def reads_images():
 @fact
 def crashes():
     """it moves and crashes: its memory goes to a file, as `on_crash` says, and it is started again even if that is cut short"""
-    if h1.domid("frail") is not None:
-        h1.violin("migrate frail host2 --force")
+    h1.violin("migrate frail host2 --force")
 
     def cut_short():
         """After the guest's memory `xl dump-core` tries each page up to 4 GiB, which takes an emulated host too long."""
         wait_for("most of its memory is written", lambda: int(h2.sh(f"stat -c %s {DUMP}")) >= 80 << 20)
         h2.sh(f"head -c 4 {DUMP} | grep -q ELF && kill $(pidof xl)")
 
-    h2.sh(f"rm -f {DUMP}")
     said = starts_again(h2, "frail", "echo c >/proc/sysrq-trigger", cut_short)
     assert "frail: crash, so it is started again" in said and "its memory can't be written" in said, said
 

@@ -3,12 +3,13 @@
 
 For each option, `xl create -n` says which keys of libxl's configuration it sets, and OPTIONS (build/tests/options) what the
 program does with them. A few guests have all that is carried and goes together; each moves once, and both hosts' `xl list -l`
-must agree, also after a reboot of the second. The table is printed and written to build/xen/options.json. An option that this file has no example for fails."""
+must agree, also after a reboot of the second. The table is printed and written to build/xen/options.json.
+An option that this file has no example for fails."""
 import json, os, re, subprocess, sys, time
 
 sys.dont_write_bytecode = True
 import facts
-from facts import bridge, fact, guest, wait_for
+from facts import booted, bridge, fact, guest, wait_for
 from images import CMDLINE, SELDOM
 from xenlab import JUMBO, OBSERVE, XenLab
 
@@ -288,7 +289,7 @@ def moves(name, n):
     h1.sh(f"xenstore-write /local/domain/$(xl domid {name})/vm-data/role 'a web server'")
     g = wait_for(f"{name} can migrate", lambda: next((g for g in h1.json("guests") if g["name"] == name and g["movable"]), None), 120)
     if name == "settings":  # until its balloon has given back what it has beyond `memory`, Xen can't copy it
-        wait_for(f"{name} reports", lambda: "report_age_s" in guest(h1, name), 600)
+        booted(h1, name)
     left[name] = config(h1, name)
     for _ in range(3):  # while its BIOS still takes memory, a copy isn't whole
         said = h1.violin(f"migrate {name} host2", check=False, timeout=1200)
