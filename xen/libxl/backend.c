@@ -366,6 +366,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     }
     lx->swept_at = vi_clock_boottime();
     backend_scan(lx, true);
+    backend_destroy_unfinished(lx);
     backend_reboot_leftovers(lx);
     backend_look_through(lx);
     return &lx->base;

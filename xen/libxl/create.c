@@ -122,6 +122,7 @@ static void create_now(struct backend_op *op)
     }
     op->uuid = op->d->uuid;
     op->creating = true;
+    backend_building(op);
     backend_make_then(op, created);
 }
 

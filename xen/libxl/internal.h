@@ -137,6 +137,7 @@ struct backend_op {
     int child_signal;
     int pipe;
     libxl_domain_config config;
+    bool building;  /* restore, create: xenstore has a note of its UUID (unfinished.c) */
     bool restricts; /* its `dm_restrict` is Violin's choice, and not the operator's */
 
     /* create, image: the name; attach: the vdev */
@@ -227,7 +228,7 @@ void backend_queue(struct backend_op *op, backend_step *step); /* the loop soon 
 void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void backend_close_fd(int *fd);
-/* Ends the migration stream that op is sending. False: it sends none. */
+/* Ends the migration stream that op is sending or receiving. False: it has none. */
 bool backend_cut(struct backend_op *op);
 bool backend_busy(const struct backend *lx, uint32_t domid, const struct backend_op *except);
 /* Prepares op->how: when libxl has finished, op->rc has the result and backend_queue(op, then)
@@ -330,6 +331,14 @@ void backend_make_then(struct backend_op *op, backend_step *then);
 void backend_step_create(struct backend_op *op);
 void backend_step_can_create(struct backend_op *op);
 void backend_step_image(struct backend_op *op);
+
+/* ---- unfinished.c: domains that are left half built */
+/* Call it before libxl begins to build op->uuid. */
+void backend_building(struct backend_op *op);
+/* Call it when any operation ends. */
+void backend_building_ended(struct backend_op *op);
+/* Begins to destroy those that no operation builds any more. */
+void backend_destroy_unfinished(struct backend *lx);
 
 /* ---- disk.c: disks that migrate with their guests */
 /* Is it one of this host's disks, and not an old copy? *id tells which one. */

@@ -157,6 +157,7 @@ int backend_receivable(struct backend_op *op, enum backend_purpose purpose, char
     for (unsigned i = 0; i < lx->n_doms; i++)
         if (vi_id_equal(&lx->doms[i].uuid, &d->uuid)) {
             snprintf(why, cap, "a guest with this UUID is here already, as %s", lx->doms[i].name);
+            backend_destroy_unfinished(lx); /* if that failed before */
             return VI_EEXIST;
         }
     for (unsigned i = 0; i < d->n_vifs; i++)
@@ -414,6 +415,7 @@ static void read_stream(struct backend_op *op)
 
     libxl_domain_restore_params_init(&params);
     params.stream_version = 2;
+    backend_building(op);
     rc = libxl_domain_create_restore(lx->ctx, &op->config, &op->domid, op->pipe, -1, &params,
                                      backend_how(op, restore_ended), NULL);
     libxl_domain_restore_params_dispose(&params);

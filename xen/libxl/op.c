@@ -170,6 +170,7 @@ void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     vsnprintf(detail, sizeof detail, fmt, ap);
     va_end(ap);
     op->exclusive = false;
+    backend_building_ended(op);
     call_back(op, err, detail);
     /* backend_close() also ends operations that only wait for their handles to close */
     if (op->child_open && !uv_is_closing((uv_handle_t *)&op->child))
@@ -256,10 +257,15 @@ static void backend_release_if_idle(struct backend *lx)
 }
 
 /* After an abort, libxl would stop waiting for a guest that it has just asked to suspend, and that
- * guest would stand still for good. So a copy that is no longer wanted is ended through its stream:
- * its next write fails. False: the operation isn't a copy. */
+ * guest would stand still for good. And it crashes if a restore is aborted before its helper has
+ * started. So a copy that is no longer wanted is ended through its stream. */
 bool backend_cut(struct backend_op *op)
 {
+    if (op->pipe >= 0) {
+        if (op->child_running)
+            uv_process_kill(&op->child, SIGKILL);
+        return true;
+    }
     return op->fd >= 0 && shutdown(op->fd, SHUT_RDWR) == 0;
 }
 
