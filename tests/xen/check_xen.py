@@ -188,7 +188,7 @@ def xl_baseline():
 @fact
 def moves():
     """a guest that its host can't satisfy moves live; its TCP connection survives"""
-    for h in (h1, h2):
+    for h in (h2, h1):  # the destination first: its restart would end a migration that has begun
         h.configure(evaluation_period=PERIOD, settle_time=0)
         restart(h)
     seq = 0  # all that they remember is from now on, and the guest may leave at once
