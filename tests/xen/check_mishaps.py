@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """check_mishaps.py PROGRAM [FACT…]: what Violin does on real Xen when a guest that it has made or received doesn't boot, crashes,
-hangs, or suspends too late. Facts and figures: build/xen/mishaps.json."""
+hangs, or suspends too late, and when an agent ends while it builds one. Facts and figures: build/xen/mishaps.json."""
 import re, sys
 
 sys.dont_write_bytecode = True
@@ -26,6 +26,23 @@ def starts_again(host, name, line, meanwhile=lambda: None):
     wait_for("another domain of the same name", lambda: host.domid(name) not in (None, old))
     booted(host, name)
     return host.sh(LOG)[seen:]
+
+
+def interrupted(host, signal, work):
+    """The host's agent gets a signal while libxl begins a domain; what it has logged until it has started again."""
+    seen, agent = len(host.sh(LOG)), host.sh("pidof violin-agent").strip()
+    # Only a slow agent lets the signal come so early.
+    host.sh(f"renice -n 19 -p {agent}; (setsid sh -c 'xenstore-watch -n 2 /vm; kill -{signal} {agent}' &) </dev/null >/dev/null 2>&1")
+    wait_for("the trap is set", lambda: host.sh("pidof xenstore-watch"))
+    work()
+    wait_for("the agent has started again", lambda: "the libxl hypervisor answers" in host.sh(LOG)[seen:])
+    facts.know_each_other(lab.hosts)
+    wait_for("both are done with it", lambda: facts.settled(lab.hosts))
+    return host.sh(LOG)[seen:]
+
+
+def domains(host):
+    return sorted(line.split()[0] for line in host.sh("xl list").splitlines()[2:])
 
 
 @fact
@@ -63,6 +80,20 @@ def made_as_a_pc():
 
 
 @fact
+def killed_while_making():
+    """an agent is killed while it makes a new guest: nothing half built stays, but a paused domain of somebody else does"""
+    h2.sh("""xl create -q -p /dev/null 'name="other--incoming"; type="pvh"; kernel="/mnt/images/vmlinux.gz"; memory=96'""")
+    create = "env create new --guests 2 --spread --type hvm --kernel idle --memory 32 --max-memory 32"
+    said = interrupted(h2, "KILL", lambda: h1.violin(create, check=False))
+    assert "was left half built" in said, said
+    wait_for("it can be made", lambda: h1.violin(create))
+    wait_for("each host runs one", lambda: sorted(facts.running(lab.hosts, "new-1") + facts.running(lab.hosts, "new-2")) == ["host1", "host2"])
+    h1.violin("env remove new --force")
+    wait_for("only the other one stays", lambda: domains(h2) == ["other--incoming"])
+    h2.sh("xl destroy other--incoming")
+
+
+@fact
 def suspends_late():
     """a guest suspends itself only after Xen has given up waiting: it goes on at the source, and `violin migrate` says so"""
     h1.xl_create("frail", f'name = "frail"\ntype = "pvh"\nkernel = "/mnt/images/vmlinux.gz"\nramdisk = "/mnt/images/domu.cpio"\n'
@@ -92,6 +123,27 @@ def reads_images():
     finally:
         h2.sh(f"truncate -s 0 {LARGE}/image")
     wait_for("both are done with it", lambda: facts.settled(lab.hosts))
+
+
+def receiving_interrupted(signal):
+    said = interrupted(h2, signal, lambda: h1.violin("migrate frail host2 --force", check=False))
+    wait_for("nothing stays of the copy", lambda: not domains(h2) and not h2.sh("xenstore-list /tool/violin/building").strip(), 60)
+    alive_inside(h1, "frail")
+    return said
+
+
+@fact
+def stopped_while_receiving():
+    """the destination's agent is stopped just when it begins the copy: it ends in order"""
+    said = receiving_interrupted("TERM")
+    assert "died of signal" not in said, said
+
+
+@fact
+def killed_while_receiving():
+    """it is killed then: the next agent destroys the half-built copy"""
+    said = receiving_interrupted("KILL")
+    assert "was left half built" in said, said
 
 
 @fact
