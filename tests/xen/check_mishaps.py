@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """check_mishaps.py PROGRAM [FACT…]: what Violin does on real Xen when a guest that it has made or received doesn't boot, crashes,
-hangs, or suspends too late, and when an agent ends while it builds one. Facts and figures: build/xen/mishaps.json."""
+hangs, or suspends too late, and when an agent ends amid its work on one. Facts and figures: build/xen/mishaps.json."""
 import re, sys
 
 sys.dont_write_bytecode = True
@@ -28,11 +28,12 @@ def starts_again(host, name, line, meanwhile=lambda: None):
     return host.sh(LOG)[seen:]
 
 
-def interrupted(host, signal, work):
-    """The host's agent gets a signal while libxl begins a domain; what it has logged until it has started again."""
+def interrupted(host, signal, work, key="/vm"):
+    """The host's agent gets a signal when this key of xenstore changes, by default as libxl begins a domain; what it has logged
+    until it has started again."""
     seen, agent = len(host.sh(LOG)), host.sh("pidof violin-agent").strip()
     # Only a slow agent lets the signal come so early.
-    host.sh(f"renice -n 19 -p {agent}; (setsid sh -c 'xenstore-watch -n 2 /vm; kill -{signal} {agent}' &) </dev/null >/dev/null 2>&1")
+    host.sh(f"renice -n 19 -p {agent}; (setsid sh -c 'xenstore-watch -n 2 {key}; kill -{signal} {agent}' &) </dev/null >/dev/null 2>&1")
     wait_for("the trap is set", lambda: host.sh("pidof xenstore-watch"))
     work()
     wait_for("the agent has started again", lambda: "the libxl hypervisor answers" in host.sh(LOG)[seen:])
@@ -85,7 +86,7 @@ def killed_while_making():
     h2.sh("""xl create -q -p /dev/null 'name="other--incoming"; type="pvh"; kernel="/mnt/images/vmlinux.gz"; memory=96'""")
     create = "env create new --guests 2 --spread --type hvm --kernel idle --memory 32 --max-memory 32"
     said = interrupted(h2, "KILL", lambda: h1.violin(create, check=False))
-    assert "was left half built" in said, said
+    assert "was left unfinished" in said, said
     wait_for("it can be made", lambda: h1.violin(create))
     wait_for("each host runs one", lambda: sorted(facts.running(lab.hosts, "new-1") + facts.running(lab.hosts, "new-2")) == ["host1", "host2"])
     h1.violin("env remove new --force")
@@ -127,7 +128,7 @@ def reads_images():
 
 def receiving_interrupted(signal):
     said = interrupted(h2, signal, lambda: h1.violin("migrate frail host2 --force", check=False))
-    wait_for("nothing stays of the copy", lambda: not domains(h2) and not h2.sh("xenstore-list /tool/violin/building").strip(), 60)
+    wait_for("nothing stays of the copy", lambda: not domains(h2) and not h2.sh("xenstore-list /tool/violin/unfinished").strip(), 60)
     alive_inside(h1, "frail")
     return said
 
@@ -143,13 +144,41 @@ def stopped_while_receiving():
 def killed_while_receiving():
     """it is killed then: the next agent destroys the half-built copy"""
     said = receiving_interrupted("KILL")
-    assert "was left half built" in said, said
+    assert "was left unfinished" in said, said
+
+
+def cards(host):
+    return f"/libxl/{host.domid('frail')}/device/vif"
+
+
+@fact
+def killed_while_destroying():
+    """it moves, and the source's agent is killed when the old copy has lost its card: the next agent destroys the rest"""
+    said = interrupted(h1, "KILL", lambda: h1.violin("migrate frail host2 --force", check=False), cards(h1))
+    wait_for("nothing stays of the old copy", lambda: not domains(h1), 60)
+    alive_inside(h2, "frail")
+    assert "was left unfinished" in said, said
+
+
+def reboot_interrupted(key):
+    old = h2.domid("frail")
+    said = interrupted(h2, "KILL", lambda: h2.type("frail", "reboot -f"), key)
+    wait_for("another domain of the same name", lambda: h2.domid("frail") not in (None, old))
+    booted(h2, "frail")
+    assert domains(h2) == ["frail"] and bridge(h2, "web") in h2.sh("xl list -l frail")
+    assert "its reboot was interrupted" in said, said
+
+
+@fact
+def killed_while_rebooting():
+    """it reboots, and the agent is killed when the old domain has lost its card, or before the new one runs: it comes back whole"""
+    reboot_interrupted(cards(h2))
+    reboot_interrupted(f"/libxl/{h2.domid('frail') + 1}/violin")
 
 
 @fact
 def crashes():
-    """it moves and crashes: its memory goes to a file, as `on_crash` says, and it is started again even if that is cut short"""
-    h1.violin("migrate frail host2 --force")
+    """it crashes: its memory goes to a file, as `on_crash` says, and it is started again even if that is cut short"""
 
     def cut_short():
         """After the guest's memory `xl dump-core` tries each page up to 4 GiB, which takes an emulated host too long."""

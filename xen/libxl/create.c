@@ -8,8 +8,8 @@
  *
  * A failure in step 1 leaves nothing, and in step 2 libxl removes what it has made. If the mark
  * can't be set, the domain is destroyed, because a guest that nobody reboots is worse than none. If
- * the agent dies in step 2, a paused domain stays. The peer has written down what it asked for, and
- * finds the domain by its UUID. */
+ * the agent dies before step 3, the next one destroys the domain (unfinished.c). The peer has
+ * written down what it asked for, and asks again. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -106,6 +106,8 @@ void backend_make_then(struct backend_op *op, backend_step *then)
         op->ao = false;
         op->rc = rc;
         then(op);
+    } else if (op->noted) {
+        backend_is_building(op);
     }
 }
 
@@ -122,7 +124,7 @@ static void create_now(struct backend_op *op)
     }
     op->uuid = op->d->uuid;
     op->creating = true;
-    backend_building(op);
+    backend_will_build(op);
     backend_make_then(op, created);
 }
 

@@ -180,6 +180,7 @@ void backend_step_destroy(struct backend_op *op)
     if (!backend_guest_state(op, &state, NULL) || !backend_alone(op))
         return;
     backend_memory_forget(op->lx, &op->uuid);
+    backend_will_destroy(op);
     backend_started(op, libxl_domain_destroy(op->lx->ctx, op->domid, backend_how(op, ended)),
                     "destroying");
 }

@@ -121,6 +121,7 @@ struct backend_op {
     int fd;                   /* suspend, restore; -1 if none */
     struct hv_description *d; /* can_receive, restore, describe */
 
+    bool noted; /* xenstore has a note of its work (unfinished.c) */
     libxl_asyncop_how how;
     bool ao; /* libxl is working on it */
     int rc;  /* its result */
@@ -137,7 +138,6 @@ struct backend_op {
     int child_signal;
     int pipe;
     libxl_domain_config config;
-    bool building;  /* restore, create: xenstore has a note of its UUID (unfinished.c) */
     bool restricts; /* its `dm_restrict` is Violin's choice, and not the operator's */
 
     /* create, image: the name; attach: the vdev */
@@ -228,8 +228,8 @@ void backend_queue(struct backend_op *op, backend_step *step); /* the loop soon 
 void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 void backend_close_fd(int *fd);
-/* Ends the migration stream that op is sending or receiving. False: it has none. */
-bool backend_cut(struct backend_op *op);
+/* Ends the migration stream that op is sending or receiving, if it has one. */
+void backend_cut(struct backend_op *op);
 bool backend_busy(const struct backend *lx, uint32_t domid, const struct backend_op *except);
 /* Prepares op->how: when libxl has finished, op->rc has the result and backend_queue(op, then)
  * runs. */
@@ -332,12 +332,15 @@ void backend_step_create(struct backend_op *op);
 void backend_step_can_create(struct backend_op *op);
 void backend_step_image(struct backend_op *op);
 
-/* ---- unfinished.c: domains that are left half built */
-/* Call it before libxl begins to build op->uuid. */
-void backend_building(struct backend_op *op);
+/* ---- unfinished.c: domains that are left half built or half destroyed */
+/* Call them before and after the call with which libxl begins to build op->uuid. */
+void backend_will_build(struct backend_op *op);
+void backend_is_building(struct backend_op *op);
+/* Call it before libxl begins to destroy op->domid for good. */
+void backend_will_destroy(struct backend_op *op);
 /* Call it when any operation ends. */
-void backend_building_ended(struct backend_op *op);
-/* Begins to destroy those that no operation builds any more. */
+void backend_work_ended(struct backend_op *op);
+/* Begins to destroy those that no operation works on any more. */
 void backend_destroy_unfinished(struct backend *lx);
 
 /* ---- disk.c: disks that migrate with their guests */

@@ -469,7 +469,7 @@ void backend_target_touched(struct backend *lx, const char *path)
         vi_log(VI_LOG_INFO, "xen",
                "domain %u: its memory target changed while it was copied, so the copy is given up",
                op->domid);
-        (void)backend_cut(op);
+        backend_cut(op);
     }
 }
 

@@ -21,7 +21,6 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 #include "xen/stream/check.h"
 
@@ -312,7 +311,7 @@ static void restore_failed(struct backend_op *op)
     else if (op->rc)
         backend_finish(op, VI_EIO, "libxl could not restore it (error %d)", op->rc);
     else if (status == 0 && op->child_signal == 0)
-        backend_finish(op, VI_EIO, "its memory target could not be set here");
+        backend_finish(op, VI_EIO, "its memory target or its mark could not be set in xenstore");
     else
         backend_finish(op, VI_EIO, "the stream checker died (status %d, signal %d)", status,
                        op->child_signal);
@@ -348,12 +347,9 @@ static void restore_ended(struct backend_op *op)
             uv_process_kill(&op->child, SIGKILL);
         return;
     }
-    if (op->rc == 0 && op->child_status == 0 && op->child_signal == 0 && take_memory(op) == 0) {
+    if (op->rc == 0 && op->child_status == 0 && op->child_signal == 0 && take_memory(op) == 0 &&
+        backend_mark_set(lx, op->domid, BACKEND_MARK_INCOMING) == 0) {
         backend_dm_started(op);
-        if (backend_mark_set(lx, op->domid, BACKEND_MARK_INCOMING))
-            vi_log(VI_LOG_WARN, "xen",
-                   "domain %u can't be marked as incoming in xenstore; its name still shows it",
-                   op->domid);
         backend_scan(lx, false);
         backend_finish(op, 0, "%s", "");
         return;
@@ -415,10 +411,11 @@ static void read_stream(struct backend_op *op)
 
     libxl_domain_restore_params_init(&params);
     params.stream_version = 2;
-    backend_building(op);
+    backend_will_build(op);
     rc = libxl_domain_create_restore(lx->ctx, &op->config, &op->domid, op->pipe, -1, &params,
                                      backend_how(op, restore_ended), NULL);
     libxl_domain_restore_params_dispose(&params);
+    backend_is_building(op);
     if (rc) {
         op->ao = false;
         op->rc = rc;

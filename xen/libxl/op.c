@@ -60,7 +60,7 @@ void backend_queue(struct backend_op *op, backend_step *step)
 static void abandon(struct backend_op *op)
 {
     if (op->ao)
-        return; /* it was aborted, and libxl will still report its end */
+        return; /* libxl will still report its end */
     if (op->child_running)
         uv_process_kill(&op->child, SIGKILL);
     backend_finish(op, VI_ECANCELED, "closing");
@@ -170,7 +170,7 @@ void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     vsnprintf(detail, sizeof detail, fmt, ap);
     va_end(ap);
     op->exclusive = false;
-    backend_building_ended(op);
+    backend_work_ended(op);
     call_back(op, err, detail);
     /* backend_close() also ends operations that only wait for their handles to close */
     if (op->child_open && !uv_is_closing((uv_handle_t *)&op->child))
@@ -226,7 +226,7 @@ bool backend_spawn(struct backend_op *op, char **args, uv_exit_cb ended)
     return op->child_running;
 }
 
-/* ---- closing: callbacks run at once; libxl's running operations are aborted and waited for */
+/* ---- closing: callbacks run at once; libxl's running operations are waited for */
 
 static void backend_handle_closed(uv_handle_t *h)
 {
@@ -256,17 +256,16 @@ static void backend_release_if_idle(struct backend *lx)
             uv_close(all[i], backend_handle_closed);
 }
 
-/* After an abort, libxl would stop waiting for a guest that it has just asked to suspend, and that
- * guest would stand still for good. And it crashes if a restore is aborted before its helper has
- * started. So a copy that is no longer wanted is ended through its stream. */
-bool backend_cut(struct backend_op *op)
+/* libxl_ao_abort() is never used. With it, a guest that was just asked to suspend, or is being
+ * unpaused, stands still for good; a destroyed guest's hotplug scripts don't run; and libxl crashes
+ * if a restore's helper hasn't started yet. Only copies take long, and they end with their stream.
+ */
+void backend_cut(struct backend_op *op)
 {
-    if (op->pipe >= 0) {
-        if (op->child_running)
-            uv_process_kill(&op->child, SIGKILL);
-        return true;
-    }
-    return op->fd >= 0 && shutdown(op->fd, SHUT_RDWR) == 0;
+    if (op->fd >= 0)
+        (void)shutdown(op->fd, SHUT_RDWR);
+    else if (op->pipe >= 0 && op->child_running)
+        uv_process_kill(&op->child, SIGKILL);
 }
 
 void backend_close(struct hypervisor *h)
@@ -280,12 +279,10 @@ void backend_close(struct hypervisor *h)
     for (op = lx->ops; op; op = next) {
         next = op->next;
         call_back(op, VI_ECANCELED, "closing");
-        if (op->ao) {
-            if (!backend_cut(op))
-                libxl_ao_abort(lx->ctx, &op->how);
-        } else if (!op->working) {
+        if (op->ao)
+            backend_cut(op);
+        else if (!op->working)
             backend_queue(op, op->step);
-        }
     }
     backend_release_if_idle(lx);
 }

@@ -112,6 +112,13 @@ static void on_retry(uv_timer_t *t)
     backend_queue(op, create);
 }
 
+static void unpause(struct backend_op *op)
+{
+    backend_started(op,
+                    libxl_domain_unpause(op->lx->ctx, op->domid, backend_how(op, running_again)),
+                    "unpausing");
+}
+
 static void let_run(struct backend_op *op)
 {
     struct backend *lx = op->lx;
@@ -119,8 +126,7 @@ static void let_run(struct backend_op *op)
     if (backend_mark_set(lx, op->domid, BACKEND_MARK_OWNED))
         vi_log(VI_LOG_WARN, "xen", "domain %u can't be marked as Violin's in xenstore", op->domid);
     backend_dm_started(op);
-    backend_started(op, libxl_domain_unpause(lx->ctx, op->domid, backend_how(op, running_again)),
-                    "unpausing");
+    unpause(op);
 }
 
 static void created(struct backend_op *op)
@@ -226,6 +232,8 @@ static void destroyed(struct backend_op *op)
 
 static void destroy(struct backend_op *op)
 {
+    if (!op->restart)
+        backend_will_destroy(op);
     backend_started(op, libxl_domain_destroy(op->lx->ctx, op->domid, backend_how(op, destroyed)),
                     "destroying");
 }
@@ -361,6 +369,46 @@ static char *read_whole(const char *path)
     return text;
 }
 
+/* The first scan has begun to act on the domain, with a configuration that may lack devices. */
+static void take_over(struct backend_op *op)
+{
+    struct backend_op *o, *next;
+
+    for (o = op->lx->ops; o; o = next) {
+        next = o->next;
+        if (o != op && o->domid == op->domid && o->step == begin)
+            backend_finish(o, 0, "%s", "");
+    }
+    backend_queue(op, begin);
+}
+
+/* A domain with the guest's UUID is there: the old one, or the new one. libxl pauses a domain
+ * before it destroys anything of it. */
+static void go_on_with(struct backend_op *op, const struct backend_dom *dom)
+{
+    bool owned = dom->mark == BACKEND_MARK_OWNED, paused = false, ran = true;
+    libxl_dominfo info;
+
+    op->domid = dom->domid;
+    if (backend_lookup(op->lx, op->domid, &op->uuid, &info) == 0) {
+        paused = info.paused;
+        ran = info.cpu_time != 0;
+        libxl_dominfo_dispose(&info);
+    }
+    if (owned && paused && !ran) {
+        backend_queue(op, unpause);
+    } else if ((paused && (!owned || dom->state == HV_SHUTDOWN)) ||
+               (!owned && backend_asks_soft_reset(op->lx->ctx, dom->domid))) {
+        take_over(op); /* it was only partly destroyed, made or reset */
+    } else {
+        forget(op); /* it is untouched, or runs again already; the scan handles it */
+        backend_finish(op, 0, "%s", "");
+        return;
+    }
+    vi_log(VI_LOG_INFO, "xen", "%s: its reboot was interrupted, and continues now",
+           op->config.c_info.name);
+}
+
 static void go_on(struct backend *lx, const char *path, const struct vi_id *uuid)
 {
     char *text = read_whole(path);
@@ -396,14 +444,8 @@ static void go_on(struct backend *lx, const char *path, const struct vi_id *uuid
         vi_log(VI_LOG_ERROR, "xen",
                "%s isn't a valid configuration, so its guest isn't started again", path);
         backend_finish(op, VI_EIO, "unreadable");
-    } else if (half &&
-               (half->mark == BACKEND_MARK_OWNED ||
-                (half->state != HV_PAUSED && !backend_asks_soft_reset(lx->ctx, half->domid)))) {
-        forget(op); /* it wasn't destroyed yet, or runs again already; the scan handles it */
-        backend_finish(op, 0, "%s", "");
     } else if (half) {
-        op->domid = half->domid; /* it was only partly made or reset */
-        backend_queue(op, begin);
+        go_on_with(op, half);
     } else {
         vi_log(VI_LOG_INFO, "xen", "%s: its reboot was interrupted, and continues now",
                op->config.c_info.name);

@@ -1,10 +1,11 @@
-/* Destroys domains that an earlier agent left half built.
+/* Destroys domains that an earlier agent left half built or half destroyed.
  *
- * libxl builds a domain in many steps, and gives it its network cards last. If the agent ends in
+ * libxl gives a domain its network cards last, and takes them away first. If the agent ends in
  * between, the domain is in no environment, so the peer may not touch it, and its UUID keeps the
  * guest from this host. Its name doesn't tell whose it is: it may have none, and `xl migrate` calls
- * its copies X--incoming, too. So the UUID is noted in xenstore before libxl begins. Like the
- * domain, the note ends with the host's boot. Reboots have a file for this (reboot.c). */
+ * its copies X--incoming, too. So such work is noted in xenstore before libxl begins, under the
+ * UUID: `build`, and `build DOMID` as soon as there is one, or `destroy DOMID`. Like the domain,
+ * the note ends with the host's boot. Reboots have a file for this (reboot.c). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,8 +13,11 @@
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
-#define NOTES     "/tool/violin/building"
+#define NOTES     "/tool/violin/unfinished"
 #define NOTE_PATH (sizeof NOTES + VI_UUID_TEXT)
+#define NOTE_MAX  24
+#define BUILD     "build"
+#define DESTROY   "destroy"
 
 static void note_path(const struct vi_id *uuid, char out[NOTE_PATH])
 {
@@ -21,62 +25,120 @@ static void note_path(const struct vi_id *uuid, char out[NOTE_PATH])
     snprintf(out, NOTE_PATH, NOTES "/%s", vi_uuid_format(uuid, text));
 }
 
-void backend_building(struct backend_op *op)
+static const char *note_text(const char *work, uint32_t domid, char out[NOTE_MAX])
+{
+    snprintf(out, NOTE_MAX, "%s %u", work, domid);
+    return out;
+}
+
+static void note(struct backend_op *op, const char *text)
 {
     char path[NOTE_PATH];
 
     note_path(&op->uuid, path);
-    op->building = xs_write(op->lx->xs, XBT_NULL, path, "", 0);
-    if (!op->building)
+    op->noted = true;
+    if (!xs_write(op->lx->xs, XBT_NULL, path, text, (unsigned)strlen(text)))
         vi_log(VI_LOG_WARN, "xen",
-               "%s can't be written in xenstore; if the agent ends now, `xl destroy` %s", path,
-               op->config.c_info.name);
+               "%s can't be written in xenstore; if the agent ends now, a paused domain may stay",
+               path);
 }
 
-/* A domain that was built whole gets its mark before anybody learns of it. */
-static bool is_unfinished(struct backend *lx, const libxl_dominfo *info)
+static bool has_uuid(const libxl_dominfo *info, const struct vi_id *uuid)
 {
-    return info->paused && !info->dying && info->cpu_time == 0 &&
-           backend_mark_get(lx, info->domid, "") == BACKEND_UNMARKED;
+    return !info->dying &&
+           memcmp(libxl_uuid_bytearray_const(&info->uuid), uuid->b, VI_ID_SIZE) == 0;
+}
+
+void backend_will_build(struct backend_op *op)
+{
+    note(op, BUILD);
+}
+
+void backend_is_building(struct backend_op *op)
+{
+    char text[NOTE_MAX];
+    int n = 0;
+    libxl_dominfo *info = libxl_list_domain(op->lx->ctx, &n);
+
+    for (int i = 0; info && i < n; i++)
+        if (has_uuid(&info[i], &op->uuid))
+            note(op, note_text(BUILD, info[i].domid, text));
+    if (info)
+        libxl_dominfo_list_free(info, n);
+}
+
+void backend_will_destroy(struct backend_op *op)
+{
+    char text[NOTE_MAX];
+    note(op, note_text(DESTROY, op->domid, text));
+}
+
+static bool is_built(struct backend *lx, uint32_t domid)
+{
+    libxl_domain_config c;
+    bool stored;
+
+    libxl_domain_config_init(&c);
+    stored = backend_stored(lx, domid, &c);
+    libxl_domain_config_dispose(&c);
+    return stored;
+}
+
+/* libxl pauses a domain before it destroys anything of it. One that was built gets its mark before
+ * anybody learns of it. Without a domain id in the note, one that is whole is somebody else's. */
+static bool is_unfinished(struct backend *lx, const libxl_dominfo *info, const char *noted)
+{
+    char text[NOTE_MAX];
+
+    if (!info->paused)
+        return false;
+    if (strcmp(noted, note_text(DESTROY, info->domid, text)) == 0)
+        return true;
+    if (info->cpu_time || backend_mark_get(lx, info->domid, "") != BACKEND_UNMARKED)
+        return false;
+    return strcmp(noted, note_text(BUILD, info->domid, text)) == 0 ||
+           (strcmp(noted, BUILD) == 0 && !is_built(lx, info->domid));
 }
 
 /* Gives the unfinished domain with this UUID. If there is none, its note is removed. */
 static bool find(struct backend *lx, const struct vi_id *uuid, uint32_t *domid)
 {
-    char path[NOTE_PATH];
+    char path[NOTE_PATH], *noted;
     bool found = false;
+    unsigned len;
     int n = 0;
     libxl_dominfo *info = libxl_list_domain(lx->ctx, &n);
 
     if (!info)
         return false;
-    for (int i = 0; i < n && !found; i++) {
-        *domid = info[i].domid;
-        found = memcmp(libxl_uuid_bytearray_const(&info[i].uuid), uuid->b, VI_ID_SIZE) == 0 &&
-                is_unfinished(lx, &info[i]);
-    }
-    libxl_dominfo_list_free(info, n);
     note_path(uuid, path);
-    if (!found)
+    noted = xs_read(lx->xs, XBT_NULL, path, &len);
+    for (int i = 0; noted && i < n && !found; i++) {
+        *domid = info[i].domid;
+        found = has_uuid(&info[i], uuid) && is_unfinished(lx, &info[i], noted);
+    }
+    if (noted && !found)
         (void)xs_rm(lx->xs, XBT_NULL, path);
+    free(noted);
+    libxl_dominfo_list_free(info, n);
     return found;
-}
-
-void backend_building_ended(struct backend_op *op)
-{
-    uint32_t domid;
-
-    if (op->building)
-        (void)find(op->lx, &op->uuid, &domid);
-    op->building = false;
 }
 
 static bool is_in_other_hands(const struct backend_op *op)
 {
     for (const struct backend_op *o = op->lx->ops; o; o = o->next)
-        if (o != op && o->building && vi_id_equal(&o->uuid, &op->uuid))
+        if (o != op && o->noted && vi_id_equal(&o->uuid, &op->uuid))
             return true;
     return false;
+}
+
+void backend_work_ended(struct backend_op *op)
+{
+    uint32_t domid;
+
+    if (op->noted && !is_in_other_hands(op))
+        (void)find(op->lx, &op->uuid, &domid);
+    op->noted = false;
 }
 
 static void destroyed(struct backend_op *op)
@@ -97,8 +159,8 @@ static void destroy(struct backend_op *op)
         backend_finish(op, 0, "%s", "");
         return;
     }
-    op->exclusive = op->building = true;
-    vi_log(VI_LOG_INFO, "xen", "domain %u was left half built, and is destroyed", op->domid);
+    op->exclusive = op->noted = true;
+    vi_log(VI_LOG_INFO, "xen", "domain %u was left unfinished, and is destroyed", op->domid);
     backend_started(op, libxl_domain_destroy(lx->ctx, op->domid, backend_how(op, destroyed)),
                     "destroying");
 }
