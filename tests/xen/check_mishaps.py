@@ -11,6 +11,7 @@ from xenlab import JUMBO, OBSERVE, XenLab
 
 lab = h1 = h2 = None
 LOG, DUMP, LARGE = "cat /var/log/violin.log", "/var/lib/xen/dump/frail", "/var/lib/large"
+AGENT_DIR = "/var/lib/violin-agent"
 
 
 def maker(name):
@@ -160,9 +161,11 @@ def killed_while_destroying():
     assert "was left unfinished" in said, said
 
 
-def reboot_interrupted(key):
+@fact
+def killed_while_rebooting():
+    """it reboots, and the agent is killed when the old domain has lost its card: it comes back with it"""
     old = h2.domid("frail")
-    said = interrupted(h2, "KILL", lambda: h2.type("frail", "reboot -f"), key)
+    said = interrupted(h2, "KILL", lambda: h2.type("frail", "reboot -f"), cards(h2))
     wait_for("another domain of the same name", lambda: h2.domid("frail") not in (None, old))
     booted(h2, "frail")
     assert domains(h2) == ["frail"] and bridge(h2, "web") in h2.sh("xl list -l frail")
@@ -170,10 +173,15 @@ def reboot_interrupted(key):
 
 
 @fact
-def killed_while_rebooting():
-    """it reboots, and the agent is killed when the old domain has lost its card, or before the new one runs: it comes back whole"""
-    reboot_interrupted(cards(h2))
-    reboot_interrupted(f"/libxl/{h2.domid('frail') + 1}/violin")
+def killed_before_unpausing():
+    """it reboots, and the agent is killed when the new domain is whole but paused: the next agent lets it run"""
+    new = h2.domid("frail") + 1
+    # No signal is quick enough for that moment. So the domain is paused once more, and the reboot's file is put back.
+    h2.sh(f"""agent=$(pidof violin-agent); renice -n 19 -p $agent; echo 'reboot -f' >$(xenstore-read /local/domain/{new - 1}/console/tty)
+        xenstore-watch -n 2 /libxl/{new}; kill -STOP $agent; file=$(ls {AGENT_DIR}/reboot-*); cp $file kept; xl pause {new}; kill -CONT $agent
+        while [ -e $file ]; do sleep 1; done; cp kept $file; xl list {new} | grep -e --p && kill -KILL $agent""")
+    booted(h2, "frail")
+    assert h2.domid("frail") == new
 
 
 @fact
