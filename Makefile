@@ -59,7 +59,7 @@ help:
 	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
 	@echo 'make check-xen-guests  HVM guests move between real Xen hosts, and guests to the next Debian release (one to two hours)'
-	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes, hangs or suspends too late (20 minutes)'
+	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes or hangs; an agent dies (40 minutes)'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
 	@echo 'make check-upgrade  a domain of the release before, built from this repository, is upgraded host by host and keeps all it has (8 minutes)'
@@ -233,7 +233,7 @@ check-xen-guests: need-xen
 	$(Q)$(MAKE) faults
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout $(if $(TIMES),86400,14400) xen-guests "$(PYTHON) tests/xen/check_guests.py $(BUILD)/faults/violin"
 
-# Two real Xen hosts: a guest doesn't boot, crashes, hangs or suspends too late.
+# Two real Xen hosts: a guest doesn't boot, crashes, hangs or suspends too late; an agent ends amid its work.
 .PHONY: check-xen-mishaps
 check-xen-mishaps: need-xen
 	$(Q)$(MAKE) all
