@@ -156,7 +156,7 @@ int backend_receivable(struct backend_op *op, enum backend_purpose purpose, char
     for (unsigned i = 0; i < lx->n_doms; i++)
         if (vi_id_equal(&lx->doms[i].uuid, &d->uuid)) {
             snprintf(why, cap, "a guest with this UUID is here already, as %s", lx->doms[i].name);
-            backend_destroy_unfinished(lx); /* if that failed before */
+            backend_destroy_unfinished(lx); /* it may be one that an earlier try left */
             return VI_EEXIST;
         }
     for (unsigned i = 0; i < d->n_vifs; i++)
@@ -311,7 +311,7 @@ static void restore_failed(struct backend_op *op)
     else if (op->rc)
         backend_finish(op, VI_EIO, "libxl could not restore it (error %d)", op->rc);
     else if (status == 0 && op->child_signal == 0)
-        backend_finish(op, VI_EIO, "its memory target or its mark could not be set in xenstore");
+        backend_finish(op, VI_EIO, "it was copied, but xenstore here could not be written");
     else
         backend_finish(op, VI_EIO, "the stream checker died (status %d, signal %d)", status,
                        op->child_signal);

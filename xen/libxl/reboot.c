@@ -369,7 +369,8 @@ static char *read_whole(const char *path)
     return text;
 }
 
-/* The first scan has begun to act on the domain, with a configuration that may lack devices. */
+/* Continues the reboot from its file. Ends the one that the first scan has queued, whose
+ * configuration lacks the devices that were destroyed already. */
 static void take_over(struct backend_op *op)
 {
     struct backend_op *o, *next;
