@@ -187,6 +187,8 @@ def killed_before_unpausing():
 @fact
 def crashes():
     """it crashes: its memory goes to a file, as `on_crash` says, and it is started again even if that is cut short"""
+    if h1.domid("frail") is not None:  # the facts before this one were left out
+        h1.violin("migrate frail host2 --force")
 
     def cut_short():
         """After the guest's memory `xl dump-core` tries each page up to 4 GiB, which takes an emulated host too long."""
