@@ -14,7 +14,8 @@
 #define PATH_ROUNDING 8U /* sizes between two probes (overlay/datapath/pmtu.h) */
 
 const struct doctor_module doctor_modules[DOCTOR_MODULES] = {
-    {"nf_tables", false}, {"loop", true}, {"dm-mod", true}, {"dm-mirror", true}, {"nbd", true}};
+    {"nf_tables", false}, {"loop", true},     {"dm-mod", true},
+    {"dm-mirror", true},  {"dm-delay", true}, {"nbd", true}};
 
 /* ---- writing a finding ---- */
 

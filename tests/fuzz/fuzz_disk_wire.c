@@ -1,4 +1,4 @@
-/* A request of another host's nbd, the kernel's word on a mirror, a disk's record. */
+/* A request of another host's nbd, the kernel's word on a mirror or a table, a disk's record. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -15,20 +15,24 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct disk_request q;
     char text[256] = "";
     uint64_t handle;
+    unsigned major_is, minor_is;
     if (size >= DISK_REPLY_SIZE)
         (void)disk_reply_decode(data, &handle);
     if (size >= DISK_REQUEST_SIZE && !disk_request_decode(&q, data, disk) && q.length &&
+        q.command != DISK_SECTOR_SIZE &&
         (q.offset >= disk || q.length > DISK_IO_MAX || q.offset + q.length > disk))
         abort();
     memcpy(text, data, size < sizeof text - 1 ? size : sizeof text - 1);
-    if (!disk_mirror_status_parse(&s, text) && (s.in_sync > s.regions || (s.whole && s.broken)))
+    if (!disk_mirror_status_parse(&s, text) && s.own_write_failed && !s.own_failed)
         abort();
+    (void)disk_table_below("mirror", text, &major_is, &minor_is);
+    (void)disk_table_below("delay", text, &major_is, &minor_is);
     struct disk_record r, again;
     if (!disk_record_decode(&r, (const char *)data, size)) {
         char record[DISK_RECORD_MAX];
         int n = disk_record_encode(&r, record, sizeof record);
         if (n < 0 || disk_record_decode(&again, record, (size_t)n) ||
-            !vi_id_equal(&r.id, &again.id))
+            !vi_id_equal(&r.id, &again.id) || r.sector_size != again.sector_size)
             abort();
     }
     return 0;

@@ -12,7 +12,7 @@ SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "xen/
           "xen/stream/check_main"]
 PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/backlog",
         "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "xen/simulated/model", "xen/disks/record",
-        "xen/disks/wire", "xen/libxl/guest_memory", "xen/libxl/kept_disks"]
+        "xen/disks/wire", "xen/disks/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks"]
 
 # Only the owner steps a core; everybody may ask it.
 STEPS = {"gossip_step": ("peer/net/", "peer/federation/"), "mesh_step": ("peer/net/", "peer/setup/"),

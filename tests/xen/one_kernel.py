@@ -4,7 +4,7 @@ import os, shutil, subprocess
 from images import Images
 from xenlab import die_with_parent
 
-MODULES = ["loop", "dm-mod", "dm-mirror", "nbd"]
+MODULES = ["loop", "dm-mod", "dm-mirror", "dm-delay", "nbd"]
 BEGIN = """#!/bin/busybox sh
 export PATH=/bin
 mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev; mount -t tmpfs -o size=600m tmpfs /tmp

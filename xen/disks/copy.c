@@ -1,400 +1,289 @@
 /* The source's side of a disk's copy. See disk.h.
  *
- * 1. An nbd device is opened on the stream. 2. The disk's table becomes a mirror whose regions all
- * count as in sync, so that new writes go to both hosts. 3. The other side's hashes are compared
- * with the disk here. 4. A new mirror gets a log that marks the regions that differ, and the kernel
- * copies these. 5. When the guest is suspended, pending writes are completed on both sides and
- * flushed. Then the table is `linear` again, and the nbd device is closed.
+ * 1. The guest's writes are routed through a mirror, whose second leg leads to the relay. From then
+ *    on each of them is sent to the other host.
+ * 2. The copier finds what that host lacks, and sends it.
+ * 3. The guest's device is suspended, and the other host answers for all that was sent. Then it is
+ *    told that its copy is complete, or the device holds.
  *
- * A write during step 3 may change a region after the other side has hashed it. The region then
- * seems to differ, and is copied once more. If a region here equals the other side's hash, it is
- * equal on both sides, because both have had the same writes since.
- *
- * After a failure the stream is cut, so that requests that wait in the second leg fail. Then the
- * table is `linear` again, and the nbd device is closed. */
-#include <errno.h>
-#include <fcntl.h>
-#include <sodium.h>
+ * Whatever fails makes the sender fail, which keeps the first reason. The guard then takes the
+ * mirror out of the guest's way. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <sys/sysmacros.h>
-#include <time.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
-#include "xen/disks/internal.h"
+#include "xen/disks/copier.h"
+#include "xen/disks/guard.h"
+#include "xen/disks/hold.h"
 
-#define REGION_BYTES (DISK_REGION * 512)
-/* Bytes per read. Reads are large, because a busy disk does only a few of them per second. */
-#define READ_BYTES     (32 * REGION_BYTES)
-#define WHOLE_REGION   1024 /* sectors in a region when the whole disk is copied */
-#define HASHES_AT_ONCE 256
+/* The relay's window: 256 KiB of bits, and a barrier for each GiB that is copied. */
+#define WINDOW_SECTORS ((1 << 30) / DISK_SECTOR)
+#define WHY            160
+
+enum { KERNEL_END, RELAY_END };
 
 struct disk_copy {
-    char name[DISK_NAME], below[DISK_PATH];
-    uint64_t sectors, differed;
+    struct disk_source from;
+    struct routes routes;
+    struct copier *copier;
+    struct sender *sender;
+    /* The way of a real guest's writes until the copy ends or holds. */
+    bool routed; /* the guest's device may have another table than `linear` */
+    int pair[2];
     struct nbd *nbd;
-    bool holds;
-    bool frozen; /* it is suspended, because its first leg has failed */
-    /* The loop device of the mirror's log, which exists as long as this is open. -1: none. */
-    int log_fd;
-    char log[DISK_PATH];
+    struct relay *relay;
+    struct guard *guard;
+    struct hold *hold;
 };
 
-/* ---- hashes */
-
-/* Reads past the cache, since the device below has a cache of its own. */
-static int open_direct(const char *path)
+struct disk_copy *disk_copy_new(const struct disk_source *from)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_DIRECT);
-    return fd >= 0 ? fd : open(path, O_RDONLY | O_CLOEXEC);
+    struct disk_copy *c = malloc(sizeof *c);
+    if (!c)
+        return NULL;
+    *c = (struct disk_copy){
+        .from = *from,
+        .routes = {.name = from->device, .below = from->below, .sectors = from->sectors},
+        .pair = {-1, -1}};
+    c->copier = copier_new(&c->from);
+    if (c->copier)
+        return c;
+    free(c);
+    return NULL;
 }
 
-/* Calls `take` with the hash of each region. The last region may be short. */
-static bool hash_each(const uint8_t *data, size_t len, bool (*take)(void *arg, const uint8_t *hash),
-                      void *arg)
+void disk_copy_free(struct disk_copy *c)
 {
-    uint8_t hash[DISK_HASH];
-    for (size_t at = 0; at < len; at += REGION_BYTES)
-        if (crypto_generichash(hash, DISK_HASH, data + at,
-                               len - at < REGION_BYTES ? len - at : REGION_BYTES, NULL, 0) ||
-            !take(arg, hash))
-            return false;
-    return true;
+    if (c)
+        copier_free(c->copier);
+    free(c);
 }
 
-static int each_hash(const char *path, uint64_t sectors,
-                     bool (*take)(void *arg, const uint8_t *hash), void *arg)
+void disk_copy_wrote(struct disk_copy *c, uint64_t at, size_t len)
 {
-    uint64_t size = sectors * 512;
-    int disk = open_direct(path), err = 0;
-    void *buffer = NULL;
-    if (disk < 0 || posix_memalign(&buffer, 4096, READ_BYTES)) {
-        if (disk >= 0)
-            close(disk);
-        return disk < 0 ? VI_ENOTFOUND : VI_ENOMEM;
+    copier_wrote(c->copier, at, len);
+}
+
+bool disk_copy_answered(struct disk_copy *c)
+{
+    return copier_answered(c->copier);
+}
+
+/* ---- the way of the guest's writes */
+
+/* Returns 0 if every write so far has reached both this host's disk and the relay. Otherwise the
+ * sender has failed. */
+static int check_mirror(struct disk_copy *c, struct route_state *s)
+{
+    char why[WHY];
+    if (!route_state(c->routes.name, ROUTE_COPY, s, why, sizeof why)) {
+        if (s->mirrors && !s->legs.own_failed && !s->legs.other_failed)
+            return sender_error(c->sender, NULL, 0);
+        snprintf(why, sizeof why, "%s",
+                 s->legs.own_failed ? "this host's storage has failed one of the guest's writes"
+                                    : "the guest's writes can't be passed on any more");
     }
-    for (uint64_t at = 0; at < size && !err; at += READ_BYTES) {
-        size_t len = size - at < READ_BYTES ? (size_t)(size - at) : READ_BYTES;
-        if (!disk_read_all_at(disk, buffer, len, at) || !hash_each(buffer, len, take, arg))
-            err = VI_EIO;
-    }
-    free(buffer);
-    close(disk);
-    return err;
+    sender_fail(c->sender, why);
+    return VI_EIO;
 }
 
-struct telling {
-    int fd;
-    size_t n;
-    uint8_t hashes[HASHES_AT_ONCE][DISK_HASH];
-};
-
-static bool tell(void *arg, const uint8_t *hash)
+/* The mirror holds back a write that has failed on this host's disk, and all later ones to its
+ * region. They are tried again, so that each gets the disk's own answer. That isn't safe for a
+ * write with FUA, whose error may be that of earlier writes, and is reported only once. */
+static void look(void *arg, bool stream_ended)
 {
-    struct telling *t = arg;
-    memcpy(t->hashes[t->n++], hash, DISK_HASH);
-    if (t->n < HASHES_AT_ONCE)
-        return true;
-    t->n = 0;
-    return disk_write_all(t->fd, t->hashes, sizeof t->hashes);
+    struct disk_copy *c = arg;
+    struct route_state s;
+    char why[WHY];
+    if ((!check_mirror(c, &s) && !stream_ended) || !s.mirrors)
+        return;
+
+    sender_fail(c->sender, DISK_LOST_TEXT);
+    if (route_bypass(&c->routes, ROUTE_COPY, !s.legs.other_failed && relay_saw_fua(c->relay), why,
+                     sizeof why))
+        vi_log(VI_LOG_ERROR, "disk", "%s: its mirror can't be ended: %s", c->routes.name, why);
 }
 
-int disk_tell_hashes(int fd, const char *path, char *why, size_t cap)
+/* Suspending waits for the requests that the device has begun. */
+static int barrier(void *arg, char *why, size_t cap)
 {
-    struct telling t = {.fd = fd};
-    uint64_t sectors = 0;
-    int err = disk_sectors(path, &sectors);
-    if (!err)
-        err = each_hash(path, sectors, tell, &t);
-    if (!err && !disk_write_all(fd, t.hashes, t.n * DISK_HASH))
-        err = VI_EIO;
-    if (err)
-        snprintf(why, cap, "%s: its contents can't be read or compared", path);
-    return err;
+    const struct disk_copy *c = arg;
+    int err = dm_suspend(c->routes.name, true, why, cap);
+    return err ? err : dm_resume(c->routes.name, why, cap);
 }
 
-struct comparing {
-    int fd;
-    uint64_t region, differed;
-    uint8_t *bits;
-    int (*flush)(void *arg);
-    void *arg;
-    const struct disk_compared *told;
-    time_t flushed, said;
-};
-
-static time_t seconds(void)
+static int route_writes(struct disk_copy *c, char *why, size_t cap)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return t.tv_sec;
-}
+    struct relay_config cfg = {.sender = c->sender,
+                               .sectors = c->from.sectors,
+                               .window = WINDOW_SECTORS,
+                               .barrier = barrier,
+                               .arg = c};
+    int err;
+    snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, c->pair))
+        return VI_ENOMEM;
+    cfg.fd = c->pair[RELAY_END];
+    if (!(c->relay = relay_start(&cfg)))
+        return VI_ENOMEM;
 
-static bool compare(void *arg, const uint8_t *hash)
-{
-    struct comparing *c = arg;
-    uint8_t theirs[DISK_HASH];
-    if (!disk_read_all(c->fd, theirs, sizeof theirs))
-        return false;
-    if (memcmp(hash, theirs, sizeof theirs) == 0)
-        c->bits[c->region / 8] |= (uint8_t)(1U << (c->region % 8));
-    else
-        c->differed++;
-    c->region++;
-    if (c->told && seconds() != c->said) {
-        c->said = seconds();
-        c->told->told(c->told->arg, c->region, c->differed);
-    }
-    if (seconds() - c->flushed >= DISK_QUIET_S) {
-        c->flushed = seconds();
-        return c->flush(c->arg) == 0;
-    }
-    return true;
-}
-
-int disk_compare(const char *path, uint64_t sectors, int hashes, uint8_t *bits, uint64_t *differed,
-                 int (*flush)(void *arg), void *arg, const struct disk_compared *told)
-{
-    struct comparing k = {
-        .fd = hashes, .bits = bits, .flush = flush, .arg = arg, .told = told, .flushed = seconds()};
-    int err = each_hash(path, sectors, compare, &k);
-    *differed = k.differed;
-    return err;
-}
-
-static int flush_copy(void *arg)
-{
-    return disk_copy_flush(arg);
-}
-
-/* ---- tables */
-
-/* The kernel refuses a region that is larger than the disk. */
-static int whole_region(const struct disk_copy *c)
-{
-    return c->sectors < WHOLE_REGION ? DISK_REGION : WHOLE_REGION;
-}
-
-static int mirror(struct disk_copy *c, const char *log, char *why, size_t cap)
-{
-    char params[256];
-    dev_t here, there;
-    int err = dm_number(c->below, &here, why, cap);
-    if (!err)
-        err = dm_number(nbd_path(c->nbd), &there, why, cap);
+    err = nbd_open(&c->nbd, c->pair[KERNEL_END], c->from.sectors,
+                   c->from.standby ? NBD_FOR_STANDBY : NBD_FOR_MIGRATION, why, cap);
     if (err)
         return err;
-    snprintf(params, sizeof params, "%s 2 %u:%u 0 %u:%u 0 %s", log, major(here), minor(here),
-             major(there), minor(there), c->holds ? "1 handle_errors" : "2 handle_errors keep_log");
-    return dm_table(c->name, "mirror", c->sectors, params, true, why, cap);
-}
-
-static int write_log(struct disk_copy *c, const char *folder, const uint8_t *bits, char *why,
-                     size_t cap)
-{
-    uint64_t regions = disk_regions(c->sectors);
-    size_t size = disk_log_size(regions);
-    uint8_t *log = malloc(size);
-    char file[DISK_PATH + 32];
-    int fd, err = log ? 0 : VI_ENOMEM;
-    snprintf(file, sizeof file, "%s/violin-disk-log.XXXXXX", folder);
-    fd = mkostemp(file, O_CLOEXEC);
-    if (!err && fd < 0)
-        err = VI_EIO;
-    if (!err) {
-        disk_log_encode(log, regions, bits);
-        err = disk_write_all(fd, log, size) ? 0 : VI_EIO;
-    }
-    if (err)
-        snprintf(why, cap, "can't write the mirror's log to %s: is there room?", folder);
-    free(log);
-    if (!err)
-        err = loop_temporary(file, c->log, &c->log_fd, why, cap);
-    if (fd >= 0) {
-        close(fd);
-        unlink(file); /* the loop device keeps the file */
+    c->routed = true;
+    err = routes_copy(&c->routes, nbd_path(c->nbd), why, cap);
+    if (!err && !(c->guard = guard_start(c->from.fd, look, c))) {
+        snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+        err = VI_ENOMEM;
     }
     return err;
 }
 
-/* Suspends the device and checks that both legs still work. Only the present table knows of a lost
- * leg, and a new one would not. So no write may come between this check and the new table. */
-static int still_both(struct disk_copy *c, struct disk_mirror_status *s, char *why, size_t cap)
+static void stop_guard(struct disk_copy *c)
 {
-    int err = dm_suspend(c->name, true, why, cap);
-    if (!err && disk_copy_status(c, s)) {
-        snprintf(why, cap, "the other host's copy was lost");
-        err = VI_EIO;
-    }
-    return err;
+    guard_stop(c->guard);
+    c->guard = NULL;
 }
 
-/* Finds and marks the regions that differ, while both sides get all writes. An error may leave the
- * device suspended; disk_copy_end() puts that right. */
-static int only_differences(struct disk_copy *c, int hashes, const char *log_folder,
-                            const struct disk_compared *told, char *why, size_t cap)
+/* No write may come this way any more. */
+static void stop_sending(struct disk_copy *c)
 {
-    uint64_t regions = disk_regions(c->sectors);
-    uint8_t *bits = calloc(1, (size_t)(regions + 7) / 8);
-    struct disk_mirror_status s;
-    char log[192];
-    dev_t n;
-    int err =
-        bits ? disk_compare(c->below, c->sectors, hashes, bits, &c->differed, flush_copy, c, told)
-             : VI_ENOMEM;
-    if (err)
-        snprintf(why, cap, "the other host's copy can't be compared with this one");
-    if (!err)
-        err = write_log(c, log_folder, bits, why, cap);
-    free(bits);
-    if (!err)
-        err = dm_number(c->log, &n, why, cap);
-    if (err)
-        return err;
-    snprintf(log, sizeof log, "disk 2 %u:%u %d", major(n), minor(n), DISK_REGION);
-    err = still_both(c, &s, why, cap);
-    return err ? err : mirror(c, log, why, cap);
+    nbd_close(c->nbd);
+    relay_free(c->relay);
+    sender_free(c->sender);
+    c->nbd = NULL;
+    c->relay = NULL;
+    c->sender = NULL;
+    for (int i = KERNEL_END; i <= RELAY_END; i++) {
+        if (c->pair[i] >= 0)
+            close(c->pair[i]);
+        c->pair[i] = -1;
+    }
 }
 
 /* ---- disk.h */
 
-static void release(struct disk_copy *c)
+static int ask(struct disk_copy *c, struct disk_request q, char *why, size_t cap)
 {
-    if (c->nbd)
-        nbd_close(c->nbd);
-    if (c->log_fd >= 0)
-        close(c->log_fd);
-    free(c);
-}
-
-int disk_copy_begin(struct disk_copy **out, const char *name, const char *below, uint64_t sectors,
-                    int fd, int hashes, bool standby, const char *log_folder,
-                    const struct disk_compared *told, char *why, size_t cap)
-{
-    struct disk_copy *c = calloc(1, sizeof *c);
-    char log[64];
-    int err;
-    if (!c || sodium_init() < 0 || strlen(name) >= sizeof c->name ||
-        strlen(below) >= sizeof c->below || strlen(log_folder) >= DISK_PATH) {
-        free(c);
-        snprintf(why, cap, "out of memory, or a name that is too long");
-        return VI_ENOMEM;
-    }
-    c->log_fd = -1;
-    strcpy(c->name, name);
-    strcpy(c->below, below);
-    c->sectors = sectors;
-    err = nbd_open(&c->nbd, fd, sectors, standby, why, cap);
-    if (!err) {
-        snprintf(log, sizeof log, hashes < 0 ? "core 1 %d" : "core 2 %d nosync", whole_region(c));
-        c->differed = disk_regions(sectors);
-        err = mirror(c, log, why, cap);
-    }
-    if (!err && hashes >= 0)
-        err = only_differences(c, hashes, log_folder, told, why, cap);
-    if (err) {
-        disk_copy_end(c);
-        return err;
-    }
-    *out = c;
-    return 0;
-}
-
-int disk_copy_status(struct disk_copy *c, struct disk_mirror_status *s)
-{
-    char text[256], why[128];
-    int err = dm_status(c->name, false, text, sizeof text, why, sizeof why);
-    if (!err)
-        err = disk_mirror_status_parse(s, text);
-    if (!err && s->own_lost && !c->frozen)
-        vi_log(VI_LOG_ERROR, "disk",
-               "%s: %s failed while it was mirrored; only the other host may have what the guest "
-               "wrote "
-               "since",
-               c->name, c->below);
-    if (!err && s->own_lost && c->holds) {
-        /* If the second leg were lost as well, the guest would get errors. */
-        c->frozen = c->frozen || !dm_suspend(c->name, false, why, sizeof why);
+    if (!sender_ask(c->sender, q))
         return 0;
+    sender_fail(c->sender, "the copy has ended already");
+    return sender_error(c->sender, why, cap);
+}
+
+/* Partition tables count in the sectors that the guest sees. */
+static int tell_sector_size(struct disk_copy *c, char *why, size_t cap)
+{
+    unsigned size = disk_sector_size(c->from.below);
+    if (size == DISK_SECTOR)
+        return 0;
+    if (!disk_sector_size_ok(size, c->from.sectors)) {
+        snprintf(why, cap, "its sectors have %u bytes, and %d is the limit", size, DISK_SECTOR_MAX);
+        return VI_EUNSUPPORTED;
     }
-    return err ? err : s->broken ? VI_EIO : 0;
-}
-
-int disk_copy_flush(struct disk_copy *c)
-{
-    char why[128];
-    return nbd_flush(c->nbd, why, sizeof why);
-}
-
-int disk_copy_ping(struct disk_copy *c)
-{
-    return nbd_ping(c->nbd);
-}
-
-uint64_t disk_copy_differed(const struct disk_copy *c)
-{
-    return c->differed;
-}
-
-/* Suspends the device, and checks that both legs have every write. */
-static int suspend_whole(struct disk_copy *c, char *why, size_t cap)
-{
-    struct disk_mirror_status s;
-    int err = still_both(c, &s, why, cap);
-    if (err || s.whole)
-        return err;
-    snprintf(why, cap, "the other host's copy isn't complete yet");
+    if (!ask(c, (struct disk_request){.command = DISK_SECTOR_SIZE, .length = size}, why, cap))
+        return 0;
+    snprintf(why, cap, "the other host didn't accept sectors of %u bytes; is its Violin older?",
+             size);
     return VI_EIO;
 }
 
-/* Without keep_log the kernel holds a write or a flush that fails on one leg. The device is
- * suspended from the check until the new table is there, so no write passes in between. */
-int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
+int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 {
-    char log[64];
+    int err = copier_open(c->copier, why, cap);
+    if (!err && !(c->sender = sender_start(c->from.fd, DISK_PATIENCE_S(c->from.standby)))) {
+        snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+        err = VI_ENOMEM;
+    }
+    if (!err)
+        err = tell_sector_size(c, why, cap);
+    if (!err && c->from.device)
+        err = route_writes(c, why, cap);
+    return err ? err : copier_begin(c->copier, c->sender, c->relay, hashes, why, cap);
+}
+
+int disk_copy_step(struct disk_copy *c, enum disk_copy_state *state, char *why, size_t cap)
+{
+    if (!c->hold)
+        return copier_step(c->copier, state, why, cap);
+    *state = DISK_COPY_WHOLE;
+    return hold_check(c->hold, why, cap);
+}
+
+/* Queues all that the other host still lacks. The guest's device stays suspended. */
+static int send_rest(struct disk_copy *c, char *why, size_t cap)
+{
+    enum disk_copy_state state;
+    struct route_state s;
     int err;
-    if (c->holds) /* a suspend that flushes would fail the writes that are held */
-        return nbd_flush(c->nbd, why, cap);
-    err = suspend_whole(c, why, cap);
+    do
+        err = copier_step(c->copier, &state, why, cap);
+    while (!err && state != DISK_COPY_WHOLE);
+    if (err || !c->from.device)
+        return err;
+
+    err = dm_suspend(c->routes.name, true, why, cap);
     if (err)
         return err;
-    snprintf(log, sizeof log, "core 2 %d nosync", whole_region(c));
-    c->holds = true;
-    err = mirror(c, log, why, cap);
-    c->holds = !err;
-    if (c->log_fd >= 0)
-        close(c->log_fd);
-    c->log_fd = -1;
-    return err ? err : nbd_flush(c->nbd, why, cap);
+    stop_guard(c);
+    return check_mirror(c, &s) ? sender_error(c->sender, why, cap) : 0;
+}
+
+int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
+{
+    const struct disk_request flush = {.command = DISK_FLUSH},
+                              whole = {.command = DISK_FLUSH, .flags = DISK_FLAG_WHOLE};
+    char ignored[WHY];
+    int err;
+    if (c->hold)
+        return hold_flush(c->hold, why, cap);
+
+    /* The first flush may take long, and the guest needn't wait for it. */
+    err = ask(c, flush, why, cap);
+    if (!err)
+        err = send_rest(c, why, cap);
+    if (!err)
+        err = ask(c, whole, why, cap);
+    if (err || !c->from.device)
+        return err;
+
+    if (sender_retire(c->sender))
+        return sender_error(c->sender, why, cap);
+    stop_sending(c);
+    err = hold_begin(&c->hold, &c->routes, c->from.file, c->from.fd, why, cap);
+    if (err)
+        return err;
+    c->routed = false;
+    (void)route_remove(c->routes.name, ROUTE_COPY, ignored, sizeof ignored);
+    return 0;
 }
 
 int disk_copy_finish(struct disk_copy *c, char *why, size_t cap)
 {
-    int err = suspend_whole(c, why, cap), again;
+    int err = send_rest(c, why, cap);
     if (!err)
-        err = nbd_flush(c->nbd, why, cap);
-    if (!err)
-        err = disk_linear(c->name, c->below, c->sectors, false, why, cap);
-    if (err) {
-        char ignored[128];
-        again = dm_resume(c->name, ignored, sizeof ignored);
-        return again ? again : err;
-    }
-    release(c);
-    return 0;
+        err = ask(c, (struct disk_request){.command = DISK_FLUSH}, why, cap);
+    return err ? err : ask(c, (struct disk_request){.command = DISK_DISCONNECT}, why, cap);
 }
 
 void disk_copy_end(struct disk_copy *c)
 {
-    char why[128];
-    if (!c)
-        return;
-    if (c->nbd)
-        nbd_cut(c->nbd); /* otherwise the kernel would wait for the second leg's requests */
-    if (!c->holds)
-        (void)disk_linear(c->name, c->below, c->sectors, true, why, sizeof why);
-    release(c);
+    char why[WHY];
+    if (c->hold)
+        hold_end(c->hold);
+    c->hold = NULL;
+
+    if (c->sender)
+        sender_fail(c->sender, "the copy has ended");
+    stop_guard(c);
+    if (c->routed && c->relay)
+        look(c, true);
+    if (c->routed && disk_settle(c->routes.name, c->routes.sectors, why, sizeof why))
+        vi_log(VI_LOG_ERROR, "disk", "%s: its mirror can't be ended: %s", c->routes.name, why);
+    c->routed = false;
+    stop_sending(c);
 }

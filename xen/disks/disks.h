@@ -55,6 +55,9 @@ typedef void disks_list_done(void *arg, int err, const char *detail, const struc
  * that differ. */
 typedef void disks_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy);
 
+/* Called once before `done` of salvage(), if anything is lost. */
+typedef void disks_lost(void *arg, const struct disk_damage *damage);
+
 struct disks;
 
 struct disks_ops {
@@ -88,11 +91,15 @@ struct disks_ops {
      * means that both copies are equal; the mirror then stays until finish or unmirror. After an
      * error there is no mirror, and the guest's own copy is complete. While the mirror exists
      * something passes over fd at least every 20 s. progress may be NULL, and isn't called after
-     * done. */
+     * done. VI_EIO also if this host's disk is damaged (struct disk_damage). */
     int (*mirror)(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                   int hashes, disks_progress *progress, hv_done *done, void *arg);
+    /* As mirror(), but the other copy gets zeros for what can't be read here. `lost` isn't NULL. */
+    int (*salvage)(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
+                   int hashes, disks_progress *progress, disks_lost *lost, hv_done *done,
+                   void *arg);
     /* Ends the mirror of a suspended guest: pending writes reach both copies, and the other end of
-     * fd is told that the copy is complete. VI_EIO: the mirror isn't complete, or this handover has
+     * fd is told that the copy is complete. VI_EIO: the mirror has failed, or this handover has
      * none. */
     int (*finish)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                   hv_done *done, void *arg);

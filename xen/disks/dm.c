@@ -1,10 +1,8 @@
-/* Drives the kernel's device mapper and loop devices through their ioctls, without dmsetup and
+/* Drives the kernel's device mapper through its ioctls, without dmsetup and
  * without waiting for udev. See disk.h. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/dm-ioctl.h>
-#include <linux/fs.h>
-#include <linux/loop.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -14,14 +12,15 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
-#include "peer/base/log.h"
 #include "xen/disks/internal.h"
 
 #define MAPPER         "/dev/mapper/"
 #define CONTROL        MAPPER "control"
-#define LOOP_TRIES     16
 #define CLOSE_TRIES    10
 #define CLOSE_PAUSE_MS 50
+/* The kernel passes this on to udev as DM_COOKIE. Its upper half has flags of libdevmapper.h:
+ * DM_UDEV_DISABLE_{SUBSYSTEM,DISK,OTHER}_RULES_FLAG and DM_UDEV_PRIMARY_SOURCE_FLAG. */
+#define UDEV_KEEPS_OFF ((0x02U | 0x04U | 0x08U | 0x40U) << 16)
 
 struct request {
     struct dm_ioctl head;
@@ -52,6 +51,8 @@ static bool begin(struct request *r, const char *name)
     if (!name[0] || strlen(name) >= DISK_NAME || strchr(name, '/'))
         return false;
     strcpy(r->head.name, name);
+    if (strchr(name, DM_INNER))
+        r->head.event_nr = UDEV_KEEPS_OFF;
     return true;
 }
 
@@ -62,6 +63,53 @@ static int plain(unsigned long command, const char *name, uint32_t flags, char *
         return VI_EINVAL;
     r.head.flags = flags;
     return control(command, &r, why, cap);
+}
+
+int dm_info(const char *name, struct dm_info *info, char *why, size_t cap)
+{
+    struct request r;
+    int err = begin(&r, name) ? control(DM_DEV_STATUS, &r, why, cap) : VI_EINVAL;
+    *info = (struct dm_info){0};
+    if (!err)
+        *info = (struct dm_info){.number = r.head.dev,
+                                 .users = r.head.open_count < 0 ? 0 : (unsigned)r.head.open_count,
+                                 .events = r.head.event_nr,
+                                 .live = r.head.flags & DM_ACTIVE_PRESENT_FLAG,
+                                 .suspended = r.head.flags & DM_SUSPEND_FLAG,
+                                 .marked = r.head.uuid[0] != '\0'};
+    return err;
+}
+
+int dm_create(const char *name, char *why, size_t cap)
+{
+    return plain(DM_DEV_CREATE, name, 0, why, cap);
+}
+
+int dm_remove(const char *name, char *why, size_t cap)
+{
+    const struct timespec pause = {.tv_nsec = CLOSE_PAUSE_MS * 1000000L};
+    char path[DISK_PATH];
+    int err = plain(DM_DEV_REMOVE, name, 0, why, cap);
+    /* udev opens a device for a moment after somebody has closed it */
+    for (int i = 0; err == VI_ESTATE && i < CLOSE_TRIES; i++) {
+        nanosleep(&pause, NULL);
+        err = plain(DM_DEV_REMOVE, name, 0, why, cap);
+    }
+    snprintf(path, sizeof path, MAPPER "%s", name);
+    if (!err)
+        unlink(path);
+    return err;
+}
+
+/* The mark is the device's UUID, which can be set once. */
+int dm_mark(const char *name, char *why, size_t cap)
+{
+    struct request r;
+    if (!begin(&r, name))
+        return VI_EINVAL;
+    r.head.flags = DM_UUID_FLAG;
+    snprintf(r.data, DM_UUID_LEN, "failed-%s", name);
+    return control(DM_DEV_RENAME, &r, why, cap);
 }
 
 int dm_suspend(const char *name, bool flush, char *why, size_t cap)
@@ -92,26 +140,55 @@ int dm_table(const char *name, const char *target, uint64_t sectors, const char 
     if (err)
         return err;
     err = dm_suspend(name, flush, why, cap);
-    return err ? err : dm_resume(name, why, cap);
+    if (!err)
+        return dm_resume(name, why, cap);
+    /* Otherwise the next dm_resume() would put the table to work. */
+    (void)plain(DM_TABLE_CLEAR, name, 0, NULL, 0);
+    return err;
 }
 
-int dm_status(const char *name, bool table, char *out, size_t size, char *why, size_t cap)
+int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM_TEXT], char *why,
+              size_t cap)
 {
+    struct dm_target_spec spec;
     struct request r;
     int err;
     if (!begin(&r, name))
         return VI_EINVAL;
-    r.head.flags = table ? DM_STATUS_TABLE_FLAG : 0;
+    /* Without DM_NOFLUSH_FLAG, some targets write to their disks before they answer. */
+    r.head.flags = DM_NOFLUSH_FLAG | (table ? DM_STATUS_TABLE_FLAG : 0);
     err = control(DM_TABLE_STATUS, &r, why, cap);
     if (err)
         return err;
-    r.data[sizeof r.data - 1] = '\0';
     if (r.head.target_count != 1 || r.head.flags & DM_BUFFER_FULL_FLAG) {
         snprintf(why, cap, "%s must have exactly one target", name);
         return VI_EPROTO;
     }
-    snprintf(out, size, "%s", r.data + sizeof(struct dm_target_spec));
+    memcpy(&spec, r.data, sizeof spec);
+    snprintf(target, DM_TARGET, "%.*s", DM_TARGET - 1, spec.target_type);
+    snprintf(text, DM_TEXT, "%.*s", DM_TEXT - 1, r.data + sizeof spec);
     return 0;
+}
+
+int dm_status(const char *name, bool table, char *out, size_t size, char *why, size_t cap)
+{
+    char target[DM_TARGET], text[DM_TEXT];
+    int err = dm_target(name, table, target, text, why, cap);
+    if (!err)
+        snprintf(out, size, "%s", text);
+    return err;
+}
+
+int dm_events_open(void)
+{
+    return open(CONTROL, O_RDWR | O_CLOEXEC);
+}
+
+void dm_events_seen(int fd)
+{
+    struct request r;
+    (void)begin(&r, "");
+    (void)ioctl(fd, DM_DEV_ARM_POLL, &r);
 }
 
 int dm_number(const char *path, dev_t *number, char *why, size_t cap)
@@ -174,53 +251,20 @@ static void link_to(unsigned number, char path[DISK_PATH])
 
 static int where(const char *name, char path[DISK_PATH], bool *live, char *why, size_t cap)
 {
-    struct request r;
-    int err;
-    if (!begin(&r, name))
-        return VI_EINVAL;
-    err = control(DM_DEV_STATUS, &r, why, cap);
-    *live = (r.head.flags & DM_ACTIVE_PRESENT_FLAG) != 0;
+    struct dm_info info;
+    int err = dm_info(name, &info, why, cap);
+    *live = info.live;
     snprintf(path, DISK_PATH, MAPPER "%s", name);
     if (!err)
-        link_to(minor(r.head.dev), path);
+        link_to(minor(info.number), path);
     return err;
 }
 
 int disk_users(const char *name, unsigned *n, char *why, size_t cap)
 {
-    struct request r;
-    int err;
-    if (!begin(&r, name))
-        return VI_EINVAL;
-    err = control(DM_DEV_STATUS, &r, why, cap);
-    *n = err || r.head.open_count < 0 ? 0 : (unsigned)r.head.open_count;
-    return err;
-}
-
-int disk_settle(const char *name, uint64_t sectors, char *why, size_t cap)
-{
-    char below[DISK_PATH];
-    struct request r;
-    int err;
-    if (!begin(&r, name))
-        return VI_EINVAL;
-    err = control(DM_TABLE_STATUS, &r, why, cap);
-    if (err || strncmp(((struct dm_target_spec *)(void *)r.data)->target_type, "mirror", 6) != 0)
-        return err;
-    err = disk_below(name, below, why, cap);
-    return err ? err : disk_linear(name, below, sectors, true, why, cap);
-}
-
-int disk_holds(const char *name, enum disk_hold *hold, char *why, size_t cap)
-{
-    struct disk_mirror_status s;
-    char text[256];
-    int err = dm_status(name, true, text, sizeof text, why, cap);
-    *hold = DISK_FREE;
-    if (err || !strstr(text, "handle_errors") || strstr(text, "keep_log"))
-        return err == VI_ENOTFOUND || err == VI_EUNSUPPORTED ? 0 : err;
-    err = dm_status(name, false, text, sizeof text, why, cap);
-    *hold = !err && !disk_mirror_status_parse(&s, text) && s.own_lost ? DISK_OWN_FAILED : DISK_HELD;
+    struct dm_info info;
+    int err = dm_info(name, &info, why, cap);
+    *n = info.users;
     return err;
 }
 
@@ -237,188 +281,13 @@ int disk_open(const char *name, const char *below, uint64_t sectors, char path[D
     }
     err = where(name, path, &live, why, cap);
     if (err == VI_ENOTFOUND)
-        err = plain(DM_DEV_CREATE, name, 0, why, cap);
+        err = dm_create(name, why, cap);
     if (!err && !live) {
         err = disk_linear(name, below, sectors, false, why, cap);
         if (err) {
             char ignored[128];
-            (void)disk_close(name, ignored, sizeof ignored);
+            (void)dm_remove(name, ignored, sizeof ignored);
         }
     }
     return err ? err : where(name, path, &live, why, cap);
-}
-
-/* The table is "7:0 0", or for a mirror "core 1 1024 2 7:0 0 43:0 0 …". The first word with a colon
- * is the device below. */
-int disk_below(const char *name, char path[DISK_PATH], char *why, size_t cap)
-{
-    char text[256], link[64], to[DISK_PATH];
-    char *rest = text, *word;
-    unsigned major_is, minor_is;
-    ssize_t n;
-    int err = dm_status(name, true, text, sizeof text, why, cap);
-    if (err)
-        return err;
-    while ((word = strsep(&rest, " ")) && !strchr(word, ':'))
-        ;
-    if (!word || sscanf(word, "%u:%u", &major_is, &minor_is) != 2)
-        return VI_EPROTO;
-    snprintf(link, sizeof link, "/sys/dev/block/%u:%u", major_is, minor_is);
-    n = readlink(link, to, sizeof to - 1);
-    if (n <= 0)
-        return VI_EIO;
-    to[n] = '\0';
-    word = strrchr(to, '/');
-    return word && (size_t)snprintf(path, DISK_PATH, "/dev%s", word) < DISK_PATH ? 0 : VI_EPROTO;
-}
-
-bool disk_lies_on(const char *device, const char *path)
-{
-    struct stat dev, it;
-    struct loop_info64 loop;
-    int fd;
-    bool does;
-    if (stat(path, &it) || stat(device, &dev) || !S_ISBLK(dev.st_mode))
-        return false;
-    if (S_ISBLK(it.st_mode))
-        return it.st_rdev == dev.st_rdev;
-    fd = open(device, O_RDONLY | O_CLOEXEC);
-    does = fd >= 0 && !ioctl(fd, LOOP_GET_STATUS64, &loop) && loop.lo_inode == it.st_ino &&
-           loop.lo_device == it.st_dev;
-    if (fd >= 0)
-        close(fd);
-    return does;
-}
-
-int disk_close(const char *name, char *why, size_t cap)
-{
-    const struct timespec pause = {.tv_nsec = CLOSE_PAUSE_MS * 1000000L};
-    char path[DISK_PATH];
-    int err = plain(DM_DEV_REMOVE, name, 0, why, cap);
-    for (int i = 0; err == VI_ESTATE && i < CLOSE_TRIES;
-         i++) { /* udev opens a device for a moment after somebody has closed it */
-        nanosleep(&pause, NULL);
-        err = plain(DM_DEV_REMOVE, name, 0, why, cap);
-    }
-    snprintf(path, sizeof path, MAPPER "%s", name);
-    if (!err)
-        unlink(path);
-    return err;
-}
-
-int disk_sectors(const char *path, uint64_t *sectors)
-{
-    struct stat st;
-    uint64_t bytes = 0;
-    int fd = open(path, O_RDONLY | O_CLOEXEC), err = 0;
-    if (fd < 0)
-        return VI_ENOTFOUND;
-    if (fstat(fd, &st))
-        err = VI_EIO;
-    else if (S_ISREG(st.st_mode))
-        bytes = (uint64_t)st.st_size;
-    else if (!S_ISBLK(st.st_mode) || ioctl(fd, BLKGETSIZE64, &bytes))
-        err = VI_EINVAL;
-    close(fd);
-    *sectors = bytes / 512;
-    return err;
-}
-
-/* held: the device disappears when *held is closed and nobody else uses it. NULL: it stays. */
-static int loop_on(int control_fd, int file, char path[DISK_PATH], int *held)
-{
-    struct loop_config c = {.fd = (uint32_t)file, .info.lo_flags = held ? LO_FLAGS_AUTOCLEAR : 0};
-    int number = ioctl(control_fd, LOOP_CTL_GET_FREE), loop, err;
-    if (number < 0)
-        return VI_EIO;
-    snprintf(path, DISK_PATH, "/dev/loop%d", number);
-    loop = open(path, O_RDWR | O_CLOEXEC);
-    if (loop < 0)
-        return VI_EIO;
-    err = ioctl(loop, LOOP_CONFIGURE, &c) ? (errno == EBUSY ? VI_EAGAIN : VI_EIO) : 0;
-    if (held && !err)
-        *held = loop;
-    else
-        close(loop);
-    return err;
-}
-
-static int loop_open(const char *file, char path[DISK_PATH], int *held, char *why, size_t cap)
-{
-    int control_fd = open("/dev/loop-control", O_RDWR | O_CLOEXEC),
-        fd = open(file, O_RDWR | O_CLOEXEC), err = VI_EAGAIN;
-    if (control_fd < 0 || fd < 0) {
-        snprintf(why, cap, "%s: %s", control_fd < 0 ? "/dev/loop-control" : file, strerror(errno));
-        err = control_fd < 0 ? VI_EUNSUPPORTED : VI_ENOTFOUND;
-    }
-    for (int i = 0; err == VI_EAGAIN && i < LOOP_TRIES;
-         i++) /* somebody else has taken the free number */
-        err = loop_on(control_fd, fd, path, held);
-    if (err == VI_EIO || err == VI_EAGAIN)
-        snprintf(why, cap, "%s: can't get a loop device: %s", file, strerror(errno));
-    if (control_fd >= 0)
-        close(control_fd);
-    if (fd >= 0)
-        close(fd);
-    return err;
-}
-
-static void limit_path(const char *loop, const char *name, char out[128])
-{
-    snprintf(out, 128, "/sys/block/%.32s/queue/%s", loop + strlen("/dev/"), name);
-}
-
-/* Sets how much a loop device may discard at once; `most` is in bytes. Blocks that a guest discards
- * would be cut out of the file, and their room might be gone when the guest writes there again. So
- * our loop devices discard nothing. When we close one, it gets its own limit back, because the next
- * file with this number may be somebody else's. */
-static int set_discards(const char *loop, const char *most)
-{
-    char path[128];
-    FILE *f;
-    int err;
-    limit_path(loop, "discard_max_bytes", path);
-    f = fopen(path, "we");
-    err = f && fputs(most, f) >= 0 ? 0 : VI_EIO;
-    if (f && fclose(f))
-        err = VI_EIO;
-    return err;
-}
-
-static void give_discards_back(const char *loop)
-{
-    char path[128], most[24];
-    FILE *f;
-    limit_path(loop, "discard_max_hw_bytes", path);
-    f = fopen(path, "re");
-    if (f && fgets(most, sizeof most, f))
-        (void)set_discards(loop, most);
-    if (f)
-        fclose(f);
-}
-
-int disk_loop_open(const char *file, char path[DISK_PATH], char *why, size_t cap)
-{
-    int err = loop_open(file, path, NULL, why, cap);
-    if (!err && set_discards(path, "0"))
-        vi_log(VI_LOG_WARN, "disk",
-               "%s on %s: discards can't be turned off, so the disk may lose allocated room", path,
-               file);
-    return err;
-}
-
-int loop_temporary(const char *file, char path[DISK_PATH], int *held, char *why, size_t cap)
-{
-    return loop_open(file, path, held, why, cap);
-}
-
-int disk_loop_close(const char *path)
-{
-    int fd = open(path, O_RDWR | O_CLOEXEC), err;
-    if (fd < 0)
-        return VI_ENOTFOUND;
-    give_discards_back(path);
-    err = ioctl(fd, LOOP_CLR_FD, 0) ? VI_EIO : 0;
-    close(fd);
-    return err;
 }

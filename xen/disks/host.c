@@ -16,6 +16,7 @@
 
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
+#include "xen/disks/routes.h"
 
 #define TICK_MS 1000
 
@@ -150,7 +151,7 @@ static const char *seen_before(const struct disk_host *h, unsigned n, const stru
 
 static void look_at_store(struct disk_host *h)
 {
-    unsigned n, n_before = h->n_seen; /* only this thread writes it */
+    unsigned n, n_before = h->n_seen;
     memcpy(h->before, h->seen, n_before * sizeof h->before[0]);
     n = disk_store_count(h->store);
     for (unsigned i = 0; i < n; i++) {
@@ -194,8 +195,10 @@ static void *run_store(void *arg)
         if (end) {
             j->err = VI_ECANCELED;
         } else {
+            pthread_mutex_lock(&h->store_lock);
             j->work(j);
             look_at_store(h);
+            pthread_mutex_unlock(&h->store_lock);
         }
         pthread_mutex_lock(&h->lock);
         put_finished(j);
@@ -204,6 +207,23 @@ static void *run_store(void *arg)
     }
     uv_async_send(&h->wake);
     return NULL;
+}
+
+int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const struct vi_id *id,
+                              unsigned size, char *why, size_t cap)
+{
+    int err;
+    pthread_mutex_lock(&h->store_lock);
+    err = disk_store_set_sector_size(h->store, by, id, size, why, cap);
+
+    pthread_mutex_lock(&h->lock); /* its device has to be made anew */
+    for (unsigned i = 0; i < h->n_seen; i++)
+        if (vi_id_equal(&h->seen[i].record.id, id))
+            h->seen[i].device[0] = '\0';
+    pthread_mutex_unlock(&h->lock);
+    look_at_store(h);
+    pthread_mutex_unlock(&h->store_lock);
+    return err;
 }
 
 /* ---- operations that the store does */
@@ -226,7 +246,7 @@ static void list_work(struct disk_job *j)
         d->busy = disk_store_used(h->store, &d->record.id);
         (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
         d->since = disk_store_since(h->store, &d->record.id);
-        for (unsigned k = 0; k < h->n_seen; k++) /* only this thread writes it */
+        for (unsigned k = 0; k < h->n_seen; k++)
             if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
                 memcpy(d->device, h->seen[k].device, sizeof d->device);
     }
@@ -264,8 +284,10 @@ struct disk_job *disk_job_of(struct disks *s, const struct vi_id *handover, cons
 /* The result of the disk's copy is no longer needed. */
 static void settled(struct disk_job *j)
 {
-    if (!j->err)
+    if (!j->err) {
         disk_way_forget(j->host, &j->id);
+        disk_ailing_forget(j->host, &j->id);
+    }
     disk_job_done(j);
 }
 
@@ -475,6 +497,7 @@ static void handle_closed(uv_handle_t *handle)
     images_free(h->images);
     pthread_mutex_destroy(&h->lock);
     pthread_mutex_destroy(&h->images_lock);
+    pthread_mutex_destroy(&h->store_lock);
     pthread_cond_destroy(&h->work);
     free(h);
 }
@@ -539,6 +562,7 @@ static const struct disks_ops ops = {
     .adopt = disk_make_adopt,
     .remove = op_remove,
     .mirror = disk_way_mirror,
+    .salvage = disk_way_salvage,
     .finish = disk_way_finish,
     .unmirror = disk_way_unmirror,
     .retire = op_retire,
@@ -581,7 +605,6 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
             ADOPT_PATH)
             h->n_adopt++;
     h->files = cfg->files;
-    h->log_folder = access("/run", W_OK) == 0 ? "/run" : h->folder;
     h->images = images_new(cfg->image_folders, cfg->n_image_folders);
     if (!h->images) {
         snprintf(why, cap, "out of memory");
@@ -601,9 +624,9 @@ static void open_devices(struct disk_host *h)
         char name[DISK_NAME], why[DISK_WHY] = "";
         enum disk_hold hold;
         disk_device_name(h->seen[i].record.name, name);
-        if (h->seen[i].device[0] &&
-            (disk_holds(name, &hold, why, sizeof why) ||
-             (hold == DISK_FREE && disk_settle(name, h->seen[i].record.sectors, why, sizeof why))))
+        if (h->seen[i].device[0] && (disk_holds(name, &hold, why, sizeof why) ||
+                                     (hold == DISK_FREE ? disk_settle : routes_lose_standby)(
+                                         name, h->seen[i].record.sectors, why, sizeof why)))
             vi_log(VI_LOG_WARN, "disk", "%s: a mirror can't be ended: %s", h->seen[i].record.name,
                    why);
     }
@@ -622,6 +645,7 @@ struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg
     h->finished_last = &h->finished;
     pthread_mutex_init(&h->lock, NULL);
     pthread_mutex_init(&h->images_lock, NULL);
+    pthread_mutex_init(&h->store_lock, NULL);
     pthread_cond_init(&h->work, NULL);
     if (take_config(h, cfg, why, cap) || !(h->store = disk_store_open(h->folder, why, cap)))
         goto fail;

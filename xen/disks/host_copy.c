@@ -1,10 +1,9 @@
-/* Runs the copies of a host's disks: mirrors at the source, and serves at the destination. See
+/* Keeps the copies of a host's disks: mirrors at the source, and serves at the destination. See
  * disks.h.
  *
- * A mirror: the store's thread looks the disk up. A thread of the copy's own then begins the copy,
- * with the functions of disk.h or, for plain files, of files.h. It watches the copy and reports its
- * progress. When both copies are in sync, `done` is called. After finish() the thread sends what is
- * left and ends the stream.
+ * A mirror: the store's thread looks the disk up. A thread of the copy's own (host_threads.c) then
+ * copies it, and reports its progress. When both copies are in sync, `done` is called. After
+ * finish() the thread sends what is left and ends the stream.
  *
  * A serve: after the same look-up a thread answers the source's requests until the source ends the
  * stream, and then `done` is called. Meanwhile another thread sends the hashes. The result is
@@ -13,22 +12,16 @@
  * A standby copy's mirror isn't finished. It is told to hold instead, and runs on.
  *
  * After a failure the thread takes the copy down and ends. To give a copy up, `stop` is set and
- * both sockets are shut down, which ends whatever the thread is waiting for. The kernel itself
- * fails requests that aren't answered in time. */
+ * both sockets are shut down, which ends whatever the thread is waiting for, except its disk. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
-#include "xen/disks/internal.h"
 
-#define LOOK_MS 250
-/* Seconds. A mirror in sync sends nothing by itself, and silent streams are taken for dead. */
-#define QUIET_S     10
 #define COMPLETE_MS 30000
 #define WAYS_MAX    (DISK_COPIES_MAX + 2 * DISK_STANDBYS_MAX)
 
@@ -70,19 +63,19 @@ static bool has_place(const struct disk_way *new)
     return n < (new->standby ? DISK_STANDBYS_MAX : DISK_COPIES_MAX);
 }
 
-static void close_way(struct disk_way *w)
+/* Others may have the socket open, too. */
+static void close_stream(int fd, bool cut)
 {
-    if (w->fd >= 0)
-        close(w->fd);
-    if (w->hashes >= 0)
-        close(w->hashes);
-    w->fd = w->hashes = -1;
+    if (fd >= 0 && cut)
+        shutdown(fd, SHUT_RDWR);
+    if (fd >= 0)
+        close(fd);
 }
 
 static void free_way(struct disk_way *w)
 {
-    close_way(w);
-    disk_files_free(w->files);
+    close_stream(w->fd, false);
+    close_stream(w->hashes, false);
     pthread_cond_destroy(&w->wake);
     free(w);
 }
@@ -102,213 +95,37 @@ void disk_ways_free(struct disk_host *h)
 {
     while (h->ways)
         disk_way_forget(h, &h->ways->id);
+    while (h->ailing)
+        disk_ailing_forget(h, &h->ailing->id);
 }
 
-/* ---- the threads */
+/* ---- damage that copies have found */
 
-/* Reports something to the loop. */
-static void tell(struct disk_way *w, bool *what)
+static struct disk_ailing **ailing_of(struct disk_host *h, const struct vi_id *id)
 {
-    pthread_mutex_lock(&w->host->lock);
-    if (what)
-        *what = true;
-    uv_async_send(&w->host->wake);
-    pthread_mutex_unlock(&w->host->lock);
+    struct disk_ailing **p = &h->ailing;
+    while (*p && !vi_id_equal(&(*p)->id, id))
+        p = &(*p)->next;
+    return p;
 }
 
-static void tell_state(struct disk_way *w, const struct disk_mirror_status *s, uint64_t differed)
+void disk_ailing_forget(struct disk_host *h, const struct vi_id *id)
 {
-    pthread_mutex_lock(&w->host->lock);
-    if (w->in_sync != s->in_sync || w->regions != s->regions || w->differed != differed ||
-        (s->whole && !w->synced))
-        uv_async_send(&w->host->wake);
-    w->in_sync = s->in_sync;
-    w->regions = s->regions;
-    w->differed = differed;
-    w->synced |= s->whole;
-    pthread_mutex_unlock(&w->host->lock);
+    struct disk_ailing **p = ailing_of(h, id), *a = *p;
+    if (a)
+        *p = a->next;
+    free(a);
 }
 
-/* Waits at most this long for what the loop wants. */
-static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
+static void remember_damage(const struct disk_way *w)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += ms * 1000000;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
-    pthread_mutex_lock(&w->host->lock);
-    if (!w->stop && !w->want_finish && !w->written && ms)
-        pthread_cond_timedwait(&w->wake, &w->host->lock, &until);
-    *stop = w->stop;
-    *finish = w->want_finish;
-    w->want_finish = w->written = false;
-    pthread_mutex_unlock(&w->host->lock);
-}
-
-static time_t seconds(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return t.tv_sec;
-}
-
-/* The kernel's mirror, or our own one of a plain file. */
-struct mirror {
-    struct disk_way *way;
-    struct disk_copy *copy;
-    time_t flushed;
-    char why[DISK_WHY];
-};
-
-/* Regions that are equal count as in sync. */
-static void on_compared(void *arg, uint64_t regions, uint64_t differed)
-{
-    struct disk_way *w = arg;
-    struct disk_mirror_status s = {.in_sync = regions - differed,
-                                   .regions = disk_regions(w->sectors)};
-    tell_state(w, &s, differed);
-}
-
-static int begin(struct mirror *m)
-{
-    struct disk_way *w = m->way;
-    const struct disk_compared told = {.told = on_compared, .arg = w};
-    bool compares = true;
-    int hashes;
-    if (w->standby && disk_standby_greet(w->fd, w->hashes, w->files || dm_caches(w->path),
-                                         &compares, m->why, sizeof m->why))
-        return VI_EIO;
-    hashes = compares ? w->hashes : -1;
-    m->flushed = seconds();
-    if (w->files)
-        return disk_files_begin(w->files, hashes, &told, m->why, sizeof m->why);
-    return disk_copy_begin(&m->copy, w->device, w->below, w->sectors, w->fd, hashes, w->standby,
-                           w->host->log_folder, &told, m->why, sizeof m->why);
-}
-
-static int keep_alive(struct mirror *m)
-{
-    struct disk_way *w = m->way;
-    char signs[256];
-    if (seconds() - m->flushed < (w->standby ? DISK_QUIET_S : QUIET_S))
-        return 0;
-    m->flushed = seconds();
-    if (w->standby) /* the peer has counted them on their way */
-        (void)recv(w->hashes, signs, sizeof signs, MSG_DONTWAIT);
-    if (w->files)
-        return disk_files_flush(w->files);
-    return w->standby ? disk_copy_ping(m->copy) : disk_copy_flush(m->copy);
-}
-
-static int look(struct mirror *m)
-{
-    struct disk_way *w = m->way;
-    struct disk_mirror_status s;
-    int err = w->files ? disk_files_step(w->files, &s) : disk_copy_status(m->copy, &s);
-    if (!err)
-        err = keep_alive(m);
-    if (err)
-        snprintf(m->why, sizeof m->why, "the other host's copy was lost");
-    else
-        tell_state(w, &s, w->files ? disk_files_differed(w->files) : disk_copy_differed(m->copy));
-    return err;
-}
-
-static int last_writes(struct mirror *m)
-{
-    struct disk_way *w = m->way;
-    int err = w->files ? disk_files_finish(w->files, m->why, sizeof m->why)
-                       : disk_copy_finish(m->copy, m->why, sizeof m->why);
-    if (!err)
-        m->copy = NULL;
-    pthread_mutex_lock(&w->host->lock);
-    w->finish_err = err;
-    snprintf(w->finish_why, sizeof w->finish_why, "%s", m->why);
-    pthread_mutex_unlock(&w->host->lock);
-    tell(w, &w->finish_answered);
-    return err;
-}
-
-static int hold(struct mirror *m)
-{
-    struct disk_way *w = m->way;
-    int err;
-    snprintf(m->why, sizeof m->why, "disk-folder can't be written to");
-    err = w->files ? disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD)
-                   : disk_copy_hold(m->copy, m->why, sizeof m->why);
-    if (!err && w->files)
-        err = disk_files_drain(w->files, m->why, sizeof m->why);
-    if (!err)
-        tell(w, &w->finish_answered);
-    return err;
-}
-
-static void *run_mirror(void *arg)
-{
-    struct disk_way *w = arg;
-    struct mirror m = {.way = w};
-    bool stop = false, finish = false, over = false, more = w->files != NULL;
-    int err = begin(&m);
-    while (!err && !over) {
-        hear(w, more ? 0 : LOOK_MS, &stop, &finish);
-        if (stop) {
-            err = VI_ECANCELED;
-            snprintf(m.why, sizeof m.why, "the copy was canceled");
-        } else if (finish && w->standby) {
-            err = hold(&m);
-        } else if (finish) {
-            /* otherwise the mirror stays as it was until it is taken down */
-            over = last_writes(&m) == 0;
-        } else {
-            err = look(&m);
-            more = w->files && w->in_sync < w->regions; /* only this thread writes them */
-        }
-    }
-    disk_copy_end(m.copy);
-    pthread_mutex_lock(&w->host->lock);
-    w->err = w->stop && err ? VI_ECANCELED : err;
-    snprintf(w->why, sizeof w->why, "%s", m.why);
-    pthread_mutex_unlock(&w->host->lock);
-    tell(w, &w->ended);
-    return NULL;
-}
-
-static void *run_hashes(void *arg)
-{
-    struct disk_way *w = arg;
-    char why[DISK_WHY];
-    (void)disk_tell_hashes(w->hashes, w->path, why,
-                           /* after a failure the other side notices the short stream and gives
-                            * up */
-                           sizeof why);
-    shutdown(w->hashes, SHUT_RDWR);
-    return NULL;
-}
-
-static void *run_serve(void *arg)
-{
-    struct disk_way *w = arg;
-    pthread_t hashes;
-    uint64_t written = 0;
-    char why[DISK_WHY] = "";
-    bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;
-    int err = VI_ENOMEM;
-    if (w->standby)
-        err = disk_serve_standby(w->fd, w->hashes, w->path, &w->disk_failed, why, sizeof why);
-    else if (telling || w->hashes < 0)
-        err = disk_serve(w->fd, w->path, &written, why, sizeof why);
-    shutdown(w->fd, SHUT_RDWR);
-    if (telling) {
-        shutdown(w->hashes, SHUT_RDWR);
-        pthread_join(hashes, NULL);
-    }
-    pthread_mutex_lock(&w->host->lock);
-    w->err = err && w->stop ? VI_ECANCELED : err;
-    snprintf(w->why, sizeof w->why, "%s", why);
-    pthread_mutex_unlock(&w->host->lock);
-    tell(w, &w->ended);
-    return NULL;
+    struct disk_host *h = w->host;
+    struct disk_ailing *a;
+    disk_ailing_forget(h, &w->id);
+    if ((!w->damage.n && !w->damage.writes_lost) || !(a = malloc(sizeof *a)))
+        return;
+    *a = (struct disk_ailing){.next = h->ailing, .id = w->id, .damage = w->damage};
+    h->ailing = a;
 }
 
 /* ---- the end of one */
@@ -348,14 +165,18 @@ static void end_way(struct disk_way *w, int err, const char *why)
 {
     struct disk_host *h = w->host;
     struct disk_job *waiting = w->waiting, *finish = w->finish, *job = w->job, *next;
+    int fd = w->fd, hashes = w->hashes;
+    bool cut = err && w->copy;
     w->running = false;
+    w->fd = w->hashes = -1;
     w->waiting = w->finish = w->job = NULL;
     w->result = err;
     snprintf(w->result_why, sizeof w->result_why, "%s", why);
     h->n_running--;
-    close_way(w);
-    disk_files_free(w->files);
-    w->files = NULL;
+    if (w->copy)
+        remember_damage(w);
+    disk_copy_free(w->copy);
+    w->copy = NULL;
     if (err && err != VI_ECANCELED)
         vi_log(VI_LOG_INFO, "disk", "%s: %s ended: %s", w->device[0] ? w->device : "a disk",
                w->serves ? "the copy to this host" : "the copy to the other host", w->result_why);
@@ -365,58 +186,61 @@ static void end_way(struct disk_way *w, int err, const char *why)
     }
     answer(&finish, err ? VI_EIO : 0, why); /* the callback may do something that frees w */
     answer(&job, err, why);
+    /* Only now, so that the peer hears the reason before it sees the streams end. */
+    close_stream(fd, cut);
+    close_stream(hashes, cut);
     for (; waiting; waiting = next) {
         next = waiting->next;
         waiting->go(waiting);
     }
 }
 
-static void say_progress(struct disk_way *w, uint64_t in_sync, uint64_t regions, uint64_t differed)
+static void say_progress(struct disk_way *w, uint64_t in_sync, uint64_t to_copy)
 {
     struct disk_job *j = w->job;
-    uint64_t done = in_sync * DISK_REGION;
-    if (!j || !j->progress || !regions || (in_sync == w->told && differed == w->told_differed))
+    if (!j || !j->progress || (in_sync == w->told && to_copy == w->told_to_copy))
         return;
     w->told = in_sync;
-    w->told_differed = differed;
-    /* regions are larger when the whole disk is copied */
-    if (!w->files && regions != disk_regions(w->sectors))
-        done = w->sectors / regions * in_sync;
-    j->progress(j->arg, in_sync == regions || done > w->sectors ? w->sectors : done, w->sectors,
-                differed * DISK_REGION > w->sectors ? w->sectors : differed * DISK_REGION);
+    w->told_to_copy = to_copy;
+    j->progress(j->arg, in_sync, w->sectors, to_copy);
+}
+
+static void say_synced(struct disk_way *w)
+{
+    struct disk_job *j = w->job;
+    if (j && j->lost && (w->lost.n || w->lost.writes_lost))
+        j->lost(j->arg, &w->lost);
+    answer(&w->job, 0, "");
 }
 
 static void look_at(struct disk_way *w)
 {
     struct disk_host *h = w->host;
     bool synced, answered, ended;
-    int err, finish_err;
-    char why[DISK_WHY], finish_why[DISK_WHY];
-    uint64_t in_sync, regions, differed;
+    char why[DISK_WHY];
+    uint64_t in_sync, to_copy;
+    int err;
+
     pthread_mutex_lock(&h->lock);
     synced = w->synced;
     answered = w->finish_answered;
     w->finish_answered = false;
     ended = w->ended;
     err = w->err;
-    finish_err = w->finish_err;
     in_sync = w->in_sync;
-    regions = w->regions;
-    differed = w->differed;
+    to_copy = w->to_copy;
     memcpy(why, w->why, sizeof why);
-    memcpy(finish_why, w->finish_why, sizeof finish_why);
     pthread_mutex_unlock(&h->lock);
-    say_progress(w, in_sync, regions, differed);
-    if (synced && !ended)
-        answer(&w->job, 0, "");
-    if (answered && finish_err)
-        answer(&w->finish, VI_EIO, finish_why);
-    else if (answered && w->standby)
+
+    say_progress(w, in_sync, to_copy);
+    if (synced && !(ended && err))
+        say_synced(w);
+    if (answered)
         answer(&w->finish, 0, "");
     if (ended) {
         pthread_join(w->thread, NULL);
         w->threaded = false;
-        end_way(w, err, why); /* a successful finish is answered here, after the thread has ended */
+        end_way(w, err, why);
     }
 }
 
@@ -436,15 +260,13 @@ void disk_ways_look(struct disk_host *h)
 
 static int look_up_standby(struct disk_job *j, const struct disk_record *r)
 {
-    char bytes[DISK_PATH * 2];
     if (r->kind != DISK_STANDBY || !vi_id_equal(&r->by, &j->handover)) {
         snprintf(j->why, sizeof j->why, "disk %s: this host doesn't have that standby copy",
                  r->name);
         return VI_ESTATE;
     }
     disk_device_name(r->name, j->way->device);
-    disk_store_bytes(j->host->store, r, bytes);
-    return (size_t)snprintf(j->way->path, DISK_PATH, "%s", bytes) < DISK_PATH ? 0 : VI_EINVAL;
+    return 0;
 }
 
 /* A new mirror would let writes go on that must wait. */
@@ -460,6 +282,11 @@ static void look_up(struct disk_job *j)
     struct disk_way *w = j->way;
     const struct disk_record *r = disk_store_find(j->host->store, &w->id);
     j->err = VI_ESTATE;
+    if (r) {
+        disk_store_bytes(j->host->store, r, w->bytes);
+        w->in_file = disk_store_in_file(j->host->store, r);
+        w->sector_size = disk_store_sector_size(j->host->store, r);
+    }
     if (!r) {
         j->err = VI_ENOTFOUND;
         snprintf(j->why, sizeof j->why, "this host has no such disk");
@@ -481,6 +308,26 @@ static void look_up(struct disk_job *j)
     }
 }
 
+static int new_copy(struct disk_way *w)
+{
+    const struct disk_ailing *before = *ailing_of(w->host, &w->id);
+    bool real = !w->host->files;
+    const struct disk_source from = {.device = real ? w->device : NULL,
+                                     .below = real ? w->below : w->bytes,
+                                     .file = real && w->in_file ? w->bytes : NULL,
+                                     .sectors = w->sectors,
+                                     .fd = w->fd,
+                                     .standby = w->standby,
+                                     .salvage = w->job->lost != NULL,
+                                     .damage = &w->damage,
+                                     .told = disk_way_told,
+                                     .arg = w};
+    if (before)
+        w->damage = before->damage;
+    w->copy = disk_copy_new(&from);
+    return w->copy ? 0 : VI_ENOMEM;
+}
+
 static void looked_up(struct disk_job *j)
 {
     struct disk_way *w = j->way;
@@ -488,12 +335,10 @@ static void looked_up(struct disk_job *j)
         j->err = VI_ECANCELED;
         snprintf(j->why, sizeof j->why, "the copy was canceled");
     }
-    if (!j->err && w->host->files && !w->serves) {
-        w->files = disk_files_new(w->path, w->sectors, w->fd, w->standby);
-        j->err = w->files ? 0 : VI_ENOMEM;
-    }
+    if (!j->err && !w->serves)
+        j->err = new_copy(w);
     if (!j->err)
-        j->err = disk_thread(&w->thread, w->serves ? run_serve : run_mirror, w);
+        j->err = disk_thread(&w->thread, w->serves ? disk_way_run_serve : disk_way_run_mirror, w);
     if (j->err) {
         char why[DISK_WHY];
         memcpy(why, j->why, sizeof why);
@@ -565,7 +410,6 @@ static struct disk_way *new_way(struct disk_host *h, struct disk_job *j, int fd,
     w->handover = j->handover;
     w->fd = fd;
     w->hashes = hashes;
-    w->told = UINT64_MAX;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&w->wake, &attr);
@@ -576,7 +420,8 @@ static struct disk_way *new_way(struct disk_host *h, struct disk_job *j, int fd,
 enum { SERVES = 1, STANDBY = 2 };
 
 static int start(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
-                 int hashes, unsigned how, disks_progress *progress, hv_done *done, void *arg)
+                 int hashes, unsigned how, disks_progress *progress, disks_lost *lost,
+                 hv_done *done, void *arg)
 {
     int err;
     struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
@@ -592,6 +437,7 @@ static int start(struct disks *s, const struct vi_id *handover, const struct vi_
     }
     j->way->standby = how & STANDBY;
     j->progress = progress;
+    j->lost = lost;
     begin_way(j);
     return 0;
 }
@@ -599,9 +445,9 @@ static int start(struct disks *s, const struct vi_id *handover, const struct vi_
 void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len)
 {
     struct disk_way *w = find((struct disk_host *)s, id);
-    if (!w || !w->files)
+    if (!w || !w->copy)
         return;
-    disk_files_wrote(w->files, at, len);
+    disk_copy_wrote(w->copy, at, len);
     if (!w->standby)
         return;
     pthread_mutex_lock(&w->host->lock);
@@ -615,25 +461,32 @@ void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_
 int disk_way_mirror(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                     int hashes, disks_progress *progress, hv_done *done, void *arg)
 {
-    return start(s, handover, id, fd, hashes, 0, progress, done, arg);
+    return start(s, handover, id, fd, hashes, 0, progress, NULL, done, arg);
+}
+
+int disk_way_salvage(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
+                     int hashes, disks_progress *progress, disks_lost *lost, hv_done *done,
+                     void *arg)
+{
+    return start(s, handover, id, fd, hashes, 0, progress, lost, done, arg);
 }
 
 int disk_way_serve(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                    int hashes, hv_done *done, void *arg)
 {
-    return start(s, handover, id, fd, hashes, SERVES, NULL, done, arg);
+    return start(s, handover, id, fd, hashes, SERVES, NULL, NULL, done, arg);
 }
 
 int disk_way_standby_mirror(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                             int fd, int signs, disks_progress *progress, hv_done *done, void *arg)
 {
-    return start(s, copy, id, fd, signs, STANDBY, progress, done, arg);
+    return start(s, copy, id, fd, signs, STANDBY, progress, NULL, done, arg);
 }
 
 int disk_way_standby_serve(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                            int fd, int signs, hv_done *done, void *arg)
 {
-    return start(s, copy, id, fd, signs, STANDBY | SERVES, NULL, done, arg);
+    return start(s, copy, id, fd, signs, STANDBY | SERVES, NULL, NULL, done, arg);
 }
 
 void disk_way_conclude(struct disk_job *j, bool standby)

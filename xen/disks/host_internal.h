@@ -7,7 +7,6 @@
 
 #include <pthread.h>
 
-#include "xen/disks/files.h"
 #include "xen/disks/host.h"
 #include "xen/images.h"
 
@@ -27,6 +26,7 @@ struct disk_job {
     hv_done *done;
     disks_list_done *list_done;
     disks_progress *progress;
+    disks_lost *lost; /* salvage */
     void *arg;
     int err;
     char why[DISK_WHY];
@@ -59,22 +59,34 @@ struct disk_way {
     int result; /* after it has ended; 0: properly */
     char result_why[DISK_WHY];
     char device[DISK_NAME], below[DISK_PATH], path[DISK_PATH];
+    char bytes[DISK_PATH * 2]; /* see disk_store_bytes() */
+    bool in_file;
+    unsigned sector_size;
     uint64_t sectors;
-    struct disk_files *files;
+    struct disk_copy *copy;    /* a mirror's, while it runs */
+    struct disk_damage damage; /* its thread's, while that runs */
+    struct disk_damage lost;   /* the same when the copy was first in sync; valid once `synced` */
     struct disk_job *job, *finish,
         /* Jobs to answer: the copy's own, the one of finish(), and those that wait until the copy
          * has ended. */
         *waiting;
-    uint64_t told, told_differed;
+    uint64_t told, told_to_copy;
     pthread_t thread;
     pthread_cond_t wake;
     /* the rest is protected by the host's lock */
     bool stop, want_finish, written;     /* from the loop to the thread */
     bool synced, finish_answered, ended; /* from the thread to the loop */
     bool disk_failed;                    /* a standby's */
-    int err, finish_err;
-    char why[DISK_WHY], finish_why[DISK_WHY];
-    uint64_t regions, in_sync, differed;
+    int err;
+    char why[DISK_WHY];
+    uint64_t in_sync, to_copy; /* sectors */
+};
+
+/* What the latest copy of a disk has found wrong with it. */
+struct disk_ailing {
+    struct disk_ailing *next;
+    struct vi_id id;
+    struct disk_damage damage;
 };
 
 /* What is known about a disk without asking the store, whose thread may be busy. */
@@ -90,14 +102,15 @@ struct disk_host {
     uv_timer_t tick; /* deadlines */
     unsigned handles;
     char folder[DISK_PATH];
-    const char *log_folder;
     char adopt[ADOPT_MAX][ADOPT_PATH];
     unsigned n_adopt;
     bool files, closing;
     struct images *images;
     pthread_mutex_t images_lock;
-    struct disk_store *store; /* used only by the store's thread */
+    struct disk_store *store;   /* used by the store's thread, and by disk_host_set_sector_size() */
+    pthread_mutex_t store_lock; /* whoever uses the store, or writes `seen`, holds it */
     struct disk_way *ways;
+    struct disk_ailing *ailing;
     unsigned n_running, n_jobs;
     struct disk_job *making; /* disks that are being made */
     pthread_t thread;
@@ -131,8 +144,20 @@ void disk_job_later(struct disk_job *j, int err,
 void disk_job_make(struct disk_job *j);
 /* starts a thread that receives no signals */
 int disk_thread(pthread_t *thread, void *(*run)(void *), void *arg);
+/* disk_store_set_sector_size(), from a copy's thread. */
+int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const struct vi_id *id,
+                              unsigned size, char *why, size_t cap);
+
+/* ---- host_threads.c */
+void *disk_way_run_mirror(void *way);
+void *disk_way_run_serve(void *way);
+/* disk_source.told of a mirror. */
+void disk_way_told(void *way, uint64_t in_sync, uint64_t to_copy);
 
 /* ---- host_copy.c */
+int disk_way_salvage(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
+                     int hashes, disks_progress *progress, disks_lost *lost, hv_done *done,
+                     void *arg);
 int disk_way_mirror(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                     int hashes, disks_progress *progress, hv_done *done, void *arg);
 int disk_way_serve(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
@@ -159,6 +184,7 @@ bool disk_way_running(struct disk_host *h, const struct vi_id *id);
  * the job continues, since the store knows which handover the disk belongs to. */
 void disk_way_end_then(struct disk_job *j, bool alone, void (*go)(struct disk_job *j));
 void disk_way_forget(struct disk_host *h, const struct vi_id *id); /* unless it is running */
+void disk_ailing_forget(struct disk_host *h, const struct vi_id *id);
 void disk_ways_look(struct disk_host *h); /* handles what the copies' threads have reported */
 void disk_ways_late(struct disk_host *h); /* checks the deadlines of complete() */
 void disk_ways_stop(struct disk_host *h);

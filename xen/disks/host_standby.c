@@ -103,7 +103,7 @@ bool disk_host_waits(struct disks *s, const struct vi_id *id)
     struct disk_way *w = disk_way_of_standby(h, id, false);
     enum disk_hold hold = disk_store_file_hold(h->store, id);
     return hold == DISK_OWN_FAILED ||
-           (hold == DISK_HELD && !(w && w->files && disk_files_answered(w->files)));
+           (hold == DISK_HELD && !(w && w->copy && disk_copy_answered(w->copy)));
 }
 
 bool disk_host_write_failed(struct disks *s, const struct vi_id *id)

@@ -1,4 +1,4 @@
-/* Shared by dm.c, nbd.c, copy.c and files.c: devices, and the comparison of copies. */
+/* Shared by the files that work on devices and streams. */
 #ifndef XEN_DISK_INTERNAL_H
 #define XEN_DISK_INTERNAL_H
 
@@ -13,29 +13,71 @@
 /* Seconds after which a mirror asks the other side for something, so that silence shows. */
 #define DISK_QUIET_S 2
 
+#define DISK_REGION_BYTES ((size_t)DISK_REGION * DISK_SECTOR)
+#define DISK_LOST_TEXT    "the other host's copy was lost"
+
+/* ---- dm.c: the device mapper */
+
+#define DM_TARGET 16  /* a target's name, with its NUL */
+#define DM_TEXT   256 /* its table or status */
+/* A device with this in its name is only a part of another one, and udev doesn't read it. No disk's
+ * name has it. */
+#define DM_INNER '+'
+
+struct dm_info {
+    dev_t number;
+    unsigned users;
+    uint32_t events; /* how many its tables have raised since the device was made */
+    bool live;       /* it has a table */
+    bool suspended;
+    bool marked; /* see dm_mark() */
+};
+
+/* VI_ENOTFOUND: there is no such device. */
+int dm_info(const char *name, struct dm_info *info, char *why, size_t cap);
+/* Makes a device without a table. */
+int dm_create(const char *name, char *why, size_t cap);
+/* VI_ESTATE: somebody has it open. */
+int dm_remove(const char *name, char *why, size_t cap);
+/* Sets a mark that lasts as long as the device, and needs no disk that works. */
+int dm_mark(const char *name, char *why, size_t cap);
 /* Gives a block device's number. Returns 0 or VI_ENOTFOUND. */
 int dm_number(const char *path, dev_t *number, char *why, size_t cap);
-/* Replaces the device's table by one with this single target. flush: complete pending I/O with the
- * old table first. */
+/* Replaces the device's table by one with this single target. flush: as for dm_suspend(). */
 int dm_table(const char *name, const char *target, uint64_t sectors, const char *params, bool flush,
              char *why, size_t cap);
-/* flush: complete pending I/O first. Otherwise it waits in the device, together with new I/O, until
- * dm_resume(). */
+/* Waits for pending I/O. New I/O waits until dm_resume(). What a mirror holds back fails with
+ * `flush`, and otherwise waits like new I/O. */
 int dm_suspend(const char *name, bool flush, char *why, size_t cap);
 int dm_resume(const char *name, char *why, size_t cap);
 /* The status of the device's table, without the part that names the target. With `table`, the
  * target's parameters instead. */
 int dm_status(const char *name, bool table, char *out, size_t size, char *why, size_t cap);
+/* The same, with the target's name. */
+int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM_TEXT], char *why,
+              size_t cap);
+/* Returns a descriptor that becomes readable when any device has an event, or -1. dm_events_seen()
+ * makes it wait for the next one. */
+int dm_events_open(void);
+void dm_events_seen(int fd);
 /* Does the device say that it has a write cache? A guest sends no flushes otherwise. */
 bool dm_caches(const char *path);
 
-/* Makes a loop device on the file. It disappears when *held is closed and no device uses it, so
- * also if this process dies. */
-int loop_temporary(const char *file, char path[DISK_PATH], int *held, char *why, size_t cap);
+/* ---- loop.c */
 
-/* A kernel nbd device whose requests travel over fd. fd stays the caller's. In xen/disks/nbd.c. */
+/* How many flushes a loop device has carried out. 0 if that isn't known. */
+uint64_t loop_flushes(const char *loop);
+/* A loop device answers a write from its file's cache. If the storage loses it later, the device's
+ * next flush fails. This asks the open file whether that has happened since it last asked, or
+ * before it was opened if nobody was told. The loop device still hears of it. fd may be -1. */
+bool loop_file_lost_writes(int fd);
+
+/* ---- nbd.c: a kernel nbd device whose requests travel over fd, which stays the caller's */
+
+enum nbd_use { NBD_FOR_MIGRATION, NBD_FOR_STANDBY, NBD_FOR_HOLD };
+
 struct nbd;
-int nbd_open(struct nbd **n, int fd, uint64_t sectors, bool standby, char *why, size_t cap);
+int nbd_open(struct nbd **n, int fd, uint64_t sectors, enum nbd_use use, char *why, size_t cap);
 const char *nbd_path(const struct nbd *n);
 /* Returns 0 when everything that was written is on the other side's disk. */
 int nbd_flush(struct nbd *n, char *why, size_t cap);
@@ -44,10 +86,12 @@ int nbd_ping(struct nbd *n);
 /* Ends the stream abruptly, so that the other side doesn't take it for a proper end. I/O that waits
  * in the device fails. */
 void nbd_cut(struct nbd *n);
-/* tells the other side that this is the end, unless nbd_cut() was called */
+/* Tells the other side that this is the end, unless nbd_cut() was called. n may be NULL. */
 void nbd_close(struct nbd *n);
 /* Has the kernel make /dev/nbdNUMBER, if it can. In xen/disks/nbd_add.c. */
 void nbd_add(unsigned number);
+
+/* ---- serve.c */
 
 /* What a standby's server shares with the thread that sends its signs of life. */
 struct nbd_watch {
@@ -56,19 +100,28 @@ struct nbd_watch {
     atomic_uint steps; /* grows before and after each request; odd while the disk works */
 };
 /* disk_serve(). watch is NULL for a migration. */
-int nbd_serve(int fd, const char *path, struct nbd_watch *watch, uint64_t *written, char *why,
-              size_t cap);
+int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, char *why, size_t cap);
 
-/* Reads the other side's hashes of all regions from `hashes`, and sets a region's bit in bits,
- * which must be zero, if the region is equal here. flush is called every few seconds to keep the
- * copy's stream alive; an error of it ends the comparison. told may be NULL. VI_EIO: the hashes or
- * the disk couldn't be read. */
-int disk_compare(const char *path, uint64_t sectors, int hashes, uint8_t *bits, uint64_t *differed,
-                 int (*flush)(void *arg), void *arg, const struct disk_compared *told);
+/* ---- compare.c */
+
+/* Reads the other side's hashes of all regions from `hashes`, and calls `compared` for each region
+ * in turn, until that returns false. A region that can't be read here isn't equal. VI_EIO: the
+ * comparison has ended early. */
+int disk_compare(const char *path, uint64_t sectors, int hashes,
+                 bool (*compared)(void *arg, uint64_t region, bool equal), void *arg);
+
+/* ---- io.c */
 
 /* These read or write all len bytes, or return false. Signals don't interrupt them. */
 bool disk_read_all(int fd, void *data, size_t len);
 bool disk_read_all_at(int fd, void *data, size_t len, uint64_t at);
 bool disk_write_all(int fd, const void *data, size_t len);
+bool disk_write_all_at(int fd, const void *data, size_t len, uint64_t at);
+/* Opens a device or file for reading, past the cache if it allows that. Buffers need the alignment
+ * DISK_SECTOR_MAX. */
+int disk_open_direct(const char *path);
+/* For a block device whose bytes were written below it: later readers must not get old ones from
+ * its cache. */
+void disk_drop_cache(const char *path);
 
 #endif

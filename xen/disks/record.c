@@ -1,4 +1,5 @@
-/* A disk's record as text: one line per key, always all keys in this order. See store.h. Pure. */
+/* A disk's record as text: one line per key, always in this order. Only `sector-size` may be
+ * missing, so that earlier releases can read the records of all other disks. See store.h. Pure. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -53,20 +54,24 @@ static bool sensible(const struct disk_record *r)
 {
     return disk_name_ok(r->name) && !vi_id_is_zero(&r->id) && (unsigned)r->kind <= DISK_STANDBY &&
            r->sectors > 0 && r->sectors <= DISK_SECTORS_MAX && r->generation > 0 &&
-           path_ok(r->below) && (r->kind == DISK_TRUE || !vi_id_is_zero(&r->by));
+           path_ok(r->below) &&
+           (!r->sector_size || disk_sector_size_ok(r->sector_size, r->sectors)) &&
+           (r->kind == DISK_TRUE || !vi_id_is_zero(&r->by));
 }
 
 int disk_record_encode(const struct disk_record *r, char *out, size_t cap)
 {
-    char id[VI_ID_TEXT], by[VI_ID_TEXT];
+    char id[VI_ID_TEXT], by[VI_ID_TEXT], size[32] = "";
     int n;
     if (!sensible(r))
         return VI_EINVAL;
+    if (r->sector_size)
+        snprintf(size, sizeof size, "sector-size %u\n", r->sector_size);
     n = snprintf(out, cap,
                  HEAD "\nid %s\nname %s\nkind %s\nsectors %" PRIu64 "\ngeneration %" PRIu64
-                      "\nby %s\nbelow %s\n",
+                      "\nby %s\nbelow %s\n%s",
                  vi_id_format(&r->id, id), r->name, kinds[r->kind], r->sectors, r->generation,
-                 vi_id_format(&r->by, by), r->below);
+                 vi_id_format(&r->by, by), r->below, size);
     return n < 0 || (size_t)n >= cap ? VI_EFULL : n;
 }
 
@@ -105,6 +110,15 @@ static bool id_of(const char *text, struct vi_id *out)
     return text && strlen(text) == VI_ID_TEXT - 1 && vi_id_parse(out, text) == 0;
 }
 
+static bool sector_size(char **text, unsigned *out)
+{
+    uint64_t size = 0;
+    bool well = !**text || (number(value(text, "sector-size"), &size) && size > DISK_SECTOR &&
+                            size <= DISK_SECTOR_MAX);
+    *out = (unsigned)size;
+    return well;
+}
+
 int disk_record_decode(struct disk_record *r, const char *text, size_t len)
 {
     char copy[DISK_RECORD_MAX], *at = copy, *head;
@@ -119,7 +133,8 @@ int disk_record_decode(struct disk_record *r, const char *text, size_t len)
     if (!id_of(value(&at, "id"), &r->id) || !word(value(&at, "name"), r->name, sizeof r->name) ||
         !kind(value(&at, "kind"), &r->kind) || !number(value(&at, "sectors"), &r->sectors) ||
         !number(value(&at, "generation"), &r->generation) || !id_of(value(&at, "by"), &r->by) ||
-        !word(value(&at, "below"), r->below, sizeof r->below) || at[0] != '\0' || !sensible(r)) {
+        !word(value(&at, "below"), r->below, sizeof r->below) ||
+        !sector_size(&at, &r->sector_size) || at[0] != '\0' || !sensible(r)) {
         memset(r, 0, sizeof *r);
         return VI_EPROTO;
     }

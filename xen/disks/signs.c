@@ -71,18 +71,18 @@ static void *run_signs(void *arg)
     return NULL;
 }
 
-int disk_serve_standby(int fd, int signs, const char *path, bool *failed, char *why, size_t cap)
+int disk_serve_standby(int fd, int signs, const struct disk_target *to, bool *failed, char *why,
+                       size_t cap)
 {
-    struct signs s = {.fd = signs, .path = path};
+    struct signs s = {.fd = signs, .path = to->path};
     pthread_t thread;
-    uint64_t written;
     int err = hear(fd, &s.watch.sync) ? vi_thread_start(&thread, run_signs, &s) : VI_EIO;
     *failed = false;
     if (err) {
         snprintf(why, cap, "the mirror didn't begin: %s", vi_strerror(err));
         return err;
     }
-    err = nbd_serve(fd, path, &s.watch, &written, why, cap);
+    err = nbd_serve(fd, to, &s.watch, why, cap);
     shutdown(signs, SHUT_RDWR);
     pthread_join(thread, NULL);
     *failed = s.watch.failed;

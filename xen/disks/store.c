@@ -19,32 +19,13 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "xen/disks/store_internal.h"
 
 /* characters that stay of a disk's name if another disk here has the same; the rest is a suffix */
 #define NAME_KEPT 40
 #define GIB       ((uint64_t)(1 << 30) / 512) /* sectors */
 /* sectors that no disk may take, so that a record can always be written */
 #define KEPT_FREE ((4 << 20) / 512)
-
-struct disk_store {
-    char folder[DISK_PATH];
-    int fd;     /* the folder */
-    bool plain; /* disks are plain files without devices */
-    unsigned n;
-    struct disk_record disks[DISKS_MAX];
-};
-
-struct file {
-    char name[VI_ID_TEXT + 8];
-};
-
-static struct file file_of(const struct vi_id *id, const char *suffix)
-{
-    char text[VI_ID_TEXT];
-    struct file f;
-    snprintf(f.name, sizeof f.name, "%s%s", vi_id_format(id, text), suffix);
-    return f;
-}
 
 static int said(char *why, size_t cap, int err, const struct disk_record *r, const char *what)
 {
@@ -84,6 +65,19 @@ static bool named(const struct disk_store *s, const char *name)
     return false;
 }
 
+/* A record that couldn't be read may be a true copy's, so no new disk may take its files. */
+static int check_unknown(const struct disk_store *s, const struct disk_record *r, char *why,
+                         size_t cap)
+{
+    struct file f = file_of(&r->id, ".disk");
+    struct stat st;
+    if (disk_store_find(s, &r->id) ||
+        (fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW) && errno == ENOENT))
+        return 0;
+    return said(why, cap, VI_EEXIST, r,
+                "this host has a record of it that can't be read; see the log");
+}
+
 static bool drop_old(struct disk_store *s);
 
 /* Saves the record, and then takes it over into the table. */
@@ -97,6 +91,8 @@ static int put(struct disk_store *s, const struct disk_record *r, char *why, siz
     err = save(s, r, why, cap);
     if (!err)
         s->disks[there ? (size_t)(there - s->disks) : s->n++] = *r;
+    else if (!there) /* it may have got its name, without being synced */
+        unlinkat(s->fd, file_of(&r->id, ".disk").name, 0);
     return err;
 }
 
@@ -335,6 +331,20 @@ static bool is_file(const char *path)
     return lstat(path, &st) == 0 && S_ISREG(st.st_mode);
 }
 
+bool disk_store_in_file(const struct disk_store *s, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+    disk_store_bytes(s, r, bytes);
+    return is_file(bytes);
+}
+
+unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_record *r)
+{
+    if (r->below[0] && !disk_store_in_file(s, r))
+        return disk_sector_size(r->below);
+    return r->sector_size ? r->sector_size : DISK_SECTOR;
+}
+
 static bool locked(const char *path)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
@@ -395,7 +405,7 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     if (!file && !r->below[0])
         return said(why, cap, VI_ENOTFOUND, r, "its file in disk-folder is missing");
     snprintf(below, DISK_PATH, "%s", r->below);
-    if (file && (err = disk_loop_open(bytes, below, why, cap)) != 0)
+    if (file && (err = disk_loop_open(bytes, r->sector_size, below, why, cap)) != 0)
         return err;
     err = disk_open(name, below, r->sectors, path, why, cap);
     if (err && file)
@@ -444,7 +454,7 @@ static int begin(struct disk_store *s, struct disk_record *r, const struct vi_id
     snprintf(r->name, sizeof r->name, "%s", name);
     return named(s, name) || disk_store_find(s, id)
                ? said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
-               : 0;
+               : check_unknown(s, r, why, cap);
 }
 
 int disk_store_create(struct disk_store *s, const struct vi_id *id, const char *name,
@@ -564,9 +574,12 @@ static int make(struct disk_store *s, const struct disk_record *as, const char *
     r.id = *id;
     r.by = as->by;
     r.kind = as->kind;
+    r.sector_size = r.sectors == sectors ? r.sector_size : 0;
     r.sectors = sectors;
     r.generation = as->generation;
-    err = put(s, &r, why, cap);
+    err = check_unknown(s, &r, why, cap);
+    if (!err)
+        err = put(s, &r, why, cap);
     if (!err && !base && !r.below[0])
         err = allocate(s, &r, why, cap);
     return err;
@@ -578,6 +591,27 @@ int disk_store_make(struct disk_store *s, const struct vi_id *handover, const st
     const struct disk_record as = {
         .id = *id, .kind = DISK_ARRIVING, .sectors = sectors, .generation = 1, .by = *handover};
     return make(s, &as, name, base, why, cap);
+}
+
+int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, const struct vi_id *id,
+                               unsigned size, char *why, size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, id);
+    struct disk_record r;
+    int err;
+    if (!there || !vi_id_equal(&there->by, by) ||
+        (there->kind != DISK_ARRIVING && there->kind != DISK_STANDBY)) {
+        snprintf(why, cap, "this host doesn't receive that disk");
+        return VI_ENOTFOUND;
+    }
+    if (!disk_store_in_file(s, there))
+        return said(why, cap, VI_EUNSUPPORTED, there,
+                    "the device that was adopted for it here has sectors of another size");
+
+    r = *there;
+    r.sector_size = size == DISK_SECTOR ? 0 : size;
+    err = release(s, there, why, cap);
+    return err ? err : put(s, &r, why, cap);
 }
 
 int disk_store_own(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -695,55 +729,4 @@ int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_ki
         r.by = *id;
     err = there->kind == from ? put(s, &r, why, cap) : 0;
     return err || from != DISK_TRUE ? err : release(s, &r, why, cap);
-}
-
-/* The file is empty, unless the disk has failed. */
-enum disk_hold disk_store_file_hold(const struct disk_store *s, const struct vi_id *id)
-{
-    struct file f = file_of(id, ".held");
-    struct stat st;
-    if (fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
-        return errno == ENOENT ? DISK_FREE : DISK_HELD;
-    return st.st_size ? DISK_OWN_FAILED : DISK_HELD;
-}
-
-int disk_store_set_file_hold(const struct disk_store *s, const struct vi_id *id,
-                             enum disk_hold hold)
-{
-    struct file f = file_of(id, ".held");
-    int fd, err;
-    if (hold == DISK_FREE)
-        return unlinkat(s->fd, f.name, 0) && errno != ENOENT ? VI_EIO : 0;
-    fd = openat(s->fd, f.name, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0)
-        return VI_EIO;
-    err = hold == DISK_OWN_FAILED && ftruncate(fd, 1) ? VI_EIO : 0;
-    close(fd);
-    return err;
-}
-
-int disk_store_holds(struct disk_store *s, const struct vi_id *id, enum disk_hold *hold, char *why,
-                     size_t cap)
-{
-    const struct disk_record *r = disk_store_find(s, id);
-    char name[DISK_NAME];
-    *hold = r && s->plain ? disk_store_file_hold(s, id) : DISK_FREE;
-    if (!r || s->plain)
-        return 0;
-    disk_device_name(r->name, name);
-    return disk_holds(name, hold, why, cap);
-}
-
-int disk_store_unhold(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
-{
-    const struct disk_record *r = disk_store_find(s, id);
-    char name[DISK_NAME];
-    enum disk_hold hold;
-    int err = disk_store_holds(s, id, &hold, why, cap);
-    if (err || hold == DISK_FREE)
-        return err;
-    if (s->plain)
-        return disk_store_set_file_hold(s, id, DISK_FREE);
-    disk_device_name(r->name, name);
-    return disk_settle(name, r->sectors, why, cap);
 }

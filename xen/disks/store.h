@@ -37,6 +37,8 @@ struct disk_record {
     struct vi_id by;
     /* The adopted block device or raw file. "": the bytes are in a file of the folder. */
     char below[DISK_PATH];
+    /* Bytes in a sector of the loop device on the file. 0: 512, or the bytes are on a device. */
+    unsigned sector_size;
 };
 
 /* A record as text. encode returns its length, and decode returns VI_EPROTO for anything that isn't
@@ -73,6 +75,15 @@ int64_t disk_store_since(const struct disk_store *s, const struct vi_id *id);
 /* Path of the copy's bytes: a file of the folder, or the adopted device or file. */
 void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
                       char path[DISK_PATH * 2]);
+
+/* Are these bytes in a file, and not on a block device? */
+bool disk_store_in_file(const struct disk_store *s, const struct disk_record *r);
+/* Bytes in a sector, as a guest sees the copy. */
+unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_record *r);
+/* Gives the arriving or standby copy that `by` has made the sector size of its source. Its device
+ * is removed for that. VI_EUNSUPPORTED: the copy is on an adopted device with another size. */
+int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, const struct vi_id *id,
+                               unsigned size, char *why, size_t cap);
 
 /* Gives the path of a copy's device, and of what is below it. The device is made if it is missing,
  * as after a boot. VI_ESTATE for an old or a standby copy. */

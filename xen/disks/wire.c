@@ -1,5 +1,5 @@
 /* The formats of a disk's copy: nbd's requests between the two hosts, and the device mapper's
- * mirror status and log. See disk.h. Pure.
+ * tables and mirror status. See disk.h. Pure.
  *
  * nbd is used in its transmission phase with simple replies:
  * https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md */
@@ -13,9 +13,6 @@
 
 #define REQUEST_MAGIC 0x25609513
 #define REPLY_MAGIC   0x67446698
-#define LOG_MAGIC     0x4D695272
-#define LOG_VERSION   2
-#define LOG_BITS_AT   1024 /* after the header's two sectors */
 
 static uint32_t be32(const uint8_t *p)
 {
@@ -31,18 +28,27 @@ static uint64_t be64(const uint8_t *p)
     return be64toh(v);
 }
 
+bool disk_sector_size_ok(uint64_t size, uint64_t sectors)
+{
+    return size >= DISK_SECTOR && size <= DISK_SECTOR_MAX && (size & (size - 1)) == 0 &&
+           sectors % (size / DISK_SECTOR) == 0;
+}
+
 int disk_request_decode(struct disk_request *q, const uint8_t *data, uint64_t size)
 {
-    /* The upper half has flags such as FUA. They can be ignored, because all writes are synced in
-     * the end. */
     uint32_t type = be32(data + 4) & 0xffff;
     memset(q, 0, sizeof *q);
-    if (be32(data) != REQUEST_MAGIC || type > DISK_FLUSH)
+    if (be32(data) != REQUEST_MAGIC || (type > DISK_FLUSH && type != DISK_SECTOR_SIZE))
         return VI_EPROTO;
     q->command = (enum disk_command)type;
+    q->flags = (uint16_t)(be32(data + 4) >> 16);
     memcpy(&q->handle, data + 8, sizeof q->handle);
     if (type == DISK_DISCONNECT || type == DISK_FLUSH)
         return 0;
+    if (type == DISK_SECTOR_SIZE) {
+        q->length = be32(data + 24);
+        return disk_sector_size_ok(q->length, size / DISK_SECTOR) ? 0 : VI_EPROTO;
+    }
     q->offset = be64(data + 16);
     q->length = be32(data + 24);
     if (q->length == 0 || q->length > DISK_IO_MAX || q->offset > size ||
@@ -60,7 +66,7 @@ void disk_reply_encode(uint8_t out[DISK_REPLY_SIZE], uint64_t handle, uint32_t e
 
 void disk_request_encode(uint8_t out[DISK_REQUEST_SIZE], const struct disk_request *q)
 {
-    uint32_t head[2] = {htobe32(REQUEST_MAGIC), htobe32((uint32_t)q->command)},
+    uint32_t head[2] = {htobe32(REQUEST_MAGIC), htobe32((uint32_t)q->flags << 16 | q->command)},
              length = htobe32(q->length);
     uint64_t offset = htobe64(q->offset);
     memcpy(out, head, sizeof head);
@@ -75,39 +81,47 @@ int disk_reply_decode(const uint8_t *data, uint64_t *handle)
     return be32(data) != REPLY_MAGIC ? VI_EPROTO : be32(data + 4) ? VI_EIO : 0;
 }
 
-/* For example "2 254:1 43:0 3072/3072 1 AA 3 disk 7:1 A". */
+/* For example "2 254:1 43:0 3072/3072 1 AA 1 core". Each leg has a letter: A if it works, R if only
+ * a read has failed. */
 int disk_mirror_status_parse(struct disk_mirror_status *s, const char *text)
 {
-    unsigned legs, marks, n = 0;
+    uint64_t in_sync, regions;
+    unsigned legs, marks;
     char state[8] = "";
     memset(s, 0, sizeof *s);
-    if (sscanf(text, "%u %*u:%*u %*u:%*u %" SCNu64 "/%" SCNu64 " %u %7s%n", &legs, &s->in_sync,
-               &s->regions, &marks, state, (int *)&n) != 5 ||
-        legs != 2 || marks != 1 || strlen(state) != 2 || s->in_sync > s->regions || s->regions == 0)
+    if (sscanf(text, "%u %*u:%*u %*u:%*u %" SCNu64 "/%" SCNu64 " %u %7s", &legs, &in_sync, &regions,
+               &marks, state) != 5 ||
+        legs != 2 || marks != 1 || strlen(state) != 2 || in_sync > regions || regions == 0)
         return VI_EPROTO;
-    s->broken = strcmp(state, "AA") != 0;
-    s->own_lost = state[0] != 'A';
-    s->whole = !s->broken && s->in_sync == s->regions;
+    s->own_failed = state[0] != 'A';
+    s->own_write_failed = s->own_failed && state[0] != 'R';
+    s->other_failed = state[1] != 'A';
     return 0;
+}
+
+static const char *after_words(const char *text, unsigned n)
+{
+    while (n-- > 0 && text)
+        if ((text = strchr(text, ' ')) != NULL)
+            text++;
+    return text;
+}
+
+/* A mirror's table begins with its log, which may have a device of its own: the log's kind, how
+ * many words follow, and these. Then come the number of legs and the legs, as in
+ * "disk 2 7:1 64 2 7:0 0 43:0 0". The other tables begin with the device. */
+int disk_table_below(const char *target, const char *table, unsigned *major_is, unsigned *minor_is)
+{
+    unsigned log_words;
+    if (strcmp(target, "mirror") == 0)
+        table =
+            sscanf(table, "%*s %1u", &log_words) == 1 ? after_words(table, log_words + 3) : NULL;
+    else if (strcmp(target, "linear") != 0 && strcmp(target, "delay") != 0)
+        return VI_EPROTO;
+    return table && sscanf(table, "%9u:%9u", major_is, minor_is) == 2 ? 0 : VI_EPROTO;
 }
 
 uint64_t disk_regions(uint64_t sectors)
 {
     return (sectors + DISK_REGION - 1) / DISK_REGION;
-}
-
-size_t disk_log_size(uint64_t regions)
-{
-    size_t bits = (size_t)((regions + 7) / 8);
-    return LOG_BITS_AT + (bits + 4095) / 4096 * 4096 + 4096;
-}
-
-void disk_log_encode(uint8_t *log, uint64_t regions, const uint8_t *bits)
-{
-    uint32_t head[2] = {htole32(LOG_MAGIC), htole32(LOG_VERSION)};
-    uint64_t count = htole64(regions);
-    memset(log, 0, disk_log_size(regions));
-    memcpy(log, head, sizeof head);
-    memcpy(log + 8, &count, sizeof count);
-    memcpy(log + LOG_BITS_AT, bits, (size_t)((regions + 7) / 8));
 }

@@ -8,6 +8,7 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -15,6 +16,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/rng.h"
 #include "xen/disks/disk.h"
 
 static void request(uint8_t out[DISK_REQUEST_SIZE], uint32_t type, uint64_t from, uint32_t len)
@@ -110,15 +112,15 @@ static void the_kernels_word_on_a_mirror(void **state)
     struct disk_mirror_status s;
     (void)state;
     assert_int_equal(disk_mirror_status_parse(&s, "2 254:1 43:0 17/384 1 AA 1 core"), 0);
-    assert_int_equal(s.in_sync, 17);
-    assert_int_equal(s.regions, 384);
-    assert_false(s.whole || s.broken);
+    assert_false(s.own_failed || s.other_failed);
     assert_int_equal(disk_mirror_status_parse(&s, "2 7:0 43:0 384/384 1 AA 3 disk 7:3 A"), 0);
-    assert_true(s.whole);
+    assert_false(s.own_failed || s.other_failed);
     assert_int_equal(disk_mirror_status_parse(&s, "2 7:0 43:0 384/384 1 AD 1 core"), 0);
-    assert_true(s.broken && !s.whole && !s.own_lost);
+    assert_true(s.other_failed && !s.own_failed);
     assert_int_equal(disk_mirror_status_parse(&s, "2 7:0 43:0 384/384 1 DA 1 core"), 0);
-    assert_true(s.broken && s.own_lost);
+    assert_true(s.own_failed && s.own_write_failed && !s.other_failed);
+    assert_int_equal(disk_mirror_status_parse(&s, "2 7:0 43:0 384/384 1 RA 1 core"), 0);
+    assert_true(s.own_failed && !s.own_write_failed);
     assert_int_equal(disk_mirror_status_parse(&s, "2 7:0 43:0 385/384 1 AA 1 core"), VI_EPROTO);
     assert_int_equal(disk_mirror_status_parse(&s, "3 7:0 43:0 7:1 384/384 1 AAA 1 core"),
                      VI_EPROTO);
@@ -126,90 +128,196 @@ static void the_kernels_word_on_a_mirror(void **state)
     assert_int_equal(disk_mirror_status_parse(&s, ""), VI_EPROTO);
 }
 
-static void a_log_as_the_kernel_reads_it(void **state)
+static void the_device_below_is_not_the_log(void **state)
 {
-    static uint8_t log[16384];
-    static const uint8_t bits[2] = {0xfd, 0x03},
-                         head[16] = {0x72, 0x52, 0x69, 0x4d, 2, 0, 0, 0, 10};
+    static const char *const tables[][2] = {
+        {"linear", "7:5 0"},
+        {"delay", "7:5 0 0 254:3 0 0 7:5 0 0"},
+        {"mirror", "core 2 1024 nosync 2 7:5 0 43:0 0 1 handle_errors"},
+        {"mirror", "core 1 1024 2 7:5 0 43:0 0 2 handle_errors keep_log"},
+        {"mirror", "disk 2 7:1 64 2 7:5 0 43:0 0 2 handle_errors keep_log"}};
+    unsigned major_is, minor_is;
     (void)state;
-    assert_int_equal(disk_regions(640), 10);
-    assert_int_equal(disk_regions(641), 11);
-    assert_in_range(disk_log_size(10), 1024 + 2, sizeof log);
-    assert_int_equal(disk_log_size(10) % 512, 0);
-    disk_log_encode(log, 10, bits);
-    assert_memory_equal(log, head, sizeof head);
-    assert_memory_equal(log + 1024, bits, 2);
-    assert_int_equal(log[1026], 0);
+    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+        major_is = minor_is = 0;
+        assert_int_equal(disk_table_below(tables[i][0], tables[i][1], &major_is, &minor_is), 0);
+        assert_true(major_is == 7 && minor_is == 5);
+    }
+    assert_int_equal(disk_table_below("thin", "7:5 1", &major_is, &minor_is), VI_EPROTO);
+    assert_int_equal(disk_table_below("mirror", "core 9 64", &major_is, &minor_is), VI_EPROTO);
+    assert_int_equal(disk_table_below("mirror", "", &major_is, &minor_is), VI_EPROTO);
+}
+
+static void any_table_gives_its_first_leg(void **state)
+{
+    const uint64_t seed = 29;
+    struct vi_rng rng;
+    (void)state;
+    print_message("seed %llu\n", (unsigned long long)seed);
+    vi_rng_seed(&rng, seed);
+    for (int i = 0; i < 2000; i++) {
+        unsigned words = vi_rng_below(&rng, 4), own = vi_rng_below(&rng, 1 << 20), major_is,
+                 minor_is;
+        char table[160];
+        int n = snprintf(table, sizeof table, "disk %u", words);
+        while (words-- > 0)
+            n += snprintf(table + n, sizeof table - (size_t)n, " 8:%u", vi_rng_below(&rng, 300));
+        snprintf(table + n, sizeof table - (size_t)n, " 2 259:%u 0 43:0 0", own);
+        assert_int_equal(disk_table_below("mirror", table, &major_is, &minor_is), 0);
+        assert_true(major_is == 259 && minor_is == own);
+        table[vi_rng_below(&rng, (uint32_t)n + 4)] = '\0';
+        assert_int_equal(disk_table_below("mirror", table, &major_is, &minor_is), VI_EPROTO);
+    }
+}
+
+static void only_real_sector_sizes_are_taken(void **state)
+{
+    struct disk_request q;
+    uint8_t b[DISK_REQUEST_SIZE];
+    (void)state;
+    for (uint32_t size = 0; size <= 16384; size += 128) {
+        bool real = size == 512 || size == 1024 || size == 2048 || size == 4096;
+        request(b, DISK_SECTOR_SIZE, 0, size);
+        assert_int_equal(disk_request_decode(&q, b, 1 << 20), real ? 0 : VI_EPROTO);
+    }
+    request(b, DISK_SECTOR_SIZE, 0, 4096);
+    assert_int_equal(disk_request_decode(&q, b, (1 << 20) + 512), VI_EPROTO);
+}
+
+/* ---- damage */
+
+static void damage_is_what_was_added(void **state)
+{
+    const uint64_t seed = 30;
+    struct vi_rng rng;
+    (void)state;
+    print_message("seed %llu\n", (unsigned long long)seed);
+    vi_rng_seed(&rng, seed);
+    for (int round = 0; round < 200; round++) {
+        struct disk_damage d = {0};
+        bool added[420] = {0}, listed[420] = {0};
+        for (int i = 0; i < 40; i++) {
+            unsigned first = vi_rng_below(&rng, 400), n = 1 + vi_rng_below(&rng, 16);
+            assert_true(disk_damage_add(&d, first, n));
+            memset(added + first, true, n);
+        }
+        for (unsigned i = 0; i < d.n; i++) {
+            const struct disk_range *r = &d.unreadable[i];
+            assert_true(i == 0 || r[-1].first + r[-1].sectors < r->first);
+            memset(listed + r->first, true, (size_t)r->sectors);
+        }
+        assert_memory_equal(added, listed, sizeof added);
+    }
+}
+
+static void damage_has_limits(void **state)
+{
+    struct disk_damage d = {0};
+    (void)state;
+    for (uint64_t i = 0; i < DISK_LOST_RANGES_MAX; i++)
+        assert_true(disk_damage_add(&d, 16 * i, 8));
+    assert_false(disk_damage_add(&d, 1 << 20, 8));
+    assert_true(disk_damage_add(&d, 8, 8));
+    assert_int_equal(d.n, DISK_LOST_RANGES_MAX - 1);
+    assert_true(disk_damage_add(&d, 0, DISK_LOST_SECTORS_MAX));
+    assert_false(disk_damage_add(&d, DISK_LOST_SECTORS_MAX, 1));
 }
 
 /* ---- the destination */
 
 struct serving {
-    int fd, err;
+    int pair[2], file, err;
     char path[32], why[160];
-    uint64_t written;
+    pthread_t thread;
 };
 
 static void *serve(void *arg)
 {
     struct serving *s = arg;
-    s->err = disk_serve(s->fd, s->path, &s->written, s->why, sizeof s->why);
+    s->err = disk_serve(s->pair[1], &(struct disk_target){.path = s->path}, s->why, sizeof s->why);
+    shutdown(s->pair[1], SHUT_RDWR);
     return NULL;
 }
 
-static int ask(int fd, enum disk_command command, const void *data, uint32_t len)
+static void begin_serving(struct serving *s)
 {
-    struct disk_request q = {.command = command, .handle = 7, .offset = 0, .length = len};
-    uint8_t head[DISK_REQUEST_SIZE], reply[DISK_REPLY_SIZE];
-    uint64_t handle;
-    disk_request_encode(head, &q);
-    assert_int_equal(write(fd, head, sizeof head), sizeof head);
-    if (len)
-        assert_int_equal(write(fd, data, len), len);
-    if (command == DISK_DISCONNECT)
-        return 0;
-    assert_int_equal(recv(fd, reply, sizeof reply, MSG_WAITALL), sizeof reply);
-    return disk_reply_decode(reply, &handle);
+    *s = (struct serving){.path = "/tmp/violin-served.XXXXXX"};
+    s->file = mkstemp(s->path);
+    assert_true(s->file >= 0);
+    assert_int_equal(ftruncate(s->file, 1 << 20), 0);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, s->pair), 0);
+    assert_int_equal(pthread_create(&s->thread, NULL, serve, s), 0);
 }
 
-/* failing: one write in between, which the source is told, and may forget. */
-static int served(bool failing)
+static int end_serving(struct serving *s)
 {
-    static const uint8_t block[4096] = {1};
-    struct serving s = {.path = "/tmp/violin-served.XXXXXX"};
-    struct rlimit was, none;
-    pthread_t thread;
-    int pair[2], file = mkstemp(s.path);
-    assert_true(file >= 0);
-    assert_int_equal(ftruncate(file, 1 << 20), 0);
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
-    s.fd = pair[1];
-    assert_int_equal(pthread_create(&thread, NULL, serve, &s), 0);
-    assert_int_equal(ask(pair[0], DISK_WRITE, block, sizeof block), 0);
-    if (failing) {
-        signal(SIGXFSZ, SIG_IGN);
-        assert_int_equal(getrlimit(RLIMIT_FSIZE, &was), 0);
-        none = (struct rlimit){.rlim_cur = 0, .rlim_max = was.rlim_max};
-        assert_int_equal(setrlimit(RLIMIT_FSIZE, &none), 0);
-        assert_int_equal(ask(pair[0], DISK_WRITE, block, sizeof block), VI_EIO);
-        assert_int_equal(setrlimit(RLIMIT_FSIZE, &was), 0);
-    }
-    assert_int_equal(ask(pair[0], DISK_WRITE, block, sizeof block), 0);
-    assert_int_equal(ask(pair[0], DISK_FLUSH, NULL, 0), 0);
-    assert_int_equal(ask(pair[0], DISK_DISCONNECT, NULL, 0), 0);
-    pthread_join(thread, NULL);
-    close(pair[0]);
-    close(pair[1]);
-    close(file);
-    unlink(s.path);
-    return s.err;
+    pthread_join(s->thread, NULL);
+    close(s->pair[0]);
+    close(s->pair[1]);
+    close(s->file);
+    unlink(s->path);
+    return s->err;
+}
+
+/* Reads and writes are of the first block. VI_ECANCELED: the server has ended. */
+static int ask(struct serving *s, enum disk_command command, uint16_t flags)
+{
+    uint8_t bytes[DISK_REQUEST_SIZE + 4096] = {0}, reply[DISK_REPLY_SIZE];
+    struct disk_request q = {.command = command, .flags = flags, .handle = 7, .length = 4096};
+    uint64_t handle;
+    int err;
+    disk_request_encode(bytes, &q);
+    (void)send(s->pair[0], bytes, command == DISK_WRITE ? sizeof bytes : DISK_REQUEST_SIZE,
+               MSG_NOSIGNAL);
+    if (recv(s->pair[0], reply, sizeof reply, MSG_WAITALL) != sizeof reply)
+        return VI_ECANCELED;
+    err = disk_reply_decode(reply, &handle);
+    if (!err && command == DISK_READ)
+        assert_int_equal(recv(s->pair[0], bytes, 4096, MSG_WAITALL), 4096);
+    return err;
 }
 
 static void what_could_not_be_written_once_is_no_whole_copy(void **state)
 {
+    struct rlimit was, none;
+    struct serving s;
     (void)state;
-    assert_int_equal(served(false), 0);
-    assert_int_equal(served(true), VI_EIO);
+    begin_serving(&s);
+    assert_int_equal(ask(&s, DISK_WRITE, 0), 0);
+    signal(SIGXFSZ, SIG_IGN);
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &was), 0);
+    none = (struct rlimit){.rlim_cur = 0, .rlim_max = was.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &none), 0);
+    assert_int_equal(ask(&s, DISK_WRITE, 0), VI_EIO);
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &was), 0);
+    assert_int_equal(ask(&s, DISK_FLUSH, 0), VI_ECANCELED);
+    assert_int_equal(end_serving(&s), VI_EIO);
+}
+
+/* The mirror of an earlier release would write it over the true copy. */
+static void an_incomplete_copy_is_not_read(void **state)
+{
+    struct serving s;
+    (void)state;
+    begin_serving(&s);
+    assert_int_equal(ask(&s, DISK_READ, 0), VI_EIO);
+    assert_int_equal(ask(&s, DISK_WRITE, 0), 0);
+    assert_int_equal(ask(&s, DISK_FLUSH, 0), 0);
+    assert_int_equal(ask(&s, DISK_READ, 0), VI_EIO);
+    assert_int_equal(ask(&s, DISK_FLUSH, DISK_FLAG_WHOLE), 0);
+    assert_int_equal(ask(&s, DISK_READ, 0), 0);
+    assert_int_equal(ask(&s, DISK_DISCONNECT, 0), VI_ECANCELED);
+    assert_int_equal(end_serving(&s), 0);
+}
+
+static void the_sector_size_comes_first(void **state)
+{
+    struct serving s;
+    (void)state;
+    begin_serving(&s);
+    assert_int_equal(ask(&s, DISK_WRITE, 0), 0);
+    assert_int_equal(ask(&s, DISK_SECTOR_SIZE, 0), VI_ECANCELED);
+    assert_int_equal(end_serving(&s), VI_EPROTO);
 }
 
 int main(void)
@@ -219,7 +327,13 @@ int main(void)
         cmocka_unit_test(requests_stay_inside_of_the_disk),
         cmocka_unit_test(replies_give_the_handle_back),
         cmocka_unit_test(the_kernels_word_on_a_mirror),
-        cmocka_unit_test(a_log_as_the_kernel_reads_it),
+        cmocka_unit_test(the_device_below_is_not_the_log),
+        cmocka_unit_test(any_table_gives_its_first_leg),
+        cmocka_unit_test(only_real_sector_sizes_are_taken),
+        cmocka_unit_test(damage_is_what_was_added),
+        cmocka_unit_test(damage_has_limits),
+        cmocka_unit_test(an_incomplete_copy_is_not_read),
+        cmocka_unit_test(the_sector_size_comes_first),
         cmocka_unit_test(what_could_not_be_written_once_is_no_whole_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -277,7 +277,7 @@ static void what_a_device_lies_on(void **state)
         close(fd);
     }
     assert_false(disk_lies_on(one, one)); /* no device */
-    if (disk_loop_open(one, loop, why, sizeof why) == 0) {
+    if (disk_loop_open(one, 0, loop, why, sizeof why) == 0) {
         bool there = disk_lies_on(loop, one), itself = disk_lies_on(loop, loop),
              other = disk_lies_on(loop, two), gone;
         unlink(one);
@@ -304,6 +304,50 @@ static void strange_files_are_left_alone(void **state)
     assert_int_equal(unlink(path), 0);
 }
 
+static void a_copy_keeps_the_sector_size_of_its_source(void **state)
+{
+    char text[DISK_RECORD_MAX];
+    struct disk_record r;
+    int n;
+    (void)state;
+    disk_store_plain_files(s);
+    assert_int_equal(disk_store_make(s, &out, &a, "web", 64, false, why, sizeof why), 0);
+    assert_true(disk_record_encode(disk_store_find(s, &a), text, sizeof text) > 0);
+    assert_null(strstr(text, "sector-size")); /* an earlier release can read it */
+    assert_int_equal(disk_store_set_sector_size(s, &back, &a, 4096, why, sizeof why), VI_ENOTFOUND);
+    assert_int_equal(disk_store_set_sector_size(s, &out, &a, 4096, why, sizeof why), 0);
+    assert_int_equal(disk_store_own(s, &out, &a, 2, why, sizeof why), 0);
+    assert_int_equal(disk_store_set_sector_size(s, &out, &a, 512, why, sizeof why), VI_ENOTFOUND);
+    again();
+    assert_int_equal(disk_store_sector_size(s, disk_store_find(s, &a)), 4096);
+
+    n = disk_record_encode(disk_store_find(s, &a), text, sizeof text);
+    memcpy(text + n - 5, "4097", 4);
+    assert_int_equal(disk_record_decode(&r, text, (size_t)n), VI_EPROTO);
+    memcpy(text + n - 5, "3072", 4);
+    assert_int_equal(disk_record_decode(&r, text, (size_t)n), VI_EPROTO);
+}
+
+static void a_disk_whose_record_is_unreadable_keeps_its_bytes(void **state)
+{
+    char record[160], kept[170], text[VI_ID_TEXT];
+    (void)state;
+    assert_int_equal(disk_store_create(s, &a, "web", 64, why, sizeof why), 0);
+    snprintf(record, sizeof record, "%s/%s.disk", folder, vi_id_format(&a, text));
+    snprintf(kept, sizeof kept, "%s.kept", record);
+    assert_int_equal(rename(record, kept), 0);
+    assert_int_equal(symlink(kept, record), 0); /* which the store doesn't open */
+    again();
+
+    assert_int_equal(disk_store_create(s, &a, "web", 128, why, sizeof why), VI_EEXIST);
+    assert_int_equal(disk_store_make(s, &out, &a, "web", 128, false, why, sizeof why), VI_EEXIST);
+    assert_int_equal(disk_store_stand_by(s, &out, &a, "web", 128, 1, why, sizeof why), VI_EEXIST);
+    assert_int_equal(size_of(&a), 64 * 512);
+    assert_int_equal(rename(kept, record), 0);
+    again();
+    assert_int_equal(kind_of(&a), DISK_TRUE);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -318,6 +362,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(late_words_of_older_handovers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_a_device_lies_on, set_up, tear_down),
         cmocka_unit_test_setup_teardown(strange_files_are_left_alone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_keeps_the_sector_size_of_its_source, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_disk_whose_record_is_unreadable_keeps_its_bytes, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -152,13 +152,10 @@ static void let_a_mirror_stand(void)
     must(standing.mirror.err, "mirror", standing.mirror.why);
 }
 
-/* The table, as the kernel has it: a mirror counts its regions. */
-static bool is_mirror(const char *name)
+static bool is_linear(const char *name)
 {
-    struct disk_mirror_status s;
-    char text[256], why[128];
-    return !dm_status(name, false, text, sizeof text, why, sizeof why) &&
-           !disk_mirror_status_parse(&s, text);
+    char target[DM_TARGET], text[DM_TEXT], why[128];
+    return !dm_target(name, true, target, text, why, sizeof why) && !strcmp(target, "linear");
 }
 
 /* What is left is made good by the next agent: the disk is as it was, the copy that was arriving
@@ -182,7 +179,7 @@ static void the_next_agent(void)
     must(disk_below("violin-host-a", below, why, sizeof why), "below", why);
     must(ASK(r, hosts[1]->ops->discard(hosts[1], &handover, &disk, on_done, &r)), "discard", r.why);
     said("an agent that dies leaves a disk that goes on",
-         writes && !is_mirror("violin-host-a") && strncmp(below, "/dev/loop", 9) == 0, path);
+         writes && is_linear("violin-host-a") && strncmp(below, "/dev/loop", 9) == 0, path);
 }
 
 /* A device that is in use, one that isn't, a raw file. */
@@ -197,7 +194,7 @@ static void adopted(void)
     if (fd < 0 || ftruncate(fd, 8 << 20))
         exit(1);
     close(fd);
-    must(disk_loop_open("/tmp/raw/one.img", loop_device, why, sizeof why), "loop", why);
+    must(disk_loop_open("/tmp/raw/one.img", 0, loop_device, why, sizeof why), "loop", why);
     if (mkdir(LASTING, 0755) || symlink(loop_device, LASTING "/one")) /* as a volume group's */
         exit(1);
     used = ASK(r, a->ops->adopt(a, &spare, "spare", "/tmp/raw/one.img", on_done,

@@ -15,7 +15,6 @@
 struct serving {
     int fd, err;
     const char *path;
-    uint64_t written;
     char why[128];
     pthread_t thread;
 };
@@ -67,7 +66,7 @@ static void *serve(void *arg)
     if (worn.wanted)
         serve_badly(s);
     else
-        s->err = disk_serve(s->fd, s->path, &s->written, s->why, sizeof s->why);
+        s->err = disk_serve(s->fd, &(struct disk_target){.path = s->path}, s->why, sizeof s->why);
     shutdown(s->fd, SHUT_RDWR);
     return NULL;
 }
@@ -157,15 +156,28 @@ struct outcome {
     char why[160], served[160];
 };
 
+static void on_told(void *arg, uint64_t in_sync, uint64_t to_copy)
+{
+    (void)in_sync;
+    ((struct outcome *)arg)->differed = disk_regions(to_copy);
+}
+
 /* From one host to the other; told: the other has an old copy and tells what is in it. The writer
  * is stopped for the last step, and left so. */
 static void copy(struct host *from, struct host *to, bool told, struct line *l, double give_up,
                  struct outcome *o)
 {
     struct serving s = {.fd = l->there, .path = to->path}, t = {.path = to->path};
-    struct disk_copy *c = NULL;
-    struct disk_mirror_status st = {.whole = false};
-    int hashes[2] = {-1, -1}, err, err_before;
+    struct disk_damage damage = {0};
+    struct disk_copy *c = disk_copy_new(&(struct disk_source){.device = from->dm,
+                                                              .below = from->loop,
+                                                              .sectors = from->sectors,
+                                                              .fd = l->here,
+                                                              .damage = &damage,
+                                                              .told = on_told,
+                                                              .arg = o});
+    enum disk_copy_state state = DISK_COPY_BUSY;
+    int hashes[2] = {-1, -1}, err;
     double began = now();
     memset(o, 0, sizeof *o);
     writer.worst = 0;
@@ -177,32 +189,23 @@ static void copy(struct host *from, struct host *to, bool told, struct line *l, 
         pthread_create(&t.thread, NULL, tell, &t);
     }
     pthread_create(&s.thread, NULL, serve, &s);
-    err = disk_copy_begin(&c, from->dm, from->loop, from->sectors, l->here, hashes[0], false,
-                          "/tmp", NULL, o->why, sizeof o->why);
-    while (!err && !st.whole && now() - began < give_up) {
-        nap(0.2);
-        err = disk_copy_status(c, &st);
-    }
+    err = disk_copy_begin(c, hashes[0], o->why, sizeof o->why);
+    while (!err && state != DISK_COPY_WHOLE && now() - began < give_up)
+        err = disk_copy_step(c, &state, o->why, sizeof o->why);
     o->sync_s = now() - began;
-    o->differed = c ? disk_copy_differed(c) : 0;
-    err_before = err;
-    if (!err && st.whole) {
+    if (!err && state == DISK_COPY_WHOLE) {
         stop_writer();
         began = now();
-        err = disk_copy_finish(c, o->why, sizeof o->why);
+        o->finished = !disk_copy_finish(c, o->why, sizeof o->why);
         o->finish_s = now() - began;
-        o->finished = !err;
-    } else if (!o->why[0])
-        snprintf(o->why, sizeof o->why, "%s", err ? "the other leg is lost" : "given up");
-    o->bytes = atomic_load(&l->bytes);
-    if (!o->finished) {
-        began = now();
-        if (c)
-            disk_copy_end(c);
-        o->finish_s = now() - began;
-        if (st.whole && !err_before)
+        if (!o->finished)
             start_writer(from->path); /* it was stopped for the last step: resumed */
     }
+    if (!err)
+        snprintf(o->why, sizeof o->why, "%s", state == DISK_COPY_WHOLE ? "" : "given up");
+    o->bytes = atomic_load(&l->bytes);
+    disk_copy_end(c);
+    disk_copy_free(c);
     nap(0.5); /* whatever is said at the end comes through */
     line_close(l, false);
     pthread_join(s.thread, NULL);

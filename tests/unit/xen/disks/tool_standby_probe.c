@@ -26,10 +26,11 @@ static void make_volumes(void)
         char path[DISK_PATH];
         int fd = open("/tmp/volume", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         DO(fd < 0 || ftruncate(fd, (off_t)(sectors * 512)) || close(fd));
-        DO(loop_temporary("/tmp/volume", loops[i], &fd, WHY));
+        DO(disk_loop_open("/tmp/volume", 0, loops[i], WHY));
         DO(disk_open(volumes[i], loops[i], sectors, path, WHY));
         snprintf(below[i], DISK_PATH, LASTING "/%s", volumes[i]);
-        DO(close(fd) || unlink("/tmp/volume") || symlink(path, below[i]));
+        /* The loop device goes when nothing uses it any more. */
+        DO(disk_loop_close(loops[i]) || unlink("/tmp/volume") || symlink(path, below[i]));
     }
 }
 

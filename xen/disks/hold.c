@@ -1,0 +1,144 @@
+/* Begins and watches the hold of a disk. See hold.h. */
+#include "xen/disks/hold.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "peer/base/clock.h"
+#include "peer/base/err.h"
+#include "peer/base/log.h"
+#include "xen/disks/guard.h"
+
+#define WHY 160
+
+struct hold {
+    struct routes routes;
+    int file; /* only asked for errors; -1: there is none */
+    struct nbd *nbd;
+    struct guard *guard;
+    vi_time pinged_at;
+};
+
+/* The mirror of the flushes forgets a failed one as soon as the next comes (reset_ms_flags() in
+ * Linux's dm-raid1.c). A standby ends the stream at its first error. So if it still answers, the
+ * failure was this host's. */
+static bool own_disk_failed(struct hold *h, enum route route, const struct route_state *s,
+                            bool stream_ended)
+{
+    if (s->legs.own_failed)
+        return true;
+    return route == ROUTE_FLUSHES && s->had_failure && !s->legs.other_failed && !stream_ended &&
+           !nbd_ping(h->nbd);
+}
+
+/* The guest waits for its standby to take over. It must not read what its disk may have lost. And
+ * if the standby went, a mirror with two failed legs would fail whatever it gets.
+ *
+ * Only writes aren't stopped if the file has lost some: the one that failed may have had FUA, and
+ * must bring that news to the guest. */
+static void stop_guest(struct hold *h, enum route failed)
+{
+    const char *name = h->routes.name;
+    char why[WHY];
+    int err = 0;
+    if (failed == ROUTE_WRITES && !loop_file_lost_writes(h->file))
+        err = route_stop(name, ROUTE_WRITES, why, sizeof why);
+    if (route_stop(name, ROUTE_READS, why, sizeof why) || err)
+        vi_log(VI_LOG_ERROR, "disk", "%s: its guest can't be made to wait: %s", name, why);
+}
+
+static void look_at_route(struct hold *h, enum route route, bool stream_ended)
+{
+    const char *name = h->routes.name;
+    struct route_state s;
+    char why[WHY];
+    if (route_state(name, route, &s, why, sizeof why) || s.marked ||
+        !own_disk_failed(h, route, &s, stream_ended))
+        return;
+
+    if (route_mark_failed(name, route, why, sizeof why)) {
+        vi_log(VI_LOG_ERROR, "disk", "%s: a failure of its disk can't be noted: %s", name, why);
+        return;
+    }
+    stop_guest(h, route);
+    vi_log(VI_LOG_ERROR, "disk", "%s: %s has failed; the standby has all that the guest flushed",
+           name, h->routes.below);
+}
+
+static void look(void *arg, bool stream_ended)
+{
+    struct hold *h = arg;
+    char why[WHY];
+    for (enum route route = ROUTE_FLUSHES; route < ROUTES; route++)
+        look_at_route(h, route, stream_ended);
+    if (stream_ended)
+        (void)routes_lose_standby(h->routes.name, h->routes.sectors, why, sizeof why);
+}
+
+static void destroy(struct hold *h)
+{
+    nbd_close(h->nbd);
+    if (h->file >= 0)
+        close(h->file);
+    free(h);
+}
+
+int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, char *why,
+               size_t cap)
+{
+    struct hold *h = calloc(1, sizeof *h);
+    int err;
+    snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+    if (!h)
+        return VI_ENOMEM;
+    h->routes = *r;
+    h->file = file ? open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
+    h->pinged_at = vi_clock_boottime();
+
+    err =
+        file && h->file < 0 ? VI_ENOMEM : nbd_open(&h->nbd, fd, r->sectors, NBD_FOR_HOLD, why, cap);
+    if (!err)
+        err = routes_hold(r, nbd_path(h->nbd), why, cap);
+    if (!err && !(h->guard = guard_start(fd, look, h)))
+        err = VI_ENOMEM;
+    if (err) {
+        if (h->nbd)
+            nbd_cut(h->nbd);
+        destroy(h);
+        return err;
+    }
+    *out = h;
+    return 0;
+}
+
+int hold_check(struct hold *h, char *why, size_t cap)
+{
+    vi_time now = vi_clock_boottime();
+    struct route_state s = {0};
+    for (enum route route = ROUTE_FLUSHES; route < ROUTES && !s.legs.other_failed; route++)
+        if (route_state(h->routes.name, route, &s, why, cap))
+            return VI_EIO;
+
+    if (!s.legs.other_failed && now - h->pinged_at < DISK_QUIET_S * VI_SEC)
+        return 0;
+    h->pinged_at = now;
+    if (!s.legs.other_failed && !nbd_ping(h->nbd))
+        return 0;
+    snprintf(why, cap, DISK_LOST_TEXT);
+    return VI_EIO;
+}
+
+int hold_flush(struct hold *h, char *why, size_t cap)
+{
+    return nbd_flush(h->nbd, why, cap);
+}
+
+void hold_end(struct hold *h)
+{
+    nbd_cut(h->nbd);
+    guard_stop(h->guard);
+    look(h, true);
+    destroy(h);
+}

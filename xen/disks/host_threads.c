@@ -1,0 +1,173 @@
+/* The thread of a mirror, and that of a serve. host_copy.c starts them, and hears their reports. */
+#include <stdio.h>
+#include <sys/socket.h>
+#include <time.h>
+
+#include "xen/disks/host_internal.h"
+#include "xen/disks/internal.h"
+
+#define LOOK_MS 250
+
+/* Reports something to the loop. */
+static void tell(struct disk_way *w, bool *what)
+{
+    pthread_mutex_lock(&w->host->lock);
+    *what = true;
+    uv_async_send(&w->host->wake);
+    pthread_mutex_unlock(&w->host->lock);
+}
+
+static void tell_end(struct disk_way *w, int err, const char *why)
+{
+    pthread_mutex_lock(&w->host->lock);
+    w->err = w->stop && err ? VI_ECANCELED : err;
+    snprintf(w->why, sizeof w->why, "%s", why);
+    pthread_mutex_unlock(&w->host->lock);
+    tell(w, &w->ended);
+}
+
+/* ---- a mirror */
+
+void disk_way_told(void *way, uint64_t in_sync, uint64_t to_copy)
+{
+    struct disk_way *w = way;
+    pthread_mutex_lock(&w->host->lock);
+    if (w->in_sync != in_sync || w->to_copy != to_copy)
+        uv_async_send(&w->host->wake);
+    w->in_sync = in_sync;
+    w->to_copy = to_copy;
+    pthread_mutex_unlock(&w->host->lock);
+}
+
+/* The loop gets its own list of what is lost, because a simulated guest's copy may find more. */
+static void tell_synced(struct disk_way *w)
+{
+    if (w->synced) /* only this thread writes it */
+        return;
+    w->lost = w->damage;
+    tell(w, &w->synced);
+}
+
+/* Waits at most this long for what the loop wants. */
+static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_nsec += ms * 1000000;
+    until.tv_sec += until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+
+    pthread_mutex_lock(&w->host->lock);
+    if (!w->stop && !w->want_finish && !w->written && ms)
+        pthread_cond_timedwait(&w->wake, &w->host->lock, &until);
+    *stop = w->stop;
+    *finish = w->want_finish && w->synced;
+    w->want_finish &= !*finish;
+    w->written = false;
+    pthread_mutex_unlock(&w->host->lock);
+}
+
+static int begin(struct disk_way *w, char *why, size_t cap)
+{
+    bool compares = true;
+    if (w->standby && disk_standby_greet(w->fd, w->hashes, w->host->files || dm_caches(w->path),
+                                         &compares, why, cap))
+        return VI_EIO;
+    return disk_copy_begin(w->copy, compares ? w->hashes : -1, why, cap);
+}
+
+static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size_t cap)
+{
+    char signs[256];
+    int err = disk_copy_step(w->copy, state, why, cap);
+    if (w->standby) /* the peer has counted them on their way */
+        (void)recv(w->hashes, signs, sizeof signs, MSG_DONTWAIT);
+    if (!err && *state == DISK_COPY_WHOLE)
+        tell_synced(w);
+    return err;
+}
+
+static int hold(struct disk_way *w, char *why, size_t cap)
+{
+    if (w->host->files && disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD)) {
+        snprintf(why, cap, "disk-folder can't be written to");
+        return VI_EIO;
+    }
+    return disk_copy_hold(w->copy, why, cap);
+}
+
+void *disk_way_run_mirror(void *way)
+{
+    struct disk_way *w = way;
+    enum disk_copy_state state = DISK_COPY_BUSY;
+    char why[DISK_WHY] = "";
+    bool stop, finish, over = false;
+    int err = begin(w, why, sizeof why);
+
+    while (!err && !over) {
+        hear(w, state == DISK_COPY_BUSY ? 0 : LOOK_MS, &stop, &finish);
+        if (stop) {
+            err = VI_ECANCELED;
+            snprintf(why, sizeof why, "the copy was canceled");
+        } else if (finish) {
+            err =
+                w->standby ? hold(w, why, sizeof why) : disk_copy_finish(w->copy, why, sizeof why);
+            over = !w->standby;
+            if (!err) /* a suspended guest doesn't wait until the mirror is taken down */
+                tell(w, &w->finish_answered);
+        } else {
+            err = step(w, &state, why, sizeof why);
+        }
+    }
+
+    disk_copy_end(w->copy);
+    tell_end(w, err, err ? why : "");
+    return NULL;
+}
+
+/* ---- a serve */
+
+/* After a failure the other side notices the short stream, and gives up. */
+static void *run_hashes(void *way)
+{
+    const struct disk_way *w = way;
+    char why[DISK_WHY];
+    (void)disk_tell_hashes(w->hashes, w->bytes, why, sizeof why);
+    shutdown(w->hashes, SHUT_RDWR);
+    return NULL;
+}
+
+static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
+{
+    const struct disk_way *w = way;
+    if (sector_size == w->sector_size)
+        return 0;
+    return disk_host_set_sector_size(w->host, &w->handover, &w->id, sector_size, why, cap);
+}
+
+/* It writes to the bytes themselves. Through a loop device they would wait in a second cache. */
+void *disk_way_run_serve(void *way)
+{
+    struct disk_way *w = way;
+    const struct disk_target to = {.path = w->bytes, .sized = on_sized, .arg = w};
+    char why[DISK_WHY] = "";
+    pthread_t hashes;
+    bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;
+    int err = VI_ENOMEM;
+
+    if (w->standby)
+        err = disk_serve_standby(w->fd, w->hashes, &to, &w->disk_failed, why, sizeof why);
+    else if (telling || w->hashes < 0)
+        err = disk_serve(w->fd, &to, why, sizeof why);
+    shutdown(w->fd, SHUT_RDWR);
+    if (telling) {
+        shutdown(w->hashes, SHUT_RDWR);
+        pthread_join(hashes, NULL);
+    }
+
+    disk_drop_cache(w->bytes);
+    if (!w->standby)
+        disk_drop_cache(w->path);
+    tell_end(w, err, err ? why : "");
+    return NULL;
+}

@@ -1,0 +1,151 @@
+/* Loop devices below the disks whose bytes are in files. See disk.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/loop.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/log.h"
+#include "xen/disks/internal.h"
+
+#define LOOP_TRIES 16
+/* Numbers in a device's `stat` before that of its flushes: Linux's Documentation/block/stat.rst. */
+#define STAT_BEFORE_FLUSHES 15
+
+bool disk_lies_on(const char *device, const char *path)
+{
+    struct stat dev, it;
+    struct loop_info64 loop;
+    int fd;
+    bool does;
+    if (stat(path, &it) || stat(device, &dev) || !S_ISBLK(dev.st_mode))
+        return false;
+    if (S_ISBLK(it.st_mode))
+        return it.st_rdev == dev.st_rdev;
+    fd = open(device, O_RDONLY | O_CLOEXEC);
+    does = fd >= 0 && !ioctl(fd, LOOP_GET_STATUS64, &loop) && loop.lo_inode == it.st_ino &&
+           loop.lo_device == it.st_dev;
+    if (fd >= 0)
+        close(fd);
+    return does;
+}
+
+static int loop_on(int control_fd, int file, unsigned sector_size, char path[DISK_PATH])
+{
+    struct loop_config c = {.fd = (uint32_t)file, .block_size = sector_size};
+    int number = ioctl(control_fd, LOOP_CTL_GET_FREE), loop, err;
+    if (number < 0)
+        return VI_EIO;
+    snprintf(path, DISK_PATH, "/dev/loop%d", number);
+    loop = open(path, O_RDWR | O_CLOEXEC);
+    if (loop < 0)
+        return VI_EIO;
+    err = ioctl(loop, LOOP_CONFIGURE, &c) ? (errno == EBUSY ? VI_EAGAIN : VI_EIO) : 0;
+    close(loop);
+    return err;
+}
+
+static int loop_open(const char *file, unsigned sector_size, char path[DISK_PATH], char *why,
+                     size_t cap)
+{
+    int control_fd = open("/dev/loop-control", O_RDWR | O_CLOEXEC),
+        fd = open(file, O_RDWR | O_CLOEXEC), err = VI_EAGAIN;
+    if (control_fd < 0 || fd < 0) {
+        snprintf(why, cap, "%s: %s", control_fd < 0 ? "/dev/loop-control" : file, strerror(errno));
+        err = control_fd < 0 ? VI_EUNSUPPORTED : VI_ENOTFOUND;
+    }
+    for (int i = 0; err == VI_EAGAIN && i < LOOP_TRIES;
+         i++) /* somebody else has taken the free number */
+        err = loop_on(control_fd, fd, sector_size, path);
+    if (err == VI_EIO || err == VI_EAGAIN)
+        snprintf(why, cap, "%s: can't get a loop device: %s", file, strerror(errno));
+    if (control_fd >= 0)
+        close(control_fd);
+    if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+static void limit_path(const char *loop, const char *name, char out[128])
+{
+    snprintf(out, 128, "/sys/block/%.32s/queue/%s", loop + strlen("/dev/"), name);
+}
+
+/* Sets how much a loop device may discard at once; `most` is in bytes. Blocks that a guest discards
+ * would be cut out of the file, and their room might be gone when the guest writes there again. So
+ * our loop devices discard nothing. When we close one, it gets its own limit back, because the next
+ * file with this number may be somebody else's. */
+static int set_discards(const char *loop, const char *most)
+{
+    char path[128];
+    FILE *f;
+    int err;
+    limit_path(loop, "discard_max_bytes", path);
+    f = fopen(path, "we");
+    err = f && fputs(most, f) >= 0 ? 0 : VI_EIO;
+    if (f && fclose(f))
+        err = VI_EIO;
+    return err;
+}
+
+static void give_discards_back(const char *loop)
+{
+    char path[128], most[24];
+    FILE *f;
+    limit_path(loop, "discard_max_hw_bytes", path);
+    f = fopen(path, "re");
+    if (f && fgets(most, sizeof most, f))
+        (void)set_discards(loop, most);
+    if (f)
+        fclose(f);
+}
+
+int disk_loop_open(const char *file, unsigned sector_size, char path[DISK_PATH], char *why,
+                   size_t cap)
+{
+    int err = loop_open(file, sector_size, path, why, cap);
+    if (!err && set_discards(path, "0"))
+        vi_log(VI_LOG_WARN, "disk",
+               "%s on %s: discards can't be turned off, so the disk may lose allocated room", path,
+               file);
+    return err;
+}
+
+int disk_loop_close(const char *path)
+{
+    int fd = open(path, O_RDWR | O_CLOEXEC), err;
+    if (fd < 0)
+        return VI_ENOTFOUND;
+    give_discards_back(path);
+    err = ioctl(fd, LOOP_CLR_FD, 0) ? VI_EIO : 0;
+    close(fd);
+    return err;
+}
+
+uint64_t loop_flushes(const char *loop)
+{
+    char path[128];
+    uint64_t n = 0;
+    unsigned got = 0;
+    FILE *f;
+    snprintf(path, sizeof path, "/sys/block/%.32s/stat", loop + strlen("/dev/"));
+    f = fopen(path, "re");
+    if (!f)
+        return 0;
+    while (got <= STAT_BEFORE_FLUSHES && fscanf(f, "%" SCNu64, &n) == 1)
+        got++;
+    fclose(f);
+    return got > STAT_BEFORE_FLUSHES ? n : 0;
+}
+
+/* Linux reports an error of write-back once to each open file (Documentation/core-api/errseq.rst).
+ * This call does that without writing anything. */
+bool loop_file_lost_writes(int fd)
+{
+    return fd >= 0 && sync_file_range(fd, 0, 1, SYNC_FILE_RANGE_WAIT_BEFORE) != 0;
+}

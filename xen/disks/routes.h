@@ -1,0 +1,49 @@
+/* The tables of a guest's device while it is copied or holds. Reads, writes and flushes each take a
+ * route of their own: to this host's disk, or to an inner device that mirrors it. README.md says
+ * why. disk_below(), disk_holds(), disk_settle() and disk_close() of disk.h are here, too. */
+#ifndef XEN_DISK_ROUTES_H
+#define XEN_DISK_ROUTES_H
+
+#include "xen/disks/internal.h"
+
+/* The inner devices. A copy has the first one, for its writes, and a hold has the others. */
+enum route { ROUTE_COPY, ROUTE_FLUSHES, ROUTE_WRITES, ROUTE_READS, ROUTES };
+
+/* A guest's device. */
+struct routes {
+    const char *name;
+    const char *below;
+    uint64_t sectors;
+};
+
+struct route_state {
+    bool mirrors; /* otherwise it leads to this host's disk alone */
+    bool suspended;
+    bool marked; /* see route_mark_failed() */
+    struct disk_mirror_status legs;
+    /* A leg has failed at some time, even if `legs` doesn't say so any more. */
+    bool had_failure;
+};
+
+/* Both give the guest's device its new table, with the nbd device at `other` as the second leg.
+ * They end a suspension. After an error, call disk_settle() unless the device holds. */
+int routes_copy(const struct routes *r, const char *other, char *why, size_t cap);
+int routes_hold(const struct routes *r, const char *other, char *why, size_t cap);
+
+/* VI_ENOTFOUND: the device has no such route. */
+int route_state(const char *name, enum route route, struct route_state *s, char *why, size_t cap);
+/* Makes the route lead to this host's disk alone. What its mirror has held back gets an error with
+ * `fail`, and is tried again otherwise. */
+int route_bypass(const struct routes *r, enum route route, bool fail, char *why, size_t cap);
+/* Notes for disk_holds() and disk_settle() that this host's disk has failed on the route. */
+int route_mark_failed(const char *name, enum route route, char *why, size_t cap);
+/* What takes the route waits from now on, and what its mirror has held back is tried again, both
+ * at disk_settle(). */
+int route_stop(const char *name, enum route route, char *why, size_t cap);
+/* For a hold whose standby is gone: reads go to this host's disk alone, unless they are stopped. In
+ * the mirror, one bad sector would make all of them fail. */
+int routes_lose_standby(const char *name, uint64_t sectors, char *why, size_t cap);
+/* Removes an inner device that the guest's device doesn't use any more, if there is one. */
+int route_remove(const char *name, enum route route, char *why, size_t cap);
+
+#endif

@@ -1,0 +1,41 @@
+/* The source's end of a copy's stream: an nbd client with a queue and a thread of its own.
+ *
+ * Requests arrive in the order in which they were queued. Nobody waits for the line until the queue
+ * is full. The first error is final, and every later call returns VI_EIO. Any thread may call these
+ * functions between sender_start() and sender_free(). */
+#ifndef XEN_DISK_SENDER_H
+#define XEN_DISK_SENDER_H
+
+#include "xen/disks/disk.h"
+
+/* Each has its own room in the queue, so that neither starves the other. */
+enum sender_lane { SENDER_GUEST, SENDER_COPIER, SENDER_LANES };
+
+struct sender;
+
+/* fd stays the caller's, and is never shut down here. patience_s: how long the other host may leave
+ * a request without an answer. NULL: out of memory. */
+struct sender *sender_start(int fd, unsigned patience_s);
+/* What has no answer yet is lost. After sender_drain() somebody else may go on with the stream. s
+ * may be NULL. */
+void sender_free(struct sender *s);
+
+/* Waits until the lane has room. */
+int sender_room(struct sender *s, enum sender_lane lane);
+/* Queues a copy of the bytes. It never waits, so call sender_room() first. */
+int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const void *data,
+                 size_t len);
+/* Waits until all that is queued has been answered. */
+int sender_drain(struct sender *s);
+/* Queues a request without bytes, and waits for its answer. A DISK_DISCONNECT only has to be sent,
+ * and is the last one. */
+int sender_ask(struct sender *s, struct disk_request q);
+/* Waits like sender_drain(), and sends nothing more by itself. */
+int sender_retire(struct sender *s);
+
+/* Gives up with this reason, unless it has failed before. Whoever waits gets VI_EIO. */
+void sender_fail(struct sender *s, const char *why);
+/* Returns 0, or VI_EIO with the reason. */
+int sender_error(struct sender *s, char *why, size_t cap);
+
+#endif
