@@ -55,6 +55,7 @@ help:
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
 	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'
 	@echo 'make check-disks a disk copied to another host while it is written to, in a kernel of its own in QEMU (some minutes)'
+	@echo 'make check-disk-faults  read errors, write errors, failed flushes, full disks and stalls in each phase of a copy (3 minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
 	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
@@ -209,6 +210,13 @@ PROBES ?= disk disk_host standby
 check-disks: need-xen $(PROBES:%=$(BUILD)/tests/%_probe)
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disks "$(PYTHON) tests/xen/check_disks.py $(PROBES:%=$(BUILD)/tests/%_probe)"
 
+# Storage that ails in each phase of a copy, in user-mode Linux. CASES="WORDS" plays only those with these words in their name.
+.PHONY: check-disk-faults
+check-disk-faults: need-disk-faults
+	$(Q)$(MAKE) $(BUILD)/tests/fault_probe $(BUILD)/tests/damage_probe
+	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-faults \
+	    "$(PYTHON) tests/disks/check_faults.py $(BUILD)$(if $(CASES), '$(CASES)')"
+
 # Two real Xen hosts: a guest's disk moves with it, live, out and back, and all that can go wrong with that.
 .PHONY: check-xen-disks
 check-xen-disks: need-xen
@@ -286,6 +294,7 @@ check-long: need-all
 	$(Q)$(MAKE) model
 	$(Q)$(MAKE) mutants
 	$(Q)$(MAKE) check-disks
+	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
 	$(Q)$(MAKE) check-many
 	$(Q)$(MAKE) check-crowd
 	$(Q)$(MAKE) check-upgrade
@@ -327,7 +336,7 @@ check-asan-run: $(UNIT) $(SIMS)
 
 # What has threads of its own, under TSan.
 THREADED := $(patsubst %,$(BUILD)/unit/%,overlay/datapath/test_datapath overlay/datapath/test_paths overlay/datapath/test_via \
-    overlay/datapath/test_isolation overlay/bulk/test_bulk overlay/bulk/test_ways peer/daemon/test_journal xen/disks/test_host xen/simulated/test_disks)
+    overlay/datapath/test_isolation overlay/bulk/test_bulk overlay/bulk/test_ways peer/daemon/test_journal xen/disks/test_host xen/disks/test_relay xen/simulated/test_disks)
 check-tsan-run: $(THREADED) $(BUILD)/violin
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) tsan $(THREADED) "$(PYTHON) tests/net/test_threads.py"
 
@@ -386,9 +395,11 @@ fuzz: need-analysis $(FUZZERS)
 LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(SRC) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c))
 ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr --error-exitcode=1 --cppcheck-build-dir=$(BUILD)/lint/analysis \
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
+FLAKED    := tests/disks
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"
+	$(Q)$(PYTHON) -m flake8 --max-line-length 120 $(FLAKED)
 	$(Q)$(MAKE) -j2 linted
 	@mkdir -p $(BUILD)/lint/analysis
 	$(Q)$(ANALYSE) -j2 gossip overlay policy xen peer

@@ -139,16 +139,31 @@ struct line {
     atomic_ullong bytes;
     atomic_bool cut, stalled;
     unsigned long long cut_after; /* 0: never */
+    atomic_ullong gate;           /* no more bytes than this pass, until it is 0 again */
     double delay;
     struct way way[2];
 };
+
+/* Waits at the gate, and returns how many bytes may pass then. */
+static inline size_t let_through(struct line *l, size_t most)
+{
+    for (;; nap(0.005)) {
+        unsigned long long gate = l->gate, bytes = l->bytes;
+        if (!gate || l->cut)
+            return most;
+        if (bytes < gate)
+            return gate - bytes < most ? (size_t)(gate - bytes) : most;
+    }
+}
 
 static inline void *pass(void *arg)
 {
     static _Thread_local char data[65536];
     struct way *w = arg;
     for (;;) {
-        ssize_t n = read(w->from, data, sizeof data);
+        ssize_t n = recv(w->from, data, 1, MSG_PEEK);
+        if (n > 0)
+            n = read(w->from, data, let_through(w->line, sizeof data));
         if (n <= 0)
             break;
         while (atomic_load(&w->line->stalled) && !atomic_load(&w->line->cut))

@@ -1,0 +1,128 @@
+#!/usr/bin/env python3
+"""check_faults.py BUILD [WORDS]: two agents copy a disk over real device mapper, loop and nbd while their storage ails.
+
+fault_probe plays each fault in each phase, and damage_probe what else may be wrong. Then faults that Violin once had
+are put back, and the cases must find each. With WORDS, only the cases that have them in their name are played, and
+all that they say is shown. SEED=1 chooses what the guests do."""
+import concurrent.futures
+import json
+import os
+import shlex
+import subprocess
+import sys
+
+import uml
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+SEED = int(os.environ.get("SEED", "1"))
+KERNELS = 4  # at once; they often wait
+SECONDS = 1500  # for one of them; a case that hangs ends it much sooner
+CASES = 470
+NOT_MET = "fault not met"
+ENDS = ("the probe has ended", "the probe gives up", '{"failed"')
+
+MIRROR = '"core 2 %u nosync 2 %u:%u 0 %u:%u 0 1 handle_errors"'
+# With each of them, the agent looks at its mirrors only now and then, as it did.
+LOOKS_LATE = "xen/disks/guard.c", "{.fd = g->events,", "{.fd = -1,"
+# A name; the words of the cases that must find it; a file, a text in it, and what takes its place.
+OLD_FAULTS = [
+    ("a bad sector makes the copy run backwards", "migration, copying: lasting read error at the source",
+     "xen/disks/routes.c", MIRROR, '"core 1 %u 2 %u:%u 0 %u:%u 0 2 handle_errors keep_log"'),
+    ("after a read error the guest reads the other copy", "return trip, comparing: lasting read error at the source",
+     "xen/disks/routes.c", "divide(r, own, writes, own,", "divide(r, writes, writes, own,"),
+    ("a failed flush under a hold is forgotten", "while it holds: passing failed flush at the source",
+     "xen/disks/routes.c", "to[ROUTE_WRITES], to[ROUTE_FLUSHES],", "to[ROUTE_WRITES], to[ROUTE_WRITES],"),
+    ("a failed write is hidden from the guest", "migration, in sync: lasting write error at the source, volume",
+     "xen/disks/routes.c", MIRROR, MIRROR.replace("1 handle_errors", "2 handle_errors keep_log")),
+]
+
+
+class Lab:
+    def __init__(self, build):
+        self.build = os.path.abspath(build)
+        self.kernel = uml.unpack(self.build + "/uml", ["user-mode-linux"])
+
+    def play(self, cpu, program, *words, ends=ENDS):
+        """The cases that a probe has played, and its console. A probe that doesn't get to its end is a bad case."""
+        lines = uml.run(self.kernel, shlex.join([program, *map(str, words)]), SECONDS, cpu,
+                        lambda line: any(end in line for end in ends))
+        cases = [json.loads(line) for line in lines if line.startswith('{"scenario"')]
+        if "the probe has ended" not in lines:
+            last = " / ".join(line for line in lines[-8:] if line)
+            cases.append({"scenario": os.path.basename(program), "good": False, "why": "it ended early: " + last})
+        return cases, lines
+
+    def probe(self, name):
+        return f"{self.build}/tests/{name}_probe"
+
+    def with_changes(self, name, changes):
+        """Builds fault_probe with texts replaced. $LINK is the compiler with its options, and $LIBS follows."""
+        program, sources = f"{self.build}/uml/{name}", []
+        for file, old, new in changes:
+            with open(os.path.join(ROOT, file)) as f:
+                text = f.read()
+            assert text.count(old) == 1, f"{file} doesn't have `{old}` once"
+            sources.append(f"{program}-{os.path.basename(file)}")
+            with open(sources[-1], "w") as f:
+                f.write(text.replace(old, new))
+        subprocess.run([*shlex.split(os.environ["LINK"]), "-o", program, *sources,
+                        self.build + "/obj/tests/unit/xen/disks/tool_fault_probe.o", self.build + "/libviolin.a",
+                        *shlex.split(os.environ["LIBS"])], cwd=ROOT, check=True)
+        return program
+
+    def find_old_fault(self, number):
+        """Only the judge's finding counts, and no probe that hangs or ends early."""
+        name, words, *change = OLD_FAULTS[number]
+        program = self.with_changes(f"old-fault-{number}", [change, LOOKS_LATE])
+        cases, _ = self.play(number, program, SEED, 0, 1, words, ends=(*ENDS, '"good": false'))
+        found = [c["why"] for c in cases if not c["good"] and not c["why"].startswith(("it hangs", "it ended early"))]
+        return {"scenario": "put back: " + name, "good": bool(found), "why": found[0] if found else "no case finds it"}
+
+
+def show(case):
+    print(f"{'  ok ' if case['good'] else 'FAIL '} {case['scenario']}{case['why'] and ': '}{case['why']}", flush=True)
+
+
+def play_some(lab, words):
+    cases = []
+    for command in [lab.probe("fault"), SEED, 0, 1], [lab.probe("damage")]:
+        played, lines = lab.play(0, *command, words)
+        print("\n".join(lines))
+        cases += played
+    return cases
+
+
+def play_all(lab):
+    with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
+        parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n, KERNELS) for n in range(KERNELS)]
+        damage = pool.submit(lab.play, 0, lab.probe("damage"))
+        old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS))]
+        matrix = [case for part in parts for case in part.result()[0]]
+        others = damage.result()[0] + [o.result() for o in old]
+
+    # A fault that nothing meets proves nothing. Only a host that doesn't read can't meet its bad sectors.
+    unmet = [c for c in matrix if NOT_MET in c["why"]]
+    for case in unmet:
+        case["good"] = "read error at the destination" in case["scenario"]
+    if len(matrix) != CASES:
+        others.append({"scenario": "all cases are played", "good": False, "why": f"{len(matrix)} of {CASES}"})
+
+    for case in [c for c in matrix if not c["good"]] + others:
+        show(case)
+    print(f"  {len(matrix)} cases of a fault in a phase, SEED={SEED}; in {len(unmet)} the destination never read its "
+          "bad sectors")
+    return matrix + others
+
+
+def main():
+    if len(sys.argv) not in (2, 3):
+        sys.exit(__doc__)
+    lab = Lab(sys.argv[1])
+    cases = play_some(lab, sys.argv[2]) if len(sys.argv) == 3 else play_all(lab)
+    failed = sum(not case["good"] for case in cases)
+    print(f"disk-faults: {len(cases) - failed} passed, {failed} failed")
+    return 1 if failed or not cases else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,332 @@
+/* damage_probe [WORDS]: what else may be wrong with a disk or its agent, one scenario each. For
+ * tests/disks/check_faults.py. Prints a line of JSON for each whose name has WORDS. */
+#include "tests/unit/xen/disks/ailing_world.h"
+
+#define GUESTS "violin-host-a"
+
+static bool copied(bool standby, bool base, bool salvage)
+{
+    prepare_copy(standby, base);
+    begin_copy(salvage);
+    UNTIL(copy.mirror.done);
+    return !copy.mirror.err;
+}
+
+static void finish(void)
+{
+    DO(AGENT(SOURCE, finish, &by, &disk));
+    DO(AGENT(DESTINATION, complete, &by, &disk));
+}
+
+static void hold(bool base)
+{
+    demand(copied(true, base, false), "no standby copy: %s", copy.mirror.why);
+    DO(step(SOURCE, &by, &disk, DISK_STEP_HOLD));
+}
+
+static void restart_agent(int host)
+{
+    host_close(host);
+    wait_for(NULL, 0.1);
+    host_open(host);
+}
+
+/* ---- bad sectors */
+
+static void refused_with(const char *words, bool standby, bool base)
+{
+    demand(!copied(standby, base, false) && strstr(copy.mirror.why, words), "it says: %s",
+           copy.mirror.why);
+    give_copy_up();
+}
+
+/* The guest has what it had, but for zeros in exactly the weak blocks. */
+static void salvaged(enum storage on, bool base)
+{
+    unsigned met;
+    begin_case(on, base, 1);
+    begin_fault(SOURCE, READ_ERROR, true);
+    if (!base) {
+        refused_with("can't be read at byte 69632", false, false);
+        met = medium_of(SOURCE)->met;
+        refused_with("can't be read at byte 69632", false, false);
+        demand(medium_of(SOURCE)->met - met < met, "the second try has read as much as the first");
+    }
+
+    demand(copied(false, base, true), "it isn't salvaged: %s", copy.mirror.why);
+    demand(copy.lost.n == BLOCKS / STRIPE && !copy.lost.writes_lost, "%u ranges are named",
+           copy.lost.n);
+    for (unsigned i = 0; i < copy.lost.n; i++) {
+        const struct disk_range *r = &copy.lost.unreadable[i];
+        unsigned b = i * STRIPE + WEAK;
+        demand(r->first * DISK_SECTOR == (uint64_t)b * BLOCK && r->sectors * DISK_SECTOR == BLOCK,
+               "range %u isn't block %u", i, b);
+        guest.acked[b] = guest.begun[b] = 0;
+    }
+    guest_start(); /* its reads of the bad sectors don't end the copy */
+    while (!guest.own->read_failed[WEAK] || guest.ops < 200)
+        guest_goes_on();
+    guest_stop();
+    finish();
+    hand_over();
+}
+
+static void salvaged_file(void)
+{
+    salvaged(IN_FILE, false);
+}
+
+static void salvaged_volume(void)
+{
+    salvaged(ON_VOLUME, false);
+}
+
+static void salvaged_onto_old_copy(void)
+{
+    salvaged(ON_VOLUME, true);
+}
+
+static void old_copy_is_unreadable(void)
+{
+    begin_case(ON_VOLUME, true, 1);
+    begin_fault(DESTINATION, READ_ERROR, true);
+    demand(copied(false, true, false), "it says: %s", copy.mirror.why);
+    finish();
+    end_fault(DESTINATION);
+    hand_over();
+}
+
+/* ---- a write that the cache has lost before the copy */
+
+static int lose_a_write(void)
+{
+    _Alignas(BLOCK) uint8_t data[BLOCK];
+    int fd;
+    begin_case(IN_FILE, false, 1);
+    fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
+    begin_fault(SOURCE, WRITE_ERROR, false);
+    guest_writes(fd, data, WEAK, false);
+    while (!guest.own->write_failed[WEAK] || !medium_of(SOURCE)->met)
+        drop_cache(SOURCE); /* which begins to write it back */
+    sync();
+    drop_cache(SOURCE);
+    return fd;
+}
+
+static void guest_is_told_first(void)
+{
+    int fd = lose_a_write();
+    refused_with("lost writes", false, false);
+    refused_with("lost writes", false, false);
+    guest_flushes(fd);
+    close(fd);
+    demand(guest.told, "the copy has taken the error away from the guest");
+    demand(copied(false, false, false), "it says: %s", copy.mirror.why);
+    finish();
+    hand_over();
+}
+
+static void operator_is_told_instead(void)
+{
+    close(lose_a_write());
+    refused_with("lost writes", false, false);
+    demand(copied(false, false, true) && copy.lost.writes_lost, "it says: %s", copy.mirror.why);
+    guest.told = true;
+    finish();
+    hand_over();
+}
+
+/* ---- sectors of 4 KiB */
+
+static unsigned sector_size_at(int host)
+{
+    char path[DISK_PATH];
+    device(host, false, path);
+    return disk_sector_size(path);
+}
+
+static void begin_with_large_sectors(void)
+{
+    struct disk_store *s;
+    begin_case(IN_FILE, false, 1);
+    DO(step(SOURCE, &by, &disk, DISK_STEP_RETIRE));
+    host_close(SOURCE);
+    DO(!(s = disk_store_open(in_folder(SOURCE, "").is, WHY)));
+    DO(disk_store_make(s, &by, &disk, names[SOURCE], sectors, true, WHY) ||
+       disk_store_set_sector_size(s, &by, &disk, 4096, WHY) ||
+       disk_store_own(s, &by, &disk, 1, WHY));
+    disk_store_close(s);
+    host_open(SOURCE);
+    demand(sector_size_at(SOURCE) == 4096, "the source has other sectors");
+}
+
+static void large_sectors_migrate(void)
+{
+    char loop_device[DISK_PATH];
+    begin_with_large_sectors();
+    guest_start();
+    demand(copied(false, false, false), "it says: %s", copy.mirror.why);
+    guest_stop();
+    finish();
+    hand_over();
+    demand(sector_size_at(DESTINATION) == 4096, "it has arrived with other sectors");
+
+    /* as after a boot */
+    DO(disk_below("violin-host-b", loop_device, WHY) || disk_close("violin-host-b", WHY) ||
+       disk_loop_close(loop_device));
+    restart_agent(DESTINATION);
+    demand(sector_size_at(DESTINATION) == 4096, "it has other sectors after a boot");
+}
+
+static void large_sectors_stand_by(void)
+{
+    begin_with_large_sectors();
+    guest_start();
+    hold(false);
+    guest_goes_on();
+    take_over();
+    demand(sector_size_at(DESTINATION) == 4096, "it was taken over with other sectors");
+}
+
+static void other_sectors_are_refused(void)
+{
+    begin_with_large_sectors();
+    make_copy(DESTINATION, ON_VOLUME, true);
+    refused_with("sectors of 4096 bytes", false, true);
+    demand(strstr(copy.serve.why, "sectors of another size"), "it says: %s", copy.serve.why);
+    judge_copy_of(SOURCE);
+}
+
+/* ---- what an agent leaves */
+
+/* A mirror as a release before this one makes it, with a second leg that leads nowhere. */
+static struct nbd *leave_mirror(const char *log, const char *features, int pair[2])
+{
+    char below[DISK_PATH], table[DM_TEXT * 2];
+    struct nbd *other;
+    DO(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair));
+    DO(nbd_open(&other, pair[0], sectors, NBD_FOR_HOLD, WHY) || disk_below(GUESTS, below, WHY));
+    nbd_cut(other);
+    snprintf(table, sizeof table, "%s 2 %s 0 %s 0 %s", log, below, nbd_path(other), features);
+    DO(dm_table(GUESTS, "mirror", sectors, table, true, WHY));
+    return other;
+}
+
+static void earlier_release_leaves_mirrors(void)
+{
+    begin_case(IN_FILE, false, 1);
+    for (int holds = 0; holds < 2; holds++) {
+        int pair[2];
+        struct nbd *other = leave_mirror(
+            "core 2 1024 nosync", holds ? "1 handle_errors" : "2 handle_errors keep_log", pair);
+        guest_start();
+        restart_agent(SOURCE);
+        demand(listed(SOURCE).hold == (holds ? DISK_HELD : DISK_FREE) &&
+                   has_table("mirror") == holds,
+               "a hold is ended, or a copy isn't");
+        DO(step(SOURCE, &by, &disk, DISK_STEP_RELEASE));
+        guest_goes_on();
+        guest_stop();
+        nbd_close(other);
+        DO(close(pair[0]) || close(pair[1]));
+    }
+    judge_copy_of(SOURCE);
+}
+
+static void agent_leaves_suspension(void)
+{
+    begin_case(IN_FILE, false, 1);
+    DO(dm_suspend(GUESTS, true, WHY) || dm_create(GUESTS "+copy", WHY));
+    guest_start();
+    restart_agent(SOURCE);
+    guest_goes_on();
+    guest_stop();
+    judge_copy_of(SOURCE);
+}
+
+static void failure_outlasts_agent(void)
+{
+    begin_case(IN_FILE, false, 1);
+    hold(false);
+    begin_fault(SOURCE, WRITE_ERROR, false);
+    guest_start();
+    UNTIL(listed(SOURCE).hold == DISK_OWN_FAILED);
+    host_close(SOURCE);
+    UNTIL(copy.serve.done);
+    restart_agent(DESTINATION);
+    host_open(SOURCE);
+    demand(listed(SOURCE).hold == DISK_OWN_FAILED && !guest.told, "the failure is forgotten");
+
+    give_copy_up();
+    guest_stop();
+    demand(guest.told, "the flush has succeeded");
+    judge_copy_of(SOURCE);
+}
+
+/* ---- the other host */
+
+static void destination_stands_still(void)
+{
+    begin_case(IN_FILE, false, 1);
+    guest_start();
+    demand(copied(false, false, false), "it says: %s", copy.mirror.why);
+    copy.data.stalled = true;
+    UNTIL(has_table("linear"));
+    guest_goes_on();
+    guest_stop();
+    give_copy_up();
+    judge_copy_of(SOURCE);
+}
+
+static void bad_sector_after_standby_is_lost(void)
+{
+    _Alignas(BLOCK) uint8_t data[BLOCK];
+    struct route_state s = {.mirrors = true};
+    int fd;
+    begin_case(ON_VOLUME, false, 1);
+    hold(false);
+    cut_lines();
+    UNTIL(!route_state(GUESTS, ROUTE_READS, &s, WHY) && !s.mirrors);
+    begin_fault(SOURCE, READ_ERROR, true);
+    fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
+    for (unsigned b = 0; b < 2 * STRIPE; b++)
+        guest_reads(fd, data, b);
+    close(fd);
+    give_copy_up();
+}
+
+static const struct {
+    const char *name;
+    void (*play)(void);
+} scenarios[] = {
+    {"a file with bad sectors leaves only by order, and they are named", salvaged_file},
+    {"a volume with bad sectors leaves only by order, and they are named", salvaged_volume},
+    {"bad sectors become zeros, and not what an old copy has", salvaged_onto_old_copy},
+    {"bad sectors of an old copy are written anew", old_copy_is_unreadable},
+    {"a guest hears of a lost write before it migrates", guest_is_told_first},
+    {"by order it migrates all the same, and the loss is named", operator_is_told_instead},
+    {"sectors of 4 KiB stay in a migration, and after a boot", large_sectors_migrate},
+    {"sectors of 4 KiB stay in a takeover", large_sectors_stand_by},
+    {"a volume with other sectors is refused", other_sectors_are_refused},
+    {"the mirrors of an earlier release are understood", earlier_release_leaves_mirrors},
+    {"a device that an agent has left suspended goes on", agent_leaves_suspension},
+    {"a failed flush under a hold outlasts the agent", failure_outlasts_agent},
+    {"a destination that stands still is given up without an order", destination_stands_still},
+    {"without its standby, one bad sector fails only its own reads",
+     bad_sector_after_standby_is_lost},
+};
+
+int main(int argc, char **argv)
+{
+    begin_ailing_world();
+    for (size_t i = 0; i < sizeof scenarios / sizeof *scenarios; i++) {
+        if (argc > 1 && !strstr(scenarios[i].name, argv[1]))
+            continue;
+        snprintf(case_name, sizeof case_name, "%s", scenarios[i].name);
+        scenarios[i].play();
+        end_case("");
+    }
+    puts("the probe has ended");
+    fflush(stdout);
+    _exit(0);
+}
