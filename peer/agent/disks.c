@@ -95,6 +95,18 @@ static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t 
     agent_send_out(j, &w, -1);
 }
 
+static void on_lost(void *arg, const struct disk_damage *damage)
+{
+    struct agent_job *j = arg;
+    struct vi_writer w;
+    vi_writer_init(&w, j->a->out, sizeof j->a->out);
+    link_write_notification(&w, "disk.lost");
+    vi_write_array(&w, 2);
+    vi_write_uint(&w, j->q.id);
+    link_write_damage(&w, damage);
+    agent_send_out(j, &w, -1);
+}
+
 static void send_page(struct agent_job *j, const struct disk_info *disks, unsigned n)
 {
     struct vi_writer w;
@@ -145,6 +157,9 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
     j->fd = -1; /* disks.h: the operation owns it in every case */
     if (q->method == AGENT_DISK_MIRROR)
         return d->ops->mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, on_done, j);
+    if (q->method == AGENT_DISK_SALVAGE)
+        return d->ops->salvage(d, &q->handover, &q->disk, fd, hashes, on_progress, on_lost, on_done,
+                               j);
     if (q->method == AGENT_DISK_STANDBY_MIRROR)
         return d->ops->standby_mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, on_done,
                                       j);
@@ -172,6 +187,7 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_STANDBY_MIRROR:
     case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
+    case AGENT_DISK_SALVAGE:
     case AGENT_DISK_SERVE: return copy(j, d, why);
     case AGENT_DISK_FINISH: return o->finish(d, &q->handover, &q->disk, on_done, j);
     case AGENT_DISK_UNMIRROR: return o->unmirror(d, &q->handover, &q->disk, on_done, j);

@@ -52,6 +52,7 @@ static const char *const names[AGENT_COUNT] = {
     [AGENT_DISK_REMOVE] = "disk.remove",
     [AGENT_DISK_HASHES] = "disk.hashes",
     [AGENT_DISK_MIRROR] = "disk.mirror",
+    [AGENT_DISK_SALVAGE] = "disk.salvage",
     [AGENT_DISK_FINISH] = "disk.finish",
     [AGENT_DISK_UNMIRROR] = "disk.unmirror",
     [AGENT_DISK_RETIRE] = "disk.retire",
@@ -94,6 +95,7 @@ bool agent_request_has_stream(const struct agent_request *q)
     case AGENT_DISK_STANDBY_MIRROR:
     case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
+    case AGENT_DISK_SALVAGE:
     case AGENT_DISK_SERVE: return true;
     default: return false;
     }
@@ -137,6 +139,7 @@ static uint32_t fields(const struct agent_request *q)
     case AGENT_DISK_STANDBY_MIRROR:
     case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
+    case AGENT_DISK_SALVAGE:
     case AGENT_DISK_RETIRE:
     case AGENT_DISK_SERVE:
     case AGENT_DISK_STANDBY_STEP:
@@ -240,6 +243,7 @@ static void read_disk(struct agent_request *q, struct vi_reader *r)
     case AGENT_DISK_STANDBY_MIRROR:
     case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:
+    case AGENT_DISK_SALVAGE:
     case AGENT_DISK_SERVE: q->hashes = vi_read_bool(r); break;
     case AGENT_DISK_STANDBY_STEP:
         q->step = (enum disk_step)vi_read_uint(r, DISK_STEP_DISCARD);

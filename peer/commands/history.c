@@ -8,9 +8,9 @@ static const struct cli_option options[] = {
         "since", 'I', "TIME", since,
         "Show only what happened since TIME, like 90m, 7d, 18:30, yesterday or 2026-12-21. The "
         "default is all that is kept."),
-    CLI_CHOICE(
-        "kind", 'k', "KIND[,KIND]", kind, "Show only records of these kinds.",
-        "move moving moved arrived failed envmove refused balloon weight short drain sleep mode"),
+    CLI_CHOICE("kind", 'k', "KIND[,KIND]", kind, "Show only records of these kinds.",
+               "move moving moved arrived failed envmove refused balloon weight short drain sleep "
+               "mode disk"),
     CLI_VALUE(
         "limit", 'n', "N", limit,
         "Show the newest N records, at most 1000. The default is 100. The summary counts all."),

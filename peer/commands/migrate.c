@@ -28,6 +28,33 @@ static void progress_line(const msgpack_object *h, double seconds, bool tty, cha
     snprintf(last, cap, "%s", state);
 }
 
+static void print_lost_of(const msgpack_object *disk)
+{
+    const msgpack_object *ranges = cli_get(disk, "ranges");
+    char name[80];
+    cli_format_value(cli_get(disk, "disk"), CLI_TEXT, name, sizeof name);
+    for (uint32_t i = 0; i < cli_length(ranges); i++) {
+        double offset = cli_get_number(&ranges->via.array.ptr[i], "offset", 0),
+               bytes = cli_get_number(&ranges->via.array.ptr[i], "bytes", 0);
+        printf("disk %s: bytes %.0f-%.0f could not be read, and are zeros now\n", name, offset,
+               offset + bytes - 1);
+    }
+    if (cli_is_true(disk, "writes_lost"))
+        printf("disk %s: its storage has lost writes, and nobody knows which; check its file "
+               "systems\n",
+               name);
+}
+
+/* Only a handover that salvages has `lost`. */
+static void print_lost(const msgpack_object *h)
+{
+    const msgpack_object *lost = cli_get(h, "lost");
+    if (lost && !cli_length(lost))
+        printf("all of its disks could be read: nothing is lost\n");
+    for (uint32_t i = 0; i < cli_length(lost); i++)
+        print_lost_of(&lost->via.array.ptr[i]);
+}
+
 /* Follows a handover until it is over, or until only a person can decide it. */
 static int follow(struct cli_client *c, const struct args *a, const char *id)
 {
@@ -51,6 +78,8 @@ static int follow(struct cli_client *c, const struct args *a, const char *id)
                 fprintf(stderr, "\n");
             if (a->json)
                 cli_json(&h, true);
+            else if (!strcmp(state, "done"))
+                print_lost(&h);
             if (!strcmp(state, "done"))
                 return CLI_OK;
             cli_get_text(&h, "why", why, sizeof why);
@@ -68,10 +97,12 @@ static int do_migrate(struct cli_client *c, struct args *a)
     char id[64];
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, a->n + a->force);
+    vi_write_map(&p.w, a->n + a->force + a->salvage);
     cli_put(&p, "guest", a->arg[0]);
     if (a->force)
         cli_put_number(&p, "force", 1);
+    if (a->salvage)
+        cli_put_number(&p, "salvage", 1);
     if (a->n > 1)
         cli_put(&p, "host", a->arg[1]);
     err = cli_call(c, "migrate", &p, &r);
@@ -86,6 +117,9 @@ static const struct cli_option options[] = {
         "force", 'F', force,
         "Migrate it to HOST although a rule of its environment forbids that, or no CPU time is "
         "left there."),
+    CLI_FLAG("salvage", 0, salvage,
+             "Migrate it although its disks have sectors that can't be read. These become zeros, "
+             "and are named."),
     {0}};
 
 const struct cli_command cli_migrate_commands[] = {

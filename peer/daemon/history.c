@@ -6,8 +6,9 @@
 #include "peer/base/err.h"
 
 /* The kinds of records, in the order of `violin history --help`. */
-static const char *const kept[] = {"moving",  "moved",  "arrived", "failed", "envmove", "refused",
-                                   "balloon", "weight", "short",   "drain",  "mode",    "sleep"};
+static const char *const kept[] = {"moving",  "moved",   "arrived", "failed", "envmove",
+                                   "refused", "balloon", "weight",  "short",  "drain",
+                                   "mode",    "sleep",   "disk"};
 #define OF_MOVES 5 /* the first five are about migrations */
 
 static bool add(struct history_filter *f, const char *kind, size_t n)

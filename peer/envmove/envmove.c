@@ -343,7 +343,7 @@ static void hand_over(struct daemon *d, const struct envmove_effect *fx)
     int err = handover_start(d, &fx->guest, &fx->peer,
                              fx->shift ? "it makes room for an environment of another domain"
                                        : "its environment moves to another domain",
-                             NULL, why, sizeof why);
+                             false, NULL, why, sizeof why);
     if (err)
         envmove_moved(d, &fx->guest, &fx->peer, err, why[0] ? why : vi_strerror(err));
 }

@@ -22,6 +22,8 @@ struct moving_disk {
     uint64_t was_bytes;        /* of DISK_DATA, one second ago */
     double limit;              /* KiB/s; 0: not limited yet */
     struct disk_op *op;        /* HANDOVER_OP_MIRROR, until this disk has answered it */
+    char cut[HANDOVER_WHY];    /* why a stream has ended before that; "": none has */
+    unsigned cut_turns;        /* since then */
 };
 
 /* All disks of one handover. */
@@ -174,19 +176,24 @@ static void broken(struct moving_disk *l, const char *what, const char *why)
     if (l->settled || m->cancelled)
         return;
     l->settled = true;
-    snprintf(text, sizeof text, "its disk %.40s: %s%.90s", l->disk.name, what, why);
+    snprintf(text, sizeof text, "its disk %.40s: %s%.105s", l->disk.name, what, why);
     vi_log(VI_LOG_INFO, "disk", "%s", text);
     ev.why = text;
     (void)handovers_step(m->d->handovers, daemon_now(), &ev);
 }
 
+/* An agent that refuses a damaged disk ends the streams, and its answer says more than they do. So
+ * that answer is waited for, for two turns at most. */
 static void on_stream_done(void *arg, enum disk_way way, int err, const char *why)
 {
     struct moving_disk *l = arg;
-    if (l->move->source && err)
-        broken(l, "the stream was cut: ", why);
-    else if (l->move->source && way != DISK_HASHES)
-        broken(l, "the copy has ended early", "");
+    if (l->move->source && (err || way != DISK_HASHES)) {
+        if (!l->cut[0])
+            snprintf(l->cut, sizeof l->cut, "%s%s",
+                     err ? "the stream was cut: " : "the copy has ended early", err ? why : "");
+        if (!l->op || !l->streams.asked)
+            broken(l, "", l->cut);
+    }
     release(l->move);
 }
 
@@ -198,6 +205,8 @@ static void on_mirrored(void *arg, int err, const char *detail)
     struct disk_move *m = l->move;
     if (!err)
         l->in_sync = l->disk.sectors;
+    if (l->cut[0] && err != VI_EREFUSED)
+        broken(l, "", l->cut);
     mirrored(l, err, detail);
     /* If one disk can't go, the guest and all of its disks stay. */
     if (err)
@@ -212,6 +221,12 @@ static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t 
     l->in_sync = in_sync < sectors ? in_sync : sectors;
 }
 
+static void on_lost(void *arg, const struct disk_damage *damage)
+{
+    const struct moving_disk *l = arg;
+    salvage_lost(l->move->d, &l->move->handover, l->disk.name, damage);
+}
+
 static void begin_copy(struct moving_disk *l)
 {
     struct disk_move *m = l->move;
@@ -220,7 +235,11 @@ static void begin_copy(struct moving_disk *l)
     if (!disk_line_take(&l->streams, &fd, &hashes))
         return;
     m->refs++;
-    err = k->ops->mirror(k, &m->handover, &l->disk.id, fd, hashes, on_progress, on_mirrored, l);
+    if (salvage_is_ordered(m->d, &m->handover))
+        err = k->ops->salvage(k, &m->handover, &l->disk.id, fd, hashes, on_progress, on_lost,
+                              on_mirrored, l);
+    else
+        err = k->ops->mirror(k, &m->handover, &l->disk.id, fd, hashes, on_progress, on_mirrored, l);
     if (err)
         on_mirrored(l, err, "disk management is not available on this host");
 }
@@ -429,6 +448,9 @@ void handover_disks_turn(struct daemon *d, vi_time now)
     LIST_FOREACH (m, &d->streams->disk_moves, link) {
         if (!m->source)
             continue;
+        for (unsigned i = 0; i < m->n; i++)
+            if (m->line[i].cut[0] && m->line[i].cut_turns++)
+                broken(&m->line[i], "", m->line[i].cut);
         tell_progress(m);
         if (d->cfg.migration_bandwidth)
             share_bandwidth(m);

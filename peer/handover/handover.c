@@ -632,6 +632,8 @@ void handover_close(struct daemon *d)
 
 void handover_free(struct daemon *d)
 {
+    if (d->streams)
+        salvage_forget(d, true);
     handovers_free(d->handovers);
     free(d->streams);
 }
@@ -740,5 +742,6 @@ struct handover_streams *handover_streams_new(const struct handover_hooks *hooks
     s->hooks = hooks;
     LIST_INIT(&s->disk_moves);
     LIST_INIT(&s->beginnings);
+    LIST_INIT(&s->salvages);
     return s;
 }

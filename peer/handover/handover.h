@@ -43,11 +43,12 @@ bool handover_begins(const struct daemon *d, const struct vi_id *guest);
 bool handover_hangs(const struct daemon *d, const struct vi_id *guest);
 /* start.c */
 /* Begins to migrate a guest of this host to another one. The reason goes into the history.
+ * salvage: sectors of its disks that can't be read don't keep it here; only a person orders that.
  * After 0, call (which may be NULL) belongs to the handover: it is answered with the handover's id,
  * or with an error. After an error nothing was begun and call is still the caller's; why is empty
  * if the error code says it all. */
 int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
-                   const char *reason, struct rpc_call *call, char *why, size_t cap);
+                   const char *reason, bool salvage, struct rpc_call *call, char *why, size_t cap);
 /* The guest migrates already, and to that host, or `peer` is NULL: answers the call with that
  * handover, now or when it has begun. Otherwise returns false, and call is still the caller's. */
 bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,

@@ -57,6 +57,7 @@ struct rivalry {
 
 LIST_HEAD(disk_move_list, disk_move);
 LIST_HEAD(beginning_list, beginning);
+LIST_HEAD(salvage_list, salvage);
 
 struct handover_streams {
     const struct handover_hooks *hooks;
@@ -72,6 +73,7 @@ struct handover_streams {
     } told;
     struct beginning_list beginnings; /* guests that are described for a migration: start.c */
     struct disk_move_list disk_moves; /* disk_streams.c */
+    struct salvage_list salvages;     /* salvage.c */
     vi_time next_disks_turn;
     vi_time next_admit; /* 0: no guest waits for this host to find out how much room it has */
 };
@@ -143,6 +145,18 @@ typedef void disks_admitted(void *arg, int err, const char *why,
 /* Calls done later, never before it returns; not at all if it returns an error. */
 int handover_disk_admit(struct daemon *d, const struct handover_guest *g, disks_admitted *done,
                         void *arg);
+
+/* salvage.c */
+/* The handover that is about to begin may leave behind what its disks can't give. */
+int salvage_order(struct daemon *d, const struct vi_id *handover);
+bool salvage_is_ordered(const struct daemon *d, const struct vi_id *handover);
+/* Writes what one of its disks has lost into the history and the log, and remembers it. */
+void salvage_lost(struct daemon *d, const struct vi_id *handover, const char *disk,
+                  const struct disk_damage *damage);
+/* Writes the field `lost` of a handover that was ordered so. */
+void salvage_write(const struct daemon *d, const struct vi_id *handover, struct vi_writer *w);
+/* Forgets the orders of handovers that the core has forgotten, or all. */
+void salvage_forget(struct daemon *d, bool all);
 
 /* disk_streams.c */
 /* HANDOVER_OP_MIRROR: begins to copy the disks, and answers op once for each of them. */

@@ -61,7 +61,8 @@ const char *handover_progress(const struct daemon *d, const struct vi_id *id, ui
     return t ? t->reason : "";
 }
 
-static void write_one(struct daemon *d, struct vi_writer *w, const struct handover_view *v)
+static void write_one(struct daemon *d, struct vi_writer *w, const struct handover_view *v,
+                      bool with_lost)
 {
     bool source = v->role == HANDOVER_SOURCE;
     char id[VI_ID_TEXT], uuid[VI_UUID_TEXT], why[HANDOVER_WHY];
@@ -70,7 +71,8 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     uint64_t bytes = m ? m->bytes : handover_bytes(d, &v->id);
     memcpy(why, v->why, sizeof why);
     handover_explain_refusal(v->role, v->guest, why);
-    vi_write_map(w, 10U + (bytes > 0) + (v->guest->n_disks ? 3U + source : 0U) + (why[0] != '\0'));
+    vi_write_map(w, 10U + (bytes > 0) + (v->guest->n_disks ? 3U + source : 0U) + (why[0] != '\0') +
+                        with_lost);
     put_text(w, "id", vi_id_format(&v->id, id));
     put_text(w, "guest", v->guest->name);
     put_text(w, "uuid", vi_uuid_format(&v->guest->uuid, uuid));
@@ -87,6 +89,8 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
         write_disks(d, w, v);
     if (why[0])
         put_text(w, "why", why);
+    if (with_lost)
+        salvage_write(d, &v->id, w);
 }
 
 void handover_do_list(void *arg, struct rpc_call *call, struct vi_reader *params)
@@ -102,7 +106,7 @@ void handover_do_list(void *arg, struct rpc_call *call, struct vi_reader *params
         n++;
     vi_write_array(w, n);
     for (pos = 0; handover_next(d->handovers, &pos, &v);)
-        write_one(d, w, &v);
+        write_one(d, w, &v, false);
     rpc_end(call);
 }
 
@@ -133,10 +137,10 @@ void handover_do_show(void *arg, struct rpc_call *call, struct vi_reader *params
                   "there is no handover `%s`; `violin handover list` shows them", id);
         return;
     }
-    w = rpc_begin(call, 4096);
+    w = rpc_begin(call, salvage_is_ordered(d, &v.id) ? 65536 : 4096);
     if (!w)
         return;
-    write_one(d, w, &v);
+    write_one(d, w, &v, salvage_is_ordered(d, &v.id));
     rpc_end(call);
 }
 

@@ -15,6 +15,7 @@ struct beginning {
     struct vi_id guest, peer;
     struct rpc_call *call;
     char reason[POLICY_TEXT];
+    bool salvage;
     struct hv_description description;
 };
 
@@ -142,7 +143,9 @@ static void begin(struct beginning *b)
     guest.description_len = (size_t)n;
     vi_rng_id(&b->d->rng, &ev.id);
     ev.epoch = host_guest_epoch(b->d, &b->guest);
-    err = handovers_step(b->d->handovers, daemon_now(), &ev);
+    err = b->salvage ? salvage_order(b->d, &ev.id) : 0;
+    if (!err)
+        err = handovers_step(b->d->handovers, daemon_now(), &ev);
     if (err)
         not_begun(b, err,
                   err == VI_EEXIST ? "it is migrating already"
@@ -232,7 +235,7 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
 }
 
 int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
-                   const char *reason, struct rpc_call *call, char *why, size_t cap)
+                   const char *reason, bool salvage, struct rpc_call *call, char *why, size_t cap)
 {
     struct beginning *b;
     const struct hv_guest *g = NULL;
@@ -274,6 +277,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     b->guest = *guest;
     b->peer = *peer;
     b->call = call;
+    b->salvage = salvage;
     snprintf(b->reason, sizeof b->reason, "%s", reason);
     LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
     err = host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, guest, on_described, b);

@@ -51,12 +51,25 @@ static void take_progress(struct agent_client *c, struct vi_reader *r)
         k->progress(k->arg, in_sync, sectors, to_copy);
 }
 
+static void take_lost(struct agent_client *c, struct vi_reader *r)
+{
+    struct disk_damage damage;
+    struct call *k;
+    vi_read_array(r, 2);
+    k = agent_call_find(c, (uint32_t)vi_read_uint(r, UINT32_MAX));
+    link_read_damage(r, &damage);
+    if (!r->err && k && k->kind == R_DONE && k->lost)
+        k->lost(k->arg, &damage);
+}
+
 void agent_disks_told(struct agent_client *c, const char *method, struct vi_reader *r)
 {
     if (!strcmp(method, "disk.page"))
         take_page(c, r);
     else if (!strcmp(method, "disk.progress"))
         take_progress(c, r);
+    else if (!strcmp(method, "disk.lost"))
+        take_lost(c, r);
 }
 
 void agent_disks_answer(struct call *k, int err, const char *text, struct vi_reader *r)
@@ -170,8 +183,8 @@ static int send_hashes(struct disks *s, const struct vi_id *handover, const stru
 }
 
 static int copy(struct disks *s, const char *method, const struct vi_id *handover,
-                const struct vi_id *id, int fd, int hashes, disks_progress *progress, hv_done *done,
-                void *arg)
+                const struct vi_id *id, int fd, int hashes, disks_progress *progress,
+                disks_lost *lost, hv_done *done, void *arg)
 {
     struct hv_call q;
     int err = hashes < 0 ? 0 : send_hashes(s, handover, id, hashes);
@@ -182,6 +195,7 @@ static int copy(struct disks *s, const char *method, const struct vi_id *handove
         return err;
     }
     q.slot->progress = progress;
+    q.slot->lost = lost;
     vi_write_bool(&q.w, hashes >= 0);
     return agent_call_send_stream(&q, fd);
 }
@@ -189,13 +203,20 @@ static int copy(struct disks *s, const char *method, const struct vi_id *handove
 static int op_mirror(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                      int hashes, disks_progress *progress, hv_done *done, void *arg)
 {
-    return copy(s, "disk.mirror", handover, id, fd, hashes, progress, done, arg);
+    return copy(s, "disk.mirror", handover, id, fd, hashes, progress, NULL, done, arg);
+}
+
+static int op_salvage(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
+                      int hashes, disks_progress *progress, disks_lost *lost, hv_done *done,
+                      void *arg)
+{
+    return copy(s, "disk.salvage", handover, id, fd, hashes, progress, lost, done, arg);
 }
 
 static int op_serve(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                     int hashes, hv_done *done, void *arg)
 {
-    return copy(s, "disk.serve", handover, id, fd, hashes, NULL, done, arg);
+    return copy(s, "disk.serve", handover, id, fd, hashes, NULL, NULL, done, arg);
 }
 
 static int plain(struct disks *s, const char *method, const struct vi_id *handover,
@@ -283,13 +304,13 @@ static int op_standby_make(struct disks *s, const struct vi_id *standby, const s
 static int op_standby_mirror(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
                              int fd, int signs, disks_progress *progress, hv_done *done, void *arg)
 {
-    return copy(s, "disk.standby.mirror", standby, id, fd, signs, progress, done, arg);
+    return copy(s, "disk.standby.mirror", standby, id, fd, signs, progress, NULL, done, arg);
 }
 
 static int op_standby_serve(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
                             int fd, int signs, hv_done *done, void *arg)
 {
-    return copy(s, "disk.standby.serve", standby, id, fd, signs, NULL, done, arg);
+    return copy(s, "disk.standby.serve", standby, id, fd, signs, NULL, NULL, done, arg);
 }
 
 static int op_standby_step(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
@@ -304,6 +325,7 @@ static const struct disks_ops remote_ops = {
     .adopt = op_adopt,
     .remove = op_remove,
     .mirror = op_mirror,
+    .salvage = op_salvage,
     .finish = op_finish,
     .unmirror = op_unmirror,
     .retire = op_retire,

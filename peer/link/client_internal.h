@@ -52,6 +52,7 @@ struct call {
     struct disk_info *disks; /* R_DISKS: the disks that have arrived so far */
     unsigned n_disks;
     disks_progress *progress; /* R_DONE of a copy; NULL: the caller doesn't want progress */
+    disks_lost *lost;         /* R_DONE of a salvage */
 };
 
 struct agent_client {
@@ -93,6 +94,6 @@ void agent_disks_init(struct agent_client *c);
 void agent_disks_answer(struct call *k, int err, const char *text,
                         struct vi_reader *r); /* R_DISKS */
 void agent_disks_told(struct agent_client *c, const char *method,
-                      struct vi_reader *r); /* `disk.page`, `disk.progress` */
+                      struct vi_reader *r); /* `disk.page`, `disk.progress`, `disk.lost` */
 
 #endif

@@ -236,6 +236,31 @@ void link_read_disk(struct vi_reader *r, struct disk_info *d)
     d->hold = (enum disk_hold)vi_read_uint(r, DISK_OWN_FAILED);
 }
 
+void link_write_damage(struct vi_writer *w, const struct disk_damage *d)
+{
+    vi_write_array(w, 2);
+    vi_write_bool(w, d->writes_lost);
+    vi_write_array(w, d->n);
+    for (unsigned i = 0; i < d->n; i++) {
+        vi_write_array(w, 2);
+        vi_write_uint(w, d->unreadable[i].first);
+        vi_write_uint(w, d->unreadable[i].sectors);
+    }
+}
+
+void link_read_damage(struct vi_reader *r, struct disk_damage *d)
+{
+    memset(d, 0, sizeof *d);
+    expect_array(r, 2);
+    d->writes_lost = vi_read_bool(r);
+    d->n = vi_read_array(r, DISK_LOST_RANGES_MAX);
+    for (unsigned i = 0; i < d->n; i++) {
+        expect_array(r, 2);
+        d->unreadable[i].first = vi_read_uint(r, DISK_SECTORS_MAX);
+        d->unreadable[i].sectors = vi_read_uint(r, DISK_LOST_SECTORS_MAX);
+    }
+}
+
 void link_write_event(struct vi_writer *w, const struct hv_event *e)
 {
     vi_write_array(w, 4);

@@ -13,6 +13,8 @@ void link_write_guest(struct vi_writer *w, const struct hv_guest *g);
 void link_read_guest(struct vi_reader *r, struct hv_guest *g);
 void link_write_disk(struct vi_writer *w, const struct disk_info *d);
 void link_read_disk(struct vi_reader *r, struct disk_info *d);
+void link_write_damage(struct vi_writer *w, const struct disk_damage *d);
+void link_read_damage(struct vi_reader *r, struct disk_damage *d);
 void link_write_event(struct vi_writer *w, const struct hv_event *e);
 void link_read_event(struct vi_reader *r, struct hv_event *e);
 /* A description is a bin with the bytes of hv_description_encode(). */

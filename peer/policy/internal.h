@@ -20,7 +20,7 @@ struct evacuation {
 struct policy_choosing {
     struct rpc_call *call; /* NULL: this place is free */
     struct vi_id guest;
-    bool force;
+    bool force, salvage;
     vi_time until; /* so long other hosts are asked again whether they have room */
 };
 #define CHOOSINGS 8

@@ -10,7 +10,7 @@
 struct ordering {
     struct daemon *d;
     struct vi_id guest, peer;
-    bool ruled;
+    bool ruled, salvage;
     struct rpc_call *call;
 };
 
@@ -24,7 +24,7 @@ static void on_told(void *arg, int err, const uint8_t *body, size_t len)
     err = handover_start(o->d, &o->guest, &o->peer,
                          o->ruled ? "ordered by an operator, against a rule"
                                   : "ordered by an operator, who insisted",
-                         o->call, why, sizeof why);
+                         o->salvage, o->call, why, sizeof why);
     if (err)
         rpc_error(o->call, err, "%s", why[0] ? why : vi_strerror(err));
     free(o);
@@ -33,35 +33,42 @@ static void on_told(void *arg, int err, const uint8_t *body, size_t len)
 /* Migrates the guest against a rule, or to a host whose CPU is short: the destination must hear
  * first that an operator orders it, or it would refuse the guest. Answers the call, unless it
  * returns an error. */
-static int order(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer, bool ruled,
-                 struct rpc_call *call)
+static int order(struct daemon *d, const struct policy_choosing *c, const struct vi_id *peer,
+                 bool ruled)
 {
     struct ordering *o = malloc(sizeof *o);
     int err;
     if (!o)
         return VI_ENOMEM;
-    *o = (struct ordering){.d = d, .guest = *guest, .peer = *peer, .ruled = ruled, .call = call};
-    err = calls_ask(d->calls, daemon_now(), peer, CALL_TAKE_IN, guest->b, VI_ID_SIZE, on_told, o);
+    *o = (struct ordering){.d = d,
+                           .guest = c->guest,
+                           .peer = *peer,
+                           .ruled = ruled,
+                           .salvage = c->salvage,
+                           .call = c->call};
+    err = calls_ask(d->calls, daemon_now(), peer, CALL_TAKE_IN, c->guest.b, VI_ID_SIZE, on_told, o);
     if (err)
         free(o);
     return err;
 }
 
-static void begin(struct daemon *d, struct rpc_call *call, const struct vi_id *guest,
-                  const struct vi_id *peer, bool force)
+static void begin(struct daemon *d, const struct policy_choosing *c, const struct vi_id *peer)
 {
+    const struct vi_id *guest = &c->guest;
+    struct rpc_call *call = c->call;
     char rule[POLICY_RULE_TEXT], why[HANDOVER_WHY] = "";
     const struct hv_guest *g = host_guest(d, guest);
     const struct env *e = g ? envs_of_guest(d, g) : NULL;
     bool ruled = e && places_rules_against(d, e, guest, peer, rule);
     int err;
-    if (ruled && !force) {
+    if (ruled && !c->force) {
         rpc_error(call, VI_EREFUSED, "%s may not migrate to %s: %s; use `--force` to do it anyway",
                   g->name, net_member_name(d, peer), rule);
         return;
     }
-    err = force ? order(d, guest, peer, ruled, call)
-                : handover_start(d, guest, peer, "ordered by an operator", call, why, sizeof why);
+    err = c->force ? order(d, c, peer, ruled)
+                   : handover_start(d, guest, peer, "ordered by an operator", c->salvage, call, why,
+                                    sizeof why);
     if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
 }
@@ -105,7 +112,7 @@ static void on_hosts(struct places_hosts *v)
     }
     err = policy_operator_choice_of(v->d->policy, &c->guest, peers, n, &peer, why, sizeof why);
     if (!err)
-        begin(v->d, c->call, &c->guest, &peer, c->force);
+        begin(v->d, c, &peer);
     else if ((err != VI_EFULL && err != VI_ENOTFOUND) || !wait_to_ask(v->d, c))
         rpc_error(c->call, err, "%s", why);
 }
@@ -124,18 +131,17 @@ static void ask(struct daemon *d, const struct policy_choosing *c)
     rpc_error(c->call, err, "the other hosts can't be asked for room just now; try again soon");
 }
 
-static void choose(struct daemon *d, struct rpc_call *call, const struct vi_id *guest, bool force)
+static void choose(struct daemon *d, const struct policy_choosing *c)
 {
-    struct policy_choosing c = {call, *guest, force, daemon_now() + CHOOSE_FOR};
     char why[HANDOVER_WHY] = "";
     struct vi_id peer;
-    int err = policy_operator_choice(d->policy, daemon_now(), guest, &peer, why, sizeof why);
+    int err = policy_operator_choice(d->policy, daemon_now(), &c->guest, &peer, why, sizeof why);
     if (err == VI_EFULL || err == VI_ENOTFOUND) /* the policy doesn't know a new guest yet */
-        ask(d, &c);
+        ask(d, c);
     else if (err)
-        rpc_error(call, err, "%s", why);
+        rpc_error(c->call, err, "%s", why);
     else
-        begin(d, call, guest, &peer, force);
+        begin(d, c, &peer);
 }
 
 void policy_migrate_turn(struct daemon *d, vi_time now)
@@ -198,10 +204,12 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
     char name[128], host[128];
     const struct hv_guest *g;
     struct vi_id peer;
-    uint64_t force = 0;
+    struct policy_choosing c;
+    uint64_t force = 0, salvage = 0;
     if (!rpc_param_text(call, *params, "guest", true, name, sizeof name) ||
         !rpc_param_name(call, *params, "host", host, sizeof host) ||
-        !rpc_param_uint(call, *params, "force", 1, &force))
+        !rpc_param_uint(call, *params, "force", 1, &force) ||
+        !rpc_param_uint(call, *params, "salvage", 1, &salvage))
         return;
     g = host_guest_named(d, name);
     if (!g && host_guests_unknown(d)) {
@@ -225,10 +233,16 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
         rpc_error(call, VI_EINVAL, "%s is on %s already", name, host);
         return;
     }
-    if (handover_join(d, &g->uuid, host[0] ? &peer : NULL, call))
+    if (!salvage && handover_join(d, &g->uuid, host[0] ? &peer : NULL, call))
         return; /* a drain or the policy was faster */
+
+    c = (struct policy_choosing){.call = call,
+                                 .guest = g->uuid,
+                                 .force = force,
+                                 .salvage = salvage,
+                                 .until = daemon_now() + CHOOSE_FOR};
     if (host[0])
-        begin(d, call, &g->uuid, &peer, force == 1);
+        begin(d, &c, &peer);
     else
-        choose(d, call, &g->uuid, force == 1);
+        choose(d, &c);
 }

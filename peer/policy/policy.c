@@ -356,7 +356,7 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         break;
     case POLICY_FX_PROBE: probe(d, now, fx); break;
     case POLICY_FX_MOVE:
-        if (handover_start(d, &fx->guest, &fx->peer, reason_of(d, &fx->guest), NULL, why,
+        if (handover_start(d, &fx->guest, &fx->peer, reason_of(d, &fx->guest), false, NULL, why,
                            sizeof why))
             policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, why, false);
         break;

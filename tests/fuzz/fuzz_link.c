@@ -19,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hv_host h;
     struct hv_event e;
     struct disk_info d;
+    struct disk_damage damage;
     if (link_decode(&m, data, size))
         return 0;
     if (!agent_request_decode(&q, &m) && agent_request_on_disk(&q) && q.method != AGENT_DISK_LIST &&
@@ -36,5 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     link_read_event(&r, &e);
     r = m.body;
     link_read_disk(&r, &d);
+    r = m.body;
+    link_read_damage(&r, &damage);
     return 0;
 }

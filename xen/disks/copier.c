@@ -174,16 +174,15 @@ static void tell_sent(struct copier *c, uint64_t in_hand)
 
 static int say_unreadable(uint64_t sector, char *why, size_t cap)
 {
-    snprintf(why, cap,
-             "it can't be read at byte %" PRIu64 "; `violin migrate --salvage` moves what can",
+    snprintf(why, cap, "byte %" PRIu64 " can't be read; `violin migrate --salvage` copies the rest",
              sector * DISK_SECTOR);
-    return VI_EIO;
+    return VI_EREFUSED;
 }
 
 static int say_writes_lost(char *why, size_t cap)
 {
-    snprintf(why, cap, "its storage has lost writes; run `sync` in the guest, which tells it so");
-    return VI_EIO;
+    snprintf(why, cap, "writes were lost; run `sync` in the guest, so that it hears of that");
+    return VI_EREFUSED;
 }
 
 static bool read_into(struct copier *c, uint8_t *to, uint64_t first, uint64_t sectors)
@@ -215,7 +214,7 @@ static int read_in_pieces(struct copier *c, struct disk_range run, char *why, si
             snprintf(why, cap,
                      "more than %d places or %d MiB of it can't be read, which is the limit",
                      DISK_LOST_RANGES_MAX, DISK_LOST_SECTORS_MAX / 2048);
-            return VI_EIO;
+            return VI_EREFUSED;
         }
         if (!c->from->salvage)
             return say_unreadable(first, why, cap);

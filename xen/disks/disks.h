@@ -91,7 +91,7 @@ struct disks_ops {
      * means that both copies are equal; the mirror then stays until finish or unmirror. After an
      * error there is no mirror, and the guest's own copy is complete. While the mirror exists
      * something passes over fd at least every 20 s. progress may be NULL, and isn't called after
-     * done. VI_EIO also if this host's disk is damaged (struct disk_damage). */
+     * done. VI_EREFUSED: this host's disk is damaged (struct disk_damage). */
     int (*mirror)(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                   int hashes, disks_progress *progress, hv_done *done, void *arg);
     /* As mirror(), but the other copy gets zeros for what can't be read here. `lost` isn't NULL. */

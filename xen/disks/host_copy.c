@@ -283,6 +283,7 @@ static void look_up(struct disk_job *j)
     const struct disk_record *r = disk_store_find(j->host->store, &w->id);
     j->err = VI_ESTATE;
     if (r) {
+        memcpy(w->name, r->name, sizeof w->name);
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);
         w->sector_size = disk_store_sector_size(j->host->store, r);

@@ -58,7 +58,7 @@ struct disk_way {
     bool running, threaded;
     int result; /* after it has ended; 0: properly */
     char result_why[DISK_WHY];
-    char device[DISK_NAME], below[DISK_PATH], path[DISK_PATH];
+    char name[DISK_NAME], device[DISK_NAME], below[DISK_PATH], path[DISK_PATH];
     char bytes[DISK_PATH * 2]; /* see disk_store_bytes() */
     bool in_file;
     unsigned sector_size;

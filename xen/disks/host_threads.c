@@ -100,7 +100,7 @@ void *disk_way_run_mirror(void *way)
 {
     struct disk_way *w = way;
     enum disk_copy_state state = DISK_COPY_BUSY;
-    char why[DISK_WHY] = "";
+    char why[DISK_WHY - DISK_NAME - 8] = "", named[DISK_WHY];
     bool stop, finish, over = false;
     int err = begin(w, why, sizeof why);
 
@@ -121,7 +121,8 @@ void *disk_way_run_mirror(void *way)
     }
 
     disk_copy_end(w->copy);
-    tell_end(w, err, err ? why : "");
+    snprintf(named, sizeof named, "disk %s: %s", w->name, why);
+    tell_end(w, err, err ? named : "");
     return NULL;
 }
 

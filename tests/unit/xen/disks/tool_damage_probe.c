@@ -47,9 +47,9 @@ static void salvaged(enum storage on, bool base)
     begin_case(on, base, 1);
     begin_fault(SOURCE, READ_ERROR, true);
     if (!base) {
-        refused_with("can't be read at byte 69632", false, false);
+        refused_with("byte 69632 can't be read", false, false);
         met = medium_of(SOURCE)->met;
-        refused_with("can't be read at byte 69632", false, false);
+        refused_with("byte 69632 can't be read", false, false);
         demand(medium_of(SOURCE)->met - met < met, "the second try has read as much as the first");
     }
 
@@ -116,8 +116,8 @@ static int lose_a_write(void)
 static void guest_is_told_first(void)
 {
     int fd = lose_a_write();
-    refused_with("lost writes", false, false);
-    refused_with("lost writes", false, false);
+    refused_with("writes were lost", false, false);
+    refused_with("writes were lost", false, false);
     guest_flushes(fd);
     close(fd);
     demand(guest.told, "the copy has taken the error away from the guest");
@@ -129,7 +129,7 @@ static void guest_is_told_first(void)
 static void operator_is_told_instead(void)
 {
     close(lose_a_write());
-    refused_with("lost writes", false, false);
+    refused_with("writes were lost", false, false);
     demand(copied(false, false, true) && copy.lost.writes_lost, "it says: %s", copy.mirror.why);
     guest.told = true;
     finish();
