@@ -213,7 +213,7 @@ check-disks: need-xen $(PROBES:%=$(BUILD)/tests/%_probe)
 # Storage that ails in each phase of a copy, in user-mode Linux. CASES="WORDS" plays only those with these words in their name.
 .PHONY: check-disk-faults
 check-disk-faults: need-disk-faults
-	$(Q)$(MAKE) $(BUILD)/tests/fault_probe $(BUILD)/tests/damage_probe
+	$(Q)$(MAKE) $(patsubst %,$(BUILD)/tests/%_probe,fault damage udev)
 	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-faults \
 	    "$(PYTHON) tests/disks/check_faults.py $(BUILD)$(if $(CASES), '$(CASES)')"
 
@@ -435,6 +435,7 @@ install: $(BUILD)/violin
 	$(call prefixed,xendomains.py,755,lib/violin/xendomains/xen)
 	install -D -m 644 deploy/violin.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/violin.conf
 	install -D -m 644 deploy/violin.modules $(DESTDIR)$(PREFIX)/lib/modules-load.d/violin.conf
+	install -D -m 644 deploy/violin.rules $(DESTDIR)$(PREFIX)/lib/udev/rules.d/58-violin.rules
 	$(BUILD)/violin manual violin.8 | install -D -m 644 /dev/stdin $(DESTDIR)$(PREFIX)/share/man/man8/violin.8
 	$(BUILD)/violin manual violin.conf.5 | install -D -m 644 /dev/stdin $(DESTDIR)$(PREFIX)/share/man/man5/violin.conf.5
 	$(BUILD)/violin manual bash-completion | \
@@ -464,7 +465,7 @@ install: $(BUILD)/violin
 uninstall:
 	rm -f $(addprefix $(DESTDIR)$(PREFIX)/,sbin/violin $(patsubst %,lib/systemd/system/%.service,violin violin-agent violin-web) \
 	    lib/systemd/system/xendomains.service.d/violin.conf \
-	    lib/sysusers.d/violin.conf lib/modules-load.d/violin.conf share/man/man8/violin.8 share/man/man5/violin.conf.5 \
+	    lib/udev/rules.d/58-violin.rules lib/sysusers.d/violin.conf lib/modules-load.d/violin.conf share/man/man8/violin.8 share/man/man5/violin.conf.5 \
 	    share/bash-completion/completions/violin share/zsh/vendor-completions/_violin \
 	    share/fish/vendor_completions.d/violin.fish) $(DESTDIR)/etc/violin/violin.conf.example
 	rm -f $(patsubst $(BUILD)/man/%,$(DESTDIR)$(PREFIX)/share/man/man7/%,$(MANPAGES))

@@ -36,11 +36,24 @@ OLD_FAULTS = [
      "xen/disks/routes.c", MIRROR, MIRROR.replace("1 handle_errors", "2 handle_errors keep_log")),
 ]
 
+# Debian's udev with its own rules. After the disk is mirrored, it names the devices on which it has found something.
+UDEV = """mkdir -p /run/udev/rules.d /run/disks
+for rules in 55-dm 60-persistent-storage 60-persistent-storage-dm; do
+    cp "$(find {root} -name $rules.rules)" /run/udev/rules.d
+done
+{install}
+PATH={root}/bin:{root}/usr/bin:$PATH
+ln -s "$(command -v udevadm)" /run/systemd-udevd; /run/systemd-udevd --daemon
+{probe} /run/disks 4 'udevadm trigger -s block && udevadm settle && udevadm info -e |
+    sed -n "/^N: /h; /^E: ID_FS_TYPE=.\\|^E: ID_PART_TABLE_TYPE=./ {{ g; s/^N:/found:/p }}"'
+"""
+
 
 class Lab:
     def __init__(self, build):
         self.build = os.path.abspath(build)
         self.kernel = uml.unpack(self.build + "/uml", ["user-mode-linux"])
+        self.udev = uml.unpack(self.build + "/uml", ["udev", "dmsetup"])
 
     def play(self, cpu, program, *words, ends=ENDS):
         """The cases that a probe has played, and its console. A probe that doesn't get to its end is a bad case."""
@@ -70,6 +83,20 @@ class Lab:
                         *shlex.split(os.environ["LIBS"])], cwd=ROOT, check=True)
         return program
 
+    def found_by_udev(self, with_rules):
+        """The kinds of devices, or None if the probe has failed."""
+        install = f"cp {ROOT}/deploy/violin.rules /run/udev/rules.d/58-violin.rules" if with_rules else ""
+        script = UDEV.format(root=self.udev, install=install, probe=self.probe("udev"))
+        lines = uml.run(self.kernel, script, SECONDS, 1, lambda line: any(end in line for end in ENDS))
+        kinds = {line.split()[1].translate(str.maketrans("", "", "0123456789-")) for line in lines if "found: " in line}
+        return sorted(kinds) if "the probe has ended" in lines else None
+
+    def keeps_udev_away(self):
+        without, with_rules = self.found_by_udev(False), self.found_by_udev(True)
+        return {"scenario": "udev reads no guest's disk",
+                "good": {"loop", "nbd", "nbdp"} <= set(without or ()) and with_rules == [],
+                "why": f"it finds {with_rules}, and without Violin's rules {without}"}
+
     def find_old_fault(self, number):
         """Only the judge's finding counts, and no probe that hangs or ends early."""
         name, words, *change = OLD_FAULTS[number]
@@ -96,9 +123,10 @@ def play_all(lab):
     with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
         parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n, KERNELS) for n in range(KERNELS)]
         damage = pool.submit(lab.play, 0, lab.probe("damage"))
+        udev = pool.submit(lab.keeps_udev_away)
         old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS))]
         matrix = [case for part in parts for case in part.result()[0]]
-        others = damage.result()[0] + [o.result() for o in old]
+        others = damage.result()[0] + [single.result() for single in [udev, *old]]
 
     # A fault that nothing meets proves nothing. Only a host that doesn't read can't meet its bad sectors.
     unmet = [c for c in matrix if NOT_MET in c["why"]]

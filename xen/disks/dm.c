@@ -18,9 +18,6 @@
 #define CONTROL        MAPPER "control"
 #define CLOSE_TRIES    10
 #define CLOSE_PAUSE_MS 50
-/* The kernel passes this on to udev as DM_COOKIE. Its upper half has flags of libdevmapper.h:
- * DM_UDEV_DISABLE_{SUBSYSTEM,DISK,OTHER}_RULES_FLAG and DM_UDEV_PRIMARY_SOURCE_FLAG. */
-#define UDEV_KEEPS_OFF ((0x02U | 0x04U | 0x08U | 0x40U) << 16)
 
 struct request {
     struct dm_ioctl head;
@@ -51,8 +48,6 @@ static bool begin(struct request *r, const char *name)
     if (!name[0] || strlen(name) >= DISK_NAME || strchr(name, '/'))
         return false;
     strcpy(r->head.name, name);
-    if (strchr(name, DM_INNER))
-        r->head.event_nr = UDEV_KEEPS_OFF;
     return true;
 }
 

@@ -20,9 +20,6 @@
 
 #define DM_TARGET 16  /* a target's name, with its NUL */
 #define DM_TEXT   256 /* its table or status */
-/* A device with this in its name is only a part of another one, and udev doesn't read it. No disk's
- * name has it. */
-#define DM_INNER '+'
 
 struct dm_info {
     dev_t number;

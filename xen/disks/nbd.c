@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -32,7 +33,8 @@ struct nbd {
 static void *run(void *arg)
 {
     struct nbd *n = arg;
-    (void)ioctl(n->fd, NBD_DO_IT); /* returns when the socket or nbd_close() ends it */
+    (void)prctl(PR_SET_NAME, "violin-nbd"); /* deploy/violin.rules knows the device by that */
+    (void)ioctl(n->fd, NBD_DO_IT);          /* returns when the socket or nbd_close() ends it */
     /* Requests that have no answer yet would wait for their timeout otherwise. */
     (void)ioctl(n->fd, NBD_CLEAR_SOCK);
     return NULL;

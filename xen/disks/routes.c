@@ -26,10 +26,11 @@ struct inner {
     char name[DISK_NAME + 16]; /* dm.c refuses one that is too long; those of disks fit */
 };
 
+/* No disk's name has a plus. */
 static struct inner inner_of(const char *name, enum route route)
 {
     struct inner in;
-    snprintf(in.name, sizeof in.name, "%.*s%c%s", DISK_NAME, name, DM_INNER, route_names[route]);
+    snprintf(in.name, sizeof in.name, "%.*s+%s", DISK_NAME, name, route_names[route]);
     return in;
 }
 
