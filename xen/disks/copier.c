@@ -229,7 +229,7 @@ static int check_write_back(struct copier *c, char *why, size_t cap)
     if (!loop_file_lost_writes(c->file))
         return 0;
     d->writes_lost = true;
-    d->flushes = loop_flushes(c->from->below);
+    loop_note_loss(c->from->below);
     return c->from->salvage ? 0 : say_writes_lost(why, cap);
 }
 
@@ -258,7 +258,7 @@ int copier_open(struct copier *c, char *why, size_t cap)
     }
     c->unit = failing_unit(c);
 
-    d->writes_lost = d->writes_lost && from->file && d->flushes == loop_flushes(from->below);
+    d->writes_lost = from->file && loop_has_untold_loss(from->below);
     if (!from->salvage && d->writes_lost)
         return say_writes_lost(why, cap);
     if (!from->salvage && d->n && bad < from->sectors &&

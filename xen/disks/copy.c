@@ -74,14 +74,25 @@ bool disk_copy_answered(struct disk_copy *c)
 
 /* ---- the way of the guest's writes */
 
-/* Returns 0 if every write so far has reached both this host's disk and the relay. Otherwise the
- * sender has failed. */
+/* A guest may try a bad sector again and again, and that must not keep a salvage from its end. The
+ * write gets its error, and the copy goes on. */
+static bool is_salvaged(struct disk_copy *c, const struct route_state *s)
+{
+    char why[WHY];
+    return c->from.salvage && !s->legs.other_failed && !sender_error(c->sender, NULL, 0) &&
+           !routes_renew_copy(&c->routes, nbd_path(c->nbd), why, sizeof why);
+}
+
+/* Returns 0 if every write so far has reached both this host's disk and the relay, or has got its
+ * error. Otherwise the sender has failed. */
 static int check_mirror(struct disk_copy *c, struct route_state *s)
 {
     char why[WHY];
     if (!route_state(c->routes.name, ROUTE_COPY, s, why, sizeof why)) {
         if (s->mirrors && !s->legs.own_failed && !s->legs.other_failed)
             return sender_error(c->sender, NULL, 0);
+        if (s->mirrors && is_salvaged(c, s))
+            return 0;
         snprintf(why, sizeof why, "%s",
                  s->legs.own_failed ? "this host's storage has failed one of the guest's writes"
                                     : "the guest's writes can't be passed on any more");

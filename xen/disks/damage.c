@@ -8,7 +8,7 @@ static uint64_t end_of(const struct disk_range *r)
     return r->first + r->sectors;
 }
 
-uint64_t disk_damage_sectors(const struct disk_damage *d)
+static uint64_t sectors_of(const struct disk_damage *d)
 {
     uint64_t sectors = 0;
     for (unsigned i = 0; i < d->n; i++)
@@ -35,5 +35,5 @@ bool disk_damage_add(struct disk_damage *d, uint64_t first, uint64_t sectors)
     memmove(r + from + 1, r + to, (d->n - to) * sizeof *r);
     r[from] = (struct disk_range){.first = first, .sectors = end - first};
     d->n = d->n + 1 - (to - from);
-    return disk_damage_sectors(d) <= DISK_LOST_SECTORS_MAX;
+    return sectors_of(d) <= DISK_LOST_SECTORS_MAX;
 }

@@ -92,12 +92,10 @@ struct disk_damage {
     /* The disk has failed to store a write from its cache, and may not have told its guest. Nobody
      * knows which write. */
     bool writes_lost;
-    uint64_t flushes; /* how many the guest had asked for by then */
 };
 
 /* Notes sectors that can't be read. False: that is more damage than can be salvaged. */
 bool disk_damage_add(struct disk_damage *d, uint64_t first, uint64_t sectors);
-uint64_t disk_damage_sectors(const struct disk_damage *d);
 
 /* ---- devices: xen/disks/dm.c, routes.c and loop.c -------------------------------------------- */
 

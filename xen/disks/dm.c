@@ -3,11 +3,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/dm-ioctl.h>
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -18,25 +21,85 @@
 #define CONTROL        MAPPER "control"
 #define CLOSE_TRIES    10
 #define CLOSE_PAUSE_MS 50
+#define CHILD_STACK    (64 << 10)
 
 struct request {
     struct dm_ioctl head;
     char data[1024]; /* a target and its parameters, or their status */
 };
 
+static int open_control(char *why, size_t cap)
+{
+    int fd = open(CONTROL, O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        snprintf(why, cap, "%s: %s; load the module dm-mod", CONTROL, strerror(errno));
+    return fd;
+}
+
+/* error is the ioctl's errno, or 0. */
+static int result(int error, const struct request *r, char *why, size_t cap)
+{
+    if (!error)
+        return 0;
+    snprintf(why, cap, "device mapper, %s: %s", r->head.name, strerror(error));
+    return error == ENXIO ? VI_ENOTFOUND : error == EBUSY ? VI_ESTATE : VI_EIO;
+}
+
 static int control(unsigned long command, struct request *r, char *why, size_t cap)
 {
-    int fd = open(CONTROL, O_RDWR | O_CLOEXEC), err = 0;
-    if (fd < 0) {
-        snprintf(why, cap, "%s: %s; load the module dm-mod", CONTROL, strerror(errno));
+    int fd = open_control(why, cap), err;
+    if (fd < 0)
         return VI_EUNSUPPORTED;
-    }
-    if (ioctl(fd, command, r)) {
-        err = errno == ENXIO ? VI_ENOTFOUND : errno == EBUSY ? VI_ESTATE : VI_EIO;
-        snprintf(why, cap, "device mapper, %s: %s", r->head.name, strerror(errno));
-    }
+    err = result(ioctl(fd, command, r) ? errno : 0, r, why, cap);
     close(fd);
     return err;
+}
+
+struct apart {
+    int fd, error;
+    struct request *request;
+};
+
+/* Its copies of the agent's streams must not outlast the agent. */
+static int run_apart(void *arg)
+{
+    struct apart *a = arg;
+    (void)dup2(a->fd, 0);
+    (void)close_range(1, ~0U, 0);
+    a->error = ioctl(0, DM_DEV_SUSPEND, a->request) ? errno : 0;
+    return 0;
+}
+
+/* A suspension waits for pending I/O. If a signal interrupts that, a mirror isn't put back to work
+ * (it has no presuspend_undo in Linux's dm-raid1.c), and fails what it should hold. So a process of
+ * its own suspends it, and goes on if the agent is killed. The next agent waits for its lock.
+ *
+ * The process shares this thread's memory, and sends no SIGCHLD, which is libxl's. */
+static int suspend_apart(struct request *r, char *why, size_t cap)
+{
+    _Alignas(16) char stack[CHILD_STACK];
+    struct apart a = {.fd = open_control(why, cap), .error = EINTR, .request = r};
+    pid_t child;
+    if (a.fd < 0)
+        return VI_EUNSUPPORTED;
+
+    (void)flock(a.fd, LOCK_SH);
+    child = clone(run_apart, stack + sizeof stack, CLONE_VM | CLONE_VFORK, &a);
+    while (child > 0 && waitpid(child, NULL, __WALL) < 0 && errno == EINTR)
+        ;
+    (void)flock(a.fd, LOCK_UN);
+    close(a.fd);
+    return child < 0 ? control(DM_DEV_SUSPEND, r, why, cap) : result(a.error, r, why, cap);
+}
+
+void dm_await_suspensions(void)
+{
+    int fd = open_control(NULL, 0);
+    if (fd < 0)
+        return;
+    while (flock(fd, LOCK_EX) && errno == EINTR)
+        ;
+    close(fd);
 }
 
 static bool begin(struct request *r, const char *name)
@@ -109,13 +172,24 @@ int dm_mark(const char *name, char *why, size_t cap)
 
 int dm_suspend(const char *name, bool flush, char *why, size_t cap)
 {
-    return plain(DM_DEV_SUSPEND, name,
-                 DM_SUSPEND_FLAG | DM_SKIP_LOCKFS_FLAG | (flush ? 0U : DM_NOFLUSH_FLAG), why, cap);
+    char target[DM_TARGET], status[DM_TEXT];
+    struct request r;
+    if (!begin(&r, name))
+        return VI_EINVAL;
+    r.head.flags = DM_SUSPEND_FLAG | DM_SKIP_LOCKFS_FLAG | (flush ? 0U : DM_NOFLUSH_FLAG);
+    if (!dm_target(name, false, target, status, NULL, 0) && strcmp(target, "mirror") == 0)
+        return suspend_apart(&r, why, cap);
+    return control(DM_DEV_SUSPEND, &r, why, cap);
 }
 
 int dm_resume(const char *name, char *why, size_t cap)
 {
     return plain(DM_DEV_SUSPEND, name, 0, why, cap);
+}
+
+int dm_clear(const char *name, char *why, size_t cap)
+{
+    return plain(DM_TABLE_CLEAR, name, 0, why, cap);
 }
 
 int dm_table(const char *name, const char *target, uint64_t sectors, const char *params, bool flush,
@@ -138,7 +212,7 @@ int dm_table(const char *name, const char *target, uint64_t sectors, const char 
     if (!err)
         return dm_resume(name, why, cap);
     /* Otherwise the next dm_resume() would put the table to work. */
-    (void)plain(DM_TABLE_CLEAR, name, 0, NULL, 0);
+    (void)dm_clear(name, NULL, 0);
     return err;
 }
 
@@ -176,7 +250,7 @@ int dm_status(const char *name, bool table, char *out, size_t size, char *why, s
 
 int dm_events_open(void)
 {
-    return open(CONTROL, O_RDWR | O_CLOEXEC);
+    return open_control(NULL, 0);
 }
 
 void dm_events_seen(int fd)

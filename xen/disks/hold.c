@@ -21,18 +21,6 @@ struct hold {
     vi_time pinged_at;
 };
 
-/* The mirror of the flushes forgets a failed one as soon as the next comes (reset_ms_flags() in
- * Linux's dm-raid1.c). A standby ends the stream at its first error. So if it still answers, the
- * failure was this host's. */
-static bool own_disk_failed(struct hold *h, enum route route, const struct route_state *s,
-                            bool stream_ended)
-{
-    if (s->legs.own_failed)
-        return true;
-    return route == ROUTE_FLUSHES && s->had_failure && !s->legs.other_failed && !stream_ended &&
-           !nbd_ping(h->nbd);
-}
-
 /* The guest waits for its standby to take over. It must not read what its disk may have lost. And
  * if the standby went, a mirror with two failed legs would fail whatever it gets.
  *
@@ -49,13 +37,12 @@ static void stop_guest(struct hold *h, enum route failed)
         vi_log(VI_LOG_ERROR, "disk", "%s: its guest can't be made to wait: %s", name, why);
 }
 
-static void look_at_route(struct hold *h, enum route route, bool stream_ended)
+static void look_at_route(struct hold *h, enum route route)
 {
     const char *name = h->routes.name;
     struct route_state s;
     char why[WHY];
-    if (route_state(name, route, &s, why, sizeof why) || s.marked ||
-        !own_disk_failed(h, route, &s, stream_ended))
+    if (route_state(name, route, &s, why, sizeof why) || s.marked || !s.own_failed)
         return;
 
     if (route_mark_failed(name, route, why, sizeof why)) {
@@ -71,8 +58,8 @@ static void look(void *arg, bool stream_ended)
 {
     struct hold *h = arg;
     char why[WHY];
-    for (enum route route = ROUTE_FLUSHES; route < ROUTES; route++)
-        look_at_route(h, route, stream_ended);
+    for (enum route route = ROUTE_OWN_FLUSHES; route < ROUTES; route++)
+        look_at_route(h, route);
     if (stream_ended)
         (void)routes_lose_standby(h->routes.name, h->routes.sectors, why, sizeof why);
 }

@@ -619,6 +619,8 @@ static void open_devices(struct disk_host *h)
 {
     if (h->files)
         disk_store_plain_files(h->store);
+    else
+        dm_await_suspensions();
     look_at_store(h);
     for (unsigned i = 0; i < h->n_seen && !h->files; i++) {
         char name[DISK_NAME], why[DISK_WHY] = "";

@@ -122,7 +122,7 @@ static void remember_damage(const struct disk_way *w)
     struct disk_host *h = w->host;
     struct disk_ailing *a;
     disk_ailing_forget(h, &w->id);
-    if ((!w->damage.n && !w->damage.writes_lost) || !(a = malloc(sizeof *a)))
+    if (!w->damage.n || !(a = malloc(sizeof *a)))
         return;
     *a = (struct disk_ailing){.next = h->ailing, .id = w->id, .damage = w->damage};
     h->ailing = a;
@@ -181,7 +181,7 @@ static void end_way(struct disk_way *w, int err, const char *why)
         vi_log(VI_LOG_INFO, "disk", "%s: %s ended: %s", w->device[0] ? w->device : "a disk",
                w->serves ? "the copy to this host" : "the copy to the other host", w->result_why);
     if (w->disk_failed) { /* before a job that waits can make it the true copy */
-        disk_standby_failed(job);
+        disk_standby_failed(job, why);
         job = NULL;
     }
     answer(&finish, err ? VI_EIO : 0, why); /* the callback may do something that frees w */

@@ -197,7 +197,7 @@ int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi
 int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                       enum disk_step step, hv_done *done, void *arg);
 /* Makes the standby copy of a serve whose disk has failed an old one, and then answers its job. */
-void disk_standby_failed(struct disk_job *j);
+void disk_standby_failed(struct disk_job *j, const char *why);
 
 /* ---- host_make.c */
 int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,

@@ -83,15 +83,15 @@ int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi
 
 static void failed_work(struct disk_job *j)
 {
-    if (disk_store_demote(j->host->store, &j->id, DISK_STANDBY, j->why, sizeof j->why))
-        vi_log(VI_LOG_ERROR, "disk", "a standby copy that has failed can't be given up: %s",
-               j->why);
+    char why[DISK_WHY];
+    if (disk_store_demote(j->host->store, &j->id, DISK_STANDBY, why, sizeof why))
+        vi_log(VI_LOG_ERROR, "disk", "a standby copy that has failed can't be given up: %s", why);
     j->err = VI_EIO;
-    snprintf(j->why, sizeof j->why, "the disk below the standby copy has failed");
 }
 
-void disk_standby_failed(struct disk_job *j)
+void disk_standby_failed(struct disk_job *j, const char *why)
 {
+    snprintf(j->why, sizeof j->why, "%s", why);
     disk_job_submit(j, failed_work, NULL);
 }
 

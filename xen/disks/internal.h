@@ -43,10 +43,14 @@ int dm_number(const char *path, dev_t *number, char *why, size_t cap);
 /* Replaces the device's table by one with this single target. flush: as for dm_suspend(). */
 int dm_table(const char *name, const char *target, uint64_t sectors, const char *params, bool flush,
              char *why, size_t cap);
+/* Drops a table that was loaded and never put to work, and so keeps its devices open. */
+int dm_clear(const char *name, char *why, size_t cap);
 /* Waits for pending I/O. New I/O waits until dm_resume(). What a mirror holds back fails with
  * `flush`, and otherwise waits like new I/O. */
 int dm_suspend(const char *name, bool flush, char *why, size_t cap);
 int dm_resume(const char *name, char *why, size_t cap);
+/* Waits for the suspensions that an earlier agent has begun. */
+void dm_await_suspensions(void);
 /* The status of the device's table, without the part that names the target. With `table`, the
  * target's parameters instead. */
 int dm_status(const char *name, bool table, char *out, size_t size, char *why, size_t cap);
@@ -62,12 +66,14 @@ bool dm_caches(const char *path);
 
 /* ---- loop.c */
 
-/* How many flushes a loop device has carried out. 0 if that isn't known. */
-uint64_t loop_flushes(const char *loop);
 /* A loop device answers a write from its file's cache. If the storage loses it later, the device's
  * next flush fails. This asks the open file whether that has happened since it last asked, or
  * before it was opened if nobody was told. The loop device still hears of it. fd may be -1. */
 bool loop_file_lost_writes(int fd);
+/* Notes such a loss where the next agent finds it. It is untold until the device has been flushed.
+ */
+void loop_note_loss(const char *loop);
+bool loop_has_untold_loss(const char *loop);
 
 /* ---- nbd.c: a kernel nbd device whose requests travel over fd, which stays the caller's */
 

@@ -105,10 +105,25 @@ static void give_discards_back(const char *loop)
         fclose(f);
 }
 
+/* The note of a loss has the number of flushes until then. It is in memory, like the loss. */
+static void note_path(const char *loop, char out[128])
+{
+    snprintf(out, 128, "/run/violin-%.32s.lost", loop + strlen("/dev/"));
+}
+
+static void forget_loss(const char *loop)
+{
+    char path[128];
+    note_path(loop, path);
+    unlink(path);
+}
+
 int disk_loop_open(const char *file, unsigned sector_size, char path[DISK_PATH], char *why,
                    size_t cap)
 {
     int err = loop_open(file, sector_size, path, why, cap);
+    if (!err)
+        forget_loss(path);
     if (!err && set_discards(path, "0"))
         vi_log(VI_LOG_WARN, "disk",
                "%s on %s: discards can't be turned off, so the disk may lose allocated room", path,
@@ -122,12 +137,14 @@ int disk_loop_close(const char *path)
     if (fd < 0)
         return VI_ENOTFOUND;
     give_discards_back(path);
+    forget_loss(path);
     err = ioctl(fd, LOOP_CLR_FD, 0) ? VI_EIO : 0;
     close(fd);
     return err;
 }
 
-uint64_t loop_flushes(const char *loop)
+/* 0 if it isn't known. */
+static uint64_t flushes_of(const char *loop)
 {
     char path[128];
     uint64_t n = 0;
@@ -148,4 +165,33 @@ uint64_t loop_flushes(const char *loop)
 bool loop_file_lost_writes(int fd)
 {
     return fd >= 0 && sync_file_range(fd, 0, 1, SYNC_FILE_RANGE_WAIT_BEFORE) != 0;
+}
+
+void loop_note_loss(const char *loop)
+{
+    char path[128];
+    FILE *f;
+    bool well;
+    note_path(loop, path);
+    f = fopen(path, "we");
+    well = f && fprintf(f, "%" PRIu64 "\n", flushes_of(loop)) > 0;
+    if ((f && fclose(f)) || !well)
+        vi_log(VI_LOG_ERROR, "disk", "%s has lost writes, which can't be noted in %s", loop, path);
+}
+
+bool loop_has_untold_loss(const char *loop)
+{
+    char path[128];
+    uint64_t flushes = 0;
+    bool untold;
+    FILE *f;
+    note_path(loop, path);
+    f = fopen(path, "re");
+    if (!f)
+        return false;
+    untold = fscanf(f, "%" SCNu64, &flushes) == 1 && flushes == flushes_of(loop);
+    fclose(f);
+    if (!untold)
+        forget_loss(loop);
+    return untold;
 }

@@ -17,10 +17,9 @@
  * again has raised two. */
 #define EVENTS_OF_A_FAILURE 2
 
-static const char *const route_names[ROUTES] = {[ROUTE_COPY] = "copy",
-                                                [ROUTE_FLUSHES] = "flushes",
-                                                [ROUTE_WRITES] = "writes",
-                                                [ROUTE_READS] = "reads"};
+static const char *const route_names[ROUTES] = {
+    [ROUTE_COPY] = "copy",       [ROUTE_NOWHERE] = "nowhere", [ROUTE_OWN_FLUSHES] = "own",
+    [ROUTE_FLUSHES] = "flushes", [ROUTE_WRITES] = "writes",   [ROUTE_READS] = "reads"};
 
 struct inner {
     char name[DISK_NAME + 16]; /* dm.c refuses one that is too long; those of disks fit */
@@ -42,38 +41,55 @@ int route_remove(const char *name, enum route route, char *why, size_t cap)
     return err == VI_ENOTFOUND ? 0 : err;
 }
 
+static int remove_routes(const char *name, char *why, size_t cap)
+{
+    int first_err = 0;
+    for (enum route route = ROUTES; route-- > 0;) {
+        int err = route_remove(name, route, why, cap);
+        first_err = first_err ? first_err : err;
+    }
+    return first_err;
+}
+
 /* With `nosync` the kernel copies nothing, in either direction. With `handle_errors` and without
  * `keep_log`, it holds back a write or a flush that fails on one leg.
  *
  * A mirror that has had a failure must never be resumed: it would copy the failed region from the
  * leg that still works. So a suspension always ends with a new table. */
-static int make_mirror(const struct routes *r, enum route route, const char *other, dev_t *number,
+static int load_mirror(const struct routes *r, enum route route, dev_t first, dev_t second,
                        char *why, size_t cap)
 {
-    struct inner in = inner_of(r->name, route);
     unsigned region = MIRROR_REGION;
-    struct dm_info info = {0};
-    dev_t here = 0, there = 0;
     char params[DM_TEXT];
-    int err = dm_number(r->below, &here, why, cap);
-    if (!err)
-        err = dm_number(other, &there, why, cap);
-
     while (region > r->sectors)
         region /= 2;
     snprintf(params, sizeof params, "core 2 %u nosync 2 %u:%u 0 %u:%u 0 1 handle_errors", region,
-             major(here), minor(here), major(there), minor(there));
+             major(first), minor(first), major(second), minor(second));
+    return dm_table(inner_of(r->name, route).name, "mirror", r->sectors, params, true, why, cap);
+}
 
-    if (!err)
-        err = route_remove(r->name, route, why, cap);
-    if (!err)
-        err = dm_create(in.name, why, cap);
-    if (!err)
-        err = dm_table(in.name, "mirror", r->sectors, params, true, why, cap);
+/* The target `error` has no cache, so a flush of it succeeds. */
+static int make_route(const struct routes *r, enum route route, dev_t first, dev_t second,
+                      dev_t *number, char *why, size_t cap)
+{
+    struct inner in = inner_of(r->name, route);
+    struct dm_info info = {0};
+    int err = dm_create(in.name, why, cap);
+    if (!err && route == ROUTE_NOWHERE)
+        err = dm_table(in.name, "error", r->sectors, "", true, why, cap);
+    else if (!err)
+        err = load_mirror(r, route, first, second, why, cap);
     if (!err)
         err = dm_info(in.name, &info, why, cap);
     *number = info.number;
     return err;
+}
+
+static int legs_of(const struct routes *r, const char *other, dev_t *own, dev_t *there, char *why,
+                   size_t cap)
+{
+    int err = dm_number(r->below, own, why, cap);
+    return err ? err : dm_number(other, there, why, cap);
 }
 
 /* `delay` is the kernel's only target that tells reads, writes and flushes apart. It delays them by
@@ -93,19 +109,33 @@ static int divide(const struct routes *r, dev_t reads, dev_t writes, dev_t flush
 
 int routes_copy(const struct routes *r, const char *other, char *why, size_t cap)
 {
-    dev_t own, writes;
-    int err = dm_number(r->below, &own, why, cap);
+    dev_t own, there, writes;
+    int err = legs_of(r, other, &own, &there, why, cap);
     if (!err)
-        err = make_mirror(r, ROUTE_COPY, other, &writes, why, cap);
+        err = remove_routes(r->name, why, cap);
+    if (!err)
+        err = make_route(r, ROUTE_COPY, own, there, &writes, why, cap);
     return err ? err : divide(r, own, writes, own, why, cap);
 }
 
+int routes_renew_copy(const struct routes *r, const char *other, char *why, size_t cap)
+{
+    dev_t own, there;
+    int err = legs_of(r, other, &own, &there, why, cap);
+    return err ? err : load_mirror(r, ROUTE_COPY, own, there, why, cap);
+}
+
+/* A mirror forgets which leg has failed a flush as soon as the next one comes (reset_ms_flags() in
+ * Linux's dm-raid1.c), and only its events remain. So the flushes of this host's disk pass a mirror
+ * in which nothing else can fail. */
 int routes_hold(const struct routes *r, const char *other, char *why, size_t cap)
 {
-    dev_t to[ROUTES] = {0};
-    int err = 0;
-    for (enum route route = ROUTE_FLUSHES; route < ROUTES && !err; route++)
-        err = make_mirror(r, route, other, &to[route], why, cap);
+    dev_t own, there, to[ROUTES] = {0};
+    int err = legs_of(r, other, &own, &there, why, cap);
+    for (enum route route = ROUTE_NOWHERE; route < ROUTES && !err; route++)
+        err = make_route(r, route, route == ROUTE_FLUSHES ? to[ROUTE_OWN_FLUSHES] : own,
+                         route == ROUTE_OWN_FLUSHES ? to[ROUTE_NOWHERE] : there, &to[route], why,
+                         cap);
     return err ? err : divide(r, to[ROUTE_READS], to[ROUTE_WRITES], to[ROUTE_FLUSHES], why, cap);
 }
 
@@ -116,9 +146,7 @@ static int state_of(const char *device, struct route_state *s, char *why, size_t
     char target[DM_TARGET], text[DM_TEXT];
     struct dm_info info;
     int err = dm_info(device, &info, why, cap);
-    *s = (struct route_state){.suspended = info.suspended,
-                              .marked = info.marked,
-                              .had_failure = info.events >= EVENTS_OF_A_FAILURE};
+    *s = (struct route_state){.suspended = info.suspended, .marked = info.marked};
     if (err || !info.live)
         return err;
 
@@ -126,12 +154,21 @@ static int state_of(const char *device, struct route_state *s, char *why, size_t
     s->mirrors = !err && strcmp(target, "mirror") == 0;
     if (s->mirrors && (err = disk_mirror_status_parse(&s->legs, text)) != 0)
         snprintf(why, cap, "%s: the kernel's status of its mirror isn't understood", device);
+    s->own_failed = s->marked || s->legs.own_failed;
     return err;
 }
 
+/* The events are read after the legs, since a mirror raises one before it forgets. */
 int route_state(const char *name, enum route route, struct route_state *s, char *why, size_t cap)
 {
-    return state_of(inner_of(name, route).name, s, why, cap);
+    struct inner in = inner_of(name, route);
+    struct dm_info info;
+    int err = state_of(in.name, s, why, cap);
+    if (err || route != ROUTE_OWN_FLUSHES)
+        return err;
+    err = dm_info(in.name, &info, why, cap);
+    s->own_failed |= info.events >= EVENTS_OF_A_FAILURE;
+    return err;
 }
 
 enum layout {
@@ -199,10 +236,10 @@ int disk_holds(const char *name, enum disk_hold *hold, char *why, size_t cap)
         return err == VI_ENOTFOUND || err == VI_EUNSUPPORTED ? 0 : err;
 
     *hold = DISK_HELD;
-    for (enum route route = ROUTE_FLUSHES; route < ROUTES && !err; route++) {
+    for (enum route route = ROUTE_OWN_FLUSHES; route < ROUTES && !err; route++) {
         err = layout == HOLDING ? route_state(name, route, &s, why, cap)
                                 : state_of(name, &s, why, cap);
-        if (s.marked || s.legs.own_failed)
+        if (s.own_failed)
             *hold = DISK_OWN_FAILED;
     }
     return err;
@@ -229,11 +266,15 @@ int routes_lose_standby(const char *name, uint64_t sectors, char *why, size_t ca
 {
     char below[DISK_PATH];
     struct route_state s;
-    int err = route_state(name, ROUTE_READS, &s, why, cap);
+    int err = route_state(name, ROUTE_WRITES, &s, why, cap);
+    if (!err && s.mirrors && !s.suspended && !s.own_failed)
+        err = route_stop(name, ROUTE_WRITES, why, cap);
+
+    if (!err)
+        err = route_state(name, ROUTE_READS, &s, why, cap);
     if (err || !s.mirrors || s.suspended)
         return err == VI_ENOTFOUND ? 0 : err;
-
-    if (s.legs.own_failed && !s.marked)
+    if (s.own_failed && !s.marked)
         err = route_mark_failed(name, ROUTE_READS, why, cap);
     if (!err)
         err = disk_below(name, below, why, cap);
@@ -242,26 +283,26 @@ int routes_lose_standby(const char *name, uint64_t sectors, char *why, size_t ca
 }
 
 /* A disk reports a failed flush only once, and so it does for a write with FUA. A second try would
- * succeed, and nobody would learn that earlier writes are lost. A route that was stopped holds
- * nothing back any more. */
-static int settle_route(const struct routes *r, enum route route, char *why, size_t cap)
+ * succeed, and nobody would learn that earlier writes are lost. So they get their error, unless
+ * their route was stopped. *flush_failed is carried from the inner route of flushes to the outer.
+ */
+static int settle_route(const struct routes *r, enum route route, bool *flush_failed, char *why,
+                        size_t cap)
 {
     struct route_state s;
+    bool fail;
     int err = route_state(r->name, route, &s, why, cap);
-    if (err || (!s.mirrors && !s.suspended))
+    if (err)
         return err == VI_ENOTFOUND ? 0 : err;
-    return route_bypass(r, route, s.legs.own_write_failed || (s.marked && route == ROUTE_FLUSHES),
-                        why, cap);
-}
 
-static int remove_routes(const char *name, char *why, size_t cap)
-{
-    int first_err = 0;
-    for (enum route route = 0; route < ROUTES; route++) {
-        int err = route_remove(name, route, why, cap);
-        first_err = first_err ? first_err : err;
+    if (route == ROUTE_OWN_FLUSHES) {
+        *flush_failed = s.own_failed;
+        if (s.own_failed && !s.marked) /* for the next agent, if this one ends here */
+            (void)route_mark_failed(r->name, route, why, cap);
     }
-    return first_err;
+    fail = route == ROUTE_OWN_FLUSHES || s.legs.own_write_failed ||
+           (route == ROUTE_FLUSHES && *flush_failed);
+    return s.mirrors || s.suspended ? route_bypass(r, route, fail, why, cap) : 0;
 }
 
 /* The inner devices come first, since the guest's can't be suspended while they hold anything
@@ -271,9 +312,10 @@ int disk_settle(const char *name, uint64_t sectors, char *why, size_t cap)
     char below[DISK_PATH], target[DM_TARGET], table[DM_TEXT];
     const struct routes r = {.name = name, .below = below, .sectors = sectors};
     struct route_state s;
+    bool flush_failed = false;
     int err = disk_below(name, below, why, cap);
     for (enum route route = 0; route < ROUTES && !err; route++)
-        err = settle_route(&r, route, why, cap);
+        err = settle_route(&r, route, &flush_failed, why, cap);
 
     if (!err)
         err = state_of(name, &s, why, cap);
@@ -281,6 +323,8 @@ int disk_settle(const char *name, uint64_t sectors, char *why, size_t cap)
         err = dm_target(name, true, target, table, why, cap);
     if (!err && (s.suspended || strcmp(target, "linear") != 0))
         err = disk_linear(name, below, sectors, true, why, cap);
+    if (!err)
+        err = dm_clear(name, why, cap);
     if (err)
         return err;
 

@@ -6,8 +6,17 @@
 
 #include "xen/disks/internal.h"
 
-/* The inner devices. A copy has the first one, for its writes, and a hold has the others. */
-enum route { ROUTE_COPY, ROUTE_FLUSHES, ROUTE_WRITES, ROUTE_READS, ROUTES };
+/* The inner devices. A copy has the first one, for its writes, and a hold has the others. Each
+ * comes before those that lie on it. */
+enum route {
+    ROUTE_COPY,
+    ROUTE_NOWHERE,     /* takes flushes, and does nothing */
+    ROUTE_OWN_FLUSHES, /* the first leg of ROUTE_FLUSHES: mirrors this host's disk to nowhere */
+    ROUTE_FLUSHES,
+    ROUTE_WRITES,
+    ROUTE_READS,
+    ROUTES
+};
 
 /* A guest's device. */
 struct routes {
@@ -21,14 +30,16 @@ struct route_state {
     bool suspended;
     bool marked; /* see route_mark_failed() */
     struct disk_mirror_status legs;
-    /* A leg has failed at some time, even if `legs` doesn't say so any more. */
-    bool had_failure;
+    bool own_failed; /* this host's disk has failed on this route, now or earlier */
 };
 
 /* Both give the guest's device its new table, with the nbd device at `other` as the second leg.
  * They end a suspension. After an error, call disk_settle() unless the device holds. */
 int routes_copy(const struct routes *r, const char *other, char *why, size_t cap);
 int routes_hold(const struct routes *r, const char *other, char *why, size_t cap);
+
+/* Gives a copy a new mirror. What the former one has held back gets an error. */
+int routes_renew_copy(const struct routes *r, const char *other, char *why, size_t cap);
 
 /* VI_ENOTFOUND: the device has no such route. */
 int route_state(const char *name, enum route route, struct route_state *s, char *why, size_t cap);
@@ -40,8 +51,8 @@ int route_mark_failed(const char *name, enum route route, char *why, size_t cap)
 /* What takes the route waits from now on, and what its mirror has held back is tried again, both
  * at disk_settle(). */
 int route_stop(const char *name, enum route route, char *why, size_t cap);
-/* For a hold whose standby is gone: reads go to this host's disk alone, unless they are stopped. In
- * the mirror, one bad sector would make all of them fail. */
+/* For a hold whose standby is gone: writes are stopped, and reads go to this host's disk alone
+ * unless they are stopped. In a mirror, one bad sector would make all of them fail. */
 int routes_lose_standby(const char *name, uint64_t sectors, char *why, size_t cap);
 /* Removes an inner device that the guest's device doesn't use any more, if there is one. */
 int route_remove(const char *name, enum route route, char *why, size_t cap);

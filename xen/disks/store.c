@@ -606,7 +606,7 @@ int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, con
     }
     if (!disk_store_in_file(s, there))
         return said(why, cap, VI_EUNSUPPORTED, there,
-                    "the device that was adopted for it here has sectors of another size");
+                    "its old copy there has sectors of another size: `violin disk remove` it");
 
     r = *there;
     r.sector_size = size == DISK_SECTOR ? 0 : size;

@@ -107,7 +107,7 @@ static inline bool fails(struct medium *m, const struct disk_request *q, const u
     if (meets(m, STALL))
         do
             nap(0.05);
-        while (m->fault == STALL);
+        while (m->fault == STALL && m->lasting);
     if (q->command == DISK_FLUSH && meets(m, FAILED_FLUSH))
         return m->flush_failed = true;
     return q->command == DISK_READ ? read_fails(m, q)

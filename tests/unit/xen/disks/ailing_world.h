@@ -219,7 +219,7 @@ static inline void begin_fault(int host, enum fault fault, bool lasting)
     if (storage[host] == IN_FILE && fault == FULL_DISK) {
         guest.no_room = host == SOURCE;
         fill_folder(host);
-        m->met++;
+        guest.is_full = host == SOURCE;
     } else {
         if (storage[host] == IN_FILE && fault == READ_ERROR)
             drop_cache(host);
@@ -232,6 +232,7 @@ static inline void begin_fault(int host, enum fault fault, bool lasting)
 static inline void end_fault(int host)
 {
     medium_of(host)->fault = NO_FAULT;
+    guest.is_full = false;
     unlink(in_folder(host, "filler").is);
 }
 

@@ -24,6 +24,11 @@ static struct {
 
     atomic_bool stop;
     atomic_bool uses_spares;
+    /* In each round, each thread does all that a fault can meet, and then goes on at random. */
+    atomic_uint round, round_done;
+    atomic_bool is_full;
+    atomic_uint met_full;
+    bool salvaged;
     atomic_bool no_room; /* the file system below was full at some time */
     atomic_bool was_held;
     atomic_bool has_second; /* a standby answers for a read that fails */
@@ -37,20 +42,20 @@ static struct {
 
 /* The first breach of the rule in this case, or "". */
 static char breach[256];
+static pthread_mutex_t breach_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static inline __attribute__((format(printf, 2, 3))) bool demand(bool holds, const char *format, ...)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     va_list args;
     if (holds)
         return true;
     va_start(args, format);
-    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&breach_lock);
     if (!breach[0]) {
         vsnprintf(breach, sizeof breach, format, args);
         alarm(AFTER_BREACH_S);
     }
-    pthread_mutex_unlock(&lock);
+    pthread_mutex_unlock(&breach_lock);
     va_end(args);
     return false;
 }
@@ -91,7 +96,7 @@ static inline bool write_may_fail(unsigned b)
 static inline void judge_write_error(unsigned b)
 {
     bool may = write_may_fail(b);
-    for (unsigned other = 0; other < BLOCKS && guest.fua; other++)
+    for (unsigned other = 0; other < BLOCKS && (guest.fua || guest.salvaged); other++)
         may |=
             write_may_fail(other) && (guest.was_held || other / MIRROR_BLOCKS == b / MIRROR_BLOCKS);
     demand(may, "the write of block %u has failed, though the disk has done it", b);
@@ -105,6 +110,7 @@ static inline void guest_writes(int fd, void *data, unsigned b, bool fua)
     uint64_t version = guest.begun[b] = (guest.begun[b] ? guest.begun[b] : FIRST_VERSION) + 1;
     stamp_block(data, b, version);
     guest.fua_open[b] += fua;
+    guest.met_full += guest.is_full && IS_SPARE(b) && !guest.acked[b];
     if (pwritev2(fd, &v, 1, (off_t)b * BLOCK, fua ? RWF_DSYNC : 0) == BLOCK) {
         guest.acked[b] = version;
         guest.fua_open[b] -= fua;
@@ -146,15 +152,30 @@ static inline unsigned some_block(struct vi_rng *rng, unsigned thread)
     return stripe * STRIPE + (place == SPARE && !guest.uses_spares ? 0 : place);
 }
 
+static inline void play_round(int fd, void *data, struct vi_rng *rng, unsigned thread)
+{
+    unsigned first = some_block(rng, thread) / STRIPE * STRIPE;
+    guest_reads(fd, data, first + WEAK);
+    guest_writes(fd, data, first + (vi_rng_below(rng, 2) ? WEAK : SPARE), false);
+    guest_writes(fd, data, first + WEAK, false);
+    guest_writes(fd, data, first + SPARE, false);
+    guest_flushes(fd);
+}
+
 static inline void *run_guest(void *arg)
 {
     _Alignas(BLOCK) uint8_t data[BLOCK];
-    unsigned thread = (unsigned)(uintptr_t)arg;
+    unsigned thread = (unsigned)(uintptr_t)arg, round = guest.round_done;
     int fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
     struct vi_rng rng;
     vi_rng_seed(&rng, guest.seed * THREADS + thread);
     while (demand(fd >= 0, "the guest's device can't be opened") && !guest.stop) {
         unsigned b = some_block(&rng, thread), what = vi_rng_below(&rng, 16);
+        if (round != guest.round) {
+            round = guest.round;
+            play_round(fd, data, &rng, thread);
+            guest.round_done = round;
+        }
         if (what < 8)
             guest_writes(fd, data, b, guest.fua && what == 0);
         else if (what < 14)

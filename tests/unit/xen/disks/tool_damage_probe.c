@@ -1,8 +1,12 @@
 /* damage_probe [WORDS]: what else may be wrong with a disk or its agent, one scenario each. For
  * tests/disks/check_faults.py. Prints a line of JSON for each whose name has WORDS. */
+#include <spawn.h>
+
 #include "tests/unit/xen/disks/ailing_world.h"
 
 #define GUESTS "violin-host-a"
+#define AGENTS "--agents"
+#define KILLS  8
 
 static bool copied(bool standby, bool base, bool salvage)
 {
@@ -86,6 +90,21 @@ static void salvaged_onto_old_copy(void)
     salvaged(ON_VOLUME, true);
 }
 
+static void salvaged_while_writes_fail(void)
+{
+    begin_case(ON_VOLUME, false, 1);
+    guest.salvaged = true;
+    begin_fault(SOURCE, WRITE_ERROR, true);
+    guest_start();
+    demand(copied(false, false, true), "it says: %s", copy.mirror.why);
+    for (unsigned met = medium_of(SOURCE)->met; medium_of(SOURCE)->met < met + 8;)
+        guest_goes_on();
+    guest_stop();
+    finish();
+    end_fault(SOURCE);
+    hand_over();
+}
+
 static void old_copy_is_unreadable(void)
 {
     begin_case(ON_VOLUME, true, 1);
@@ -117,6 +136,7 @@ static void guest_is_told_first(void)
 {
     int fd = lose_a_write();
     refused_with("writes were lost", false, false);
+    restart_agent(SOURCE);
     refused_with("writes were lost", false, false);
     guest_flushes(fd);
     close(fd);
@@ -244,6 +264,85 @@ static void agent_leaves_suspension(void)
     judge_copy_of(SOURCE);
 }
 
+/* Both agents, in a process of their own. They copy, hold and release until they are killed. */
+static void run_agents(void)
+{
+    begin_world(3, (char *[]){"", "/run/disks", "2"});
+    open_hosts();
+    generation = 1;
+    for (unsigned round = 0;; round++) {
+        prepare_copy(true, false);
+        begin_copy(false);
+        UNTIL(copy.mirror.done);
+        DO(copy.mirror.err || (round % 2 == 0 && step(SOURCE, &by, &disk, DISK_STEP_HOLD)));
+        give_copy_up();
+    }
+}
+
+/* The own disk is slow, so that the agent often waits for it. */
+static void agent_is_killed(void)
+{
+    char *words[] = {"damage_probe", AGENTS, NULL};
+    struct vi_rng rng;
+    vi_rng_seed(&rng, 1);
+    begin_case(ON_VOLUME, false, 1);
+    guest_start();
+    for (int i = 0; i < KILLS; i++) {
+        pid_t agents;
+        host_close(SOURCE);
+        host_close(DESTINATION);
+        wait_for(NULL, 0.05);
+        DO(posix_spawn(&agents, "/proc/self/exe", NULL, NULL, words, environ));
+        UNTIL(has_table("delay"));
+        for (double until = now() + vi_rng_unit(&rng); now() < until; wait_for(NULL, 0.06))
+            begin_fault(SOURCE, STALL, false);
+        kill_agents(agents);
+
+        wait_for(NULL, 0.1);
+        host_open(SOURCE);
+        host_open(DESTINATION);
+        demand(listed(SOURCE).hold != DISK_OWN_FAILED, "a sound disk counts as failed");
+        DO(step(SOURCE, &by, &disk, DISK_STEP_RELEASE));
+        guest_goes_on();
+    }
+    hold(false);
+    take_over();
+}
+
+static void *flush_once(void *fd)
+{
+    guest_flushes(*(int *)fd);
+    return NULL;
+}
+
+/* The first flush waits for the standby, and the second fails on the own disk. */
+static void flush_fails_after_standby_is_lost(void)
+{
+    pthread_t first, second;
+    struct route_state s = {0};
+    int fd;
+    begin_case(ON_VOLUME, false, 1);
+    hold(false);
+    host_close(SOURCE);
+    UNTIL(copy.serve.done);
+    wait_for(NULL, 0.1);
+
+    fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
+    pthread_create(&first, NULL, flush_once, &fd);
+    UNTIL(!route_state(GUESTS, ROUTE_FLUSHES, &s, WHY) && s.legs.other_failed);
+    begin_fault(SOURCE, FAILED_FLUSH, false);
+    pthread_create(&second, NULL, flush_once, &fd);
+    UNTIL(guest.own->flush_failed);
+
+    host_open(SOURCE);
+    UNTIL(listed(SOURCE).hold == DISK_OWN_FAILED);
+    give_copy_up();
+    pthread_join(first, NULL);
+    pthread_join(second, NULL);
+    close(fd);
+    demand(guest.told, "both flushes have succeeded");
+}
+
 static void failure_outlasts_agent(void)
 {
     begin_case(IN_FILE, false, 1);
@@ -278,6 +377,23 @@ static void destination_stands_still(void)
     judge_copy_of(SOURCE);
 }
 
+static void write_fails_after_standby_is_lost(void)
+{
+    struct route_state s = {0};
+    begin_case(ON_VOLUME, false, 1);
+    hold(false);
+    cut_lines();
+    UNTIL(!route_state(GUESTS, ROUTE_WRITES, &s, WHY) && s.suspended);
+    begin_fault(SOURCE, WRITE_ERROR, true);
+    guest.round++;
+    guest_start();
+    let_guest_work(8);
+    give_copy_up();
+    UNTIL(guest.round_done);
+    guest_stop();
+    judge_copy_of(SOURCE);
+}
+
 static void bad_sector_after_standby_is_lost(void)
 {
     _Alignas(BLOCK) uint8_t data[BLOCK];
@@ -302,6 +418,7 @@ static const struct {
     {"a file with bad sectors leaves only by order, and they are named", salvaged_file},
     {"a volume with bad sectors leaves only by order, and they are named", salvaged_volume},
     {"bad sectors become zeros, and not what an old copy has", salvaged_onto_old_copy},
+    {"writes that fail don't end a salvage", salvaged_while_writes_fail},
     {"bad sectors of an old copy are written anew", old_copy_is_unreadable},
     {"a guest hears of a lost write before it migrates", guest_is_told_first},
     {"by order it migrates all the same, and the loss is named", operator_is_told_instead},
@@ -310,6 +427,10 @@ static const struct {
     {"a volume with other sectors is refused", other_sectors_are_refused},
     {"the mirrors of an earlier release are understood", earlier_release_leaves_mirrors},
     {"a device that an agent has left suspended goes on", agent_leaves_suspension},
+    {"an agent that is killed at any time costs the guest only a wait", agent_is_killed},
+    {"without standby and agent, a failed flush isn't forgotten",
+     flush_fails_after_standby_is_lost},
+    {"without its standby, one failed write fails no other", write_fails_after_standby_is_lost},
     {"a failed flush under a hold outlasts the agent", failure_outlasts_agent},
     {"a destination that stands still is given up without an order", destination_stands_still},
     {"without its standby, one bad sector fails only its own reads",
@@ -318,6 +439,8 @@ static const struct {
 
 int main(int argc, char **argv)
 {
+    if (argc > 1 && !strcmp(argv[1], AGENTS))
+        run_agents();
     begin_ailing_world();
     for (size_t i = 0; i < sizeof scenarios / sizeof *scenarios; i++) {
         if (argc > 1 && !strstr(scenarios[i].name, argv[1]))

@@ -152,10 +152,11 @@ static void let_a_mirror_stand(void)
     must(standing.mirror.err, "mirror", standing.mirror.why);
 }
 
+/* No other table of a disk has an empty status. */
 static bool is_linear(const char *name)
 {
-    char target[DM_TARGET], text[DM_TEXT], why[128];
-    return !dm_target(name, true, target, text, why, sizeof why) && !strcmp(target, "linear");
+    char text[DM_TEXT], why[128];
+    return !dm_status(name, false, text, sizeof text, why, sizeof why) && !text[0];
 }
 
 /* What is left is made good by the next agent: the disk is as it was, the copy that was arriving

@@ -43,7 +43,7 @@ static struct {
 
 static bool is_met(void)
 {
-    return medium_of(the.host)->met > 0;
+    return medium_of(the.host)->met || guest.met_full || strstr(copy.serve.why, strerror(ENOSPC));
 }
 
 static bool stands_still(void)
@@ -61,13 +61,16 @@ static void ail(void)
     begin_fault(the.host, the.fault, the.lasting);
 }
 
-/* The guest meets its own disk's fault sooner or later, unless it waits for the line. */
+/* The guest meets its own disk's fault sooner or later. The other host may only when it syncs. */
 static void work_with_fault(void)
 {
+    do {
+        unsigned round = ++guest.round;
+        guest.goal = guest.ops + OPS;
+        UNTIL(guest.round_done == round || is_met());
+    } while (the.host == SOURCE && !is_met());
     let_guest_work(OPS);
-    for (int i = 0; i < 8 && the.host == SOURCE && !is_met(); i++)
-        let_guest_work(OPS);
-    if (the.fault == FULL_DISK && !the.lasting && storage[the.host] == IN_FILE)
+    if (the.fault == FULL_DISK && !the.lasting && storage[the.host] == IN_FILE && is_met())
         end_fault(the.host);
 }
 
@@ -102,18 +105,19 @@ static bool gets_in_sync(void)
     return copy.mirror.done && !copy.mirror.err;
 }
 
+static struct result concluded; /* it may be answered after the peer has given up */
+
 /* Asks for the hold, or for the last writes. A peer gives up if that stands still. */
 static bool concludes(void)
 {
-    static struct result r;
     struct disks *a = hosts[SOURCE];
-    r = (struct result){0};
+    concluded = (struct result){0};
     guest.was_held |= copy.standby;
-    DO(copy.standby ? a->ops->standby_step(a, &by, &disk, DISK_STEP_HOLD, on_done, &r)
-                    : a->ops->finish(a, &by, &disk, on_done, &r));
+    DO(copy.standby ? a->ops->standby_step(a, &by, &disk, DISK_STEP_HOLD, on_done, &concluded)
+                    : a->ops->finish(a, &by, &disk, on_done, &concluded));
     copy.data.gate = 0;
-    UNTIL(r.done || stands_still());
-    if (!r.done || r.err)
+    UNTIL(concluded.done || stands_still());
+    if (!concluded.done || concluded.err)
         return false;
     guest.has_second = copy.standby;
     if (copy.standby)
@@ -194,7 +198,6 @@ static const char *end_migration(void)
         ail();
     if (the.play->phase == IN_SYNC && the.host == DESTINATION)
         ail();
-    guest.uses_spares |= the.fault != FULL_DISK || storage[the.host] == ON_VOLUME;
     work_with_fault();
     if (stands_still())
         return NULL;

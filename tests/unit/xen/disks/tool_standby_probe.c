@@ -27,10 +27,11 @@ static void make_volumes(void)
         int fd = open("/tmp/volume", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         DO(fd < 0 || ftruncate(fd, (off_t)(sectors * 512)) || close(fd));
         DO(disk_loop_open("/tmp/volume", 0, loops[i], WHY));
+        /* It discards again then, and goes when nothing uses it any more. */
+        DO((fd = open(loops[i], O_RDONLY | O_CLOEXEC)) < 0 || disk_loop_close(loops[i]));
         DO(disk_open(volumes[i], loops[i], sectors, path, WHY));
         snprintf(below[i], DISK_PATH, LASTING "/%s", volumes[i]);
-        /* The loop device goes when nothing uses it any more. */
-        DO(disk_loop_close(loops[i]) || unlink("/tmp/volume") || symlink(path, below[i]));
+        DO(close(fd) || unlink("/tmp/volume") || symlink(path, below[i]));
     }
 }
 
