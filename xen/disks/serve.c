@@ -167,6 +167,10 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
         snprintf(why, cap, "%s: can't receive the disk here", to->path);
     else
         snprintf(why, cap, "the disk's stream ended too early");
+    /* Pages that an earlier copy has failed to store may still be cached. In Linux 6.12, ext4 loses
+     * what is written to them again, and reports no error. */
+    if (err == 1)
+        (void)posix_fadvise(s.disk, 0, 0, POSIX_FADV_DONTNEED);
     while (err == 1)
         err = serve_one(&s, why, cap);
 
