@@ -81,13 +81,15 @@ static inline void on_alarm(int number)
     _exit(1);
 }
 
-/* Without a journal, a failed flush doesn't end the file system. */
+/* Without a journal, a failed flush doesn't end the file system. And it flushes nothing by
+ * itself, which would meet a fault that is meant for a copy. */
 static inline void make_storage(int host)
 {
     char command[256];
     struct path at = in_folder(host, "");
     medium_open(&media[host][IN_FILE], FOLDER_BYTES);
-    snprintf(command, sizeof command, "mke2fs -q -t ext4 -b 4096 -m 0 -O ^has_journal %s",
+    snprintf(command, sizeof command,
+             "mke2fs -q -t ext4 -b 4096 -m 0 -O ^has_journal -E lazy_itable_init=0 %s",
              nbd_path(media[host][IN_FILE].nbd));
     DO(system(command) || mkdir(at.is, 0700));
     DO(mount(nbd_path(media[host][IN_FILE].nbd), at.is, "ext4", 0, "errors=continue"));

@@ -280,11 +280,12 @@ static void play_case(enum storage on, uint64_t seed)
 
     if (gets_in_sync())
         outcome = copy.standby ? end_standby() : end_migration();
+    if (!outcome)
+        stay();
     met = is_met();
     if (!outcome) {
         demand(met && (the.fault != STALL || the.lasting), "it has ended without a cause: %s",
                copy.mirror.why);
-        stay();
         try_again();
     }
 
