@@ -5,6 +5,7 @@ import os, shutil, signal, time
 
 from harness import main, test
 from lab import Lab, empty, run, wait_for
+from mortal import kill
 
 lab = Lab(hosts=4, settings={"mode": "observe"})
 for h in lab.hosts:
@@ -280,7 +281,7 @@ def host_from_an_old_backup():
     old.violin("migrate", "web-1", new.name, timeout=60)
     wait_for("it runs there", lambda: lab.where("web-1") == [new], 30)
     old.sim("reboot-host")
-    old.stop(signal.SIGKILL)
+    kill(old)
     shutil.rmtree(state_dir)
     run("cp", "-a", backup, state_dir)
     old.start()
