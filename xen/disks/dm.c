@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <linux/dm-ioctl.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -79,12 +80,17 @@ static int suspend_apart(struct request *r, char *why, size_t cap)
 {
     _Alignas(16) char stack[CHILD_STACK];
     struct apart a = {.fd = open_control(why, cap), .error = EINTR, .request = r};
+    sigset_t all, before;
     pid_t child;
     if (a.fd < 0)
         return VI_EUNSUPPORTED;
 
     (void)flock(a.fd, LOCK_SH);
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
     child = clone(run_apart, stack + sizeof stack, CLONE_VM | CLONE_VFORK, &a);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+
     while (child > 0 && waitpid(child, NULL, __WALL) < 0 && errno == EINTR)
         ;
     (void)flock(a.fd, LOCK_UN);
