@@ -19,6 +19,7 @@
 
 #include "overlay/bulk/bulk.h"
 #include "peer/base/err.h"
+#include "tests/unit/overlay/bulk/stall_watch.h"
 #include "tests/unit/overlay/bulk/two_members.h"
 
 static uv_loop_t loop;
@@ -82,6 +83,7 @@ static void *read_all(void *arg)
         for (ssize_t i = 0; i < n; i++)
             f->good &= b[i] == byte_at(f->done + (size_t)i);
         f->done += (size_t)n;
+        note_progress();
         if (f->pause)
             usleep(f->pause);
     }
@@ -121,12 +123,6 @@ static int on_accept(void *arg, const struct vi_id *peer, const uint8_t *purpose
     return pair[1];
 }
 
-static void on_limit(uv_timer_t *t)
-{
-    (void)t;
-    uv_stop(&loop);
-}
-
 static uint16_t free_port(void)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -146,7 +142,7 @@ static int set_up(void **state)
     vi_rng_seed(&rng, 3);
     uv_loop_init(&loop);
     uv_timer_init(&loop, &limit);
-    uv_timer_start(&limit, on_limit, 60000, 0);
+    watch_for_stall(&limit);
     port = free_port();
     server = bulk_listen(&loop, "127.0.0.1", port, &cfg[1], &rng, on_accept, NULL, why, sizeof why);
     assert_non_null(server);
@@ -235,6 +231,7 @@ static void without_the_loop(void **state)
 {
     uv_timer_t t; /* closed before this returns */
     struct timespec until;
+    int err;
     (void)state;
     source.total = 64 << 20;
     (void)send_to(port, x[1], &id[1], &source.fd);
@@ -242,9 +239,12 @@ static void without_the_loop(void **state)
     uv_timer_init(&loop, &t);
     uv_timer_start(&t, on_under_way, 1, 1);
     uv_run(&loop, UV_RUN_DEFAULT);
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += 60;
-    assert_int_equal(pthread_timedjoin_np(sink.thread, NULL, &until), 0);
+    do {
+        clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_sec += STALL_SECONDS;
+        err = pthread_timedjoin_np(sink.thread, NULL, &until);
+    } while (err && made_progress());
+    assert_int_equal(err, 0);
     assert_int_equal(sink.done, source.total);
     assert_false(out_end.done || in_end.done);
     uv_run(&loop, UV_RUN_DEFAULT);
@@ -666,7 +666,7 @@ static void garbage_first(void **state)
     uv_run(&loop, UV_RUN_DEFAULT);
     pthread_join(t, NULL);
     assert_int_equal(accepted, 0);
-    uv_timer_start(&limit, on_limit, 60000, 0);
+    watch_for_stall(&limit);
     transport(100000, 1000, 1000, 0);
 }
 

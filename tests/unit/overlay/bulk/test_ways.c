@@ -16,6 +16,7 @@
 
 #include "overlay/bulk/bulk.h"
 #include "peer/base/err.h"
+#include "tests/unit/overlay/bulk/stall_watch.h"
 
 enum { SENDER, RECEIVER, RELAY, HOSTS };
 
@@ -78,6 +79,7 @@ static void *read_all(void *arg)
         for (ssize_t i = 0; i < n; i++)
             sink.good &= b[i] == byte_at(sink.done + (size_t)i);
         sink.done += (size_t)n;
+        note_progress();
         if (reader_pause)
             usleep(reader_pause);
     }
@@ -126,12 +128,6 @@ static int on_accept(void *arg, const struct vi_id *peer, const uint8_t *purpose
     return pair[1];
 }
 
-static void on_limit(uv_timer_t *t)
-{
-    (void)t;
-    uv_stop(&loop);
-}
-
 static uint16_t free_port(void)
 {
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -176,7 +172,7 @@ static int set_up(void **state)
     vi_rng_seed(&rng, 3);
     uv_loop_init(&loop);
     uv_timer_init(&loop, &limit);
-    uv_timer_start(&limit, on_limit, 60000, 0);
+    watch_for_stall(&limit);
     crypto_sign_keypair(pk, sk);
     strcpy(trust.domain, "lab");
     memcpy(trust.authority, pk, 32);
