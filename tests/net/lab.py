@@ -107,12 +107,17 @@ class Host:
         return run("ip", "netns", "exec", self.ns, self.program, "-c", self.conf, *args, check=check, **kw)
 
     def start(self, env=None):
-        """Starts `violin peer`, and waits until it answers on its socket."""
+        """Starts `violin peer`, and waits until it answers on its socket and has heard from its simulated hypervisor: the
+        daemon is often there before the agent."""
         self.log = open(os.path.join(self.dir, "log"), "ab")
         self.proc = subprocess.Popen(["ip", "netns", "exec", self.ns, self.program, "-c", self.conf, "peer"],
                                      stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL,
                                      env={**os.environ, "VIOLIN_CLOCK": str(self.clock), **(env or {})}, start_new_session=True)
         wait_for(f"{self.name} answers", lambda: self.status(), 60)
+        with open(self.conf) as f:
+            simulated = 'hypervisor = "simulated"' in f.read()
+        if simulated:
+            wait_for(f"{self.name} has its hypervisor", lambda: self.status()["hypervisor"]["state"] == "there", 60)
 
     def status(self):
         return self.json("status")
