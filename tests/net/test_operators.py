@@ -59,8 +59,8 @@ def one_record_of_a_failure():
     lab.guest(h3, "large", bridge=bridge, memory=1500, maxmem=1500)
     wait_for("host3 has it", lambda: "large" in [g["name"] for g in h3.json("guests")], 60)
     assert h3.violin("migrate", "large", "host1", check=False, timeout=60).returncode == 1
-    wait_for("it is over", lambda: h3.json("history", "large")["records"], 60)
-    [r] = h3.json("history", "large")["records"]
+    # The policy may have said something of the guest's weight or memory by now.
+    [r] = wait_for("it is over", lambda: h3.json("history", "large", "--kind", "move")["records"], 60)
     assert r["kind"] == "failed" and "stays here" in r["text"] and h3.json("history", "large")["summary"]["failed"] == 1, r
     assert r["text"] in h3.violin("history", "large").stdout
     h3.sim("destroy large")
