@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <linux/loop.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -80,29 +81,40 @@ static void limit_path(const char *loop, const char *name, char out[128])
  * would be cut out of the file, and their room might be gone when the guest writes there again. So
  * our loop devices discard nothing. When we close one, it gets its own limit back, because the next
  * file with this number may be somebody else's. */
-static int set_discards(const char *loop, const char *most)
+static int set_discards(const char *loop, unsigned long long most)
 {
     char path[128];
     FILE *f;
     int err;
     limit_path(loop, "discard_max_bytes", path);
     f = fopen(path, "we");
-    err = f && fputs(most, f) >= 0 ? 0 : VI_EIO;
+    err = f && fprintf(f, "%llu", most) > 0 ? 0 : VI_EIO;
     if (f && fclose(f))
         err = VI_EIO;
     return err;
 }
 
-static void give_discards_back(const char *loop)
+/* 0 if it isn't known. */
+static unsigned long long limit_of(const char *loop, const char *name)
 {
-    char path[128], most[24];
+    char path[128], text[24] = "";
     FILE *f;
-    limit_path(loop, "discard_max_hw_bytes", path);
+    limit_path(loop, name, path);
     f = fopen(path, "re");
-    if (f && fgets(most, sizeof most, f))
-        (void)set_discards(loop, most);
+    if (f && !fgets(text, sizeof text, f))
+        text[0] = '\0';
     if (f)
         fclose(f);
+    return strtoull(text, NULL, 10);
+}
+
+/* The kernel takes only a multiple of the granularity, which its own limit need not be. */
+static void give_discards_back(const char *loop)
+{
+    unsigned long long most = limit_of(loop, "discard_max_hw_bytes"),
+                       step = limit_of(loop, "discard_granularity");
+    if (step)
+        (void)set_discards(loop, most - most % step);
 }
 
 /* The note of a loss has the number of flushes until then. It is in memory, like the loss. */
@@ -124,7 +136,7 @@ int disk_loop_open(const char *file, unsigned sector_size, char path[DISK_PATH],
     int err = loop_open(file, sector_size, path, why, cap);
     if (!err)
         forget_loss(path);
-    if (!err && set_discards(path, "0"))
+    if (!err && set_discards(path, 0))
         vi_log(VI_LOG_WARN, "disk",
                "%s on %s: discards can't be turned off, so the disk may lose allocated room", path,
                file);

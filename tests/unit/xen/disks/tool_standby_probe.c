@@ -195,7 +195,8 @@ static void every_kind_of_request(void)
     for (enum kind kind = WRITE; kind < KINDS; kind++) {
         mirror_from(0);
         if (kind == WRITE)
-            said("a mirror refuses discards", before && !discards(), "");
+            said("a mirror refuses discards", before && !discards(),
+                 before ? "" : "the volume took none before, either");
         line.stalled = true;
         ask(&reads, READ);
         well &= succeeds(&reads);
