@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "peer/agent/tenures.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/thread.h"
 
@@ -21,7 +22,7 @@
 
 struct fence {
     struct agent *a;
-    char path[512], new_path[520];
+    char path[512];
     bool threaded;
     pthread_t thread;
     uv_timer_t timer;  /* gives the turns if there is no thread */
@@ -44,13 +45,7 @@ static int save(void *arg)
     struct fence *f = arg;
     if (!f->tenures.n && !f->tenures.timer)
         return unlink(f->path) && errno != ENOENT ? VI_EIO : 0;
-    size_t len = tenures_encode(&f->tenures, f->record);
-    unlink(f->new_path);
-    int fd = open(f->new_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return VI_EIO;
-    bool whole = write(fd, f->record, len) == (ssize_t)len;
-    return close(fd) || !whole || rename(f->new_path, f->path) ? VI_EIO : 0;
+    return file_replace(f->path, f->record, tenures_encode(&f->tenures, f->record), 0);
 }
 
 static void load(struct fence *f)
@@ -262,7 +257,6 @@ void agent_fence_open(struct agent *a)
     f->tenures.use_watchdog = !a->options->no_watchdog;
     f->tenures.arg = f->timer.data = f->report.data = f;
     snprintf(f->path, sizeof f->path, "%s/" FENCE_FILE, a->options->run_dir);
-    snprintf(f->new_path, sizeof f->new_path, "%s.new", f->path);
     uv_timer_init(&a->loop, &f->timer);
     uv_async_init(&a->loop, &f->report, on_report);
     load(f);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/cli/cli.h"
 #include "peer/cli/print.h"
 #include "peer/setup/setup.h"
@@ -119,20 +120,6 @@ static int lost(const struct cli_client *c, const char *what)
     return CLI_NO_PEER;
 }
 
-static int send_all(int fd, const uint8_t *p, size_t len)
-{
-    while (len > 0) {
-        ssize_t n = send(fd, p, len, MSG_NOSIGNAL);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return -1;
-        p += n;
-        len -= (size_t)n;
-    }
-    return 0;
-}
-
 /* False: stop_fd is readable. */
 static bool wait_readable(const struct cli_client *c)
 {
@@ -226,8 +213,8 @@ int cli_call(struct cli_client *c, const char *method, const struct cli_params *
     vi_write_uint(&w, 0);
     vi_write_uint(&w, id);
     vi_write_str(&w, method);
-    if (send_all(c->fd, head, w.len) ||
-        send_all(c->fd, params ? params->bytes : empty_map, params ? params->w.len : 1)) {
+    if (!file_send_all(c->fd, head, w.len) ||
+        !file_send_all(c->fd, params ? params->bytes : empty_map, params ? params->w.len : 1)) {
         /* The peer may have sent a reason before it closed the connection. */
         if (next_message(c))
             return CLI_NO_PEER;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/commands/internal.h"
 
 #define COPY_BYTES (1U << 20)
@@ -60,20 +61,6 @@ static int become_peer(const struct cli_client *c)
     return 0;
 }
 
-static bool write_all(int fd, const char *p, size_t n)
-{
-    while (n) {
-        ssize_t w = write(fd, p, n);
-        if (w < 0 && errno == EINTR)
-            continue;
-        if (w < 0)
-            return false;
-        p += w;
-        n -= (size_t)w;
-    }
-    return true;
-}
-
 static int copy(int from, int to, uint64_t size, struct cli_bar *b)
 {
     char *buf = malloc(COPY_BYTES);
@@ -83,7 +70,7 @@ static int copy(int from, int to, uint64_t size, struct cli_bar *b)
         return CLI_FAILED;
     while (n > 0) {
         n = read(from, buf, COPY_BYTES);
-        if (n > 0 && !write_all(to, buf, (size_t)n))
+        if (n > 0 && !file_write_all(to, buf, (size_t)n))
             n = -1;
         done += n > 0 ? (uint64_t)n : 0;
         cli_bar_show(b, (double)done, (double)size);

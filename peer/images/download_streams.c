@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/thread.h"
 
@@ -32,19 +33,6 @@ static void coming_release(struct coming *c)
 }
 
 /* ---- the thread ---- */
-
-/* Returns how many bytes have come before the stream's end, if there are less. */
-static size_t receive(int fd, uint8_t *p, size_t len)
-{
-    size_t at = 0;
-    while (at < len) {
-        ssize_t n = recv(fd, p + at, len - at, MSG_WAITALL);
-        if (n == 0 || (n < 0 && errno != EINTR))
-            break;
-        at += n > 0 ? (size_t)n : 0;
-    }
-    return at;
-}
 
 /* A chunk's memory is used again. To give it back to the system and get it again for each chunk
  * would hold up the event loop, too: the kernel changes a process's memory for one thread at a
@@ -64,14 +52,14 @@ static struct image_item next_item(struct coming *c)
     struct image_item bad = {.kind = IMAGE_ITEM_BAD}, last = {.kind = IMAGE_ITEM_LAST}, it;
     uint8_t head[IMAGE_ITEM_HEAD];
     const uint8_t *p = head, *bytes;
-    size_t len = receive(c->in, head, sizeof head), n;
+    size_t len = file_read(c->in, head, sizeof head), n;
     enum image_items_step step = image_items_feed(&c->items, &p, &len, &bytes, &n);
     if (step != IMAGE_ITEMS_HEAD)
         return step == IMAGE_ITEMS_BAD ? bad : last;
     it = (struct image_item){.kind = IMAGE_ITEM_WHOLE, .what = c->items.what, .len = c->items.len};
     if (it.len)
         it.data = it.what == IMAGE_ITEM_MANIFEST ? malloc(it.len) : chunk_memory(c);
-    if (it.len && (!it.data || receive(c->in, it.data, it.len) < it.len)) {
+    if (it.len && (!it.data || !file_read_all(c->in, it.data, it.len))) {
         free(it.data);
         return last;
     }

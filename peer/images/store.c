@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 
 #define PATH_CAP (PATH_MAX + 512)
@@ -43,35 +44,6 @@ int image_store_open(const char *folder, char *why, size_t cap)
 
 /* ---- reading and writing ---- */
 
-static int read_at(int fd, uint8_t *buf, size_t len, uint64_t at)
-{
-    for (size_t n = 0; n < len;) {
-        ssize_t r = pread(fd, buf + n, len - n, (off_t)(at + n));
-        if (r < 0 && errno == EINTR)
-            continue;
-        if (r <= 0) {
-            if (r == 0)
-                errno = EIO; /* the file has become shorter */
-            return VI_EIO;
-        }
-        n += (size_t)r;
-    }
-    return 0;
-}
-
-static int write_at(int fd, const uint8_t *buf, size_t len, uint64_t at)
-{
-    for (size_t n = 0; n < len;) {
-        ssize_t r = pwrite(fd, buf + n, len - n, (off_t)(at + n));
-        if (r < 0 && errno == EINTR)
-            continue;
-        if (r < 0)
-            return VI_EIO;
-        n += (size_t)r;
-    }
-    return 0;
-}
-
 static uint8_t *read_manifest(const char *folder, const uint8_t hash[IMAGE_HASH], size_t *len)
 {
     char path[PATH_CAP];
@@ -86,7 +58,7 @@ static uint8_t *read_manifest(const char *folder, const uint8_t hash[IMAGE_HASH]
     if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 &&
         st.st_size <= IMAGE_MANIFEST_MAX)
         m = malloc((size_t)st.st_size);
-    if (m && (read_at(fd, m, (size_t)st.st_size, 0) ||
+    if (m && (!file_read_all_at(fd, m, (size_t)st.st_size, 0) ||
               image_manifest_check(m, (size_t)st.st_size, &size))) {
         free(m);
         m = NULL;
@@ -101,20 +73,9 @@ static uint8_t *read_manifest(const char *folder, const uint8_t hash[IMAGE_HASH]
 static int write_manifest(const char *folder, const uint8_t hash[IMAGE_HASH], const uint8_t *m,
                           size_t len)
 {
-    char path[PATH_CAP], tmp[PATH_CAP];
-    int fd, err;
+    char path[PATH_CAP];
     path_of(path, folder, hash, ".", ".manifest");
-    path_of(tmp, folder, hash, ".", ".manifest.new");
-    fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
-    if (fd < 0)
-        return VI_EIO;
-    err = write_at(fd, m, len, 0);
-    close(fd);
-    if (!err && rename(tmp, path))
-        err = VI_EIO;
-    if (err)
-        unlink(tmp);
-    return err;
+    return file_replace(path, m, len, FILE_PUBLIC);
 }
 
 /* Reads a whole file of this size and computes its hash. If m isn't NULL, also fills in the hashes
@@ -128,7 +89,7 @@ static int read_through(int fd, uint64_t size, uint8_t hash[IMAGE_HASH], uint8_t
     crypto_generichash_init(&st, NULL, 0, IMAGE_HASH);
     for (uint32_t c = 0; !err && c < image_chunks(size); c++) {
         uint32_t len = image_chunk_len(size, c);
-        err = read_at(fd, buf, len, (uint64_t)c << IMAGE_CHUNK_SHIFT);
+        err = file_read_all_at(fd, buf, len, (uint64_t)c << IMAGE_CHUNK_SHIFT) ? 0 : VI_EIO;
         if (err)
             break;
         crypto_generichash_update(&st, buf, len);
@@ -417,7 +378,7 @@ static int find_kept(int fd, const uint8_t *manifest, uint64_t size, uint8_t *ke
     for (uint32_t c = 0; c < image_chunks(size); c++) {
         uint64_t at = (uint64_t)c << IMAGE_CHUNK_SHIFT;
         uint32_t len = image_chunk_len(size, c);
-        kept[c] = !in_hole(fd, at, len) && !read_at(fd, buf, len, at) &&
+        kept[c] = !in_hole(fd, at, len) && file_read_all_at(fd, buf, len, at) &&
                   image_chunk_good(manifest, c, buf, len);
     }
     free(buf);
@@ -453,7 +414,7 @@ int image_part_put(int fd, const uint8_t *manifest, uint32_t chunk, const uint8_
 {
     if (!image_chunk_good(manifest, chunk, data, len))
         return VI_EAUTH;
-    if (write_at(fd, data, len, (uint64_t)chunk << IMAGE_CHUNK_SHIFT) == 0)
+    if (file_write_all_at(fd, data, len, (uint64_t)chunk << IMAGE_CHUNK_SHIFT))
         return 0;
     say(why, cap, "image-cache");
     return VI_EIO;

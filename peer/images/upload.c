@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/thread.h"
 
@@ -144,28 +145,14 @@ static void on_dial_done(void *arg, int err, const char *why, uint64_t bytes)
 
 /* ---- the thread ---- */
 
-static bool send_all(int fd, const uint8_t *p, size_t len)
-{
-    while (len) {
-        ssize_t n = send(fd, p, len, MSG_NOSIGNAL);
-        if (n < 0 && errno != EINTR)
-            return false;
-        if (n > 0) {
-            p += n;
-            len -= (size_t)n;
-        }
-    }
-    return true;
-}
-
 static void send_manifest(struct giving *g)
 {
     uint8_t head[IMAGE_ITEM_HEAD];
     size_t len = 0;
     uint8_t *m = image_store_manifest(g->folder, &g->file, &len, &g->progress);
     image_item_head(head, IMAGE_ITEM_MANIFEST, (uint32_t)len);
-    if (send_all(g->out, head, sizeof head) && m)
-        (void)send_all(g->out, m, len);
+    if (file_send_all(g->out, head, sizeof head) && m)
+        (void)file_send_all(g->out, m, len);
     free(m);
 }
 
@@ -173,16 +160,10 @@ static void send_manifest(struct giving *g)
 static bool send_chunk(struct giving *g, int fd, uint32_t chunk, uint8_t *item)
 {
     uint32_t len = chunk < image_chunks(g->file.size) ? image_chunk_len(g->file.size, chunk) : 0;
-    for (uint32_t n = 0; n < len;) {
-        ssize_t r = pread(fd, item + IMAGE_ITEM_HEAD + n, len - n,
-                          (off_t)((uint64_t)chunk << IMAGE_CHUNK_SHIFT) + (off_t)n);
-        if (r <= 0)
-            len = 0;
-        else
-            n += (uint32_t)r;
-    }
+    if (!file_read_all_at(fd, item + IMAGE_ITEM_HEAD, len, (uint64_t)chunk << IMAGE_CHUNK_SHIFT))
+        len = 0;
     image_item_head(item, chunk, len);
-    return send_all(g->out, item, IMAGE_ITEM_HEAD + (size_t)len);
+    return file_send_all(g->out, item, IMAGE_ITEM_HEAD + (size_t)len);
 }
 
 static int open_file(const struct image_file *f)

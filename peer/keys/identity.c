@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 
 static const char key_magic[8] = "violin1";
 
@@ -24,48 +25,14 @@ static int complain(char *why, size_t cap, const char *dir, const char *name, co
     return VI_EIO;
 }
 
-static int write_all(int fd, const uint8_t *p, size_t len)
-{
-    while (len > 0) {
-        ssize_t n = write(fd, p, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return -1;
-        p += n;
-        len -= (size_t)n;
-    }
-    return 0;
-}
-
 int identity_write_file(const char *dir, const char *name, const void *data, size_t len, char *why,
                         size_t cap)
 {
-    char tmp[80];
-    struct stat st;
-    int dfd, fd = -1, err = VI_EIO;
-    snprintf(tmp, sizeof tmp, "%s.new", name);
-    dfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dfd < 0)
-        return complain(why, cap, dir, name, strerror(errno));
-    if (fstat(dfd, &st) < 0)
-        goto out;
-    fd = openat(dfd, tmp, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (fd < 0 || write_all(fd, data, len) < 0 || fsync(fd) < 0)
-        goto out;
-    if (geteuid() == 0 && fchown(fd, st.st_uid, st.st_gid) < 0)
-        goto out;
-    if (renameat(dfd, tmp, dfd, name) < 0 || fsync(dfd) < 0)
-        goto out;
-    err = 0;
-out:
-    if (err)
-        complain(why, cap, dir, name, strerror(errno));
-    if (err && fd >= 0)
-        unlinkat(dfd, tmp, 0);
-    if (fd >= 0)
-        close(fd);
-    close(dfd);
+    int folder = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err = 0;
+    if (folder < 0 || file_replace_at(folder, name, data, len, FILE_DURABLE | FILE_FOLDERS_OWNER))
+        err = complain(why, cap, dir, name, strerror(errno));
+    if (folder >= 0)
+        close(folder);
     return err;
 }
 

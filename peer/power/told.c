@@ -12,23 +12,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
+
 static size_t line(char *out, size_t cap, const struct vi_id *uuid, const char *name)
 {
     char id[VI_UUID_TEXT];
     return (size_t)snprintf(out, cap, "%s %s\n", vi_uuid_format(uuid, id), name);
-}
-
-static bool write_file(const char *path, const char *text, size_t len)
-{
-    char temporary[CONFIG_TEXT + 32];
-    int fd;
-    bool ok;
-    snprintf(temporary, sizeof temporary, "%s.new", path);
-    fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0)
-        return false;
-    ok = write(fd, text, len) == (ssize_t)len && !fsync(fd);
-    return !close(fd) && ok && !rename(temporary, path);
 }
 
 void power_tell(struct daemon *d)
@@ -55,7 +44,7 @@ void power_tell(struct daemon *d)
     if (sum == d->power->told)
         return;
     snprintf(path, sizeof path, "%s/guests", d->cfg.state_dir);
-    if (write_file(path, text, n))
+    if (!file_replace(path, text, n, FILE_DURABLE))
         d->power->told = sum;
     else
         daemon_warn(d, WARN_STORE, "%s: %s; xendomains may save or start guests of Violin", path,

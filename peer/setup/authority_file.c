@@ -12,6 +12,7 @@
 
 #include "peer/keys/keys.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/setup/internal.h"
 
 /* ---- the passphrase ---- */
@@ -93,7 +94,7 @@ int setup_passphrase(const char *path, bool twice, char *out, size_t cap)
 int setup_write_new(const char *path, const uint8_t *data, size_t len)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool ok = fd >= 0 && write(fd, data, len) == (ssize_t)len && fsync(fd) == 0;
+    bool ok = fd >= 0 && file_write_all(fd, data, len) && fsync(fd) == 0;
     if (!ok)
         setup_fail(errno == EEXIST ? "%s exists, and is not overwritten: choose another name"
                                    : "%s: %s",

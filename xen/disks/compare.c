@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
 /* Reads are large, because a busy disk does only a few of them per second. */
@@ -47,7 +48,7 @@ static int each_hash(const char *path, uint64_t sectors,
         size_t len = size - at < READ_BYTES ? (size_t)(size - at) : READ_BYTES;
         struct hashes h = {.first = at / DISK_REGION_BYTES,
                            .n = (size_t)disk_regions(len / DISK_SECTOR),
-                           .unreadable = !disk_read_all_at(disk, data, len, at)};
+                           .unreadable = !file_read_all_at(disk, data, len, at)};
         if (!h.unreadable)
             hash_all(&h, data, len);
         err = take(arg, &h) ? 0 : VI_EIO;
@@ -61,7 +62,7 @@ static int each_hash(const char *path, uint64_t sectors,
 
 static bool tell(void *fd, const struct hashes *h)
 {
-    return disk_write_all(*(int *)fd, h->of, h->n * DISK_HASH);
+    return file_send_all(*(int *)fd, h->of, h->n * DISK_HASH);
 }
 
 int disk_tell_hashes(int fd, const char *path, char *why, size_t cap)
@@ -85,7 +86,7 @@ static bool compare(void *arg, const struct hashes *h)
 {
     const struct comparing *c = arg;
     uint8_t theirs[REGIONS_AT_ONCE][DISK_HASH];
-    bool well = disk_read_all(c->fd, theirs, h->n * DISK_HASH);
+    bool well = file_read_all(c->fd, theirs, h->n * DISK_HASH);
     for (size_t i = 0; well && i < h->n; i++)
         well = c->compared(c->arg, h->first + i,
                            !h->unreadable && memcmp(h->of[i], theirs[i], DISK_HASH) == 0);

@@ -16,6 +16,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
 #define RUN_REGIONS 16 /* read and sent at once */
@@ -187,7 +188,7 @@ static int say_writes_lost(char *why, size_t cap)
 
 static bool read_into(struct copier *c, uint8_t *to, uint64_t first, uint64_t sectors)
 {
-    return disk_read_all_at(c->disk, to, (size_t)sectors * DISK_SECTOR, first * DISK_SECTOR);
+    return file_read_all_at(c->disk, to, (size_t)sectors * DISK_SECTOR, first * DISK_SECTOR);
 }
 
 /* Reads a run that has failed as a whole. Each error may take the disk many seconds, so each piece

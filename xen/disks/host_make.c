@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/host_internal.h"
 
 #define CHUNK (1 << 20)
@@ -69,15 +70,7 @@ static bool all_zero(const uint8_t *data, size_t len)
 /* Skips zeros, since the file is full of them. */
 static bool put(int to, const uint8_t *data, size_t len, uint64_t at)
 {
-    for (size_t done = all_zero(data, len) ? len : 0; done < len;) {
-        ssize_t n = pwrite(to, data + done, len - done, (off_t)(at + done));
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        done += (size_t)n;
-    }
-    return true;
+    return all_zero(data, len) || file_write_all_at(to, data, len, at);
 }
 
 /* Reports the progress. False: the host's disks are being closed. */

@@ -115,11 +115,6 @@ int disk_compare(const char *path, uint64_t sectors, int hashes,
 
 /* ---- io.c */
 
-/* These read or write all len bytes, or return false. Signals don't interrupt them. */
-bool disk_read_all(int fd, void *data, size_t len);
-bool disk_read_all_at(int fd, void *data, size_t len, uint64_t at);
-bool disk_write_all(int fd, const void *data, size_t len);
-bool disk_write_all_at(int fd, const void *data, size_t len, uint64_t at);
 /* Opens a device or file for reading, past the cache if it allows that. Buffers need the alignment
  * DISK_SECTOR_MAX. */
 int disk_open_direct(const char *path);

@@ -1,70 +1,12 @@
-/* Reads and writes whole buffers, and asks block devices and files about themselves. */
-#include <errno.h>
+/* Asks block devices and files about themselves. */
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
 #include "xen/disks/internal.h"
-
-bool disk_read_all(int fd, void *data, size_t len)
-{
-    for (uint8_t *p = data; len > 0;) {
-        ssize_t n = read(fd, p, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        p += n;
-        len -= (size_t)n;
-    }
-    return true;
-}
-
-bool disk_read_all_at(int fd, void *data, size_t len, uint64_t at)
-{
-    for (size_t done = 0; done < len;) {
-        ssize_t n = pread(fd, (uint8_t *)data + done, len - done, (off_t)(at + done));
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        done += (size_t)n;
-    }
-    return true;
-}
-
-bool disk_write_all(int fd, const void *data, size_t len)
-{
-    for (const uint8_t *p = data; len > 0;) {
-        ssize_t n = send(fd, p, len, MSG_NOSIGNAL);
-        if (n < 0 && errno == ENOTSOCK)
-            n = write(fd, p, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        p += n;
-        len -= (size_t)n;
-    }
-    return true;
-}
-
-bool disk_write_all_at(int fd, const void *data, size_t len, uint64_t at)
-{
-    for (size_t done = 0; done < len;) {
-        ssize_t n = pwrite(fd, (const uint8_t *)data + done, len - done, (off_t)(at + done));
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return false;
-        done += (size_t)n;
-    }
-    return true;
-}
 
 /* A cache may still have what its disk has failed to store. A file is read directly only in whole
  * sectors of the storage below it, which may be larger than those of the guest's disk. */

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
 /* Migrations use the devices that the kernel's module has by default, and standby copies those
@@ -140,7 +141,7 @@ int nbd_open(struct nbd **out, int fd, uint64_t sectors, enum nbd_use use, char 
 int nbd_ping(struct nbd *n)
 {
     _Alignas(512) uint8_t sector[512];
-    return disk_read_all_at(n->fd, sector, sizeof sector, 0) ? 0 : VI_EIO;
+    return file_read_all_at(n->fd, sector, sizeof sector, 0) ? 0 : VI_EIO;
 }
 
 const char *nbd_path(const struct nbd *n)

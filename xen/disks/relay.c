@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
 
@@ -66,21 +67,21 @@ static bool serve_one(struct relay *r)
 {
     uint8_t head[DISK_REQUEST_SIZE], reply[DISK_REPLY_SIZE];
     struct disk_request q;
-    if (!disk_read_all(r->cfg.fd, head, sizeof head) ||
+    if (!file_read_all(r->cfg.fd, head, sizeof head) ||
         disk_request_decode(&q, head, r->cfg.sectors * DISK_SECTOR) || q.command == DISK_DISCONNECT)
         return false;
 
     if (q.command == DISK_WRITE) {
-        if (!disk_read_all(r->cfg.fd, r->data, q.length))
+        if (!file_read_all(r->cfg.fd, r->data, q.length))
             return false;
         pass_on(r, &q);
     }
     disk_reply_encode(reply, q.handle, 0);
     if (q.command != DISK_READ)
-        return disk_write_all(r->cfg.fd, reply, sizeof reply);
+        return file_send_all(r->cfg.fd, reply, sizeof reply);
     memset(r->data, 0, q.length);
-    return disk_write_all(r->cfg.fd, reply, sizeof reply) &&
-           disk_write_all(r->cfg.fd, r->data, q.length);
+    return file_send_all(r->cfg.fd, reply, sizeof reply) &&
+           file_send_all(r->cfg.fd, r->data, q.length);
 }
 
 static void *run(void *arg)

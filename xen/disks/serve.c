@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
 /* Bytes that may wait to be written to the disk. With more, a slow disk could not answer a flush in
@@ -33,7 +34,7 @@ static bool send_replies(struct server *s)
 {
     size_t len = s->out_len;
     s->out_len = 0;
-    return disk_write_all(s->fd, s->out, len);
+    return file_send_all(s->fd, s->out, len);
 }
 
 /* No reply is kept back while this waits for the source. */
@@ -49,7 +50,7 @@ static bool receive(struct server *s, uint8_t *to, size_t len)
         if (!len || !send_replies(s))
             return !len;
         if (len >= sizeof s->in)
-            return disk_read_all(s->fd, to, len);
+            return file_read_all(s->fd, to, len);
         got = read(s->fd, s->in, sizeof s->in);
         if (got == 0 || (got < 0 && errno != EINTR))
             return false;
@@ -66,7 +67,7 @@ static bool reply(struct server *s, const struct disk_request *q, bool well)
         !(s->watch && s->watch->sync))
         return true;
     return send_replies(s) &&
-           (!well || q->command != DISK_READ || disk_write_all(s->fd, s->data, q->length));
+           (!well || q->command != DISK_READ || file_send_all(s->fd, s->data, q->length));
 }
 
 /* Writes to the disk continuously, so that a flush has little left to do. */
@@ -111,8 +112,8 @@ static bool carry_out(struct server *s, const struct disk_request *q)
     switch (q->command) {
     case DISK_FLUSH: s->whole |= (q->flags & DISK_FLAG_WHOLE) != 0; return fdatasync(s->disk) == 0;
     case DISK_WRITE:
-        return disk_write_all_at(s->disk, s->data, q->length, q->offset) && go_behind(s, q->length);
-    case DISK_READ: return disk_read_all_at(s->disk, s->data, q->length, q->offset);
+        return file_write_all_at(s->disk, s->data, q->length, q->offset) && go_behind(s, q->length);
+    case DISK_READ: return file_read_all_at(s->disk, s->data, q->length, q->offset);
     default: return true;
     }
 }

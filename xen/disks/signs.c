@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
 
@@ -18,13 +19,13 @@
 static bool say(int fd, bool yes)
 {
     uint8_t byte = yes;
-    return disk_write_all(fd, &byte, 1);
+    return file_send_all(fd, &byte, 1);
 }
 
 static bool hear(int fd, bool *yes)
 {
     uint8_t byte = 0;
-    bool well = disk_read_all(fd, &byte, 1) && byte <= 1;
+    bool well = file_read_all(fd, &byte, 1) && byte <= 1;
     *yes = byte == 1;
     return well;
 }

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/store_internal.h"
 
@@ -35,26 +36,15 @@ static int said(char *why, size_t cap, int err, const struct disk_record *r, con
 
 /* ---- records */
 
-static int write_whole(int fd, const char *text, size_t len)
-{
-    ssize_t n = write(fd, text, len);
-    return n == (ssize_t)len && fsync(fd) == 0 ? 0 : VI_EIO;
-}
-
 static int save(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
-    struct file there = file_of(&r->id, ".disk"), new = file_of(&r->id, ".new");
     char text[DISK_RECORD_MAX];
-    int n = disk_record_encode(r, text, sizeof text), fd, err;
+    int n = disk_record_encode(r, text, sizeof text);
     if (n < 0)
         return said(why, cap, VI_EINVAL, r, "its name, size or device isn't valid");
-    fd = openat(s->fd, new.name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    err = fd < 0 ? VI_EIO : write_whole(fd, text, (size_t)n);
-    if (fd >= 0)
-        close(fd);
-    if (!err && (renameat(s->fd, new.name, s->fd, there.name) || fsync(s->fd)))
-        err = VI_EIO;
-    return err ? said(why, cap, err, r, "its record can't be written; check disk-folder") : 0;
+    if (file_replace_at(s->fd, file_of(&r->id, ".disk").name, text, (size_t)n, FILE_DURABLE))
+        return said(why, cap, VI_EIO, r, "its record can't be written; check disk-folder");
+    return 0;
 }
 
 static bool named(const struct disk_store *s, const char *name)
@@ -145,11 +135,11 @@ static void read_folder(struct disk_store *s, DIR *d)
 {
     struct dirent *e;
     while ((e = readdir(d))) {
-        size_t n = strlen(e->d_name);
-        if (n == VI_ID_TEXT - 1 + 5 && strcmp(e->d_name + n - 5, ".disk") == 0)
+        const char *ending = e->d_name + strnlen(e->d_name, VI_ID_TEXT - 1);
+        if (!strcmp(ending, ".disk"))
             load(s, e->d_name);
-        else if (n == VI_ID_TEXT - 1 + 4 &&
-                 (strcmp(e->d_name + n - 4, ".img") == 0 || strcmp(e->d_name + n - 4, ".new") == 0))
+        else if (!strcmp(ending, ".img") || !strcmp(ending, ".disk" FILE_UNFINISHED) ||
+                 !strcmp(ending, FILE_UNFINISHED) /* of release 0.2 */)
             sweep(s, e->d_name);
     }
 }

@@ -25,6 +25,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
@@ -61,24 +62,20 @@ static bool kept_path(const struct backend *lx, const struct vi_id *uuid, char *
  * without it. */
 static void keep(struct backend_op *op)
 {
-    char path[512], tmp[520];
+    char path[512];
     char *json = libxl_domain_config_to_json(op->lx->ctx, &op->config);
     size_t len = json ? strlen(json) : 0;
-    char disks[KEPT_DISKS_MAX];
-    int n = kept_disks_encode(op->moving, op->n_moving, disks), fd = -1;
+    char *text = json ? malloc(KEPT_DISKS_MAX + len) : NULL;
+    int n = text ? kept_disks_encode(op->moving, op->n_moving, text) : -1;
 
-    if (!json || n < 0 || !kept_path(op->lx, &op->uuid, path, sizeof path))
-        goto out;
-    snprintf(tmp, sizeof tmp, "%s.new", path);
-    fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0 || write(fd, disks, (size_t)n) != n || write(fd, json, len) != (ssize_t)len ||
-        fsync(fd) < 0 || rename(tmp, path) < 0)
-        vi_log(VI_LOG_WARN, "xen",
-               "%s: %s; if the agent crashes during this reboot, the guest is lost", path,
-               strerror(errno));
-out:
-    if (fd >= 0)
-        close(fd);
+    if (n >= 0 && kept_path(op->lx, &op->uuid, path, sizeof path)) {
+        memcpy(text + n, json, len);
+        if (file_replace(path, text, (size_t)n + len, FILE_DURABLE))
+            vi_log(VI_LOG_WARN, "xen",
+                   "%s: %s; if the agent crashes during this reboot, the guest is lost", path,
+                   strerror(errno));
+    }
+    free(text);
     free(json);
 }
 

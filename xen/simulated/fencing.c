@@ -20,6 +20,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
+
 #define LOOK_US   50000
 #define TIMER_ID  1
 #define PATH_SIZE 320
@@ -59,7 +61,7 @@ static bool read_timer(const char *dir, struct timer *t)
 static int write_timer(const char *dir, const struct timer *t)
 {
     char path[PATH_SIZE];
-    return sim_store_write(path_of(dir, "watchdog", path), t, sizeof *t);
+    return file_replace(path_of(dir, "watchdog", path), t, sizeof *t, FILE_PUBLIC);
 }
 
 static void remove_veth(const char *uuid)

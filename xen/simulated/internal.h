@@ -38,7 +38,6 @@ struct sim_store_host {
 
 /* Makes the folder if necessary, and reads host.conf and boot_id. A missing boot_id is made. */
 int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_t why_size);
-int sim_store_write(const char *path, const void *data, size_t len); /* replaces it atomically */
 int sim_store_boot_id(const char *dir, struct vi_id *id);
 int sim_store_new_boot_id(const char *dir, struct vi_id *id);
 /* Puts every saved guest into the model. A broken file is skipped and logged. */

@@ -9,26 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/rng.h"
 
 #define PATH_SIZE 320
-
-int sim_store_write(const char *path, const void *data, size_t len)
-{
-    char tmp[PATH_SIZE + 8];
-    snprintf(tmp, sizeof tmp, "%s.new", path);
-    FILE *f = fopen(tmp, "we");
-    if (!f)
-        return VI_EIO;
-    bool bad = fwrite(data, 1, len, f) != len;
-    bad |= fclose(f) != 0;
-    if (bad || rename(tmp, path)) {
-        unlink(tmp);
-        return VI_EIO;
-    }
-    return 0;
-}
 
 /* The first line; VI_ENOTFOUND if there is no file. */
 static int read_line(const char *path, char *line, size_t cap)
@@ -61,7 +46,7 @@ int sim_store_new_boot_id(const char *dir, struct vi_id *id)
     snprintf(path, sizeof path, "%s/boot_id", dir);
     vi_id_format(id, text);
     strcat(text, "\n");
-    return sim_store_write(path, text, strlen(text));
+    return file_replace(path, text, strlen(text), FILE_PUBLIC);
 }
 
 /* Reads host.conf: words `key=value` on any number of lines. `#` begins a comment. */
@@ -183,7 +168,7 @@ int sim_store_save(const char *dir, const struct sim_guest *g)
     line[n] = '\n';
     line[n + 1] = '\0';
     guest_path(dir, &g->cfg.uuid, path);
-    return sim_store_write(path, line, strlen(line));
+    return file_replace(path, line, strlen(line), FILE_PUBLIC);
 }
 
 void sim_store_remove(const char *dir, const struct vi_id *uuid)

@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "xen/stream/check.h"
 
 #define CHUNK (256 << 10)
@@ -68,20 +69,6 @@ static int lock_up(void)
     return allow_only_reading_and_writing();
 }
 
-static int write_all(int fd, const uint8_t *p, size_t len)
-{
-    while (len) {
-        ssize_t n = write(fd, p, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return -1;
-        p += n;
-        len -= (size_t)n;
-    }
-    return 0;
-}
-
 static int walk(int in, int out, uint8_t *chunk)
 {
     struct stream_check s;
@@ -97,7 +84,7 @@ static int walk(int in, int out, uint8_t *chunk)
         if (n == 0)
             return STREAM_CHECK_CUT;
         enum stream_check_status status = stream_check_feed(&s, chunk, (size_t)n, &used);
-        if (write_all(out, chunk, used) < 0)
+        if (!file_write_all(out, chunk, used))
             return 1;
         if (status == STREAM_DONE)
             return 0;

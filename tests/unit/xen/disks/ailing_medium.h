@@ -7,6 +7,7 @@
 
 #include <errno.h>
 
+#include "peer/base/file.h"
 #include "tests/unit/xen/disks/agents_world.h"
 
 #define BLOCKS 512 /* of the guest's disk */
@@ -120,15 +121,15 @@ static inline void *run_medium(void *arg)
     uint8_t head[DISK_REQUEST_SIZE], reply[DISK_REPLY_SIZE], *data = malloc(DISK_IO_MAX);
     struct disk_request q;
     int fd = m->pair[1];
-    while (disk_read_all(fd, head, sizeof head) && !disk_request_decode(&q, head, m->size) &&
-           (q.command != DISK_WRITE || disk_read_all(fd, data, q.length))) {
+    while (file_read_all(fd, head, sizeof head) && !disk_request_decode(&q, head, m->size) &&
+           (q.command != DISK_WRITE || file_read_all(fd, data, q.length))) {
         bool failed = fails(m, &q, data);
         if (!failed && q.command == DISK_WRITE)
             store(m, &q, data);
         disk_reply_encode(reply, q.handle, failed ? EIO : 0);
-        (void)disk_write_all(fd, reply, sizeof reply);
+        (void)file_send_all(fd, reply, sizeof reply);
         if (!failed && q.command == DISK_READ)
-            (void)disk_write_all(fd, m->bytes + q.offset, q.length);
+            (void)file_send_all(fd, m->bytes + q.offset, q.length);
     }
     free(data);
     return NULL;

@@ -8,6 +8,7 @@
 #include <sys/mount.h>
 #include <sys/statvfs.h>
 
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "tests/unit/xen/disks/judging_guest.h"
 #include "xen/disks/routes.h"
@@ -125,7 +126,7 @@ static inline void write_copy(int host, bool old)
     for (unsigned b = 0; b < BLOCKS; b++)
         stamp_block(all + (size_t)b * BLOCK, b,
                     IS_SPARE(b) ? 0 : FIRST_VERSION - (old && b / STRIPE % 4 < 2 ? 1U : 0U));
-    DO(!disk_write_all_at(fd, all, (size_t)BLOCKS * BLOCK, 0) || fsync(fd) || close(fd));
+    DO(!file_write_all_at(fd, all, (size_t)BLOCKS * BLOCK, 0) || fsync(fd) || close(fd));
     free(all);
 }
 

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <sys/uio.h>
 
+#include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "tests/unit/xen/disks/ailing_medium.h"
 
@@ -219,7 +220,7 @@ static inline void judge_copy(const char *where, const char *path, const char *f
     guest_flushes(fd);
     (void)posix_fadvise(cache, 0, 0, POSIX_FADV_DONTNEED);
 
-    if (demand(disk_read_all_at(fd, all, (size_t)BLOCKS * BLOCK, 0), "%s can't be read", where))
+    if (demand(file_read_all_at(fd, all, (size_t)BLOCKS * BLOCK, 0), "%s can't be read", where))
         for (unsigned b = 0; b < BLOCKS; b++)
             demand(!judge_block(where, b, all + (size_t)b * BLOCK) || guest.told,
                    "%s lacks a write to block %u, and no flush has failed", where, b);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/relay.h"
@@ -40,11 +41,11 @@ static void *other_host(void *arg)
     uint8_t head[DISK_REQUEST_SIZE], reply[DISK_REPLY_SIZE];
     struct disk_request q;
     (void)arg;
-    while (disk_read_all(w.stream[1], head, sizeof head) &&
+    while (file_read_all(w.stream[1], head, sizeof head) &&
            !disk_request_decode(&q, head, sizeof w.other)) {
         disk_reply_encode(reply, q.handle, 0);
-        if (!disk_read_all(w.stream[1], (uint8_t *)w.other + q.offset, q.length) ||
-            !disk_write_all(w.stream[1], reply, sizeof reply))
+        if (!file_read_all(w.stream[1], (uint8_t *)w.other + q.offset, q.length) ||
+            !file_send_all(w.stream[1], reply, sizeof reply))
             break;
     }
     return NULL;
@@ -102,8 +103,8 @@ static void guest_writes(unsigned sector, uint8_t value, uint16_t flags)
     uint64_t handle;
     disk_request_encode(bytes, &q);
     memset(bytes + DISK_REQUEST_SIZE, value, DISK_SECTOR);
-    assert_true(disk_write_all(w.kernel[0], bytes, sizeof bytes));
-    assert_true(disk_read_all(w.kernel[0], reply, sizeof reply));
+    assert_true(file_send_all(w.kernel[0], bytes, sizeof bytes));
+    assert_true(file_read_all(w.kernel[0], reply, sizeof reply));
     assert_int_equal(disk_reply_decode(reply, &handle), 0);
     w.late[sector] = value;
 }
@@ -174,9 +175,9 @@ static void only_the_right_reply_counts(void **state)
         uint8_t request[DISK_REQUEST_SIZE + DISK_SECTOR], reply[DISK_REPLY_SIZE];
         begin(PATIENCE);
         guest_writes(0, 1, 0);
-        assert_true(disk_read_all(w.stream[1], request, sizeof request));
+        assert_true(file_read_all(w.stream[1], request, sizeof request));
         disk_reply_encode(reply, replies[i].handle, replies[i].error);
-        assert_true(disk_write_all(w.stream[1], reply, sizeof reply));
+        assert_true(file_send_all(w.stream[1], reply, sizeof reply));
         assert_int_equal(sender_drain(w.sender), VI_EIO);
         assert_int_equal(sender_error(w.sender, why, sizeof why), VI_EIO);
         assert_non_null(strstr(why, replies[i].says));

@@ -1,5 +1,6 @@
 /* udev_probe FOLDER MIB COMMAND: runs COMMAND while a disk that has a partition with a file system
  * is mirrored to a standby. For tests/disks/check_faults.py. */
+#include "peer/base/file.h"
 #include "tests/unit/xen/disks/agents_world.h"
 
 #define FIRST_SECTOR 2048
@@ -13,7 +14,7 @@ static void partition(const char *path)
     memcpy(mbr + 454, extent, sizeof extent);
     snprintf(command, sizeof command, "mke2fs -q -F -E offset=%d %s 1M", FIRST_SECTOR * DISK_SECTOR,
              path);
-    must(system(command) || !disk_write_all(fd, mbr, sizeof mbr) || fsync(fd) || close(fd), path,
+    must(system(command) || !file_write_all(fd, mbr, sizeof mbr) || fsync(fd) || close(fd), path,
          "");
 }
 

@@ -1,0 +1,129 @@
+/* Whole buffers and whole files. See file.h. */
+#include "peer/base/file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+
+/* Counts what one system call has moved. False: it has failed, or the file has ended. */
+static bool advance(size_t *done, ssize_t moved)
+{
+    if (moved > 0)
+        *done += (size_t)moved;
+    else if (moved == 0)
+        errno = EIO;
+    return moved > 0 || errno == EINTR;
+}
+
+size_t file_read(int fd, void *data, size_t len)
+{
+    size_t done = 0;
+    while (done < len && advance(&done, read(fd, (char *)data + done, len - done)))
+        continue;
+    return done;
+}
+
+bool file_read_all(int fd, void *data, size_t len)
+{
+    return file_read(fd, data, len) == len;
+}
+
+bool file_read_all_at(int fd, void *data, size_t len, uint64_t at)
+{
+    for (size_t done = 0; done < len;)
+        if (!advance(&done, pread(fd, (char *)data + done, len - done, (off_t)(at + done))))
+            return false;
+    return true;
+}
+
+bool file_write_all(int fd, const void *data, size_t len)
+{
+    for (size_t done = 0; done < len;)
+        if (!advance(&done, write(fd, (const char *)data + done, len - done)))
+            return false;
+    return true;
+}
+
+bool file_write_all_at(int fd, const void *data, size_t len, uint64_t at)
+{
+    for (size_t done = 0; done < len;)
+        if (!advance(&done, pwrite(fd, (const char *)data + done, len - done, (off_t)(at + done))))
+            return false;
+    return true;
+}
+
+bool file_send_all(int fd, const void *data, size_t len)
+{
+    for (size_t done = 0; done < len;)
+        if (!advance(&done, send(fd, (const char *)data + done, len - done, MSG_NOSIGNAL)))
+            return false;
+    return true;
+}
+
+static bool give_to_folders_owner(int folder, int fd)
+{
+    struct stat st;
+    return geteuid() != 0 || (!fstat(folder, &st) && !fchown(fd, st.st_uid, st.st_gid));
+}
+
+/* Closes fd. */
+static bool fill(int folder, int fd, const void *data, size_t len, unsigned flags)
+{
+    bool whole = file_write_all(fd, data, len) &&
+                 (!(flags & FILE_FOLDERS_OWNER) || give_to_folders_owner(folder, fd)) &&
+                 (!(flags & FILE_DURABLE) || !fsync(fd));
+    return !close(fd) && whole;
+}
+
+int file_replace_at(int folder, const char *name, const void *data, size_t len, unsigned flags)
+{
+    char unfinished[NAME_MAX + 1];
+    int fd;
+
+    if ((size_t)snprintf(unfinished, sizeof unfinished, "%s" FILE_UNFINISHED, name) > NAME_MAX) {
+        errno = ENAMETOOLONG;
+        return VI_EIO;
+    }
+
+    (void)unlinkat(folder, unfinished, 0);
+    fd = openat(folder, unfinished, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                flags & FILE_PUBLIC ? 0644 : 0600);
+    if (fd < 0)
+        return VI_EIO;
+
+    if (!fill(folder, fd, data, len, flags) || renameat(folder, unfinished, folder, name)) {
+        int cause = errno;
+        (void)unlinkat(folder, unfinished, 0);
+        errno = cause;
+        return VI_EIO;
+    }
+    return flags & FILE_DURABLE && fsync(folder) ? VI_EIO : 0;
+}
+
+int file_replace(const char *path, const void *data, size_t len, unsigned flags)
+{
+    char folder_path[PATH_MAX];
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    int folder, err;
+
+    if (strlen(path) >= sizeof folder_path - 1) {
+        errno = ENAMETOOLONG;
+        return VI_EIO;
+    }
+
+    snprintf(folder_path, sizeof folder_path, "%.*s.", (int)(name - path), path);
+    folder = open(folder_path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0)
+        return VI_EIO;
+
+    err = file_replace_at(folder, name, data, len, flags);
+    close(folder);
+    return err;
+}

@@ -1,0 +1,35 @@
+/* Whole buffers and whole files. Signals interrupt none of this. After a failure errno says why. */
+#ifndef PEER_BASE_FILE_H
+#define PEER_BASE_FILE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Reads until len bytes have come, the input ends (errno is then EIO) or a read fails. Returns how
+ * many have come. */
+size_t file_read(int fd, void *data, size_t len);
+
+/* These read or write all len bytes, or return false. */
+bool file_read_all(int fd, void *data, size_t len);
+bool file_read_all_at(int fd, void *data, size_t len, uint64_t at);
+bool file_write_all(int fd, const void *data, size_t len);
+bool file_write_all_at(int fd, const void *data, size_t len, uint64_t at);
+/* To a socket, without SIGPIPE if its other end is closed. */
+bool file_send_all(int fd, const void *data, size_t len);
+
+#define FILE_UNFINISHED ".new" /* ends the name of a file while it is written */
+
+enum file_flags {
+    FILE_DURABLE = 1,      /* the new file outlasts a power cut; else only the process's end */
+    FILE_PUBLIC = 2,       /* everybody may read it; else only its owner */
+    FILE_FOLDERS_OWNER = 4 /* if root writes it, it belongs to the owner of its folder */
+};
+
+/* Makes or replaces the file at path: a reader finds the old bytes or all of the new ones. No link
+ * that somebody has put into the folder is written through. Returns 0 or VI_EIO. */
+int file_replace(const char *path, const void *data, size_t len, unsigned flags);
+/* The same for a name in an open folder. */
+int file_replace_at(int folder, const char *name, const void *data, size_t len, unsigned flags);
+
+#endif
