@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/queue.h"
+
 #define KEEP 64 /* effects */
 
 int gossip_fx_reserve(struct gossip *g, size_t n)
@@ -77,13 +79,13 @@ void gossip_send(struct gossip *g, const struct vi_id *to, const struct gossip_a
     uint8_t *copy;
 
     if (g->fx_sends >= GOSSIP_SENDS_MAX) {
-        g->count.sends_dropped++;
+        queue_refuse(&g->count.sends_dropped, "gossip");
         return;
     }
     copy = malloc(o->len);
     if (!copy || gossip_fx_reserve(g, 1)) {
         free(copy);
-        g->count.sends_dropped++;
+        queue_refuse(&g->count.sends_dropped, "gossip");
         return;
     }
     memcpy(copy, o->p, o->len);

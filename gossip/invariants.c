@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
+
 #define SMALL 8 /* up to this many members are checked in every call */
 
 /* ---- the core's own fields ------------------------------------------------------------------- */
@@ -279,8 +281,6 @@ static const struct {
     {rumour_is_its_own, "a member's rumour is about another member"},
 };
 
-#define COUNT(list) (sizeof(list) / sizeof(list)[0])
-
 /* Is it time for the walk? This counter grows with each datagram. */
 static bool walk_is_due(const struct gossip *g)
 {
@@ -289,16 +289,16 @@ static bool walk_is_due(const struct gossip *g)
 
 const char *gossip_broken(const struct gossip *g)
 {
-    for (size_t k = 0; k < COUNT(core); k++)
+    for (size_t k = 0; k < ARRAY_SIZE(core); k++)
         if (!core[k].holds(g))
             return core[k].broken;
     if (!walk_is_due(g))
         return NULL;
     for (uint32_t i = 0; i < g->n; i++)
-        for (size_t k = 0; g->m[i].word && k < COUNT(member); k++)
+        for (size_t k = 0; g->m[i].word && k < ARRAY_SIZE(member); k++)
             if (!member[k].holds(g, i))
                 return member[k].broken;
-    for (size_t k = 0; k < COUNT(tables); k++)
+    for (size_t k = 0; k < ARRAY_SIZE(tables); k++)
         if (!tables[k].holds(g))
             return tables[k].broken;
     return NULL;

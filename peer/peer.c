@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "peer/answers/answers.h"
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/methods.h"
@@ -45,7 +46,7 @@ static vi_time earliest(struct daemon *d)
                    envmove_deadline(d),       provision_next_turn(d),     images_deadline(d),
                    net_twins_deadline(d),     protect_deadline(d),        daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
-    for (unsigned i = 0; i < sizeof t / sizeof *t; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
             min = t[i];
     return min;

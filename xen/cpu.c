@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 
@@ -82,7 +83,7 @@ void hv_cpu_take_leaf(struct hv_cpu *c, uint32_t leaf, uint32_t subleaf, const u
         c->leaves[1] = reg[EAX];
     else if (leaf == 0x80000000)
         c->leaves[2] = reg[EAX];
-    for (unsigned i = 0; i < sizeof sources / sizeof *sources; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(sources); i++)
         if (sources[i].leaf == leaf && sources[i].subleaf == subleaf)
             c->words[sources[i].word] = reg[sources[i].reg];
 }
@@ -105,7 +106,7 @@ static bool lacks(const struct hv_cpu *guest, const struct hv_cpu *most, char *o
 {
     unsigned n = 0;
     size_t at = 0;
-    for (unsigned i = 0; i < sizeof features / sizeof *features; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(features); i++) {
         unsigned word = features[i].bit / 32;
         uint32_t bit = BIT(features[i].bit % 32);
         if (word >= HV_CPU_WORDS ||

@@ -12,6 +12,8 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
+
 #define VERSION 1
 /* A `kept` guest has a 19th field, so that a version that doesn't know `kept` refuses the guest. */
 #define FIELDS         18
@@ -155,7 +157,7 @@ const char *hv_description_fault(const struct hv_description *d)
          "what happens after it ends"},
         {options_ok(d->options), "its settings"},
     };
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
         if (!parts[i].good)
             return parts[i].what;
     return NULL;

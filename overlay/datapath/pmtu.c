@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
+
 void pmtu_init(struct pmtu *p, unsigned most, vi_time now)
 {
     memset(p, 0, sizeof *p);
@@ -19,7 +21,7 @@ static unsigned candidate(const struct pmtu *p)
     const unsigned likely[] = {1472, 1452, p->most, 8972};
     if (p->bad - p->size <= PMTU_STEP && !(p->size < p->most && p->bad > p->most))
         return 0;
-    for (unsigned i = 0; i < sizeof likely / sizeof *likely; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(likely); i++)
         if (likely[i] > p->size && likely[i] < p->bad)
             return likely[i];
     return p->size + (p->bad - p->size) / 2;

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 
 #define BUFFER       (4 << 20)
@@ -103,7 +104,7 @@ int udp_open(struct udp_sockets *s, const char *listen, uint16_t port, unsigned 
         BPF_STMT(BPF_ALU | BPF_ADD | BPF_K, 2),
         BPF_STMT(BPF_RET | BPF_A, 0),
     };
-    struct sock_fprog program = {.len = sizeof code / sizeof *code, .filter = code};
+    struct sock_fprog program = {.len = ARRAY_SIZE(code), .filter = code};
     struct sockaddr_storage ss;
     socklen_t len;
     s->control = s->first = -1;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "overlay/session/mesh_internal.h"
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 
 #define MESH_USED (5 * VI_SEC) /* a session that nobody has used for this long gets no new keys */
@@ -439,5 +440,5 @@ const char *mesh_down_text(enum mesh_down why)
         [MESH_DOWN_REFUSED] = "refused",
     };
 
-    return (unsigned)why < sizeof text / sizeof text[0] ? text[why] : "unknown";
+    return (unsigned)why < ARRAY_SIZE(text) ? text[why] : "unknown";
 }

@@ -104,10 +104,8 @@ void mesh_half_begin(struct mesh *m, struct mesh_peer *p, vi_time now)
 
 static vi_time backoff(struct mesh *m, unsigned attempts)
 {
-    vi_time t = MESH_RETRY_FIRST << (attempts < 5 ? attempts : 5);
+    vi_time t = vi_backoff(attempts, MESH_RETRY_FIRST, MESH_RETRY_MOST);
 
-    if (t > MESH_RETRY_MOST)
-        t = MESH_RETRY_MOST;
     return t * 3 / 4 + (vi_time)vi_rng_below(m->rng, (uint32_t)(t / 2));
 }
 
@@ -514,8 +512,7 @@ void mesh_on_response(struct mesh *m, vi_time now, const struct mesh_addr *from,
     }
     if (err) {
         m->n.rx_refused++;
-        p->refused_until =
-            now + (p->refusals < 5 ? MESH_REFUSED_FIRST << p->refusals : MESH_REFUSED_MOST);
+        p->refused_until = now + vi_backoff(p->refusals, MESH_REFUSED_FIRST, MESH_REFUSED_MOST);
         p->refusals++;
         mesh_peer_down(m, p, MESH_DOWN_REFUSED, err);
     } else {

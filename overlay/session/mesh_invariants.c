@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
+
 static bool has_index(const struct mesh *m, uint32_t index, const struct mesh_peer *p,
                       const struct mesh_admission *a)
 {
@@ -226,15 +228,13 @@ static const struct {
     {relaying_is_limited, "more may be passed on between two peers than in a second"},
 };
 
-#define COUNT(list) (sizeof(list) / sizeof(list)[0])
-
 const char *mesh_broken(const struct mesh *m)
 {
     for (size_t i = 0; i < m->npeers; i++)
-        for (size_t k = 0; k < COUNT(peer); k++)
+        for (size_t k = 0; k < ARRAY_SIZE(peer); k++)
             if (!peer[k].holds(m, m->peers[i]))
                 return peer[k].broken;
-    for (size_t k = 0; k < COUNT(core); k++)
+    for (size_t k = 0; k < ARRAY_SIZE(core); k++)
         if (!core[k].holds(m))
             return core[k].broken;
     return NULL;

@@ -20,6 +20,8 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
+
 #define ROUNDS      5
 #define ROUND_FIRST (100 * VI_MSEC) /* then doubled */
 #define RECENT      (10 * VI_SEC)
@@ -220,7 +222,7 @@ void mesh_path_for_init(struct mesh *m, struct mesh_peer *p, unsigned n, vi_time
         return;
     *to = via;
     if (!p->cur)
-        bad_via(p, &via, now + (MESH_RETRY_FIRST << (n < 4 ? n + 1 : 5)));
+        bad_via(p, &via, now + vi_backoff(n, 2 * MESH_RETRY_FIRST, 2 * MESH_RETRY_MOST));
 }
 
 static void mesh_path_refused(struct mesh *m, struct mesh_peer *p, const struct vi_id *relay,
@@ -642,5 +644,5 @@ const char *mesh_path_why_text(enum mesh_path_why why)
         [MESH_WHY_DOWN] = "no session",
     };
 
-    return (unsigned)why < sizeof text / sizeof text[0] ? text[why] : "unknown";
+    return (unsigned)why < ARRAY_SIZE(text) ? text[why] : "unknown";
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/queue.h"
 
 #define SLOT_BITS 20
 
@@ -190,7 +191,7 @@ int mesh_say_bytes(struct mesh *m, const struct mesh_effect *fx, const void *dat
     struct mesh_node *n;
 
     if (m->waiting >= MESH_EFFECTS) {
-        m->n.effects_full++;
+        queue_refuse(&m->n.effects_full, "mesh");
         return VI_EFULL;
     }
     n = malloc(sizeof *n + len);

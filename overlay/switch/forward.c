@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "overlay/switch/switch.h"
+#include "peer/base/array.h"
 
 #define MEGA 1048576.0
 /* When an address that was reported to the switch is reported again. It needs a moment to change
@@ -111,7 +112,7 @@ static bool asks_again(struct forward_rates *r, vi_time now, const uint8_t from[
     memcpy(both, from, 6);
     memcpy(both + 6, ip, IP_BYTES);
     key = vi_bucket(both, sizeof both);
-    at = (unsigned)(key % (sizeof r->asked / sizeof r->asked[0]));
+    at = (unsigned)(key % (ARRAY_SIZE(r->asked)));
     if (r->asked[at].key == key && r->asked[at].at && now - r->asked[at].at < SAME_QUESTION)
         return false;
     again = r->asked[at].key == key && r->asked[at].at && now - r->asked[at].at < ASKS_AGAIN;
@@ -149,8 +150,7 @@ static bool answerer(const struct switch_env_table *t, struct forward_rates *r, 
 static enum forward_why flood(const struct switch_env_table *t, struct forward_rates *r,
                               const struct forward_limits *l, vi_time now, const uint8_t *frame)
 {
-    struct forward_rate *guest =
-        &r->guest[vi_bucket(frame + 6, 6) % (sizeof r->guest / sizeof r->guest[0])];
+    struct forward_rate *guest = &r->guest[vi_bucket(frame + 6, 6) % (ARRAY_SIZE(r->guest))];
     if (!to_many(frame) && !allowed(t, &r->unknown, now, l->unknown, forward_least.unknown))
         return FORWARD_UNKNOWN;
     if (!allowed(t, guest, now, l->guest, forward_least.guest))

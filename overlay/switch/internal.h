@@ -3,6 +3,7 @@
 #define OVERLAY_SWITCH_INTERNAL_H
 
 #include "overlay/switch/switch.h"
+#include "peer/base/queue.h"
 
 struct vi_reader;
 
@@ -139,8 +140,7 @@ struct vswitch {
         uint8_t data[TRANSFER_MAX];
     } tell[TRANSFERS];
     unsigned next_tell;
-    unsigned first, count;
-    struct switch_effect effects[EFFECTS];
+    VI_QUEUE(struct switch_effect, EFFECTS) effects;
 };
 
 /* Returns NULL if the environment isn't open here. */

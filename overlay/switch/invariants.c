@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "overlay/switch/internal.h"
+#include "peer/base/array.h"
 
 /* ---- MACs that were met, by their hash ------------------------------------------------------- */
 
@@ -219,14 +220,14 @@ static bool one_table_waits(const struct vswitch *s)
 {
     unsigned tables = 0;
 
-    for (unsigned i = 0; i < s->count && s->count <= EFFECTS; i++) {
-        const struct switch_effect *fx = &s->effects[(s->first + i) % EFFECTS];
+    for (unsigned i = 0; i < queue_count(&s->effects) && queue_count(&s->effects) <= EFFECTS; i++) {
+        const struct switch_effect *fx = queue_at(&s->effects, i);
 
         tables += fx->kind == SWITCH_FX_TABLE;
         if ((fx->kind == SWITCH_FX_TABLE) != (fx->table != NULL))
             return false;
     }
-    return s->count <= EFFECTS && tables <= 1;
+    return queue_count(&s->effects) <= EFFECTS && tables <= 1;
 }
 
 /* ---- the statements -------------------------------------------------------------------------- */
@@ -258,15 +259,13 @@ static const struct {
     {conflicts_are_shown_once, "a conflict is shown twice"},
 };
 
-#define COUNT(list) (sizeof(list) / sizeof(list)[0])
-
 const char *switch_broken(const struct vswitch *s)
 {
-    for (size_t k = 0; k < COUNT(core); k++)
+    for (size_t k = 0; k < ARRAY_SIZE(core); k++)
         if (!core[k].holds(s))
             return core[k].broken;
     for (unsigned i = 0; i < SWITCH_ENVS; i++)
-        for (size_t k = 0; s->envs[i] && k < COUNT(env); k++)
+        for (size_t k = 0; s->envs[i] && k < ARRAY_SIZE(env); k++)
             if (!env[k].holds(s, s->envs[i]))
                 return env[k].broken;
     return NULL;

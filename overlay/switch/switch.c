@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 
@@ -18,10 +19,10 @@
 
 struct switch_effect *switch_push(struct vswitch *s, enum switch_effect_kind kind)
 {
-    struct switch_effect *fx;
-    if (s->count >= EFFECTS)
+    struct switch_effect *fx = queue_push(&s->effects, "switch");
+    if (!fx)
         return NULL;
-    fx = &s->effects[(s->first + s->count++) % EFFECTS];
+
     memset(fx, 0, offsetof(struct switch_effect, data));
     fx->kind = kind;
     return fx;
@@ -39,8 +40,8 @@ void switch_push_mac(struct vswitch *s, enum switch_effect_kind kind, const stru
 
 static struct switch_effect *table_waiting(struct vswitch *s)
 {
-    for (unsigned i = 0; i < s->count; i++) {
-        struct switch_effect *fx = &s->effects[(s->first + i) % EFFECTS];
+    for (unsigned i = 0; i < queue_count(&s->effects); i++) {
+        struct switch_effect *fx = queue_at(&s->effects, i);
         if (fx->kind == SWITCH_FX_TABLE)
             return fx;
     }
@@ -96,13 +97,7 @@ static void push_table(struct vswitch *s)
 
 const struct switch_effect *switch_effect(struct vswitch *s)
 {
-    const struct switch_effect *fx;
-    if (s->count == 0)
-        return NULL;
-    fx = &s->effects[s->first];
-    s->first = (s->first + 1) % EFFECTS;
-    s->count--;
-    return fx;
+    return queue_pop(&s->effects);
 }
 
 /* ---- opening ---- */
@@ -123,8 +118,8 @@ void switch_free(struct vswitch *s)
 {
     if (!s)
         return;
-    for (unsigned i = 0; i < s->count; i++)
-        switch_table_free(s->effects[(s->first + i) % EFFECTS].table);
+    for (unsigned i = 0; i < queue_count(&s->effects); i++)
+        switch_table_free(queue_at(&s->effects, i)->table);
     for (unsigned i = 0; i < SWITCH_ENVS; i++)
         free_env(s->envs[i]);
     free(s);
@@ -285,16 +280,16 @@ static void remove_local(struct senv *e, const struct vi_id *guest, struct remov
     for (unsigned i = 0; i < e->n_local; i++)
         if (!vi_id_equal(&e->local[i].guest, guest))
             e->local[n++] = e->local[i];
-        else if (r->n++ < sizeof r->mac / sizeof r->mac[0])
+        else if (r->n++ < ARRAY_SIZE(r->mac))
             r->mac[r->n - 1] = e->local[i];
     e->n_local = n;
-    for (unsigned i = 0; i < r->n && i < sizeof r->mac / sizeof r->mac[0]; i++)
+    for (unsigned i = 0; i < r->n && i < ARRAY_SIZE(r->mac); i++)
         e->pinned_tell |= r->mac[i].pinned;
 }
 
 static const struct says *says_of(const struct removed *r, const uint8_t mac[6])
 {
-    for (unsigned i = 0; i < r->n && i < sizeof r->mac / sizeof r->mac[0]; i++)
+    for (unsigned i = 0; i < r->n && i < ARRAY_SIZE(r->mac); i++)
         if (!memcmp(r->mac[i].mac, mac, 6))
             return &r->mac[i].says;
     return NULL;

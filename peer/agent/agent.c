@@ -181,7 +181,7 @@ static void try_hypervisor(struct agent *a)
            "no hypervisor: %s; trying again, at most every 30 s", a->problem);
     tell_kind(a, HV_EV_LOST);
     uv_timer_start(&a->retry, on_retry, a->retry_ms, 0);
-    a->retry_ms = a->retry_ms * 2 < RETRY_MOST ? a->retry_ms * 2 : RETRY_MOST;
+    a->retry_ms = (unsigned)vi_backoff_next(a->retry_ms, RETRY_FIRST, RETRY_MOST);
 }
 
 /* ---- the links ------------------------------------------------------------------------------- */

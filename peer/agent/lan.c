@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/link/iface.h"
 
@@ -121,7 +122,7 @@ int agent_iface_listen(const char *iface, char *why, size_t why_size)
         BPF_STMT(BPF_RET | BPF_K, ATTACH_FRAME),
         BPF_STMT(BPF_RET | BPF_K, 0),
     };
-    struct sock_fprog filter = {sizeof only / sizeof only[0], only};
+    struct sock_fprog filter = {ARRAY_SIZE(only), only};
     struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
     int one = 1, fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)

@@ -127,9 +127,7 @@ static void failed(struct daemon *d, const char *text)
                "keys";
     k->asking = false;
     k->tried = 0;
-    k->retry = k->retry ? 2 * k->retry : RENEW_RETRY;
-    if (k->retry > RENEW_RETRY_MOST)
-        k->retry = RENEW_RETRY_MOST;
+    k->retry = vi_backoff_next(k->retry, RENEW_RETRY, RENEW_RETRY_MOST);
     k->retry_at = daemon_now() + k->retry;
     snprintf(k->trouble, sizeof k->trouble, "%s", text);
     strftime(until, sizeof until, "%Y-%m-%d %H:%M", localtime_r(&t, &tm));

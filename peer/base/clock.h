@@ -26,6 +26,23 @@ static inline vi_time vi_rest(vi_time took, int parts, vi_time least, vi_time mo
     return rest > least ? rest : least;
 }
 
+/* The wait after one more failure: `first` if there was none, else twice the last, up to `most`. */
+static inline vi_time vi_backoff_next(vi_time last, vi_time first, vi_time most)
+{
+    if (last <= 0)
+        return first;
+    return last > most / 2 ? most : 2 * last;
+}
+
+/* The same for who counts failures: `first`, doubled for each earlier one. */
+static inline vi_time vi_backoff(unsigned earlier, vi_time first, vi_time most)
+{
+    vi_time wait = first;
+    for (; earlier > 0 && wait < most; earlier--)
+        wait = vi_backoff_next(wait, first, most);
+    return wait;
+}
+
 /* CLOCK_BOOTTIME in microseconds. Only for peer/ and the files that need Linux, never for a
  * core. */
 vi_time vi_clock_boottime(void);

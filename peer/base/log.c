@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "peer/base/array.h"
 #include "peer/base/trace.h"
 
 static enum vi_level most_level = VI_LOG_INFO;
@@ -16,7 +17,7 @@ static void *sink_arg;
 bool vi_log_level(const char *word)
 {
     static const char *const words[] = {"error", "warn", "info", "debug"};
-    for (unsigned i = 0; i < sizeof words / sizeof *words; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(words); i++)
         if (!strcmp(word, words[i])) {
             most_level = (enum vi_level)i;
             return true;

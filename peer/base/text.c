@@ -3,6 +3,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+
 size_t vi_utf8(const char *s, size_t n)
 {
     static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
@@ -39,7 +41,7 @@ bool vi_text_is_utf8(const char *s)
 static const char *dashes(const char *p)
 {
     static const char *const one[] = {"\u2010", "\u2011", "\u2012", "\u2013", "\u2212"};
-    for (unsigned i = 0; i < sizeof one / sizeof *one; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(one); i++)
         if (!strncmp(p, one[i], 3))
             return "-";
     return strncmp(p, "\u2014", 3) ? "" : "--";

@@ -4,6 +4,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 
 #define STACK (512U << 10) /* the C library's resolver and its modules need most */
@@ -15,7 +16,7 @@ int vi_thread_start(pthread_t *t, void *(*run)(void *), void *arg)
     sigset_t all, before;
     int err;
     sigfillset(&all);
-    for (unsigned i = 0; i < sizeof crashes / sizeof *crashes; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(crashes); i++)
         sigdelset(&all, crashes[i]); /* else the kernel ends the process without its trace */
     pthread_attr_init(&attr);
     pthread_attr_setstacksize(&attr, STACK);

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
+
 #define CRASH_LINES 100
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -90,6 +92,6 @@ void trace_on_crash(const char *process)
     static const int signals[] = {SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL};
     struct sigaction a = {.sa_handler = on_crash, .sa_flags = (int)(SA_RESETHAND | SA_NODEFER)};
     snprintf(who, sizeof who, "%s", process);
-    for (unsigned i = 0; i < sizeof signals / sizeof *signals; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(signals); i++)
         sigaction(signals[i], &a, NULL);
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/cli/command.h"
 
@@ -89,7 +90,7 @@ static const char *meant(const char *family, const char *word)
                  {"why", "explain"},    {"token", "invite"}, {"version", "status"}};
     char name[80];
     unsigned used;
-    for (unsigned i = 0; i < sizeof words / sizeof *words; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(words); i++) {
         const struct cli_command *c;
         if (strcmp(word, words[i].typed))
             continue;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/array.h"
 #include "peer/base/text.h"
 #include "peer/cli/print.h"
 
@@ -49,7 +50,7 @@ static bool time_name(const char *key, char *name, size_t cap)
         snprintf(name, cap, "%.*stime", (int)(strlen(key) - 2), key);
         return true;
     }
-    for (unsigned i = 0; i < sizeof others / sizeof *others; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(others); i++)
         is |= !strcmp(key, others[i]);
     snprintf(name, cap, "%s_time", key);
     return is;

@@ -13,6 +13,8 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
+
 static int from_environment(const char *name, int otherwise)
 {
     const char *text = getenv(name);
@@ -70,7 +72,7 @@ enum cli_colour cli_colour_of(const char *state)
                  {"expired", CLI_RED},          {"revoked", CLI_RED},   {"crashed", CLI_RED},
                  {"failed", CLI_RED},           {"lost", CLI_RED},      {"dead", CLI_RED},
                  {"cannot be reached", CLI_RED}};
-    for (unsigned i = 0; i < sizeof words / sizeof *words; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(words); i++)
         if (!strcmp(state, words[i].word))
             return words[i].colour;
     return CLI_PLAIN;

@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <time.h>
 
+#include "peer/base/array.h"
 #include "peer/cli/command.h"
 
 #define DAY 86400
@@ -106,7 +107,7 @@ static const char *read_day(const char *p, struct tm *tm, int *step)
             tm->tm_mday += words[i].days;
             return p + strlen(words[i].word);
         }
-    for (unsigned i = 0; i < sizeof dates / sizeof *dates; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(dates); i++) {
         const char *end;
         *tm = today;
         end = strptime(p, dates[i].format, tm);

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+
 struct odd {
     const char *bytes;
     char plain;
@@ -32,7 +34,7 @@ size_t config_odd_blank(const char *p, size_t len)
                                         {"\u200b", ' '}, {"\u202f", ' '}, {"\u2060", ' '},
                                         {"\u3000", ' '}, {"\ufeff", ' '}};
     char plain;
-    return find(blanks, sizeof blanks / sizeof *blanks, p, len, &plain);
+    return find(blanks, ARRAY_SIZE(blanks), p, len, &plain);
 }
 
 size_t config_odd_quote(const char *p, size_t len, char *kind)
@@ -41,7 +43,7 @@ size_t config_odd_quote(const char *p, size_t len, char *kind)
                                         {"\u201f", '"'},  {"\u00ab", '"'},  {"\u00bb", '"'},
                                         {"\u2018", '\''}, {"\u2019", '\''}, {"\u201a", '\''},
                                         {"\u201b", '\''}, {"\u2039", '\''}, {"\u203a", '\''}};
-    return find(quotes, sizeof quotes / sizeof *quotes, p, len, kind);
+    return find(quotes, ARRAY_SIZE(quotes), p, len, kind);
 }
 
 size_t config_odd_minus(const char *p, size_t len)
@@ -49,7 +51,7 @@ size_t config_odd_minus(const char *p, size_t len)
     static const struct odd minus[] = {
         {"\u2212", '-'}, {"\u2010", '-'}, {"\u2011", '-'}, {"\u2013", '-'}};
     char plain;
-    return find(minus, sizeof minus / sizeof *minus, p, len, &plain);
+    return find(minus, ARRAY_SIZE(minus), p, len, &plain);
 }
 
 static size_t put_utf8(char *out, uint32_t c)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 
 #define AT(f) offsetof(struct config, f)
@@ -277,7 +278,7 @@ static const struct key keys[] = {
            "User as which `violin web` runs if root starts it. It must not be `user`, who may "
            "change everything. violin-web.service has a user of its own."),
 };
-#define KEYS (sizeof keys / sizeof *keys)
+#define KEYS ARRAY_SIZE(keys)
 
 char *config_text_of(const struct config *c, const struct key *k)
 {

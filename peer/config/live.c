@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
+
 static const char *const live[] = {
     "log-level", "cert-lifetime", "start-guests", "migration-bandwidth", "image-cache-size",
     "image-bandwidth", "pinned",
@@ -18,7 +20,7 @@ static const char *const live[] = {
 
 bool config_is_live(const char *name)
 {
-    for (unsigned i = 0; i < sizeof live / sizeof *live; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(live); i++)
         if (!strcmp(live[i], name))
             return true;
     return false;

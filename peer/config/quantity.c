@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/array.h"
 #include "peer/config/characters.h"
 #include "peer/config/config.h"
 
@@ -40,7 +41,7 @@ static double seconds_of(const char *unit)
         return 0;
     if (n > 2 && (unit[n - 1] | 0x20) == 's')
         n--;
-    for (unsigned i = 0; i < sizeof words / sizeof *words; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(words); i++)
         if (strlen(words[i].word) == n && !strncasecmp(unit, words[i].word, n))
             return words[i].seconds;
     return 0;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 
@@ -22,7 +23,7 @@ vi_time daemon_now(void)
 static enum vi_level level_of(const char *kind)
 {
     static const char *const bad[] = {"warning", "failed", "conflict", "revoked"};
-    for (unsigned i = 0; i < sizeof bad / sizeof *bad; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(bad); i++)
         if (!strcmp(kind, bad[i]))
             return VI_LOG_WARN;
     return VI_LOG_INFO;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 
 /* The kinds of records, in the order of `violin history --help`. */
@@ -28,7 +29,7 @@ static bool take(struct history_filter *f, const char *kind, size_t n)
                 return false;
         return true;
     }
-    for (unsigned i = 0; i < sizeof kept / sizeof *kept; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(kept); i++)
         if (strlen(kept[i]) == n && !memcmp(kept[i], kind, n))
             return add(f, kind, n);
     return false;

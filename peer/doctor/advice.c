@@ -2,6 +2,7 @@
  * wrong, and often names a command that fits better than the general one here. */
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/doctor/doctor.h"
 
 static const struct advice all[] = {
@@ -76,7 +77,7 @@ static const struct advice all[] = {
 
 const struct advice *doctor_advice(const char *check)
 {
-    for (unsigned i = 0; i < sizeof all / sizeof *all; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(all); i++)
         if (!strcmp(all[i].check, check))
             return &all[i];
     return NULL;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/array.h"
 #include "peer/base/clock.h"
 #include "peer/doctor/doctor.h"
 #include "peer/doctor/hooks.h"
@@ -142,7 +143,7 @@ static bool xendomains_starts(const char *root)
                                                "/usr/local/lib/systemd/system",
                                                "/usr/lib/systemd/system", "/lib/systemd/system"};
     char path[120];
-    for (unsigned i = 0; i < sizeof unit_folders / sizeof *unit_folders; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(unit_folders); i++) {
         snprintf(path, sizeof path, "%s/xendomains.service.d/violin.conf", unit_folders[i]);
         if (exists(root, path))
             return false;

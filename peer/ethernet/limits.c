@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
+
 #define LOOK_EVERY (10 * VI_SEC)
 #define FEW        50 /* dropped frames in that time that nobody needs to know of */
 
@@ -15,7 +17,7 @@ static const struct {
     {FORWARD_RATE, "broadcast or multicast frames", "overlay-broadcast-rate"},
     {FORWARD_UNKNOWN, "frames to unknown MAC addresses", "overlay-unknown-rate"},
 };
-#define LIMITS (sizeof limits / sizeof limits[0])
+#define LIMITS ARRAY_SIZE(limits)
 
 _Static_assert(LIMITS == ETHERNET_LIMITS, "there is a counter for each limit");
 

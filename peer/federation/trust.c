@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 
@@ -169,7 +170,7 @@ static bool find_useless(void *arg, const struct vi_id *key, const void *value, 
         u->kept++;
     else
         u->key[u->n++] = *key;
-    return u->n < sizeof u->key / sizeof u->key[0];
+    return u->n < ARRAY_SIZE(u->key);
 }
 
 static void drop_useless(struct daemon *d)
@@ -181,7 +182,7 @@ static void drop_useless(struct daemon *d)
         for (unsigned i = 0; i < u.n; i++)
             if (store_delete(d->store, STORE_FEDERATION_KEYS, &u.key[i]))
                 return;
-    } while (u.n == sizeof u.key / sizeof u.key[0]);
+    } while (u.n == ARRAY_SIZE(u.key));
     d->federation->statements = u.kept;
 }
 

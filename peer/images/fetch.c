@@ -34,17 +34,10 @@ static bool is_over(const struct image_fetch *f)
  * for each source and a few others, and the owner empties the queue after each step. */
 struct image_effect *fetch_push(struct image_fetch *f, enum image_effect_kind kind)
 {
-    struct image_effect *fx;
-    if (f->fx_at == f->fx_n)
-        f->fx_at = f->fx_n = 0;
-    if (f->fx_n == EFFECTS) {
-        memmove(f->effects, f->effects + f->fx_at, (EFFECTS - f->fx_at) * sizeof f->effects[0]);
-        f->fx_n -= f->fx_at;
-        f->fx_at = 0;
-    }
-    if (f->fx_n == EFFECTS)
-        f->fx_n--;
-    fx = &f->effects[f->fx_n++];
+    struct image_effect *fx = queue_push(&f->effects, "images");
+    if (!fx)
+        fx = queue_last(&f->effects);
+
     memset(fx, 0, sizeof *fx);
     fx->kind = kind;
     return fx;
@@ -52,7 +45,7 @@ struct image_effect *fetch_push(struct image_fetch *f, enum image_effect_kind ki
 
 const struct image_effect *image_fetch_effect(struct image_fetch *f)
 {
-    return f->fx_at < f->fx_n ? &f->effects[f->fx_at++] : NULL;
+    return queue_pop(&f->effects);
 }
 
 /* ---- states ---- */
@@ -79,9 +72,8 @@ static void fetch_over(struct image_fetch *f, int err, const char *why)
 
 static void look(struct image_fetch *f, vi_time now)
 {
-    vi_time wait = LOOK_FIRST << (f->looks < 5 ? f->looks : 5);
     f->looking = true;
-    f->next_look = now + (wait < LOOK_MOST ? wait : LOOK_MOST);
+    f->next_look = now + vi_backoff(f->looks, LOOK_FIRST, LOOK_MOST);
     (void)fetch_push(f, IMAGE_FX_LOOK);
 }
 
@@ -402,7 +394,7 @@ static void request_ended(struct image_fetch *f, vi_time now, struct request *r,
     }
     if (err == VI_ENOTFOUND || err == VI_EREFUSED || err == VI_EAUTH)
         s->gone = true;
-    s->not_before = now + (BACK_OFF << (s->failures < BACK_MOST ? s->failures : BACK_MOST));
+    s->not_before = now + vi_backoff(s->failures, BACK_OFF, BACK_OFF << BACK_MOST);
     if (++s->failures > BACK_MOST)
         s->gone = true;
 }

@@ -2,6 +2,7 @@
 #ifndef PEER_IMAGEFETCH_INTERNAL_H
 #define PEER_IMAGEFETCH_INTERNAL_H
 
+#include "peer/base/queue.h"
 #include "peer/images/fetch.h"
 
 #define EFFECTS 64 /* that wait for the owner */
@@ -50,8 +51,7 @@ struct image_fetch {
     uint8_t *got;  /* for each chunk: is it here? */
     uint8_t *by;   /* for each chunk: a bit for each request that is to bring it */
     uint64_t bytes, twice;
-    struct image_effect effects[EFFECTS];
-    unsigned fx_at, fx_n;
+    VI_QUEUE(struct image_effect, EFFECTS) effects;
 };
 
 /* fetch.c */

@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
+
 #define PATH 320
 
 /* Flags of /proc/net/if_inet6, from linux/if_addr.h: the address changes every day, failed the
@@ -77,7 +79,7 @@ static bool inward_name(const char *name)
 {
     static const char *const begins[] = {"docker", "virbr", "podman", "cni", "flannel",   "cali",
                                          "lxc",    "lxd",   "tun",    "vpn", "tailscale", "wg"};
-    for (unsigned i = 0; i < sizeof begins / sizeof *begins; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(begins); i++)
         if (!strncmp(name, begins[i], strlen(begins[i])))
             return true;
     return false;

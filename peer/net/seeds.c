@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/log.h"
 
 #define EVERY      VI_SEC
@@ -28,7 +29,7 @@ static void add(struct daemon *d, const struct seed *s)
     struct net_seed *to = &d->net->seed[d->net->n_seeds];
     struct vi_id id;
     cert_peer_id(&id, s->ed);
-    if (vi_id_equal(&id, &d->me.id) || d->net->n_seeds == sizeof d->net->seed / sizeof *to)
+    if (vi_id_equal(&id, &d->me.id) || d->net->n_seeds == ARRAY_SIZE(d->net->seed))
         return;
     for (unsigned i = 0; i < d->net->n_seeds; i++)
         if (vi_id_equal(&d->net->seed[i].id, &id) && !strcmp(d->net->seed[i].seed.addr, s->addr))
@@ -132,7 +133,7 @@ static void seed_turn(struct daemon *d, struct net_seed *s, vi_time now)
         contact(d, s, &a[k]);
     s->next = now + TRY;
     if (k + 1 == n) {
-        s->pause = !s->pause ? PAUSE : 2 * s->pause < PAUSE_MOST ? 2 * s->pause : PAUSE_MOST;
+        s->pause = vi_backoff_next(s->pause, PAUSE, PAUSE_MOST);
         s->next += s->pause;
     }
 }

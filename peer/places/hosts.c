@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/host/witness.h"
 
@@ -233,7 +234,7 @@ static int ask_them(struct daemon *d, const struct vi_id *only, unsigned n_only,
                     places_hosts_wanted *wanted, void (*done)(struct places_hosts *v), void *arg)
 {
     struct places_hosts **place = NULL, *v;
-    for (unsigned i = 0; i < sizeof d->places->views / sizeof *d->places->views && !place; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(d->places->views) && !place; i++)
         if (!d->places->views[i])
             place = &d->places->views[i];
     if (!place)
@@ -288,7 +289,7 @@ int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
  * iteration, done is never called while the question is still being asked. */
 void places_hosts_turn(struct daemon *d)
 {
-    for (unsigned i = 0; i < sizeof d->places->views / sizeof *d->places->views; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(d->places->views); i++) {
         struct places_hosts *v = d->places->views[i];
         if (!v || v->left)
             continue;
@@ -300,7 +301,7 @@ void places_hosts_turn(struct daemon *d)
 
 void places_hosts_close(struct daemon *d)
 {
-    for (unsigned i = 0; i < sizeof d->places->views / sizeof *d->places->views; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(d->places->views); i++)
         if (d->places->views[i]) {
             free_views(d->places->views[i]);
             d->places->views[i] = NULL;

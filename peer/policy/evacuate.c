@@ -158,6 +158,5 @@ void policy_evacuate_turn(struct daemon *d, vi_time now)
         return;
     }
     d->orders->evacuate.skipped--;
-    d->orders->evacuate.wait =
-        d->orders->evacuate.wait * 2 > AGAIN_MOST ? AGAIN_MOST : d->orders->evacuate.wait * 2;
+    d->orders->evacuate.wait = vi_backoff_next(d->orders->evacuate.wait, AGAIN, AGAIN_MOST);
 }

@@ -49,10 +49,10 @@ bool provision_elsewhere(struct provision *m, vi_time now, struct provision_gues
 
 struct provision_effect *provision_push(struct provision *m, enum provision_effect_kind kind)
 {
-    struct provision_effect *fx;
-    if (m->count == PROVISION_EFFECTS)
+    struct provision_effect *fx = queue_push(&m->effects, "provision");
+    if (!fx)
         return NULL;
-    fx = &m->fx[(m->head + m->count++) % PROVISION_EFFECTS];
+
     memset(fx, 0, sizeof *fx);
     fx->kind = kind;
     return fx;
@@ -60,13 +60,7 @@ struct provision_effect *provision_push(struct provision *m, enum provision_effe
 
 const struct provision_effect *provision_effect(struct provision *m)
 {
-    const struct provision_effect *fx;
-    if (m->count == 0)
-        return NULL;
-    fx = &m->fx[m->head];
-    m->head = (m->head + 1) % PROVISION_EFFECTS;
-    m->count--;
-    return fx;
+    return queue_pop(&m->effects);
 }
 
 bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token,
@@ -81,7 +75,7 @@ bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token
     fx->token = token;
     fx->len = n > 0 ? (size_t)n : 0;
     if (n < 0)
-        m->count--; /* takes back the effect that was just pushed */
+        queue_unpush(&m->effects);
     return n > 0;
 }
 

@@ -2,6 +2,7 @@
 #ifndef PEER_ENVMAKE_INTERNAL_H
 #define PEER_ENVMAKE_INTERNAL_H
 
+#include "peer/base/queue.h"
 #include "peer/provision/core.h"
 
 #define PROVISION_EFFECTS 256
@@ -192,8 +193,7 @@ struct provision {
     uint64_t next_token;
     struct provision_guest guest[PROVISION_HERE];
     struct provision_job job[PROVISION_JOBS];
-    unsigned head, count; /* of effects */
-    struct provision_effect fx[PROVISION_EFFECTS];
+    VI_QUEUE(struct provision_effect, PROVISION_EFFECTS) effects;
 };
 
 /* core.c */

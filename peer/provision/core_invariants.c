@@ -2,6 +2,7 @@
  * event. */
 #include "peer/provision/core.h"
 
+#include "peer/base/array.h"
 #include "peer/provision/core_internal.h"
 
 /* ---- guests ---- */
@@ -68,7 +69,7 @@ static const char *guests_broken(const struct provision *m, bool *any)
     for (unsigned i = 0; i < n; i++) {
         if (used[i]->phase < PHASE_CHECKING || used[i]->phase > PHASE_KEPT)
             return "a guest has a place, and nothing is done with it";
-        for (unsigned k = 0; k < sizeof of_guest / sizeof *of_guest; k++)
+        for (unsigned k = 0; k < ARRAY_SIZE(of_guest); k++)
             if (of_guest[k].broken(used[i]))
                 return of_guest[k].says;
         for (unsigned k = 0; k < i; k++)

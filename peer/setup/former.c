@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/setup/internal.h"
 
@@ -28,7 +29,7 @@ int setup_put_aside(const struct setup *s, char *why, size_t cap)
         snprintf(why, cap, "%s can't be made: %s", aside, strerror(errno));
         return VI_EIO;
     }
-    for (unsigned i = 0; i < sizeof files / sizeof *files; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(files); i++) {
         snprintf(from, sizeof from, "%s/%s", s->state_dir, files[i]);
         snprintf(to, sizeof to, "%s/%s", aside, files[i]);
         if (rename(from, to) < 0 && errno != ENOENT) {

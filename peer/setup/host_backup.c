@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/store.h"
 #include "peer/keys/keys.h"
@@ -24,7 +25,7 @@
 static const char *const parts[] = {"key",           "cert",      "authority.pub",
                                     "delegation",    "authority", "authority.next",
                                     "authority.old", "seeds",     "violin.db"};
-#define PARTS (sizeof parts / sizeof *parts)
+#define PARTS ARRAY_SIZE(parts)
 
 /* Reads a whole file into memory, which the caller frees. */
 static int slurp(const char *path, uint8_t **data, size_t *len)

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/protect/protect.h"
 
 bool sleep_is_on(const struct daemon *d)
@@ -96,7 +97,7 @@ const char *sleep_needed(struct daemon *d)
     static const char *(*const reasons[])(struct daemon *) = {by_operator, by_guests,
                                                               by_environments, by_data, by_domain};
     const char *why = NULL;
-    for (unsigned i = 0; !why && i < sizeof reasons / sizeof *reasons; i++)
+    for (unsigned i = 0; !why && i < ARRAY_SIZE(reasons); i++)
         why = reasons[i](d);
     return why;
 }

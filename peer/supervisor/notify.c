@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/log.h"
 #include "peer/base/systemd.h"
 #include "peer/supervisor/supervisor.h"
@@ -20,7 +21,7 @@ enum notify_word notify_read(const struct link_message *m, char text[NOTIFY_TEXT
                  {"log-level", NOTIFY_LEVEL, true}};
     struct vi_reader r = m->body;
     text[0] = '\0';
-    for (unsigned i = 0; m->kind == LINK_NOTIFICATION && i < sizeof words / sizeof *words; i++) {
+    for (unsigned i = 0; m->kind == LINK_NOTIFICATION && i < ARRAY_SIZE(words); i++) {
         if (strcmp(m->method, words[i].method) != 0)
             continue;
         if (words[i].has_text)

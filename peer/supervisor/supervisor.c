@@ -383,7 +383,7 @@ static void start_later(struct child *c)
     vi_log(VI_LOG_INFO, "supervisor", "the %s starts again in %u.%u s", c->name,
            c->backoff_ms / 1000, c->backoff_ms % 1000 / 100);
     uv_timer_start(&c->timer, on_start_timer, c->backoff_ms, 0);
-    c->backoff_ms = c->backoff_ms * 2 < BACKOFF_MOST ? c->backoff_ms * 2 : BACKOFF_MOST;
+    c->backoff_ms = (unsigned)vi_backoff_next(c->backoff_ms, BACKOFF_FIRST, BACKOFF_MOST);
 }
 
 static void close_all(struct supervisor *s)

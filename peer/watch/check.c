@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "peer/base/array.h"
 #include "peer/watch/watch.h"
 
 enum check { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
@@ -65,7 +66,7 @@ static void print_figures(const msgpack_object *s)
                    {"cpu_demand", "load.cpu_demand_pct", "", "load.cpu_capacity_pct"},
                    {"local_health", "standing.local_health", "", NULL}};
     printf(" |");
-    for (unsigned i = 0; i < sizeof figures / sizeof *figures; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(figures); i++) {
         if (!cli_get(s, figures[i].key))
             continue;
         printf(" %s=%.0f%s;;;0", figures[i].label, cli_get_number(s, figures[i].key, 0),

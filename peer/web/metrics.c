@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/text.h"
 #include "peer/cli/command.h"
 
@@ -135,7 +136,7 @@ static void write_members(FILE *out, const msgpack_object *members)
         host_labels(out, "violin_host_up", m, "name");
         sample(out, !strcmp(state, "alive"));
     }
-    write_figures(out, members, of_members, sizeof of_members / sizeof *of_members, member_labels);
+    write_figures(out, members, of_members, ARRAY_SIZE(of_members), member_labels);
 }
 
 /* ---- guests ---- */
@@ -208,7 +209,7 @@ static bool write_guests(FILE *out, const msgpack_object *hosts)
         label(out, ",", "host", all[i].host, "host");
         sample(out, 1);
     }
-    for (unsigned k = 0; k < sizeof of_guests / sizeof *of_guests; k++) {
+    for (unsigned k = 0; k < ARRAY_SIZE(of_guests); k++) {
         head(out, of_guests[k].name, "gauge", of_guests[k].help);
         for (unsigned i = 0; i < n; i++) {
             guest_labels(out, of_guests[k].name, &all[i]);
@@ -248,8 +249,8 @@ static void write_protection(FILE *out, const msgpack_object *r)
          1},
         {"violin_host_standby_guests", "Guests that the host is a standby for.", "standby_for", 1}};
     write_figures(out, cli_get(r, "environments"), &env, 1, by_env);
-    write_figures(out, cli_get(r, "guests"), guest, sizeof guest / sizeof *guest, by_guest);
-    write_figures(out, cli_get(r, "hosts"), host, sizeof host / sizeof *host, by_host);
+    write_figures(out, cli_get(r, "guests"), guest, ARRAY_SIZE(guest), by_guest);
+    write_figures(out, cli_get(r, "hosts"), host, ARRAY_SIZE(host), by_host);
 }
 
 /* ---- warnings and migrations ---- */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/web/files.h"
 
 #define IDLE     60 /* seconds until a silent connection is closed */
@@ -31,7 +32,7 @@ static enum MHD_Result reply(struct MHD_Connection *c, unsigned status, struct M
     enum MHD_Result sent;
     if (!r)
         return MHD_NO;
-    for (unsigned i = 0; i < sizeof headers / sizeof *headers; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(headers); i++)
         MHD_add_response_header(r, headers[i][0], headers[i][1]);
     MHD_add_response_header(r, "Content-Type", type);
     if (name)

@@ -72,10 +72,10 @@ void envmove_config_init(struct envmove_config *c)
 
 struct envmove_effect *envmove_push(struct envmoves *s, enum envmove_effect_kind kind)
 {
-    struct envmove_effect *fx;
-    if (s->count >= ENVMOVE_EFFECTS)
+    struct envmove_effect *fx = queue_push(&s->effects, "envmove");
+    if (!fx)
         return NULL;
-    fx = &s->effects[(s->first + s->count++) % ENVMOVE_EFFECTS];
+
     memset(fx, 0, sizeof *fx);
     fx->kind = kind;
     return fx;
@@ -103,8 +103,7 @@ void envmove_tell(struct envmoves *s, const struct vi_id *move, const struct vi_
 
 void envmove_would(struct envmoves *s, const struct vi_id *domain)
 {
-    struct envmove_effect *last =
-        s->count ? &s->effects[(s->first + s->count - 1) % ENVMOVE_EFFECTS] : NULL;
+    struct envmove_effect *last = queue_last(&s->effects);
     if (last && last->kind == ENVMOVE_FX_NOTE)
         last->peer = *domain;
 }
@@ -147,12 +146,11 @@ void envmove_send(struct envmoves *s, vi_time now, const struct vi_id *to,
     int n;
     (void)now;
     if (vi_id_equal(to, &s->cfg.self)) {
-        unsigned i = (s->own_first + s->own_count) % ENVMOVE_OWN_MSGS;
-        if (s->own_count >= ENVMOVE_OWN_MSGS)
+        struct own_message *own = queue_push(&s->own, "envmove");
+        if (!own)
             return; /* the message is lost, as may happen on the network */
-        n = envmove_encode(m, s->own[i].data, ENVMOVE_MESSAGE_MAX);
-        s->own[i].len = n > 0 ? (size_t)n : 0;
-        s->own_count++;
+        n = envmove_encode(m, own->data, sizeof own->data);
+        own->len = n > 0 ? (size_t)n : 0;
     } else {
         fx = envmove_push(s, ENVMOVE_FX_SEND);
         if (!fx)
@@ -280,13 +278,7 @@ void envmoves_set_automatic(struct envmoves *s, bool automatic)
 
 const struct envmove_effect *envmoves_effect(struct envmoves *s)
 {
-    const struct envmove_effect *fx;
-    if (s->count == 0)
-        return NULL;
-    fx = &s->effects[s->first];
-    s->first = (s->first + 1) % ENVMOVE_EFFECTS;
-    s->count--;
-    return fx;
+    return queue_pop(&s->effects);
 }
 
 /* ---- events ---- */
@@ -382,13 +374,9 @@ static int step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
 static int all_of(struct envmoves *s, vi_time now, const struct envmove_event *ev)
 {
     int err = step(s, now, ev);
-    for (unsigned most = 4 * ENVMOVE_OWN_MSGS; s->own_count > 0 && most > 0; most--) {
-        uint8_t data[ENVMOVE_MESSAGE_MAX];
-        size_t len = s->own[s->own_first].len;
-        memcpy(data, s->own[s->own_first].data, len);
-        s->own_first = (s->own_first + 1) % ENVMOVE_OWN_MSGS;
-        s->own_count--;
-        message(s, now, &s->cfg.self, data, len);
+    for (unsigned most = 4 * ENVMOVE_OWN_MSGS; queue_count(&s->own) > 0 && most > 0; most--) {
+        struct own_message own = *(struct own_message *)queue_pop(&s->own);
+        message(s, now, &s->cfg.self, own.data, own.len);
     }
     return err;
 }

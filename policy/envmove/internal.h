@@ -2,6 +2,7 @@
 #ifndef POLICY_ENVMOVE_INTERNAL_H
 #define POLICY_ENVMOVE_INTERNAL_H
 
+#include "peer/base/queue.h"
 #include "policy/envmove/envmove.h"
 
 #define ENVMOVE_EFFECTS  1024
@@ -242,6 +243,11 @@ struct envmove_short {
     vi_time at;
 };
 
+struct own_message {
+    size_t len;
+    uint8_t data[ENVMOVE_MESSAGE_MAX];
+};
+
 struct envmoves {
     struct envmove_config cfg;
     struct vi_rng *rng;
@@ -281,14 +287,9 @@ struct envmoves {
     /* Look before decide_at if another domain is heard of that may have room for one of them. */
     bool look_early;
     vi_time decide_at, decide_wait;
-    unsigned first, count;
-    struct envmove_effect effects[ENVMOVE_EFFECTS];
+    VI_QUEUE(struct envmove_effect, ENVMOVE_EFFECTS) effects;
     /* Messages of this host to itself, which are handled at the end of the step. */
-    unsigned own_first, own_count;
-    struct {
-        size_t len;
-        uint8_t data[ENVMOVE_MESSAGE_MAX];
-    } own[ENVMOVE_OWN_MSGS];
+    VI_QUEUE(struct own_message, ENVMOVE_OWN_MSGS) own;
 };
 
 /* envmove.c */

@@ -196,7 +196,7 @@ const char *envmoves_broken(const struct envmoves *s)
         broken = "hosts are asked how they are, and nobody waits for it";
     if (!broken && budget_exceeded(s))
         broken = "a domain had more guests moved out of its way than an hour allows";
-    if (!broken && s->own_count > 0)
+    if (!broken && queue_count(&s->own) > 0)
         broken = "a message of this host to itself was left";
     return broken;
 }

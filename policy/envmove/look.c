@@ -214,7 +214,7 @@ static void put_off(struct envmoves *s, vi_time now)
 {
     s->look_early = false;
     s->decide_at = now + s->decide_wait;
-    s->decide_wait = s->decide_wait * 2 > 10 * VI_MIN ? 10 * VI_MIN : s->decide_wait * 2;
+    s->decide_wait = vi_backoff_next(s->decide_wait, VI_MIN, 10 * VI_MIN);
 }
 
 /* Starts with the best environment that is left from the last decision. */

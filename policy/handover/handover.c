@@ -89,12 +89,10 @@ struct handover *handover_place(struct handovers *s)
 struct handover_effect *handover_push(struct handovers *s, struct handover *h,
                                       enum handover_effect_kind kind)
 {
-    struct handover_effect *fx;
-    /* This never happened: HANDOVERS_MAX handovers leave only a few effects in each step. Ticks
-     * would try again. */
-    if (s->count >= H_EFFECTS)
+    struct handover_effect *fx = queue_push(&s->effects, "handover");
+    if (!fx)
         return NULL;
-    fx = &s->effects[(s->first + s->count++) % H_EFFECTS];
+
     memset(fx, 0, offsetof(struct handover_effect, data));
     fx->kind = kind;
     if (h) {
@@ -185,7 +183,7 @@ struct handovers *handovers_new(const struct handover_config *cfg, struct vi_rng
     (void)now;
     if (!s)
         return NULL;
-    memset(s, 0, offsetof(struct handovers, effects));
+    memset(s, 0, offsetof(struct handovers, effects.slot));
     s->cfg = *cfg;
     s->rng = rng;
     return s;
@@ -203,13 +201,7 @@ void handovers_set_boot(struct handovers *s, const struct vi_id *boot)
 
 const struct handover_effect *handovers_effect(struct handovers *s)
 {
-    const struct handover_effect *fx;
-    if (s->count == 0)
-        return NULL;
-    fx = &s->effects[s->first];
-    s->first = (s->first + 1) % H_EFFECTS;
-    s->count--;
-    return fx;
+    return queue_pop(&s->effects);
 }
 
 /* Does a tick do anything for this handover? While a mirror is under way, ticks renew the lease and
@@ -353,7 +345,7 @@ static void tick(struct handovers *s, vi_time now)
             else
                 dest_tick(s, now, h);
         }
-        h->retry = h->retry * 2 > RETRY_MOST ? RETRY_MOST : h->retry * 2;
+        h->retry = vi_backoff_next(h->retry, RETRY, RETRY_MOST);
         if (h->state == HANDOVER_SOURCE_STREAMING || h->state == HANDOVER_SOURCE_SUSPENDED ||
             h->state == HANDOVER_SOURCE_MIRRORING)
             h->retry = LEASE_RENEW;

@@ -2,6 +2,7 @@
 #ifndef POLICY_HANDOVER_INTERNAL_H
 #define POLICY_HANDOVER_INTERNAL_H
 
+#include "peer/base/queue.h"
 #include "policy/handover/handover.h"
 
 #define H_EFFECTS  512
@@ -93,9 +94,8 @@ struct handovers {
     struct handover_config cfg;
     struct vi_rng *rng;
     struct handover h[HANDOVERS_MAX];
-    unsigned first, count;
-    /* must be the last field, because it isn't set to zero at the beginning */
-    struct handover_effect effects[H_EFFECTS];
+    /* must be the last field, because its slots are not set to zero at the beginning */
+    VI_QUEUE(struct handover_effect, H_EFFECTS) effects;
 };
 
 struct handover *handover_place(struct handovers *s);

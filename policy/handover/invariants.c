@@ -1,6 +1,7 @@
 /* What must always hold between the fields of the handover core. Tests ask after every step. */
 #include "policy/handover/handover.h"
 
+#include "peer/base/array.h"
 #include "policy/handover/internal.h"
 
 #define OF(state) (UINT64_C(1) << (state))
@@ -224,7 +225,7 @@ const char *handovers_broken(const struct handovers *s)
         if (s->h[i].used && !only_read(&s->h[i]))
             used[n++] = &s->h[i];
     for (unsigned i = 0; i < n; i++) {
-        for (unsigned k = 0; k < sizeof of_one / sizeof *of_one; k++)
+        for (unsigned k = 0; k < ARRAY_SIZE(of_one); k++)
             if (of_one[k].broken(used[i]))
                 return of_one[k].says;
         for (unsigned k = 0; k < i; k++) {

@@ -2,6 +2,7 @@
 #ifndef POLICY_INTERNAL_H
 #define POLICY_INTERNAL_H
 
+#include "peer/base/queue.h"
 #include "policy/host/host.h"
 
 #define EFFECTS    1024
@@ -222,8 +223,7 @@ struct policy {
     struct policy_place places[POLICY_PLACES + POLICY_GUESTS];
     /* pointers to the same places, sorted by guest */
     const struct policy_place *by_guest[POLICY_PLACES + POLICY_GUESTS];
-    unsigned first, count;
-    struct policy_effect effects[EFFECTS];
+    VI_QUEUE(struct policy_effect, EFFECTS) effects;
 };
 
 struct guest_state *policy_guest_find(const struct policy *p, const struct vi_id *uuid);

@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "peer/base/array.h"
 #include "policy/host/internal.h"
 
 #define ROUNDING 1e-6 /* differences of floating-point sums, as a part of the host's total */
@@ -82,7 +83,7 @@ static const char *guests_broken(const struct policy *p, struct sums *sum)
         const struct guest_state *g = &p->guests[i];
         if (!g->used)
             continue;
-        for (unsigned k = 0; k < sizeof of_guest / sizeof *of_guest; k++)
+        for (unsigned k = 0; k < ARRAY_SIZE(of_guest); k++)
             if (of_guest[k].broken(p, g))
                 return of_guest[k].says;
         sum->entitled += g->in.running ? g->entitlement : 0;

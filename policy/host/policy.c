@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
@@ -123,12 +124,11 @@ const struct policy_load *policy_own_load(const struct policy *p)
 struct policy_effect *policy_push(struct policy *p, enum policy_effect_kind kind)
 {
     struct policy_effect *fx;
-    if (p->count >= EFFECTS)
+    queue_rewind(&p->effects);
+    fx = queue_push(&p->effects, "policy");
+    if (!fx)
         return NULL;
-    /* start at the beginning again, so that the rest of the ring is never touched */
-    if (p->count == 0)
-        p->first = 0;
-    fx = &p->effects[(p->first + p->count++) % EFFECTS];
+
     memset(fx, 0, offsetof(struct policy_effect, decision));
     fx->kind = kind;
     return fx;
@@ -136,14 +136,7 @@ struct policy_effect *policy_push(struct policy *p, enum policy_effect_kind kind
 
 const struct policy_effect *policy_effect(struct policy *p)
 {
-    const struct policy_effect *fx;
-    if (p->count == 0)
-        return NULL;
-    fx = &p->effects[p->first];
-    /* An empty ring starts at its beginning again, so that memory that isn't needed is never
-     * touched. */
-    p->first = --p->count ? (p->first + 1) % EFFECTS : 0;
-    return fx;
+    return queue_pop(&p->effects);
 }
 
 /* ---- decisions ---- */
@@ -152,7 +145,7 @@ const char *policy_decision_text(enum policy_decision_kind k)
 {
     static const char *const text[] = {"grow", "shrink", "weight", "short",
                                        "move", "refuse", "stuck",  "failed"};
-    return (unsigned)k < sizeof text / sizeof *text ? text[k] : "?";
+    return (unsigned)k < ARRAY_SIZE(text) ? text[k] : "?";
 }
 
 struct policy_decision *policy_decide(struct policy *p, vi_time now, struct guest_state *g,

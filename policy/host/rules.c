@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+
 /* Most places of a rule's guests that are considered. While a guest migrates, it can be reported in
  * two places. */
 #define MENTIONS (4 * POLICY_RULE_GUESTS)
@@ -11,7 +13,7 @@
 const char *policy_rule_kind_text(enum policy_rule_kind k)
 {
     static const char *const text[] = {"?", "spread", "together", "pin", "never"};
-    return (unsigned)k < sizeof text / sizeof *text ? text[k] : "?";
+    return (unsigned)k < ARRAY_SIZE(text) ? text[k] : "?";
 }
 
 void policy_rule_tag(const struct vi_id *guest, uint8_t tag[POLICY_RULE_TAG])
@@ -157,6 +159,6 @@ const char *policy_rule_text(const struct policy_rule *r, char out[POLICY_RULE_T
                                       [POLICY_RULE_PIN] = "it is pinned to one host",
                                       [POLICY_RULE_NEVER] = "it may not be on that host"};
     snprintf(out, POLICY_RULE_TEXT, "rule %u (%s: %s)", r->number, policy_rule_kind_text(r->kind),
-             (unsigned)r->kind < sizeof why / sizeof *why && why[r->kind] ? why[r->kind] : "?");
+             (unsigned)r->kind < ARRAY_SIZE(why) && why[r->kind] ? why[r->kind] : "?");
     return out;
 }

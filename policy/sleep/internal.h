@@ -2,6 +2,7 @@
 #ifndef POLICY_SLEEP_INTERNAL_H
 #define POLICY_SLEEP_INTERNAL_H
 
+#include "peer/base/queue.h"
 #include "policy/sleep/sleep.h"
 
 #define SLEEP_EFFECTS 128 /* further ones are dropped: they are signals, which are repeated */
@@ -33,8 +34,7 @@ struct sleep {
     struct sleep_room peak[2]; /* of the reserve: in this span of `after`, and in the one before */
 
     vi_time call_began[SLEEP_CALLS]; /* beside self->note.call */
-    struct sleep_effect effect[SLEEP_EFFECTS];
-    unsigned effects, taken;
+    VI_QUEUE(struct sleep_effect, SLEEP_EFFECTS) effects;
 };
 
 /* sleep.c */

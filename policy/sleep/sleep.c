@@ -111,18 +111,18 @@ void sleep_free(struct sleep *s)
 
 void sleep_push(struct sleep *s, struct sleep_effect fx)
 {
-    if (s->effects < SLEEP_EFFECTS)
-        s->effect[s->effects++] = fx;
+    struct sleep_effect *slot = queue_push(&s->effects, "sleep");
+    if (slot)
+        *slot = fx;
 }
 
 bool sleep_effect(struct sleep *s, struct sleep_effect *out)
 {
-    if (s->taken == s->effects) {
-        s->taken = s->effects = 0;
-        return false;
-    }
-    *out = s->effect[s->taken++];
-    return true;
+    const struct sleep_effect *fx = queue_pop(&s->effects);
+    if (fx)
+        *out = *fx;
+    queue_rewind(&s->effects);
+    return fx != NULL;
 }
 
 /* A domain in which sleep was never switched on has no notes at all. Versions follow the wall

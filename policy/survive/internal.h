@@ -152,6 +152,7 @@ struct survive {
     struct witnessed *witnessed[SURVIVE_REGISTERS]; /* by name */
     struct acquaintance acquaintance[ACQUAINTANCES];
     struct pendings outbox, effects;
+    uint64_t refused; /* that had no room in them */
 };
 
 static inline bool is_self(const struct survive *s, const struct vi_id *host)

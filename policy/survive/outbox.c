@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/queue.h"
 #include "policy/survive/internal.h"
 
 /* Beyond this a message counts as lost, and other effects wait for a later tick. */
@@ -11,8 +12,11 @@
 static struct pending *add(struct survive *s, struct pendings *to, enum survive_effect_kind kind)
 {
     struct pending *p = s->n_pending < PENDING_MOST ? calloc(1, sizeof *p) : NULL;
-    if (!p)
+    if (!p) {
+        queue_refuse(&s->refused, "protect");
         return NULL;
+    }
+
     p->fx.kind = kind;
     TAILQ_INSERT_TAIL(to, p, link);
     s->n_pending++;

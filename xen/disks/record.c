@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "xen/disks/store.h"
 
@@ -97,7 +98,7 @@ static bool word(const char *text, char *out, size_t cap)
 
 static bool kind(const char *text, enum disk_kind *out)
 {
-    for (unsigned i = 0; text && i < sizeof kinds / sizeof kinds[0]; i++)
+    for (unsigned i = 0; text && i < ARRAY_SIZE(kinds); i++)
         if (strcmp(text, kinds[i]) == 0) {
             *out = (enum disk_kind)i;
             return true;

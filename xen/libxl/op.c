@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
@@ -251,7 +252,7 @@ static void backend_release_if_idle(struct backend *lx)
                           (uv_handle_t *)&lx->sigchld, (uv_handle_t *)&lx->xs_poll};
     if (!lx->closing || lx->ops)
         return;
-    for (unsigned i = 0; i < sizeof all / sizeof *all; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(all); i++)
         if (all[i]->data && !uv_is_closing(all[i]))
             uv_close(all[i], backend_handle_closed);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "xen/libxl/options.h"
 
 #define PATH_MAX_HERE 160
@@ -15,7 +16,7 @@
 static const struct device {
     const char *list, *name;
 } devices[] = {{"nics", "vif"}, {"disks", "disk"}};
-#define DEVICES (sizeof devices / sizeof *devices)
+#define DEVICES ARRAY_SIZE(devices)
 
 /* ---- a guest that leaves */
 

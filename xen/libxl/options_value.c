@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "xen/libxl/options.h"
 
 #define BITS   4096 /* no set has a number above 4095 */
@@ -45,7 +46,7 @@ static const char *const numbered[] = {
 static bool is_udev_name(const char *text)
 {
     static const char *const kinds[] = {"en", "ib", "sl", "wl", "ww"};
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
         if (strncmp(text, kinds[i], 2) == 0 && text[2] && strchr("abcopsvxPX", text[2]) &&
             text[3] && strchr(text[2] == 'x' ? DIGITS "abcdef" : DIGITS, text[3]))
             return true;
@@ -59,7 +60,7 @@ bool option_is_interface(const char *text)
     if (!option_is_name(text) || strlen(text) > 15 || strncmp(text, "vi-", 3) == 0 ||
         is_udev_name(text))
         return false;
-    for (size_t i = 0; i < sizeof numbered / sizeof *numbered; i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(numbered); i++) {
         size_t n = strlen(numbered[i]);
         if (strncmp(text, numbered[i], n) == 0) {
             const char *rest = text + n + strspn(text + n, DIGITS ".");

@@ -15,6 +15,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
+
 #define CONNECTIONS_MAX 16
 #define LIST_ITEM       448
 
@@ -353,7 +355,7 @@ static void on_line(struct connection *c, char *line)
     } else if (!strcmp(line, "reboot-host")) {
         do_reboot_host(s, c);
     } else {
-        for (size_t i = 0; i < sizeof with_guest / sizeof *with_guest; i++) {
+        for (size_t i = 0; i < ARRAY_SIZE(with_guest); i++) {
             if (strcmp(line, with_guest[i]))
                 continue;
             char *more = rest + strcspn(rest, " ");

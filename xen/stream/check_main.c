@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "xen/stream/check.h"
 
@@ -38,7 +39,7 @@ static int allow_only_reading_and_writing(void)
         ALLOW(rt_sigreturn),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
     };
-    struct sock_fprog program = {.len = sizeof filter / sizeof *filter, .filter = filter};
+    struct sock_fprog program = {.len = ARRAY_SIZE(filter), .filter = filter};
     if (prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0)
         return 0;
     /* this kernel has no seccomp, so the other limits must suffice */

@@ -2,6 +2,7 @@
  * violin makes for them. */
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
 
@@ -57,7 +58,7 @@ static int from_options(struct envfile *f, const struct args *a)
         {"name", a->arg[0]}};
     char why[200];
     envfile_defaults(f);
-    for (unsigned i = 0; i < sizeof given / sizeof *given; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(given); i++)
         if (given[i].value && envfile_set(f, given[i].key, given[i].value, why, sizeof why))
             return cli_usage("%s", why);
     for (unsigned i = 0; i < a->n_disks; i++)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/config/config.h"
@@ -46,7 +47,7 @@ static const struct key {
     {"protect", PROTECT, AT(protect), 0, 0},
     {"witnesses", WITNESSES, AT(witnesses), 0, 0},
 };
-#define KEYS (sizeof keys / sizeof *keys)
+#define KEYS ARRAY_SIZE(keys)
 
 void envfile_defaults(struct envfile *f)
 {

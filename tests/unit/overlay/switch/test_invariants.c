@@ -72,7 +72,8 @@ static void each_statement_fails(void **state)
 
     const struct breakage all[] = {
         {"the next tick is later than statements are to be repeated", SET(h[0].s->next, VI_NEVER)},
-        {"more than one table waits, or too many effects", SET(h[0].s->count, EFFECTS + 1)},
+        {"more than one table waits, or too many effects",
+         SET(h[0].s->effects.ring.count, EFFECTS + 1)},
         {"an environment has more hosts or MACs than it may", SET(e->n_others, SWITCH_PEERS + 1)},
         {"an environment is open twice", SET(switch_env(h[0].s, &env2)->id.b[0], env.b[0])},
         {"an environment's counter is beyond the core's", SET(h[0].s->counter, 0)},

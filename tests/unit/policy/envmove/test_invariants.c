@@ -135,7 +135,7 @@ static void budget(void)
 }
 static void unheard(void)
 {
-    s->own_count = 1;
+    s->own.ring.count = 1;
 }
 
 static const struct {
