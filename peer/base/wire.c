@@ -10,10 +10,11 @@
 static int put(void *data, const char *buf, size_t len)
 {
     struct vi_writer *w = data;
-    if (w->err || len > w->cap - w->len) {
+    if (!w->err && len > w->cap - w->len)
         w->err = VI_EFULL;
+    if (w->err)
         return -1;
-    }
+
     if (len)
         memcpy(w->data + w->len, buf, len);
     w->len += len;
@@ -40,6 +41,7 @@ void vi_writer_init(struct vi_writer *w, void *data, size_t cap)
     w->cap = cap;
     w->len = 0;
     w->err = 0;
+    w->depth = 0;
 }
 
 void vi_write_nil(struct vi_writer *w)
@@ -116,4 +118,67 @@ void vi_write_map(struct vi_writer *w, uint32_t n)
 {
     msgpack_packer pk = packer(w);
     msgpack_pack_map(&pk, n);
+}
+
+/* An open container is written as an empty one, whose head is one byte. */
+static void open_container(struct vi_writer *w, void (*write_head)(struct vi_writer *, uint32_t))
+{
+    if (w->depth < VI_WIRE_DEPTH)
+        w->open[w->depth] = w->len;
+    else if (!w->err)
+        w->err = VI_EPROTO;
+    w->depth++;
+    write_head(w, 0);
+}
+
+void vi_open_map(struct vi_writer *w)
+{
+    open_container(w, vi_write_map);
+}
+
+void vi_open_array(struct vi_writer *w)
+{
+    open_container(w, vi_write_array);
+}
+
+/* Puts the head for n elements in the place of the empty one at `at`. */
+static void replace_head(struct vi_writer *w, size_t at, bool map, uint32_t n)
+{
+    uint8_t bytes[5];
+    struct vi_writer head;
+    vi_writer_init(&head, bytes, sizeof bytes);
+    (map ? vi_write_map : vi_write_array)(&head, n);
+    if (head.len - 1 > w->cap - w->len) {
+        w->err = VI_EFULL;
+        return;
+    }
+
+    memmove(w->data + at + head.len, w->data + at + 1, w->len - at - 1);
+    memcpy(w->data + at, bytes, head.len);
+    w->len += head.len - 1;
+}
+
+void vi_close(struct vi_writer *w)
+{
+    struct vi_reader r;
+    uint32_t values = 0;
+    size_t at;
+    bool map;
+
+    if (!w->depth && !w->err)
+        w->err = VI_EPROTO;
+    w->depth -= w->depth > 0;
+    if (w->err)
+        return;
+
+    at = w->open[w->depth];
+    vi_reader_init(&r, w->data + at, w->len - at);
+    map = vi_read_peek(&r) == VI_WIRE_MAP;
+    for (vi_read_skip(&r); r.p < r.end && !r.err; values++)
+        vi_read_skip(&r);
+
+    if (r.err || (map && values % 2))
+        w->err = VI_EPROTO;
+    else
+        replace_head(w, at, map, map ? values / 2 : values);
 }

@@ -16,6 +16,8 @@ struct vi_writer {
     uint8_t *data;
     size_t cap, len;
     int err; /* 0, or VI_EFULL after something didn't fit; len then counts only whole values */
+    unsigned depth;
+    size_t open[VI_WIRE_DEPTH]; /* where the containers begin that aren't closed yet */
 };
 
 void vi_writer_init(struct vi_writer *w, void *data, size_t cap);
@@ -30,6 +32,12 @@ void vi_write_bin(struct vi_writer *w, const void *p, size_t len);
 void vi_write_id(struct vi_writer *w, const struct vi_id *id); /* bin 16 */
 void vi_write_array(struct vi_writer *w, uint32_t n);          /* n values follow */
 void vi_write_map(struct vi_writer *w, uint32_t n);            /* n key/value pairs follow */
+
+/* A map or an array that counts itself: it has all that is written until its vi_close(), and the
+ * same bytes as with its count given. A key without a value is VI_EPROTO. */
+void vi_open_map(struct vi_writer *w);
+void vi_open_array(struct vi_writer *w);
+void vi_close(struct vi_writer *w);
 
 enum vi_wire_type {
     VI_WIRE_END,

@@ -547,6 +547,70 @@ static int tear_down(void **unused)
     return 0;
 }
 
+/* A map of n arrays of n numbers, with or without the counts given. */
+static void write_square(struct vi_writer *w, uint32_t n, uint32_t inner, bool given)
+{
+    given ? vi_write_map(w, n) : vi_open_map(w);
+    for (uint32_t i = 0; i < n; i++) {
+        vi_write_uint(w, i);
+        given ? vi_write_array(w, inner) : vi_open_array(w);
+        for (uint32_t k = 0; k < inner; k++)
+            vi_write_uint(w, k);
+        if (!given)
+            vi_close(w);
+    }
+    if (!given)
+        vi_close(w);
+}
+
+static void test_containers_count_themselves(void **state)
+{
+    static const uint32_t sizes[][2] = {{0, 0},   {1, 15},    {15, 16},
+                                        {16, 17}, {65536, 1}, {2, 65536}};
+    static uint8_t given[1 << 20], counted[sizeof given];
+    struct vi_writer a, b;
+    (void)state;
+    for (unsigned i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
+        vi_writer_init(&a, given, sizeof given);
+        write_square(&a, sizes[i][0], sizes[i][1], true);
+        vi_writer_init(&b, counted, a.len);
+        write_square(&b, sizes[i][0], sizes[i][1], false);
+        assert_true(!a.err && !b.err && !b.depth && a.len == b.len);
+        assert_memory_equal(given, counted, a.len);
+
+        vi_writer_init(&b, counted, a.len - 1);
+        write_square(&b, sizes[i][0], sizes[i][1], false);
+        assert_int_equal(b.err, VI_EFULL);
+    }
+}
+
+static void test_containers_that_are_wrong(void **state)
+{
+    uint8_t bytes[64];
+    struct vi_writer w;
+    (void)state;
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_open_map(&w);
+    vi_write_str(&w, "a key alone");
+    vi_close(&w);
+    assert_int_equal(w.err, VI_EPROTO);
+
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_open_array(&w);
+    vi_write_array(&w, 2); /* whose elements never come */
+    vi_close(&w);
+    assert_int_equal(w.err, VI_EPROTO);
+
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_close(&w);
+    assert_int_equal(w.err, VI_EPROTO);
+
+    vi_writer_init(&w, bytes, sizeof bytes);
+    for (unsigned i = 0; i <= VI_WIRE_DEPTH; i++)
+        vi_open_array(&w);
+    assert_int_equal(w.err, VI_EPROTO);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -566,6 +630,8 @@ int main(void)
         cmocka_unit_test(test_walk),
         cmocka_unit_test(test_ext),
         cmocka_unit_test(test_stays_failed),
+        cmocka_unit_test(test_containers_count_themselves),
+        cmocka_unit_test(test_containers_that_are_wrong),
     };
     return cmocka_run_group_tests(tests, NULL, tear_down);
 }
