@@ -40,11 +40,13 @@ struct peer {
 /* When the next turn is due at the latest. */
 static vi_time earliest(struct daemon *d)
 {
-    vi_time t[] = {mesh_io_deadline(d->mesh), gossip_deadline(d->gossip), calls_deadline(d->calls),
-                   host_guests_deadline(d),   policy_next_turn(d),        handover_deadline(d),
-                   ethernet_deadline(d),      ethernet_lan_deadline(d),   federation_deadline(d),
-                   envmove_deadline(d),       provision_next_turn(d),     images_deadline(d),
-                   net_twins_deadline(d),     protect_deadline(d),        daemon_now() + VI_SEC};
+    vi_time t[] = {
+        mesh_io_deadline(d->mesh), gossip_deadline(d->gossip), calls_deadline(d->calls),
+        host_guests_deadline(d),   policy_next_turn(d),        handover_deadline(d),
+        ethernet_deadline(d),      ethernet_lan_deadline(d),   federation_deadline(d),
+        envmove_deadline(d),       provision_next_turn(d),     images_deadline(d),
+        net_twins_deadline(d),     protect_deadline(d),        gathers_deadline(d->gathers),
+        daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -57,6 +59,7 @@ static void turn(struct daemon *d)
     vi_time now = daemon_now();
     net_mesh_clock(d);
     mesh_io_pump(d->mesh, now);
+    gathers_turn(d->gathers, now);
     if (!d->stopping) {
         authority_turn(d, now);
         net_reach_turn(d, now);
@@ -84,7 +87,6 @@ static void turn(struct daemon *d)
     ethernet_lan_turn(d, now);
     ethernet_turn(d, now);
     calls_tick(d->calls, now);
-    places_hosts_turn(d);
     service_turn(d, now);
     mesh_io_pump(d->mesh, now); /* sends what the turn has produced */
 }
@@ -233,7 +235,6 @@ static void close_all(struct peer *p)
     federation_close(d);
     if (d->mesh)
         net_mesh_close(d);
-    places_hosts_close(d);
     net_free_members(d);
     uv_run(&d->loop, UV_RUN_NOWAIT);
     uv_walk(&d->loop, on_walk_close, NULL);

@@ -116,8 +116,6 @@ void answers_news_free(struct daemon *d)
 {
     if (!d->news)
         return;
-    for (unsigned i = 0; i < NEWS_ROUNDS; i++)
-        news_round_free(d->news->round[i]);
     free(d->news->past);
     free(d->news);
 }

@@ -5,21 +5,15 @@
 #include "peer/answers/internal.h"
 #include "peer/answers/news_wire.h"
 
-#define NEWS_ROUNDS 2 /* questions of clients at the same time */
-
-struct news_past;  /* this host's migrations that are over */
-struct news_round; /* a question to all hosts */
+struct news_past; /* this host's migrations that are over */
 
 struct news {
     struct news_past *past;
-    struct news_round *round[NEWS_ROUNDS];
 };
 
 /* Made at the first question; NULL if there is no memory. */
 struct news *answers_news(struct daemon *d);
 /* Encodes this host's answer into out, which has CALL_BODY_MAX bytes. */
 int answers_news_own(struct daemon *d, const struct news_question *q, uint8_t *out);
-/* Only when no answers can come any more, or none is expected. May be NULL. */
-void news_round_free(struct news_round *q);
 
 #endif

@@ -9,9 +9,8 @@
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
 
-#define HOSTS_MOST 64   /* hosts that one question goes to */
-#define AT_ONCE    8    /* of them at the same time, which leaves room for other calls */
 #define PAGES_MOST 1024 /* datagrams of all hosts together, so that the answer fits */
+#define THIS_HOST  0    /* its place in the roll */
 
 struct body {
     uint16_t len;
@@ -19,25 +18,16 @@ struct body {
 };
 
 struct told {
-    struct vi_id id;
-    char name[CERT_NAME_MAX + 1];
-    bool known; /* all its pages have come, or as many as there is room for */
     unsigned n, cap;
     struct body *page;
     struct news_place at;
 };
 
 struct news_round {
-    struct daemon *d;
     struct rpc_call *call;
-    unsigned since_s;
-    unsigned n, next, under_way, unasked, pages_most;
-    struct told host[HOSTS_MOST];
-};
-
-struct asking {
-    struct news_round *q;
-    struct told *host;
+    unsigned since_s, pages_most;
+    struct roll roll; /* a host has answered when all its pages have come that there is room for */
+    struct told told[ROLL_MAX];
 };
 
 static void write_migration(struct vi_writer *w, const struct news_item *i)
@@ -98,14 +88,14 @@ static void write_list(struct vi_writer *w, const struct told *h, const char *na
     (void)write_items(w, h, from, to);
 }
 
-static void write_host(struct vi_writer *w, const struct told *h)
+static void write_host(struct vi_writer *w, const struct roll_host *who, const struct told *h)
 {
     struct news_page last;
     char id[VI_ID_TEXT];
     (void)news_page_decode(&last, h->page[h->n - 1].bytes, h->page[h->n - 1].len);
     vi_write_map(w, 6U + last.more);
-    put_text(w, "host", h->name);
-    put_text(w, "id", vi_id_format(&h->id, id));
+    put_text(w, "host", who->name);
+    put_text(w, "id", vi_id_format(&who->id, id));
     put_uint(w, "suggestions", last.suggestions);
     if (last.more)
         put_bool(w, "more", true);
@@ -114,36 +104,32 @@ static void write_host(struct vi_writer *w, const struct told *h)
     write_list(w, h, "past", NEWS_MOVED, NEWS_FAILED);
 }
 
-static void answer_client(struct news_round *q)
+static void answer_client(void *state)
 {
+    struct news_round *q = state;
     struct vi_writer *w = rpc_begin(q->call, RPC_RESULT_MAX);
-    uint32_t known = 0;
     if (!w)
         return;
-    for (unsigned i = 0; i < q->n; i++)
-        known += q->host[i].known;
+
     vi_write_map(w, 3);
     vi_write_str(w, "hosts");
-    vi_write_array(w, known);
-    for (unsigned i = 0; i < q->n; i++)
-        if (q->host[i].known)
-            write_host(w, &q->host[i]);
-    vi_write_str(w, "silent");
-    vi_write_array(w, q->n - known);
-    for (unsigned i = 0; i < q->n; i++)
-        if (!q->host[i].known)
-            vi_write_str(w, q->host[i].name);
-    put_uint(w, "unasked", q->unasked);
+    vi_open_array(w);
+    for (unsigned i = 0; i < q->roll.n; i++)
+        if (q->roll.host[i].answered)
+            write_host(w, &q->roll.host[i], &q->told[i]);
+    vi_close(w);
+    roll_write_missing(w, &q->roll);
     rpc_end(q->call);
 }
 
-/* Keeps a page. Returns whether the next one should be asked for. */
-static bool take_page(struct news_round *q, struct told *h, const uint8_t *bytes, size_t len)
+static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes, size_t len)
 {
+    struct news_round *q = state;
+    struct told *h = &q->told[host];
     struct news_page p;
-    h->known = false;
-    if (len > CALL_BODY_MAX || news_page_decode(&p, bytes, len))
+    if (err || len > CALL_BODY_MAX || news_page_decode(&p, bytes, len))
         return false;
+
     for (unsigned i = 0; i < p.n; i++) {
         if (!news_is_behind(&p.item[i], &h->at))
             return false; /* it repeats itself, so it would never end */
@@ -159,118 +145,63 @@ static bool take_page(struct news_round *q, struct told *h, const uint8_t *bytes
     }
     memcpy(h->page[h->n].bytes, bytes, len);
     h->page[h->n++].len = (uint16_t)len;
-    h->known = !p.more || h->n >= q->pages_most;
-    return !h->known;
+    q->roll.host[host].answered = !p.more || h->n >= q->pages_most;
+    return !q->roll.host[host].answered;
 }
 
-void news_round_free(struct news_round *q)
+static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
-    for (unsigned i = 0; q && i < q->n; i++)
-        free(q->host[i].page);
-    free(q);
+    struct news_round *q = state;
+    struct news_question question = {.since_s = q->since_s, .at = q->told[host].at};
+    *to = q->roll.host[host].id;
+    return host == THIS_HOST ? GATHER_SKIP : news_question_encode(&question, out, CALL_BODY_MAX);
 }
 
-static void go_on(struct news_round *q);
-static bool ask(struct news_round *q, struct told *h);
-
-static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
+static void free_pages(void *state)
 {
-    struct asking *a = arg;
-    struct news_round *q = a->q;
-    struct told *h = a->host;
-    free(a);
-    q->under_way--;
-    if (!err && take_page(q, h, body, len))
-        q->under_way += ask(q, h);
-    go_on(q);
+    struct news_round *q = state;
+    for (unsigned i = 0; i < q->roll.n; i++)
+        free(q->told[i].page);
 }
 
-static bool ask(struct news_round *q, struct told *h)
-{
-    struct news_question question = {.since_s = q->since_s, .at = h->at};
-    struct asking *a = malloc(sizeof *a);
-    uint8_t b[64];
-    int n = news_question_encode(&question, b, sizeof b);
-    if (!a || n < 0) {
-        free(a);
-        return false;
-    }
-    *a = (struct asking){q, h};
-    if (!calls_ask(q->d->calls, daemon_now(), &h->id, CALL_NEWS, b, (size_t)n, on_answer, a))
-        return true;
-    free(a);
-    return false;
-}
+static const struct gather_kind news_gathering = {.method = CALL_NEWS,
+                                                  .at_once = 8,
+                                                  .open_max = 2,
+                                                  .size = sizeof(struct news_round),
+                                                  .question = ask_for_page,
+                                                  .answer = take_page,
+                                                  .done = answer_client,
+                                                  .release = free_pages};
 
-/* Asks the next hosts. When all have answered or failed to, answers the client and frees q. */
-static void go_on(struct news_round *q)
+static void take_own_pages(struct daemon *d, struct news_round *q)
 {
-    struct news *s = q->d->news;
-    while (q->next < q->n && q->under_way < AT_ONCE)
-        q->under_way += ask(q, &q->host[q->next++]);
-    if (q->under_way)
-        return;
-    answer_client(q);
-    for (unsigned i = 0; i < NEWS_ROUNDS; i++)
-        if (s->round[i] == q)
-            s->round[i] = NULL;
-    news_round_free(q);
-}
-
-static void own(struct news_round *q)
-{
-    struct told *h = &q->host[q->n++];
     uint8_t out[CALL_BODY_MAX];
     struct news_question question = {.since_s = q->since_s};
     int n;
-    h->id = q->d->me.id;
-    snprintf(h->name, sizeof h->name, "%s", q->d->me.name);
     do {
-        question.at = h->at;
-        n = answers_news_own(q->d, &question, out);
-    } while (n > 0 && take_page(q, h, out, (size_t)n));
-    q->next = q->n;
-}
-
-static void members(struct news_round *q)
-{
-    struct gossip_member m;
-    size_t pos = 0;
-    while (gossip_member_next(q->d->gossip, &pos, &m)) {
-        struct told *h = &q->host[q->n];
-        if (m.state != GOSSIP_ALIVE || vi_id_equal(&m.id, &q->d->me.id))
-            continue;
-        if (q->n == HOSTS_MOST) {
-            q->unasked++;
-            continue;
-        }
-        h->id = m.id;
-        snprintf(h->name, sizeof h->name, "%s", m.name);
-        q->n++;
-    }
+        question.at = q->told[THIS_HOST].at;
+        n = answers_news_own(d, &question, out);
+    } while (n > 0 && take_page(q, THIS_HOST, 0, out, (size_t)n));
 }
 
 void answers_do_domain_news(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    struct news *s = answers_news(d);
-    struct news_round **place = NULL;
+    struct news_round *q;
     uint64_t since = 86400;
     if (!rpc_param_uint(call, *params, "since_s", NEWS_SINCE_MAX, &since))
         return;
-    for (unsigned i = 0; s && i < NEWS_ROUNDS && !place; i++)
-        if (!s->round[i])
-            place = &s->round[i];
-    if (place)
-        *place = calloc(1, sizeof **place);
-    if (!place || !*place) {
+
+    q = gather_new(d->gathers, &news_gathering);
+    if (!q) {
         rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
         return;
     }
-    **place = (struct news_round){.d = d, .call = call, .since_s = (unsigned)since};
-    (*place)->pages_most = PAGES_MOST / HOSTS_MOST;
-    own(*place);
-    members(*place);
-    (*place)->pages_most = PAGES_MOST / (*place)->n;
-    go_on(*place);
+
+    *q = (struct news_round){call, (unsigned)since, .pages_most = PAGES_MOST / ROLL_MAX};
+    roll_add(&q->roll, &d->me.id, d->me.name);
+    take_own_pages(d, q);
+    roll_add_others(&q->roll, d);
+    q->pages_most = PAGES_MOST / q->roll.n;
+    gather_begin(q, q->roll.n);
 }

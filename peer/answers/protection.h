@@ -6,19 +6,19 @@
 #include "peer/answers/internal.h"
 #include "peer/answers/protection_wire.h"
 
-#define PROTECTION_SURVEYS    6 /* at the same time */
 #define PROTECTION_REHEARSALS 8 /* orders that are remembered, because they may be repeated */
 
 enum protection_reply { PROTECTION_SILENT, PROTECTION_ANSWERS, PROTECTION_OLDER };
 
 struct protection_host {
-    struct protection_survey *survey;
     struct vi_id id, after;
     unsigned pages;
     enum protection_reply reply;
     struct protect_host is;
     char refusal[PROTECT_WHY];
 };
+
+struct protection_survey;
 
 /* Answers s->call. The survey is freed afterwards. */
 typedef void protection_done(const struct protection_survey *s);
@@ -39,11 +39,10 @@ struct protection_survey {
     struct protection_guest *guest;
 
     struct vi_id id;
-    unsigned next, under_way, room;
+    unsigned room;
 };
 
 struct protection_surveys {
-    struct protection_survey *open[PROTECTION_SURVEYS];
     unsigned n_rehearsed;
     struct vi_id rehearsed[PROTECTION_REHEARSALS];
 };
@@ -51,9 +50,8 @@ struct protection_surveys {
 /* protection_survey.c */
 /* Made at the first question; NULL if there is no memory. */
 struct protection_surveys *protection_surveys(struct daemon *d);
-/* Begins a survey as the caller's fields of `plan` say. `done` may be called before this returns.
- * It isn't called if the call has been answered with an error; otherwise a named environment exists
- * then. */
+/* Begins a survey as the caller's fields of `plan` say. `done` is called later, unless
+ * the call has been answered with an error. A named environment exists then. */
 void protection_survey(const struct protection_survey *plan);
 bool protection_may_survey(struct daemon *d); /* or are too many under way? */
 

@@ -8,7 +8,6 @@
 #include "peer/base/err.h"
 
 #define OTHERS_MOST 64   /* hosts that are asked beside those that take part */
-#define AT_ONCE     6    /* questions of one survey, which leaves room for other calls */
 #define GUESTS_MOST 4096 /* so that the result fits; a host with further ones counts as silent */
 #define PAGES_MOST  1024 /* of one host */
 
@@ -19,29 +18,15 @@ struct protection_surveys *protection_surveys(struct daemon *d)
     return d->surveys;
 }
 
-/* Where a survey is in the table; for NULL, a free place. */
-static struct protection_survey **place_of(struct daemon *d, const struct protection_survey *s)
+static void survey_free(void *state)
 {
-    struct protection_surveys *all = protection_surveys(d);
-    for (unsigned i = 0; all && i < PROTECTION_SURVEYS; i++)
-        if (all->open[i] == s)
-            return &all->open[i];
-    return NULL;
-}
-
-static void survey_free(struct protection_survey *s)
-{
-    if (!s)
-        return;
+    struct protection_survey *s = state;
     free(s->host);
     free(s->guest);
-    free(s);
 }
 
 void answers_protection_free(struct daemon *d)
 {
-    for (unsigned i = 0; d->surveys && i < PROTECTION_SURVEYS; i++)
-        survey_free(d->surveys->open[i]);
     free(d->surveys);
 }
 
@@ -78,21 +63,25 @@ static bool keep(struct protection_survey *s, const struct protection_guest *g)
     return true;
 }
 
-/* Returns whether the next page should be asked for. */
-static bool take_page(struct protection_host *h, const uint8_t *bytes, size_t len)
+static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes, size_t len)
 {
+    struct protection_survey *s = state;
+    struct protection_host *h = &s->host[host];
     struct protection_page p;
-    if (protection_page_decode(&p, &h->after, bytes, len))
+    if (err == VI_EUNSUPPORTED)
+        h->reply = PROTECTION_OLDER;
+    if (err || protection_page_decode(&p, &h->after, bytes, len))
         return false;
+
     for (unsigned i = 0; i < p.n; i++) {
-        if (!keep(h->survey, &p.guest[i]))
+        if (!keep(s, &p.guest[i]))
             return false;
         h->after = p.guest[i].is.guest;
     }
     h->is = p.host;
     memcpy(h->refusal, p.refusal, sizeof h->refusal);
     /* A refused order must not be given again with the next page. */
-    if (p.more && !(h->survey->ask == PROTECTION_REHEARSE && p.refusal[0]))
+    if (p.more && !(s->ask == PROTECTION_REHEARSE && p.refusal[0]))
         return ++h->pages < PAGES_MOST;
     h->reply = PROTECTION_ANSWERS;
     return false;
@@ -120,8 +109,9 @@ static int by_name(const void *a, const void *b)
     return strverscmp(x->is.name, y->is.name);
 }
 
-static void finish(struct protection_survey *s)
+static void finish(void *state)
 {
+    struct protection_survey *s = state;
     for (unsigned i = 0; i < s->n_guests; i++)
         complete(s->d, &s->guest[i]);
     if (s->n_guests)
@@ -130,57 +120,49 @@ static void finish(struct protection_survey *s)
         s->done(s);
     else
         rpc_error(s->call, VI_ENOTFOUND, "the environment was removed meanwhile");
-    *place_of(s->d, s) = NULL;
-    survey_free(s);
 }
 
 /* ---- asking ---- */
 
-static call_done on_answer;
-
-static size_t question(const struct protection_host *h, uint8_t out[CALL_BODY_MAX])
+static int page_question(const struct protection_survey *s, unsigned host, uint8_t *out)
 {
-    const struct protection_survey *s = h->survey;
-    struct protection_question q = {.ask = s->ask, .env = s->env, .after = h->after, .id = s->id};
-    return (size_t)protection_question_encode(&q, out, CALL_BODY_MAX);
+    struct protection_question q = {
+        .ask = s->ask, .env = s->env, .after = s->host[host].after, .id = s->id};
+    return protection_question_encode(&q, out, CALL_BODY_MAX);
 }
 
-static void ask(struct protection_host *h)
+static void take_own_pages(struct protection_survey *s, unsigned host)
 {
-    struct daemon *d = h->survey->d;
     uint8_t q[CALL_BODY_MAX], page[CALL_BODY_MAX];
-    struct gossip_member m;
     int n;
-    if (!gossip_member_find(d->gossip, &h->id, &m))
-        return;
-    if (m.self) {
-        do
-            n = answers_protection_answer(d, &h->id, q, question(h, q), page);
-        while (n > 0 && take_page(h, page, (size_t)n));
-    } else if (m.state == GOSSIP_ALIVE && /* nobody wants to wait for a suspected one */
-               !calls_ask(d->calls, daemon_now(), &h->id, CALL_PROTECTION, q, question(h, q),
-                          on_answer, h))
-        h->survey->under_way++;
+    do
+        n = answers_protection_answer(s->d, &s->d->me.id, q, (size_t)page_question(s, host, q),
+                                      page);
+    while (n > 0 && take_page(s, host, 0, page, (size_t)n));
 }
 
-static void go_on(struct protection_survey *s)
+static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
-    while (s->next < s->n_hosts && s->under_way < AT_ONCE)
-        ask(&s->host[s->next++]);
-    if (!s->under_way)
-        finish(s);
+    struct protection_survey *s = state;
+    struct gossip_member m;
+    *to = s->host[host].id;
+    if (!gossip_member_find(s->d->gossip, to, &m))
+        return GATHER_SKIP;
+    if (m.self)
+        take_own_pages(s, host);
+
+    /* nobody wants to wait for a suspected one */
+    return m.self || m.state != GOSSIP_ALIVE ? GATHER_SKIP : page_question(s, host, out);
 }
 
-static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
-{
-    struct protection_host *h = arg;
-    h->survey->under_way--;
-    if (err == VI_EUNSUPPORTED)
-        h->reply = PROTECTION_OLDER;
-    else if (!err && take_page(h, body, len))
-        ask(h);
-    go_on(h->survey);
-}
+static const struct gather_kind survey_gathering = {.method = CALL_PROTECTION,
+                                                    .at_once = 6,
+                                                    .open_max = 6,
+                                                    .size = sizeof(struct protection_survey),
+                                                    .question = ask_for_page,
+                                                    .answer = take_page,
+                                                    .done = finish,
+                                                    .release = survey_free};
 
 static bool takes_part(const struct protection_survey *s, const struct vi_id *host)
 {
@@ -202,7 +184,7 @@ static void choose_hosts(struct protection_survey *s, unsigned most)
             (!vi_id_is_zero(&s->only) && !vi_id_equal(&s->only, &m.id)))
             continue;
         if (takes_part(s, &m.id) || others++ < OTHERS_MOST)
-            s->host[s->n_hosts++] = (struct protection_host){.survey = s, .id = m.id};
+            s->host[s->n_hosts++] = (struct protection_host){.id = m.id};
         else
             s->unasked++;
     }
@@ -210,25 +192,24 @@ static void choose_hosts(struct protection_survey *s, unsigned most)
 
 bool protection_may_survey(struct daemon *d)
 {
-    return place_of(d, NULL) != NULL;
+    return gather_has_room(d->gathers, &survey_gathering);
 }
 
 void protection_survey(const struct protection_survey *plan)
 {
-    struct protection_survey **place = place_of(plan->d, NULL), *s = malloc(sizeof *s);
     unsigned most = gossip_alive(plan->d->gossip);
     struct protection_host *hosts = calloc(most, sizeof *hosts);
-    if (!place || !s || !hosts) {
+    struct protection_survey *s = hosts ? gather_new(plan->d->gathers, &survey_gathering) : NULL;
+    if (!s) {
         rpc_error(plan->call, VI_EFULL,
                   "too many such questions are under way; try again in a moment");
         free(hosts);
-        free(s);
         return;
     }
-    *place = s;
+
     *s = *plan;
     s->host = hosts;
     vi_rng_id(&s->d->rng, &s->id);
     choose_hosts(s, most);
-    go_on(s);
+    gather_begin(s, s->n_hosts);
 }

@@ -28,6 +28,7 @@ struct daemon {
     struct gossip *gossip;       /* net/ */
     struct mesh_io *mesh;        /* net/ */
     struct calls *calls;         /* net/ */
+    struct gathers *gathers;     /* net/ */
     struct keyring *keyring;     /* authority/ */
     struct vswitch *vswitch;     /* ethernet/ */
     struct datapath *datapath;   /* ethernet/ */

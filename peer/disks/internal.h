@@ -4,8 +4,7 @@
 
 #include "peer/disks/disks.h"
 
-#define DISK_MAKINGS   8 /* disks that are being made; a further one is refused with VI_EFULL */
-#define DISK_QUESTIONS 4 /* `violin disk show` at the same time; then VI_EFULL */
+#define DISK_MAKINGS 8 /* disks that are being made; a further one is refused with VI_EFULL */
 
 /* A disk that is being made, or was made lately. */
 struct disk_making {
@@ -23,7 +22,6 @@ struct disk_copies; /* copies.c */
 
 struct disk_orders {
     struct disk_making making[DISK_MAKINGS];
-    struct disk_copies *asking[DISK_QUESTIONS];
 };
 
 /* rpc.c */

@@ -25,8 +25,6 @@ int disks_rpc_open(struct daemon *d, char *why, size_t cap)
 
 void disks_rpc_free(struct daemon *d)
 {
-    for (unsigned i = 0; d->disk_orders && i < DISK_QUESTIONS; i++)
-        free(d->disk_orders->asking[i]); /* no answer to its questions comes any more */
     free(d->disk_orders);
     d->disk_orders = NULL;
 }

@@ -255,8 +255,6 @@ void image_get_tick(struct daemon *d, vi_time now)
             f->used = false;
             continue;
         }
-        if (f->look)
-            (void)image_look_pump(f->look);
         if (f->core && image_fetch_deadline(f->core) <= now)
             image_get_step(f, &tick);
         image_get_pump(f);

@@ -145,16 +145,12 @@ bool image_is_enemy(const struct daemon *d, const struct vi_id *peer);
 /* ---- search.c: who has an image? ---- */
 typedef void image_found_cb(void *arg, const struct vi_id *peer, const struct image_found *found);
 typedef void image_looked_cb(void *arg, unsigned asked);
-/* Prepares a search that asks the n hosts of `first`, then members of the own domain in random
- * order, until `enough` have the image or all were asked. image_look_pump() begins it. It calls
- * found for each host that has the image, and looked once at the end. Returns NULL if there is no
- * memory. */
+/* Asks the n hosts of `first`, then members of the own domain in random order, until `enough` have
+ * the image or all were asked. It calls found for each host that has the image, and looked once at
+ * the end, but neither before it has returned. Returns NULL if there is no memory. */
 struct image_look *image_look(struct daemon *d, const struct image_find *what,
                               const struct vi_id *first, unsigned n, unsigned enough,
                               image_found_cb *found, image_looked_cb *looked, void *arg);
-/* Asks as many hosts as may be asked now. Returns false if none could be, because too many calls
- * are under way: call it again later. After the last answer it calls looked, and frees l. */
-bool image_look_pump(struct image_look *l);
 /* Ends a search without another callback. */
 void image_look_cancel(struct image_look *l);
 

@@ -270,14 +270,7 @@ static void search(struct daemon *d, struct rpc_call *call, const char *name)
     if (!l) {
         free(s);
         rpc_error(call, VI_ENOMEM, "out of memory");
-        return;
     }
-    if (image_look_pump(l))
-        return;
-    image_look_cancel(l);
-    free(s);
-    rpc_error(call, VI_EFULL,
-              "too many questions to other hosts are under way: try again in a moment");
 }
 
 void images_do_image_fetch(void *arg, struct rpc_call *call, struct vi_reader *params)

@@ -14,87 +14,58 @@
 
 struct image_look {
     struct daemon *d;
-    uint8_t body[IMAGE_BODY_MAX];
-    int len;
+    struct image_find what;
     struct vi_id *whom;
-    unsigned n, next, asking, have, enough;
-    bool cancelled;
+    unsigned n, asked, have, enough;
     image_found_cb *found;
     image_looked_cb *looked;
     void *arg;
 };
 
-struct asking {
-    struct image_look *l;
-    struct vi_id peer;
-};
-
-static void release(struct image_look *l)
+static int ask_for_image(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
-    if (l->asking || !l->cancelled)
-        return;
-    free(l->whom);
-    free(l);
+    struct image_look *l = state;
+    if (l->have >= l->enough || (l->have && host >= LIKELY))
+        return GATHER_ENOUGH;
+
+    l->asked++;
+    *to = l->whom[host];
+    return image_find_encode(&l->what, out, CALL_BODY_MAX);
 }
 
-static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
+static bool take_answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
-    struct asking *a = arg;
-    struct image_look *l = a->l;
-    struct vi_id peer = a->peer;
+    struct image_look *l = state;
     struct image_found found;
-    free(a);
-    l->asking--;
-    if (!l->cancelled && !err && image_found_decode(&found, body, len) == 0) {
+    if (!err && image_found_decode(&found, body, len) == 0) {
         l->have++;
-        l->found(l->arg, &peer, &found);
+        l->found(l->arg, &l->whom[host], &found);
     }
-    if (l->cancelled)
-        release(l);
-    else
-        (void)image_look_pump(l);
+    return false;
 }
 
-static bool ask(struct image_look *l)
+static void end_search(void *state)
 {
-    struct asking *a = malloc(sizeof *a);
-    if (!a)
-        return false;
-    a->l = l;
-    a->peer = l->whom[l->next];
-    if (calls_ask(l->d->calls, daemon_now(), &a->peer, CALL_IMAGE_FIND, l->body, (size_t)l->len,
-                  on_answer, a)) {
-        free(a);
-        return false;
-    }
-    l->next++;
-    l->asking++;
-    return true;
+    struct image_look *l = state;
+    l->looked(l->arg, l->asked);
 }
 
-bool image_look_pump(struct image_look *l)
+static void free_search(void *state)
 {
-    image_looked_cb *looked = l->looked;
-    void *arg = l->arg;
-    unsigned asked;
-    while (l->next < l->n && l->asking < IMAGE_ASKED && l->have < l->enough &&
-           (!l->have || l->next < LIKELY))
-        if (!ask(l))
-            break; /* too many calls are under way: it goes on when one of them ends, or at the next
-                      tick */
-    if (l->asking || (l->next < l->n && !l->have))
-        return l->asking > 0;
-    asked = l->next;
-    l->cancelled = true;
-    release(l);
-    looked(arg, asked);
-    return true;
+    free(((struct image_look *)state)->whom);
 }
+
+static const struct gather_kind search_gathering = {.method = CALL_IMAGE_FIND,
+                                                    .at_once = IMAGE_ASKED,
+                                                    .size = sizeof(struct image_look),
+                                                    .question = ask_for_image,
+                                                    .answer = take_answer,
+                                                    .done = end_search,
+                                                    .release = free_search};
 
 void image_look_cancel(struct image_look *l)
 {
-    l->cancelled = true;
-    release(l);
+    gather_cancel(l);
 }
 
 static void add(struct image_look *l, const struct vi_id *id, unsigned cap)
@@ -128,24 +99,19 @@ struct image_look *image_look(struct daemon *d, const struct image_find *what,
                               const struct vi_id *first, unsigned n, unsigned enough,
                               image_found_cb *found, image_looked_cb *looked, void *arg)
 {
-    struct image_look *l = calloc(1, sizeof *l);
     unsigned cap = n + gossip_alive(d->gossip);
-    if (!l)
-        return NULL;
-    l->d = d;
-    l->enough = enough;
-    l->found = found;
-    l->looked = looked;
-    l->arg = arg;
-    l->len = image_find_encode(what, l->body, sizeof l->body);
-    l->whom = calloc(cap ? cap : 1, sizeof *l->whom);
-    if (!l->whom || l->len < 0) {
-        free(l->whom);
-        free(l);
+    struct vi_id *whom = calloc(cap ? cap : 1, sizeof *whom);
+    struct image_look *l = whom ? gather_new(d->gathers, &search_gathering) : NULL;
+    if (!l) {
+        free(whom);
         return NULL;
     }
+
+    *l = (struct image_look){
+        d, *what, whom, .enough = enough, .found = found, .looked = looked, .arg = arg};
     for (unsigned i = 0; i < n; i++)
         add(l, &first[i], cap);
     add_members(l, cap);
+    gather_begin(l, l->n);
     return l;
 }

@@ -77,6 +77,14 @@ int calls_ask(struct calls *c, vi_time now, const struct vi_id *peer, unsigned m
     return VI_EFULL;
 }
 
+bool calls_full(const struct calls *c)
+{
+    for (unsigned i = 0; i < CALLS_MAX; i++)
+        if (!c->one[i].used)
+            return false;
+    return true;
+}
+
 void calls_tell(struct calls *c, const struct vi_id *peer, unsigned method, const uint8_t *body,
                 size_t len)
 {

@@ -70,6 +70,7 @@ void calls_free(struct calls *c);
  * once, and never before this function returns. */
 int calls_ask(struct calls *c, vi_time now, const struct vi_id *peer, unsigned method,
               const uint8_t *body, size_t len, call_done *done, void *done_arg);
+bool calls_full(const struct calls *c);
 /* Sends a message that needs no answer, once. */
 void calls_tell(struct calls *c, const struct vi_id *peer, unsigned method, const uint8_t *body,
                 size_t len);

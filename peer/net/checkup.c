@@ -137,19 +137,18 @@ int net_checkup_answer(struct daemon *d, const struct vi_id *from, const uint8_t
 /* ---- asking ---- */
 
 struct asked {
-    struct checkup_run *run;
     struct vi_id id;
     uint8_t nonce[ECHO_NONCE];
     struct checkup answer;
     vi_time apart; /* its clock minus this one's */
-    int err;       /* VI_EAGAIN: it hasn't answered yet */
-    bool heard;    /* its datagram has come */
+    int err;
+    bool heard; /* its datagram has come */
 };
 
 struct checkup_run {
     struct daemon *d;
     struct rpc_call *call;
-    unsigned n, left, unasked;
+    unsigned n, unasked;
     struct asked asked[CHECKUP_MEMBERS];
 };
 
@@ -171,9 +170,8 @@ static unsigned whole_packet(const struct daemon *d, const struct vi_id *id)
     return p.bytes + 8 + (path.addr.family == 6 ? 40 : 20);
 }
 
-static void write_member(struct vi_writer *w, const struct asked *a)
+static void write_member(struct daemon *d, struct vi_writer *w, const struct asked *a)
 {
-    struct daemon *d = a->run->d;
     unsigned whole = whole_packet(d, &a->id);
     bool tried = !a->err && mesh_addr_equal(&a->answer.to, &d->net->own_addr);
     vi_write_map(w, 2U + (whole != 0) + (a->err ? 0 : 3) + (tried ? 1 : 0) +
@@ -196,8 +194,9 @@ static void write_member(struct vi_writer *w, const struct asked *a)
         put_bool(w, "tcp_open", a->answer.tcp == CHECKUP_OPEN);
 }
 
-static void finish(struct checkup_run *r)
+static void finish(void *state)
 {
+    struct checkup_run *r = state;
     struct daemon *d = r->d;
     struct vi_writer *w = rpc_begin(r->call, 1024 + CHECKUP_MEMBERS * 512);
     if (w) {
@@ -208,21 +207,37 @@ static void finish(struct checkup_run *r)
         vi_write_str(w, "members");
         vi_write_array(w, r->n);
         for (unsigned i = 0; i < r->n; i++)
-            write_member(w, &r->asked[i]);
+            write_member(d, w, &r->asked[i]);
         rpc_end(r->call);
     }
     d->net->checkup = NULL;
-    free(r);
 }
 
-static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
+static int ask_member(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
-    struct asked *a = arg;
+    struct checkup_run *r = state;
+    struct asked *a = &r->asked[host];
+    vi_rng_bytes(&r->d->rng, a->nonce, sizeof a->nonce);
+    memcpy(out, a->nonce, sizeof a->nonce);
+    *to = a->id;
+    return sizeof a->nonce;
+}
+
+static bool take_answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
+{
+    struct asked *a = &((struct checkup_run *)state)->asked[host];
     a->err = err ? err : checkup_read(&a->answer, body, len);
     a->apart = a->answer.wall - vi_clock_wall();
-    if (--a->run->left == 0)
-        finish(a->run);
+    return false;
 }
+
+static const struct gather_kind checkup_gathering = {.method = CALL_CHECKUP,
+                                                     .at_once = CHECKUP_MEMBERS,
+                                                     .open_max = 1,
+                                                     .size = sizeof(struct checkup_run),
+                                                     .question = ask_member,
+                                                     .answer = take_answer,
+                                                     .done = finish};
 
 /* Chooses members at random, each with the same probability. */
 static void choose(struct checkup_run *r)
@@ -246,7 +261,7 @@ static void choose(struct checkup_run *r)
 void net_do_doctor(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    struct checkup_run *r = d->net->checkup ? NULL : calloc(1, sizeof *r);
+    struct checkup_run *r = gather_new(d->gathers, &checkup_gathering);
     (void)params;
     if (!r) {
         rpc_error(call, VI_EAGAIN, "another `violin doctor` runs; try again in a few seconds");
@@ -255,16 +270,7 @@ void net_do_doctor(void *arg, struct rpc_call *call, struct vi_reader *params)
     *r = (struct checkup_run){.d = d, .call = call};
     d->net->checkup = r;
     choose(r);
-    for (unsigned i = 0; i < r->n; i++) {
-        struct asked *a = &r->asked[i];
-        a->run = r;
-        vi_rng_bytes(&d->rng, a->nonce, sizeof a->nonce);
-        a->err = calls_ask(d->calls, daemon_now(), &a->id, CALL_CHECKUP, a->nonce, sizeof a->nonce,
-                           on_answer, a);
-        r->left += a->err == 0;
-    }
-    if (r->left == 0)
-        finish(r);
+    gather_begin(r, r->n);
 }
 
 void net_checkup_close(struct daemon *d)
@@ -272,6 +278,5 @@ void net_checkup_close(struct daemon *d)
     for (unsigned i = 0; i < CHECKUP_PROBES; i++)
         if (d->net->probe[i].used)
             probe_end(&d->net->probe[i]);
-    free(d->net->checkup);
     d->net->checkup = NULL;
 }

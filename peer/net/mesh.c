@@ -147,7 +147,8 @@ int net_mesh_open(struct daemon *d, char *why, size_t cap)
     d->net->mesh_cfg = cfg;
     d->mesh = mesh_io_open(&d->loop, d->net->udp.control, d->net->udp.first, &cfg, &d->rng, &hooks);
     d->calls = calls_new(&call_hooks, &d->rng);
-    if (!d->mesh || !d->calls) {
+    d->gathers = gathers_new(d->calls);
+    if (!d->mesh || !d->calls || !d->gathers) {
         snprintf(why, cap, "out of memory");
         return VI_ENOMEM;
     }
@@ -173,6 +174,8 @@ void net_mesh_close(struct daemon *d)
     d->mesh = NULL;
     calls_free(d->calls);
     d->calls = NULL;
+    gathers_free(d->gathers);
+    d->gathers = NULL;
 }
 
 /* On a host without IPv4 addresses, 0.0.0.0 would keep the peer from all others; that of a

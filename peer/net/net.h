@@ -10,8 +10,10 @@
 #include "peer/net/call.h"
 #include "peer/net/doubts.h"
 #include "peer/net/dial.h"
+#include "peer/net/gather.h"
 #include "peer/net/mesh_io.h"
 #include "peer/net/names.h"
+#include "peer/net/roll.h"
 
 /* Hosts of other domains. net/ stands below federation/, which knows them, and so asks it here. */
 struct net_foreign {

@@ -7,13 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/host/witness.h"
-
-/* Hosts that one question asks at the same time. Clients that may only read can have several
- * questions open, and must leave room for other calls (CALLS_MAX). */
-#define AT_ONCE 8
 
 /* ---- this host ---- */
 
@@ -89,76 +84,65 @@ int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_
 
 /* ---- the others ---- */
 
-static void free_views(struct places_hosts *v)
+static void free_views(void *state)
 {
+    struct places_hosts *v = state;
     for (unsigned i = 0; i < v->n; i++)
         free(v->view[i].guest);
     free(v->arg);
-    free(v);
 }
 
-struct asking {
-    struct places_hosts *v;
-    unsigned at;
-};
-
-static void next(struct places_hosts *v);
-static bool ask(struct places_hosts *v, unsigned at, unsigned first);
-
-static void on_page(void *arg, int err, const uint8_t *body, size_t len)
+static bool take_page(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
-    struct asking *a = arg;
-    struct places_hosts *v = a->v;
-    struct places_host *x = &v->view[a->at];
+    struct places_host *x = &((struct places_hosts *)state)->view[host];
     struct hostview_guest page[HOSTVIEW_PAGE];
     struct hostview h;
-    unsigned first, n, at = a->at;
-    free(a);
-    if (!err)
-        err = hostview_decode(&h, &first, &n, page, body, len);
-    if (!err && (first != x->n || (n == 0 && h.guests > first)))
-        err = VI_EPROTO;
-    if (!err) {
-        x->host = h;
-        memcpy(&x->guest[first], page, n * sizeof page[0]);
-        x->n = first + n;
-        x->known = x->n >= h.guests;
-        if (!x->known && ask(v, at, x->n))
-            return;
-    }
-    v->left--;
-    next(v);
-}
-
-static bool ask(struct places_hosts *v, unsigned at, unsigned first)
-{
-    struct asking *a = malloc(sizeof *a);
-    uint8_t b[16];
-    int n = hostview_question_encode(first, b, sizeof b);
-    if (!a || n < 0) {
-        free(a);
+    unsigned first, n;
+    if (err || hostview_decode(&h, &first, &n, page, body, len) || first != x->n ||
+        (n == 0 && h.guests > first))
         return false;
-    }
-    *a = (struct asking){.v = v, .at = at};
-    if (!calls_ask(v->d->calls, daemon_now(), &v->view[at].id, CALL_VIEW, b, (size_t)n, on_page, a))
-        return true;
-    free(a);
-    return false;
+
+    x->host = h;
+    memcpy(&x->guest[first], page, n * sizeof page[0]);
+    x->n = first + n;
+    x->known = x->n >= h.guests;
+    return !x->known;
 }
 
-/* Asks the next host, after another one has answered. */
-static void next(struct places_hosts *v)
+static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
-    for (unsigned i = 0; i < v->n; i++) {
-        if (v->view[i].asked)
-            continue;
-        v->view[i].asked = true;
-        v->view[i].guest = calloc(HOSTVIEW_GUESTS, sizeof *v->view[i].guest);
-        if (v->view[i].guest && ask(v, i, 0))
-            return;
-        v->left--;
+    struct places_hosts *v = state;
+    struct places_host *x = &v->view[host];
+    if (!x->guest && !(x->guest = calloc(HOSTVIEW_GUESTS, sizeof *x->guest)))
+        return GATHER_SKIP;
+
+    *to = x->id;
+    if (!vi_id_equal(to, &v->d->me.id))
+        return hostview_question_encode(x->n, out, CALL_BODY_MAX);
+
+    x->known = host_hypervisor_there(v->d) && host_recovered(v->d);
+    if (x->known) {
+        places_host_own(v->d, &x->host, x->guest);
+        x->n = x->host.guests;
     }
+    return GATHER_SKIP;
 }
+
+static void hand_over_views(void *state)
+{
+    struct places_hosts *v = state;
+    v->done(v);
+}
+
+/* Clients that may only read can have all of these open, and must leave room for other calls. */
+static const struct gather_kind views_gathering = {.method = CALL_VIEW,
+                                                   .at_once = 8,
+                                                   .open_max = 4,
+                                                   .size = sizeof(struct places_hosts),
+                                                   .question = ask_for_page,
+                                                   .answer = take_page,
+                                                   .done = hand_over_views,
+                                                   .release = free_views};
 
 /* ---- whom to ask: first those that the question is about, then those with the most room ---- */
 
@@ -233,15 +217,10 @@ static void members(struct daemon *d, struct places_hosts *v, places_hosts_wante
 static int ask_them(struct daemon *d, const struct vi_id *only, unsigned n_only,
                     places_hosts_wanted *wanted, void (*done)(struct places_hosts *v), void *arg)
 {
-    struct places_hosts **place = NULL, *v;
-    for (unsigned i = 0; i < ARRAY_SIZE(d->places->views) && !place; i++)
-        if (!d->places->views[i])
-            place = &d->places->views[i];
-    if (!place)
-        return VI_EFULL;
-    v = calloc(1, sizeof *v);
+    struct places_hosts *v = gather_new(d->gathers, &views_gathering);
     if (!v)
-        return VI_ENOMEM;
+        return VI_EFULL;
+
     v->d = d;
     v->done = done;
     v->arg = arg;
@@ -249,21 +228,7 @@ static int ask_them(struct daemon *d, const struct vi_id *only, unsigned n_only,
         add(v, &only[i], net_member_name(d, &only[i]));
     if (!only)
         members(d, v, wanted);
-    v->left = v->n;
-    if (v->n && vi_id_equal(&v->view[0].id, &d->me.id)) {
-        struct places_host *own = &v->view[0];
-        own->asked = true;
-        own->guest = calloc(HOSTVIEW_GUESTS, sizeof *own->guest);
-        own->known = own->guest && host_hypervisor_there(d) && host_recovered(d);
-        if (own->known) {
-            places_host_own(d, &own->host, own->guest);
-            own->n = own->host.guests;
-        }
-        v->left--;
-    }
-    for (unsigned i = 0; i < AT_ONCE; i++)
-        next(v);
-    *place = v;
+    gather_begin(v, v->n);
     return 0;
 }
 
@@ -283,29 +248,6 @@ int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
                          void (*done)(struct places_hosts *v), void *arg)
 {
     return ask_them(d, host, 1, NULL, done, arg);
-}
-
-/* Calls done for each question that has all its answers. Since this happens in the loop's next
- * iteration, done is never called while the question is still being asked. */
-void places_hosts_turn(struct daemon *d)
-{
-    for (unsigned i = 0; i < ARRAY_SIZE(d->places->views); i++) {
-        struct places_hosts *v = d->places->views[i];
-        if (!v || v->left)
-            continue;
-        d->places->views[i] = NULL;
-        v->done(v);
-        free_views(v);
-    }
-}
-
-void places_hosts_close(struct daemon *d)
-{
-    for (unsigned i = 0; i < ARRAY_SIZE(d->places->views); i++)
-        if (d->places->views[i]) {
-            free_views(d->places->views[i]);
-            d->places->views[i] = NULL;
-        }
 }
 
 struct places *places_new(void)

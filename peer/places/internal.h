@@ -18,8 +18,7 @@ struct places {
     struct {
         struct vi_id guest, from;
         vi_time until;
-    } ordered;                     /* an operator's latest order to accept a guest against a rule */
-    struct places_hosts *views[4]; /* questions that aren't answered yet */
+    } ordered; /* an operator's latest order to accept a guest against a rule */
     struct {
         uint8_t tag[POLICY_RULE_TAG];
         char name[HOSTVIEW_NAME];

@@ -70,7 +70,6 @@ int places_rules_named(struct daemon *d, const uint8_t *body, size_t len, uint8_
 struct places_host {
     struct vi_id id;
     char name[CERT_NAME_MAX + 1];
-    bool asked;
     bool known; /* it has answered, and `host` and all its guests are here */
     struct hostview host;
     unsigned n;                   /* guests that have come */
@@ -81,7 +80,6 @@ struct places_host {
 struct places_hosts {
     struct daemon *d;
     unsigned n;       /* hosts in `view` */
-    unsigned left;    /* hosts that have still to answer */
     unsigned unasked; /* members that aren't asked because there are more than VIEWS_MOST */
     struct places_host view[VIEWS_MOST];
     void (*done)(struct places_hosts *v);
@@ -96,8 +94,8 @@ typedef bool places_hosts_wanted(void *arg, struct daemon *d, const struct vi_id
  * failed to, but never before this function has returned. If there are more than VIEWS_MOST, it
  * asks the members that `wanted` (which may be NULL) names, then those with the most free memory.
  *
- * arg must come from malloc(). It is freed with the answers when done returns. On an error,
- * VI_ENOMEM or VI_EFULL (too many questions at the same time), it stays the caller's. */
+ * arg must come from malloc(). It is freed with the answers when done returns. After
+ * VI_EFULL (too many questions at the same time) it stays the caller's. */
 int places_hosts_ask(struct daemon *d, places_hosts_wanted *wanted,
                      void (*done)(struct places_hosts *v), void *arg);
 /* The same question to one host. */
@@ -105,9 +103,6 @@ int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
                          void (*done)(struct places_hosts *v), void *arg);
 /* Answers such a question of another host (CALL_VIEW). */
 int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
-void places_hosts_turn(struct daemon *d);
-/* Call this when no answers can come any more. */
-void places_hosts_close(struct daemon *d);
 
 struct places *places_new(void);
 void places_free(struct daemon *d);

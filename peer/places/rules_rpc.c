@@ -98,12 +98,12 @@ struct making {
     struct policy_rule rule;
     char name[POLICY_RULE_GUESTS][NAME_MAX_LEN];
     bool known[POLICY_RULE_GUESTS];
-    unsigned asked;
-};
-
-struct asking {
-    struct making *m;
-    unsigned guest;
+    struct vi_id env_id;
+    unsigned n_asked;
+    struct {
+        struct vi_id host;
+        unsigned guest;
+    } asked[ASKED_MOST];
 };
 
 /* Has the environment this rule already? A script may repeat its command. */
@@ -123,8 +123,9 @@ static bool has_rule(struct daemon *d, const char *env, const struct policy_rule
     return false;
 }
 
-static void made(struct making *m)
+static void made(void *state)
 {
+    struct making *m = state;
     char why[300] = "";
     int err = 0;
     for (unsigned i = 0; i < m->rule.n && !err; i++)
@@ -147,41 +148,43 @@ static void made(struct making *m)
         rpc_error(m->call, err, "%s", why[0] ? why : vi_strerror(err));
     else
         answer(m->d, m->call, m->env);
-    free(m);
 }
 
-static void on_named(void *arg, int err, const uint8_t *body, size_t len)
+static bool take_uuid(void *state, unsigned i, int err, const uint8_t *body, size_t len)
 {
-    struct asking *a = arg;
-    struct making *m = a->m;
+    struct making *m = state;
     struct vi_id guest;
     if (!err && len == VI_ID_SIZE) {
         memcpy(guest.b, body, VI_ID_SIZE);
-        policy_rule_tag(&guest, m->rule.guest[a->guest]);
-        m->known[a->guest] = true;
+        policy_rule_tag(&guest, m->rule.guest[m->asked[i].guest]);
+        m->known[m->asked[i].guest] = true;
     }
-    free(a);
-    if (--m->asked == 0)
-        made(m);
+    return false;
 }
+
+static int ask_for_uuid(void *state, unsigned i, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
+{
+    struct making *m = state;
+    const char *name = m->name[m->asked[i].guest];
+    *to = m->asked[i].host;
+    memcpy(out, m->env_id.b, VI_ID_SIZE);
+    memcpy(out + VI_ID_SIZE, name, strlen(name));
+    return (int)(VI_ID_SIZE + strlen(name));
+}
+
+static const struct gather_kind names_gathering = {.method = CALL_GUEST,
+                                                   .at_once = 16,
+                                                   .size = sizeof(struct making),
+                                                   .question = ask_for_uuid,
+                                                   .answer = take_uuid,
+                                                   .done = made};
 
 static void ask_for(struct making *m, const struct env *e, unsigned guest)
 {
-    uint8_t body[VI_ID_SIZE + NAME_MAX_LEN];
-    size_t n = strlen(m->name[guest]);
-    memcpy(body, e->def.id.b, VI_ID_SIZE);
-    memcpy(body + VI_ID_SIZE, m->name[guest], n);
-    for (unsigned i = 0; i < e->n_participants && m->asked < ASKED_MOST; i++) {
-        struct asking *a = malloc(sizeof *a);
-        if (!a)
-            return;
-        *a = (struct asking){.m = m, .guest = guest};
-        if (calls_ask(m->d->calls, daemon_now(), &e->participants[i], CALL_GUEST, body,
-                      VI_ID_SIZE + n, on_named, a)) {
-            free(a);
-            return;
-        }
-        m->asked++;
+    m->env_id = e->def.id;
+    for (unsigned i = 0; i < e->n_participants && m->n_asked < ASKED_MOST; i++) {
+        m->asked[m->n_asked].host = e->participants[i];
+        m->asked[m->n_asked++].guest = guest;
     }
 }
 
@@ -282,11 +285,10 @@ void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *para
         !rpc_param_text(call, *params, "host", false, host, sizeof host))
         return;
     e = envs_by_name(d, name);
-    m = calloc(1, sizeof *m);
-    if (!e || !m) {
+    m = e ? gather_new(d->gathers, &names_gathering) : NULL;
+    if (!m) {
         rpc_error(call, e ? VI_ENOMEM : VI_ENOTFOUND,
                   "there is no environment `%s`: `violin env list` shows them", name);
-        free(m);
         return;
     }
     m->d = d;
@@ -296,7 +298,7 @@ void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *para
     if (err) {
         if (why[0])
             rpc_error(call, err, "%s", why);
-        free(m);
+        gather_cancel(m);
         return;
     }
     for (unsigned i = 0; i < m->rule.n; i++) {
@@ -307,8 +309,7 @@ void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *para
         else
             ask_for(m, e, i);
     }
-    if (m->asked == 0)
-        made(m);
+    gather_begin(m, m->n_asked);
 }
 
 /* ---- the other changes ---- */

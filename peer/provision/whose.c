@@ -120,7 +120,6 @@ int provision_whose(struct daemon *d, const struct vi_id *from, const uint8_t *b
 
 /* ---- asking ---- */
 
-#define AT_ONCE     16              /* hosts that are asked at the same time */
 #define ROUND_AGAIN (500 * VI_MSEC) /* after a host that didn't know its guests yet */
 /* After that the guest is started, whoever didn't answer: the other hosts may be gone for good. */
 #define WAIT_MOST (30 * VI_SEC)
@@ -228,17 +227,18 @@ static void ask_for_proof(struct daemon *d, struct whose_wanted *w, vi_time now)
 }
 
 struct asked {
-    struct daemon *d;
     struct vi_id peer;
     vi_time at;
 };
 
-static void ask_next(struct daemon *d);
-
-static void end_round(struct daemon *d)
+/* Ends the round if that was its last gathering. */
+static void end_gathering(struct daemon *d)
 {
     struct whose_round *r = &d->provision->round;
     bool again = r->unsure;
+    if (--r->open)
+        return;
+
     for (unsigned i = 0; i < r->n_guests; i++) {
         struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
         if (!w)
@@ -285,66 +285,72 @@ static void on_older_host(struct places_hosts *v)
                 note(d, v->arg, &f, 0, w);
         }
     }
-    r->left--;
-    ask_next(d);
+    end_gathering(d);
 }
 
-static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
+static bool ask_older_host(struct daemon *d, const struct asked *q)
 {
-    struct asked *q = arg;
-    struct daemon *d = q->d;
+    struct asked *kept = malloc(sizeof *kept);
+    if (!kept || places_hosts_ask_one(d, &q->peer, on_older_host, kept)) {
+        free(kept);
+        return false;
+    }
+
+    *kept = *q;
+    d->provision->round.open++;
+    return true;
+}
+
+static bool take_answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
+{
+    struct daemon *d = *(struct daemon **)state;
     struct whose_round *r = &d->provision->round;
+    struct asked q = {r->peer[host], r->asked_at[host]};
     struct whose_answer a = {0};
-    if (err == VI_EUNSUPPORTED && !places_hosts_ask_one(d, &q->peer, on_older_host, q))
-        return;
+    if (err == VI_EUNSUPPORTED && ask_older_host(d, &q))
+        return false;
+
     r->unsure |= err == VI_EAGAIN || err == VI_ETIMEDOUT || err == VI_EUNSUPPORTED;
     if (!err && whose_answer_decode(&a, body, len) == 0 && a.n == r->n_guests)
         for (unsigned i = 0; i < a.n; i++) {
             struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
             if (w)
-                note(d, q, &a.guest[i], a.age_ms, w);
+                note(d, &q, &a.guest[i], a.age_ms, w);
         }
-    free(q);
-    r->left--;
-    ask_next(d);
+    return false;
 }
 
-static bool ask(struct daemon *d, const struct vi_id *peer)
+static int ask_whose(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
-    const struct whose_round *r = &d->provision->round;
+    struct daemon *d = *(struct daemon **)state;
+    struct whose_round *r = &d->provision->round;
     struct whose_question q = {.here = WHOSE_NOT_HERE, .n = r->n_guests};
-    struct asked *a = malloc(sizeof *a);
-    uint8_t b[CALL_BODY_MAX];
-    int n;
+    int len;
     for (unsigned i = 0; i < q.n; i++) {
         const struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
         q.guest[i].uuid = r->guest[i];
         if (w)
             q.guest[i].named = w->named;
     }
-    n = whose_question_encode(&q, b, sizeof b);
-    if (a)
-        *a = (struct asked){d, *peer, daemon_now()};
-    if (a && n > 0 &&
-        !calls_ask(d->calls, daemon_now(), peer, CALL_WHOSE, b, (size_t)n, on_answer, a))
-        return true;
-    free(a);
-    return false;
+
+    *to = r->peer[host];
+    r->asked_at[host] = daemon_now();
+    len = whose_question_encode(&q, out, CALL_BODY_MAX);
+    r->unsure |= len < 0;
+    return len;
 }
 
-static void ask_next(struct daemon *d)
+static void all_have_answered(void *state)
 {
-    struct whose_round *r = &d->provision->round;
-    while (r->next < r->n_peers && r->left < AT_ONCE) {
-        if (ask(d, &r->peer[r->next]))
-            r->left++;
-        else
-            r->unsure = true;
-        r->next++;
-    }
-    if (!r->left)
-        end_round(d);
+    end_gathering(*(struct daemon **)state);
 }
+
+static const struct gather_kind whose_gathering = {.method = CALL_WHOSE,
+                                                   .at_once = 16,
+                                                   .size = sizeof(struct daemon *),
+                                                   .question = ask_whose,
+                                                   .answer = take_answer,
+                                                   .done = all_have_answered};
 
 static bool is_living(const struct gossip_member *m)
 {
@@ -414,6 +420,21 @@ static void choose_peers(struct daemon *d, struct whose_round *r)
         add_peer(r, &m);
 }
 
+static void begin_round(struct daemon *d, struct whose_round *r)
+{
+    struct daemon **state = gather_new(d->gathers, &whose_gathering);
+    r->open = 1;
+    if (!state) {
+        r->unsure = true;
+        end_gathering(d);
+        return;
+    }
+
+    *state = d;
+    choose_peers(d, r);
+    gather_begin(state, r->n_peers);
+}
+
 void provision_whose_turn(struct daemon *d, vi_time now)
 {
     struct whose_round *r = &d->provision->round;
@@ -444,6 +465,5 @@ void provision_whose_turn(struct daemon *d, vi_time now)
         r->n_guests = 0;
         return;
     }
-    choose_peers(d, r);
-    ask_next(d);
+    begin_round(d, r);
 }
