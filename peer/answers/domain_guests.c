@@ -16,7 +16,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct host
 {
     const struct env *e = envs_by_id(d, &g->env);
     char uuid[VI_UUID_TEXT];
-    vi_write_map(w, 9U + (e != NULL) + (g->short_of_memory || g->short_of_cpu) + !g->movable);
+    vi_open_map(w);
     put_text(w, "name", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
     if (e)
@@ -35,13 +35,14 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct host
     put_bool(w, "movable", g->movable);
     if (!g->movable)
         put_text(w, "why_not", g->why_not);
+    vi_close(w);
 }
 
 static void write_host(struct daemon *d, struct vi_writer *w, const struct places_host *x)
 {
     const struct hostview *h = &x->host;
     char id[VI_ID_TEXT];
-    vi_write_map(w, 10);
+    vi_open_map(w);
     put_text(w, "host", x->name);
     put_text(w, "id", vi_id_format(&x->id, id));
     put_text(w, "mode", h->paused ? "paused" : h->observes ? "observe" : "auto");
@@ -55,29 +56,23 @@ static void write_host(struct daemon *d, struct vi_writer *w, const struct place
     vi_write_array(w, x->n);
     for (unsigned i = 0; i < x->n; i++)
         write_guest(d, w, &x->guest[i]);
+    vi_close(w);
 }
 
 static void done(struct places_hosts *v)
 {
     struct question *q = v->arg;
     struct vi_writer *w = rpc_begin(q->call, RPC_RESULT_MAX);
-    uint32_t known = 0;
     if (!w)
         return;
-    for (unsigned i = 0; i < v->n; i++)
-        known += v->view[i].known;
-    vi_write_map(w, 3);
+    vi_open_map(w);
     vi_write_str(w, "hosts");
-    vi_write_array(w, known);
+    vi_open_array(w);
     for (unsigned i = 0; i < v->n; i++)
         if (v->view[i].known)
             write_host(v->d, w, &v->view[i]);
-    vi_write_str(w, "silent");
-    vi_write_array(w, v->n - known);
-    for (unsigned i = 0; i < v->n; i++)
-        if (!v->view[i].known)
-            vi_write_str(w, v->view[i].name);
-    put_uint(w, "unasked", v->unasked);
+    vi_close(w);
+    places_write_missing(w, v);
     rpc_end(q->call);
 }
 

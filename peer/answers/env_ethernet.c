@@ -24,50 +24,34 @@ static void write_dropped(struct vi_writer *w, const uint64_t dropped[FORWARD_RE
         }
 }
 
-static unsigned reasons(const uint64_t dropped[FORWARD_REASONS])
-{
-    unsigned n = 0;
-    for (unsigned i = 1; i < FORWARD_REASONS; i++)
-        n += dropped[i] != 0;
-    return n;
-}
-
 void answers_switch_write_counters(struct daemon *d, struct vi_writer *w)
 {
     struct datapath_counters c;
-    unsigned n;
     datapath_counters(d->datapath, &c);
-    n = reasons(c.dropped);
-#define X(name) n += c.name != 0;
-    DATAPATH_COUNTERS(X)
-#undef X
     vi_write_str(w, "counters");
-    vi_write_map(w, n);
+    vi_open_map(w);
 #define X(name)                                                                                    \
     if (c.name)                                                                                    \
         put_uint(w, #name, c.name);
     DATAPATH_COUNTERS(X)
 #undef X
     write_dropped(w, c.dropped);
+    vi_close(w);
 }
 
 static void write_env_counters(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     struct datapath_env_counters c;
-    unsigned n;
     (void)datapath_env_counters(d->datapath, &e->def.id, &c); /* zeros if it isn't open here */
-    n = reasons(c.dropped);
-#define X(name) n += c.name != 0;
-    DATAPATH_ENV_COUNTERS(X)
-#undef X
     vi_write_str(w, "counters");
-    vi_write_map(w, n);
+    vi_open_map(w);
 #define X(name)                                                                                    \
     if (c.name)                                                                                    \
         put_uint(w, #name, c.name);
     DATAPATH_ENV_COUNTERS(X)
 #undef X
     write_dropped(w, c.dropped);
+    vi_close(w);
 }
 
 static const char *mac_text(const uint8_t m[6], char out[18])
@@ -84,11 +68,12 @@ static void write_traffic(struct daemon *d, struct vi_writer *w, const struct en
     vi_write_str(w, "traffic");
     vi_write_array(w, n);
     for (unsigned i = 0; i < n; i++) {
-        vi_write_map(w, 4);
+        vi_open_map(w);
         put_text(w, "from", mac_text(rows[i].from, mac));
         put_text(w, "to", mac_text(rows[i].to, mac));
         put_uint(w, "frames", rows[i].frames);
         put_uint(w, "bytes", rows[i].bytes);
+        vi_close(w);
     }
 }
 
@@ -100,7 +85,7 @@ static void write_place(struct daemon *d, struct vi_writer *w, const struct swit
     const char *name;
     policy_rule_tag(&p->guest, tag);
     name = p->learned ? NULL : places_guest_name(d, tag);
-    vi_write_map(w, p->learned ? 4 : 8);
+    vi_open_map(w);
     put_text(w, "mac", mac_text(p->mac, text));
     put_text(w, "host", name_of(d, &p->peer));
     put_bool(w, "learned", p->learned);
@@ -117,6 +102,7 @@ static void write_place(struct daemon *d, struct vi_writer *w, const struct swit
         vi_write_str(w, inet_ntop(four ? AF_INET : AF_INET6, p->ips[i] + (four ? 12 : 0), text,
                                   sizeof text));
     }
+    vi_close(w);
 }
 
 static void write_conflicts(struct daemon *d, struct vi_writer *w, const struct env *e)
@@ -124,19 +110,18 @@ static void write_conflicts(struct daemon *d, struct vi_writer *w, const struct 
     static const char *const how[] = {"undecided", "stays", "moves"};
     struct switch_dispute c;
     unsigned pos = 0;
-    uint32_t n = 0;
     char mac[18];
-    while (switch_dispute_next(d->vswitch, &e->def.id, &pos, &c))
-        n++;
     vi_write_str(w, "conflicts");
-    vi_write_array(w, n);
-    for (pos = 0; switch_dispute_next(d->vswitch, &e->def.id, &pos, &c);) {
-        vi_write_map(w, 4);
+    vi_open_array(w);
+    while (switch_dispute_next(d->vswitch, &e->def.id, &pos, &c)) {
+        vi_open_map(w);
         put_text(w, "mac", mac_text(c.mac, mac));
         put_text(w, "stated_by", name_of(d, &c.peer));
         put_text(w, "has", name_of(d, &c.has));
         put_text(w, "decided", how[c.decided]);
+        vi_close(w);
     }
+    vi_close(w);
 }
 
 static void write_limits(struct daemon *d, struct vi_writer *w, const struct env *e)
@@ -144,26 +129,25 @@ static void write_limits(struct daemon *d, struct vi_writer *w, const struct env
     long host = d->cfg.overlay_bandwidth, own = (long)e->def.bandwidth,
          most = !own || (host && host < own) ? host : own;
     vi_write_str(w, "limits");
-    vi_write_map(w, 4);
+    vi_open_map(w);
     put_uint(w, "broadcast_per_s", (uint64_t)d->cfg.overlay_broadcast_rate);
     put_uint(w, "guest_per_s", (uint64_t)d->cfg.overlay_guest_rate);
     put_uint(w, "unknown_per_s", (uint64_t)d->cfg.overlay_unknown_rate);
     put_uint(w, "bandwidth_mib_s", (uint64_t)most);
+    vi_close(w);
 }
 
 void answers_switch_write_env(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     struct switch_place p;
     unsigned pos = 0;
-    uint32_t n = 0;
     put_uint(w, "mtu", (uint64_t)d->cfg.overlay_mtu);
     write_limits(d, w, e);
-    while (switch_place_next(d->vswitch, &e->def.id, &pos, &p))
-        n++;
     vi_write_str(w, "macs");
-    vi_write_array(w, n);
-    for (pos = 0; switch_place_next(d->vswitch, &e->def.id, &pos, &p);)
+    vi_open_array(w);
+    while (switch_place_next(d->vswitch, &e->def.id, &pos, &p))
         write_place(d, w, &p);
+    vi_close(w);
     write_conflicts(d, w, e);
     write_env_counters(d, w, e);
     write_traffic(d, w, e);

@@ -7,24 +7,22 @@ void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const str
 {
     struct datapath_state s;
     struct datapath_path p;
-    uint32_t n = 0;
     datapath_state(d->datapath, &s);
     vi_write_str(w, "datapath");
-    vi_write_map(w, 5);
+    vi_open_map(w);
     put_uint(w, "threads", s.threads);
     put_bool(w, "gso", s.gso);
     put_bool(w, "gro", s.gro);
     put_bool(w, "superframes", s.taps && s.taps_vnet == s.taps);
     answers_switch_write_counters(d, w);
-    for (unsigned i = 0; i < e->n_participants; i++)
-        n += datapath_path(d->datapath, &e->participants[i], &p);
+    vi_close(w);
+
     vi_write_str(w, "paths");
-    vi_write_array(w, n);
-    for (unsigned i = 0; i < e->n_participants && n; i++) {
+    vi_open_array(w);
+    for (unsigned i = 0; i < e->n_participants; i++) {
         if (!datapath_path(d->datapath, &e->participants[i], &p))
             continue;
-        n--; /* as many as counted above: only this thread opens and closes sessions */
-        vi_write_map(w, 7);
+        vi_open_map(w);
         put_text(w, "host", net_member_name(d, &e->participants[i]));
         put_text(w, "way", net_reach_way(d, &e->participants[i]));
         put_uint(w, "whole",
@@ -33,5 +31,7 @@ void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const str
         put_uint(w, "datagram", p.bytes);
         put_bool(w, "found", p.found);
         put_bool(w, "gso", p.gso);
+        vi_close(w);
     }
+    vi_close(w);
 }

@@ -12,18 +12,15 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
     struct daemon *d = arg;
     struct vi_writer *w = rpc_begin(call, ENV_MAX * 256);
     char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT];
-    uint32_t n = 0;
     (void)params;
     if (!w)
         return;
-    for (unsigned i = 0; i < envs_places(d); i++)
-        n += envs_at(d, i)->used;
-    vi_write_array(w, n);
+    vi_open_array(w);
     for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (!e->used)
             continue;
-        vi_write_map(w, 8U + e->removed);
+        vi_open_map(w);
         put_text(w, "name", e->def.name);
         put_text(w, "id", vi_id_format(&e->def.id, id));
         put_text(w, "bridge", env_bridge_name(&e->def.id, bridge));
@@ -34,26 +31,26 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
         protection_write_order(w, e);
         if (e->removed)
             put_bool(w, "removed", true);
+        vi_close(w);
     }
+    vi_close(w);
     rpc_end(call);
 }
 
 static void write_env_people(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
-    uint32_t guests = 0;
     vi_write_str(w, "hosts");
     vi_write_array(w, e->n_participants + (e->local_guests ? 1 : 0));
     if (e->local_guests)
         vi_write_str(w, d->me.name);
     for (unsigned i = 0; i < e->n_participants; i++)
         vi_write_str(w, net_member_name(d, &e->participants[i]));
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        guests += envs_has_guest(d, e, &host_guests(d)->guest[i]);
     vi_write_str(w, "guests");
-    vi_write_array(w, guests);
+    vi_open_array(w);
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         if (envs_has_guest(d, e, &host_guests(d)->guest[i]))
             vi_write_str(w, host_guests(d)->guest[i].name);
+    vi_close(w);
 }
 
 /* s: how its protection stands; may be NULL. */
@@ -66,8 +63,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
         return;
     env_bridge_name(&e->def.id, bridge);
     snprintf(vif, sizeof vif, "vif = ['bridge=%s']", bridge);
-    vi_write_map(w, 14U + e->removed + e->protection.on + (s != NULL) + DAEMON_SWITCH_FIELDS +
-                        DAEMON_RULES_FIELDS);
+    vi_open_map(w);
     if (e->removed)
         put_bool(w, "removed", true);
     put_text(w, "name", e->def.name);

@@ -16,8 +16,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     const struct env *e = envs_of_guest(d, g);
     uint64_t disk_kb = host_disk_kb(d, g);
     vi_write_str(w, "numbers");
-    vi_write_map(w, 4U + (disk_kb > 0) + (e != NULL) + (known && v.measured ? 7U : 0) +
-                        (known && v.fresh_report ? 3U : 0));
+    vi_open_map(w);
     put_number(w, "memory_mib", MIB(g->current_kb));
     put_number(w, "memory_maximum_mib", MIB(g->max_kb));
     if (disk_kb) /* of disks that migrate with the guest */
@@ -40,6 +39,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
         put_number(w, "memory_utilisation", v.memory_utilisation);
         put_number(w, "memory_desired_mib", MIB(v.desired_kb));
     }
+    vi_close(w);
 }
 
 static void write_decisions(struct daemon *d, struct vi_writer *w, const struct vi_id *guest)
@@ -47,14 +47,12 @@ static void write_decisions(struct daemon *d, struct vi_writer *w, const struct 
     vi_time offset = vi_clock_wall() - daemon_now();
     const struct policy_decision *dec;
     char text[DAEMON_COMMAND];
-    unsigned pos = 0, n = 0;
-    while (policy_decision_next(d->policy, guest, &pos, &dec))
-        n++;
+    unsigned pos = 0;
     vi_write_str(w, "decisions");
-    vi_write_array(w, n);
-    for (pos = 0; policy_decision_next(d->policy, guest, &pos, &dec);) {
+    vi_open_array(w);
+    while (policy_decision_next(d->policy, guest, &pos, &dec)) {
         const char *command = dec->done ? "" : policy_command(d, dec, text, sizeof text);
-        vi_write_map(w, 5U + (command[0] != 0));
+        vi_open_map(w);
         if (command[0])
             put_text(w, "command", command);
         put_number(w, "at", (double)(dec->at + offset) / 1e6);
@@ -62,10 +60,13 @@ static void write_decisions(struct daemon *d, struct vi_writer *w, const struct 
         put_text(w, "text", dec->text);
         put_bool(w, "done", dec->done);
         vi_write_str(w, "numbers");
-        vi_write_map(w, dec->n);
+        vi_open_map(w);
         for (unsigned i = 0; i < dec->n; i++)
             put_number(w, dec->numbers[i].name, dec->numbers[i].value);
+        vi_close(w);
+        vi_close(w);
     }
+    vi_close(w);
 }
 
 static bool stays_behind(const struct hv_disk *k)
@@ -77,11 +78,8 @@ static bool stays_behind(const struct hv_disk *k)
 static void write_advice(struct vi_writer *w, const struct hv_guest *g)
 {
     char line[400];
-    unsigned n = 0;
-    for (unsigned i = 0; i < g->n_disks; i++)
-        n += stays_behind(&g->disks[i]);
     vi_write_str(w, "advice");
-    vi_write_array(w, n);
+    vi_open_array(w);
     for (unsigned i = 0; i < g->n_disks; i++) {
         if (!stays_behind(&g->disks[i]))
             continue;
@@ -93,6 +91,7 @@ static void write_advice(struct vi_writer *w, const struct hv_guest *g)
                  g->disks[i].vdev);
         vi_write_str(w, line);
     }
+    vi_close(w);
 }
 
 static void explain_guest(struct daemon *d, struct rpc_call *call, const struct hv_guest *g)
@@ -102,10 +101,10 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     char uuid[VI_UUID_TEXT];
     struct vi_id peer;
     const char *text;
-    unsigned pos = 0, n = 0;
+    unsigned pos = 0;
     if (!w)
         return;
-    vi_write_map(w, 9);
+    vi_open_map(w);
     put_text(w, "guest", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
     put_text(w, "environment", e->def.name);
@@ -114,15 +113,15 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     write_decisions(d, w, &g->uuid);
     write_advice(w, g);
     protection_write_own(d, w, &g->uuid);
-    while (policy_choice_next(d->policy, &g->uuid, &pos, &peer, &text))
-        n++;
     vi_write_str(w, "hosts");
-    vi_write_array(w, n);
-    for (pos = 0; policy_choice_next(d->policy, &g->uuid, &pos, &peer, &text);) {
-        vi_write_map(w, 2);
+    vi_open_array(w);
+    while (policy_choice_next(d->policy, &g->uuid, &pos, &peer, &text)) {
+        vi_open_map(w);
         put_text(w, "host", net_member_name(d, &peer));
         put_text(w, "text", text);
+        vi_close(w);
     }
+    vi_close(w);
     rpc_end(call);
 }
 

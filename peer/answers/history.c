@@ -41,7 +41,7 @@ static void write_summary(struct vi_writer *w, const struct asked *a)
 {
     const struct history_summary *s = &a->sum;
     vi_write_str(w, "summary");
-    vi_write_map(w, 6U + (s->pauses > 0));
+    vi_open_map(w);
     put_uint(w, "records", s->records);
     put_uint(w, "moved", s->moved);
     put_uint(w, "arrived", s->arrived);
@@ -50,24 +50,27 @@ static void write_summary(struct vi_writer *w, const struct asked *a)
     put_number(w, "bytes", s->bytes);
     if (s->pauses)
         put_number(w, "mean_pause_s", s->pause_s / s->pauses);
+    vi_close(w);
 }
 
 static void write_all(struct daemon *d, struct vi_writer *w, const struct asked *a)
 {
-    vi_write_map(w, 4);
+    vi_open_map(w);
     put_text(w, "host", d->me.name);
     vi_write_str(w, "kept");
-    vi_write_map(w, 3U + (a->rows > 0));
+    vi_open_map(w);
     put_uint(w, "records", a->rows);
     put_uint(w, "most", STORE_HISTORY_MAX);
     put_uint(w, "days", (uint64_t)(STORE_HISTORY_AGE / (24 * VI_HOUR)));
     if (a->rows)
         put_number(w, "since", (double)a->oldest / 1e6);
+    vi_close(w);
     write_summary(w, a);
     vi_write_str(w, "records");
     vi_write_array(w, a->n);
     for (unsigned i = a->n; i-- > 0;)
         event_write(w, &a->record[i]);
+    vi_close(w);
 }
 
 #define LATEST 5

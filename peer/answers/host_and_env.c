@@ -68,7 +68,7 @@ static void go(struct daemon *d, struct question *q, const struct vi_id *only,
 
 static void write_guest(struct vi_writer *w, const struct hostview_guest *g, const char *env)
 {
-    vi_write_map(w, 8U + (g->why_not[0] != 0));
+    vi_open_map(w);
     put_text(w, "name", g->name);
     put_text(w, "environment", env);
     put_number(w, "memory_mib", MIB(g->size_kb));
@@ -83,6 +83,7 @@ static void write_guest(struct vi_writer *w, const struct hostview_guest *g, con
     put_bool(w, "movable", g->movable);
     if (g->why_not[0])
         put_text(w, "why_not", g->why_not);
+    vi_close(w);
 }
 
 /* Returns the policy's latest decision on whether a guest of this host migrates, or NULL. */
@@ -148,11 +149,12 @@ static void write_takes(struct vi_writer *w, const struct hostview *h,
                           ? "it takes no more guests at once than are arriving already"
                           : policy_saturated(load);
     vi_write_str(w, "takes");
-    vi_write_map(w, 2U + (why != NULL));
+    vi_open_map(w);
     put_number(w, "memory_mib", why ? 0 : MIB(h->free_kb));
     put_number(w, "cpu_pct", why || cpu < 0 ? 0 : cpu);
     if (why)
         put_text(w, "why_not", why);
+    vi_close(w);
 }
 
 static void explain_host(struct places_hosts *v)
@@ -181,7 +183,7 @@ static void explain_host(struct places_hosts *v)
     own = vi_id_equal(&x->id, &d->me.id);
     n = whys_of(d, x, why);
     load = policy_load_of(d, &x->id);
-    vi_write_map(w, 14U + own + policy_io_fields(&load));
+    vi_open_map(w);
     put_text(w, "host", x->name);
     put_text(w, "mode", x->host.paused ? "paused" : x->host.observes ? "observe" : "auto");
     put_text(w, "draining", x->host.drained ? "drained" : x->host.draining ? "yes" : "no");
@@ -251,7 +253,7 @@ static void write_env_guests(struct vi_writer *w, const struct places_hosts *v,
             const struct hostview_guest *g = &v->view[i].guest[k];
             if (!vi_id_equal(&g->env, env))
                 continue;
-            vi_write_map(w, 5U + (g->why_not[0] != 0));
+            vi_open_map(w);
             put_text(w, "name", g->name);
             put_text(w, "host", v->view[i].name);
             put_number(w, "memory_mib", MIB(g->size_kb));
@@ -259,6 +261,7 @@ static void write_env_guests(struct vi_writer *w, const struct places_hosts *v,
             put_bool(w, "movable", g->movable);
             if (g->why_not[0])
                 put_text(w, "why_not", g->why_not);
+            vi_close(w);
         }
 }
 
@@ -277,11 +280,12 @@ static void write_domains(struct daemon *d, struct vi_writer *w, const struct en
         if (!strcmp(domain, d->me.cert.domain))
             continue;
         why = federation_refuses_env(d, e, domain, kb, pct, text, sizeof text);
-        vi_write_map(w, 2U + (why != NULL));
+        vi_open_map(w);
         put_text(w, "domain", domain);
         put_bool(w, "fits", why == NULL);
         if (why)
             put_text(w, "why", why);
+        vi_close(w);
     }
 }
 
@@ -318,7 +322,7 @@ static void explain_env(struct places_hosts *v)
     if (!w)
         return;
     n = guests_of(v, &e->def.id, &kb, &pct);
-    vi_write_map(w, 8 + 4 + DAEMON_ENVMOVE_EXPLAIN);
+    vi_open_map(w);
     put_text(w, "environment", e->def.name);
     put_text(w, "home", e->def.home);
     put_number(w, "moving_mib", MIB(kb));
@@ -327,15 +331,7 @@ static void explain_env(struct places_hosts *v)
     write_env_guests(w, v, &e->def.id, n);
     write_domains(d, w, e, kb, pct);
     write_traffic(d, w, e);
-    vi_write_str(w, "silent");
-    n = 0;
-    for (unsigned i = 0; i < v->n; i++)
-        n += !v->view[i].known;
-    vi_write_array(w, n);
-    for (unsigned i = 0; i < v->n; i++)
-        if (!v->view[i].known)
-            vi_write_str(w, v->view[i].name);
-    put_uint(w, "unasked", v->unasked);
+    places_write_missing(w, v);
     rpc_end(q->call);
 }
 

@@ -17,7 +17,6 @@ unsigned answers_name_means(struct daemon *d, const char *text, const char **nam
 void answers_name_ambiguous(struct rpc_call *call, const char *name, unsigned means);
 
 /* env_ethernet.c */
-#define DAEMON_SWITCH_FIELDS 6 /* of answers_switch_write_env() */
 /* Writes the field `counters`, for all environments of this host together. */
 void answers_switch_write_counters(struct daemon *d, struct vi_writer *w);
 void answers_switch_write_env(struct daemon *d, struct vi_writer *w, const struct env *e);

@@ -37,11 +37,9 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct gos
     struct mesh_addr a;
     char text[MESH_ADDR_TEXT], id[VI_ID_TEXT];
     bool why = m->why.reason != GOSSIP_WHY_NONE, accused = why && !vi_id_is_zero(&m->why.accuser);
-    unsigned summary = policy_summary_fields(d, &m->id), keys = authority_member_fields(d, m);
     bool witness = host_member_witness_only(d, &m->id);
     net_gossip_addr(&a, &m->addr);
-    vi_write_map(w, 5U + federation_is_representative(m) + (a.family != 0) + why + accused +
-                        summary + keys + 2U * witness);
+    vi_open_map(w);
     put_text(w, "id", vi_id_format(&m->id, id));
     put_text(w, "name", m->name);
     put_text(w, "state", gossip_state_text(m->state));
@@ -55,14 +53,13 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct gos
         put_text(w, "reason", gossip_reason_text(m->why.reason));
     if (accused)
         put_text(w, "accuser", net_member_name(d, &m->why.accuser));
-    if (keys)
-        authority_write_member(d, w, m);
+    authority_write_member(d, w, m);
     if (witness) {
         put_bool(w, "witness_only", true);
         put_text(w, "mode", "witness");
     }
-    if (summary)
-        policy_write_summary(d, w, &m->id);
+    policy_write_summary(d, w, &m->id);
+    vi_close(w);
 }
 
 static bool is_wanted(const struct daemon *d, struct member_filter *f,
@@ -79,18 +76,18 @@ void answers_do_members(void *arg, struct rpc_call *call, struct vi_reader *para
     struct vi_writer *w;
     struct gossip_member m;
     struct member_filter f;
-    uint32_t n = 0;
     struct sleep_position counted = {0}, written = {0};
     if (!read_filter(call, params, &f))
         return;
     while (sleep_member_next(d, &counted, &m))
-        n += is_wanted(d, &f, &m);
+        (void)is_wanted(d, &f, &m); /* notes which of the names are found */
     if (!all_found(call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
         return;
-    vi_write_array(w, n);
+    vi_open_array(w);
     while (sleep_member_next(d, &written, &m))
         if (is_wanted(d, &f, &m))
             (sleep_sleeps(d, &m.id) ? sleep_write_member : write_member)(d, w, &m);
+    vi_close(w);
     rpc_end(call);
 }
 
@@ -132,8 +129,7 @@ static void write_doubt(struct daemon *d, struct vi_writer *w, const struct vi_i
     bool via = !vi_id_is_zero(&b->why.via) && !vi_id_equal(&b->why.via, who);
     bool end_via = over && !vi_id_is_zero(&b->end_via) && !vi_id_equal(&b->end_via, whom);
     const char *path = doubted ? path_text(b) : NULL;
-    vi_write_map(w, 3U + accused + (path != NULL) + via + 3U * probe + doubted + (b->died != 0) +
-                        (b->left != 0) + 2U * over + end_via);
+    vi_open_map(w);
     put_number(w, "at", (double)b->wall / 1e6);
     put_text(w, "reason", gossip_reason_text(b->why.reason));
     put_bool(w, "lasts", !over);
@@ -161,6 +157,7 @@ static void write_doubt(struct daemon *d, struct vi_writer *w, const struct vi_i
     }
     if (end_via)
         put_text(w, "end_via", net_member_name(d, &b->end_via));
+    vi_close(w);
 }
 
 /* m is NULL if the host is no member any more, h if this host has never doubted it. */
@@ -170,7 +167,7 @@ static void write_doubted(struct daemon *d, struct vi_writer *w, const struct go
     const struct vi_id *whom = m ? &m->id : &h->id;
     char id[VI_ID_TEXT];
     unsigned n = h ? h->n : 0;
-    vi_write_map(w, 4U + 2U * (m != NULL) + (h != NULL));
+    vi_open_map(w);
     put_text(w, "id", vi_id_format(whom, id));
     put_text(w, "name", net_member_name(d, whom));
     put_text(w, "state",
@@ -187,6 +184,7 @@ static void write_doubted(struct daemon *d, struct vi_writer *w, const struct go
     vi_write_array(w, n);
     for (unsigned i = 0; i < n; i++)
         write_doubt(d, w, whom, doubted_at(h, i));
+    vi_close(w);
 }
 
 /* Writes the members that were asked for; without names, those that are not alive or were ever
@@ -227,7 +225,7 @@ void answers_do_members_why(void *arg, struct rpc_call *call, struct vi_reader *
     n = walk(d, &f, NULL);
     if (!all_found(call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
         return;
-    vi_write_map(w, 2);
+    vi_open_map(w);
     vi_write_str(w, "members");
     vi_write_array(w, n);
     (void)walk(d, &f, w);

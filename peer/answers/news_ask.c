@@ -35,8 +35,7 @@ static void write_migration(struct vi_writer *w, const struct news_item *i)
     static const char *const kinds[] = {
         [NEWS_MOVED] = "moved", [NEWS_ARRIVED] = "arrived", [NEWS_FAILED] = "failed"};
     bool over = i->kind >= NEWS_MOVED;
-    vi_write_map(w, 4U + (over ? 3U : 1U) + (i->environment[0] != 0) + (i->text[0] != 0) +
-                        (i->bytes > 0) + (over && i->duration_s > 0) + (over && i->pause_s > 0));
+    vi_open_map(w);
     put_text(w, "guest", i->guest);
     put_text(w, "from", i->from);
     put_text(w, "to", i->to);
@@ -57,35 +56,28 @@ static void write_migration(struct vi_writer *w, const struct news_item *i)
         put_number(w, "duration_s", i->duration_s);
     if (over && i->pause_s > 0)
         put_number(w, "pause_s", i->pause_s);
+    vi_close(w);
 }
 
-/* Writes the items from one kind to another. w may be NULL: then it only counts. */
-static uint32_t write_items(struct vi_writer *w, const struct told *h, enum news_kind from,
-                            enum news_kind to)
+/* Writes the items from one kind to another. */
+static void write_list(struct vi_writer *w, const struct told *h, const char *name,
+                       enum news_kind from, enum news_kind to)
 {
     struct news_page p;
-    uint32_t n = 0;
+    vi_write_str(w, name);
+    vi_open_array(w);
     for (unsigned i = 0; i < h->n; i++) {
         (void)news_page_decode(&p, h->page[i].bytes, h->page[i].len); /* it was decoded before */
         for (unsigned k = 0; k < p.n; k++) {
             if (p.item[k].kind < from || p.item[k].kind > to)
                 continue;
-            n++;
-            if (w && from == NEWS_WARNING)
+            if (from == NEWS_WARNING)
                 vi_write_str(w, p.item[k].text);
-            else if (w)
+            else
                 write_migration(w, &p.item[k]);
         }
     }
-    return n;
-}
-
-static void write_list(struct vi_writer *w, const struct told *h, const char *name,
-                       enum news_kind from, enum news_kind to)
-{
-    vi_write_str(w, name);
-    vi_write_array(w, write_items(NULL, h, from, to));
-    (void)write_items(w, h, from, to);
+    vi_close(w);
 }
 
 static void write_host(struct vi_writer *w, const struct roll_host *who, const struct told *h)
@@ -93,7 +85,7 @@ static void write_host(struct vi_writer *w, const struct roll_host *who, const s
     struct news_page last;
     char id[VI_ID_TEXT];
     (void)news_page_decode(&last, h->page[h->n - 1].bytes, h->page[h->n - 1].len);
-    vi_write_map(w, 6U + last.more);
+    vi_open_map(w);
     put_text(w, "host", who->name);
     put_text(w, "id", vi_id_format(&who->id, id));
     put_uint(w, "suggestions", last.suggestions);
@@ -102,6 +94,7 @@ static void write_host(struct vi_writer *w, const struct roll_host *who, const s
     write_list(w, h, "warnings", NEWS_WARNING, NEWS_WARNING);
     write_list(w, h, "migrations", NEWS_MIGRATING, NEWS_MIGRATING);
     write_list(w, h, "past", NEWS_MOVED, NEWS_FAILED);
+    vi_close(w);
 }
 
 static void answer_client(void *state)
@@ -111,7 +104,7 @@ static void answer_client(void *state)
     if (!w)
         return;
 
-    vi_write_map(w, 3);
+    vi_open_map(w);
     vi_write_str(w, "hosts");
     vi_open_array(w);
     for (unsigned i = 0; i < q->roll.n; i++)

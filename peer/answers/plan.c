@@ -230,7 +230,7 @@ static void write_moves(struct vi_writer *w, const struct places_hosts *v, const
         const struct plan_guest *g = &p->plan.guest[m->guest];
         snprintf(command, sizeof command, "violin migrate %s %s", p->guest[m->guest]->name,
                  name_at(v, m->to));
-        vi_write_map(w, 9U + (g->disk_kb > 0));
+        vi_open_map(w);
         put_text(w, "guest", p->guest[m->guest]->name);
         put_text(w, "from", name_at(v, m->from));
         put_text(w, "to", name_at(v, m->to));
@@ -242,24 +242,24 @@ static void write_moves(struct vi_writer *w, const struct places_hosts *v, const
         put_bool(w, "makes_room", m->makes_room);
         put_text(w, "why", g->why);
         put_text(w, "command", command);
+        vi_close(w);
     }
 }
 
 static void write_stuck(struct vi_writer *w, const struct places_hosts *v, const struct planning *p)
 {
-    uint32_t n = 0;
-    for (unsigned i = 0; i < p->plan.n_guests; i++)
-        n += p->plan.guest[i].stuck;
     vi_write_str(w, "stuck");
-    vi_write_array(w, n);
+    vi_open_array(w);
     for (unsigned i = 0; i < p->plan.n_guests; i++) {
         if (!p->plan.guest[i].stuck)
             continue;
-        vi_write_map(w, 3);
+        vi_open_map(w);
         put_text(w, "guest", p->guest[i]->name);
         put_text(w, "host", name_at(v, p->from[i]));
         put_text(w, "why", p->plan.guest[i].why);
+        vi_close(w);
     }
+    vi_close(w);
 }
 
 static double part(double of, double all)
@@ -274,18 +274,19 @@ static void write_hosts(struct vi_writer *w, const struct places_hosts *v, const
     for (unsigned i = 0; i < p->plan.n_hosts; i++) {
         const struct plan_host *h = &p->plan.host[i];
         double total = (double)h->total_kb;
-        vi_write_map(w, h->known ? 9 : 2);
+        vi_open_map(w);
         put_text(w, "host", name_at(v, i));
         put_bool(w, "known", h->known);
-        if (!h->known)
-            continue;
-        put_bool(w, "without", h->without);
-        put_number(w, "memory_before", part(total - (double)h->free_kb, total));
-        put_number(w, "memory_after", part(total - (double)h->free_after_kb, total));
-        put_number(w, "cpu_before", part(h->pct, h->capacity_pct));
-        put_number(w, "cpu_after", part(h->pct_after, h->capacity_pct));
-        put_uint(w, "guests_before", h->guests);
-        put_uint(w, "guests_after", h->guests_after);
+        if (h->known) {
+            put_bool(w, "without", h->without);
+            put_number(w, "memory_before", part(total - (double)h->free_kb, total));
+            put_number(w, "memory_after", part(total - (double)h->free_after_kb, total));
+            put_number(w, "cpu_before", part(h->pct, h->capacity_pct));
+            put_number(w, "cpu_after", part(h->pct_after, h->capacity_pct));
+            put_uint(w, "guests_before", h->guests);
+            put_uint(w, "guests_after", h->guests_after);
+        }
+        vi_close(w);
     }
 }
 
@@ -301,7 +302,7 @@ static void write_elsewhere(struct daemon *d, struct vi_writer *w, const struct 
                                                    p->plan.leaving_pct, text, sizeof text);
     snprintf(command, sizeof command, "violin env move %s %s", q->env, q->to);
     vi_write_str(w, "elsewhere");
-    vi_write_map(w, 8);
+    vi_open_map(w);
     put_text(w, "environment", q->env);
     put_text(w, "domain", q->to);
     put_uint(w, "guests", p->plan.leaving);
@@ -313,19 +314,12 @@ static void write_elsewhere(struct daemon *d, struct vi_writer *w, const struct 
         put_text(w, "why", why);
     else
         put_text(w, "command", command);
+    vi_close(w);
 }
 
 static void write_names(struct vi_writer *w, const struct places_hosts *v, const struct question *q)
 {
-    uint32_t silent = 0;
-    for (unsigned i = 0; i < v->n; i++)
-        silent += !v->view[i].known;
-    vi_write_str(w, "silent");
-    vi_write_array(w, silent);
-    for (unsigned i = 0; i < v->n; i++)
-        if (!v->view[i].known)
-            vi_write_str(w, v->view[i].name);
-    put_uint(w, "unasked", v->unasked);
+    places_write_missing(w, v);
     vi_write_str(w, "without");
     vi_write_array(w, q->n_without);
     for (unsigned i = 0; i < q->n_without; i++)
@@ -361,7 +355,7 @@ static void planned(struct places_hosts *v)
     w = rpc_begin(q->call, RPC_RESULT_MAX);
     if (!w)
         goto out;
-    vi_write_map(w, 7U + (q->env[0] != 0));
+    vi_open_map(w);
     write_moves(w, v, p);
     write_stuck(w, v, p);
     write_hosts(w, v, p);

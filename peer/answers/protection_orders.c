@@ -57,7 +57,7 @@ static void checked(const struct protection_survey *s)
     if (!w)
         return;
     protection_judge(s, e, &v);
-    vi_write_map(w, 4);
+    vi_open_map(w);
     put_text(w, "name", e->def.name);
     protection_write_order(w, e);
     put_uint(w, "witnesses", e->protection.witnesses);
@@ -107,7 +107,7 @@ void answers_do_env_unprotect(void *arg, struct rpc_call *call, struct vi_reader
     w = rpc_begin(call, 256);
     if (!w)
         return;
-    vi_write_map(w, 3);
+    vi_open_map(w);
     put_text(w, "name", e->def.name);
     protection_write_order(w, e);
     put_uint(w, "released", (unsigned)result);
@@ -131,7 +131,7 @@ static void rehearses(const struct protection_survey *s)
         rpc_error(s->call, VI_EREFUSED, "%s doesn't rehearse its death: %s", host,
                   s->host[0].refusal);
     else if ((w = rpc_begin(s->call, RPC_RESULT_MAX)) != NULL) {
-        vi_write_map(w, 2);
+        vi_open_map(w);
         put_text(w, "host", host);
         protection_write_guests(w, s);
         rpc_end(s->call);

@@ -29,7 +29,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct prot
     const struct protect_report *r = &g->is;
     const struct env *e = envs_by_id(d, &r->env);
     char uuid[VI_UUID_TEXT];
-    vi_write_map(w, 9U + (e != NULL) + (r->lasting != 0) + (r->wait != 0) + (r->missing[0] != 0));
+    vi_open_map(w);
     put_text(w, "name", r->name);
     put_text(w, "uuid", vi_uuid_format(&r->guest, uuid));
     if (e)
@@ -45,6 +45,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct prot
     put_hosts(d, w, "standbys", r->standby, r->n_standbys, ~0U);
     if (r->missing[0])
         put_text(w, "missing", r->missing);
+    vi_close(w);
 }
 
 void protection_write_guests(struct vi_writer *w, const struct protection_survey *s)
@@ -65,8 +66,9 @@ void protection_write_own(struct daemon *d, struct vi_writer *w, const struct vi
             write_guest(d, w, &g);
             return;
         }
-    vi_write_map(w, 1);
+    vi_open_map(w);
     put_bool(w, "holds", false);
+    vi_close(w);
 }
 
 /* ---- hosts ---- */
@@ -81,11 +83,6 @@ static void count(struct tally *t, const struct protect_report *r)
     t->guests++;
     t->holding += r->holds;
     t->no_room += r->no_room;
-}
-
-static unsigned host_fields(const struct protect_host *h)
-{
-    return h->wait ? 7 : 5;
 }
 
 static void put_host(struct vi_writer *w, const struct protect_host *h, const struct tally *t)
@@ -111,12 +108,13 @@ static void write_host(struct vi_writer *w, const struct protection_survey *s,
     for (unsigned i = 0; i < s->n_guests; i++)
         if (vi_id_equal(&s->guest[i].host, &h->id))
             count(&t, &s->guest[i].is);
-    vi_write_map(w, h->reply == PROTECTION_ANSWERS ? 3 + host_fields(&h->is) : 3);
+    vi_open_map(w);
     put_text(w, "host", net_member_name(s->d, &h->id));
     put_text(w, "id", vi_id_format(&h->id, id));
     put_text(w, "state", replies[h->reply]);
     if (h->reply == PROTECTION_ANSWERS)
         put_host(w, &h->is, &t);
+    vi_close(w);
 }
 
 static unsigned protected_envs(const struct daemon *d)
@@ -135,9 +133,10 @@ void protection_write_status(struct daemon *d, struct vi_writer *w)
     for (unsigned pos = 0; protect_report_next(d, &pos, &r);)
         count(&t, &r);
     vi_write_str(w, "protection");
-    vi_write_map(w, 1 + host_fields(&h));
+    vi_open_map(w);
     put_uint(w, "environments", protected_envs(d));
     put_host(w, &h, &t);
+    vi_close(w);
 }
 
 /* ---- environments ---- */
@@ -160,7 +159,7 @@ static void write_env(struct vi_writer *w, const struct protection_survey *s, co
     struct protection_verdict v;
     char id[VI_ID_TEXT];
     protection_judge(s, e, &v);
-    vi_write_map(w, 9U + (v.lasting != 0) + (v.wait != 0));
+    vi_open_map(w);
     put_text(w, "name", e->def.name);
     put_text(w, "id", vi_id_format(&e->def.id, id));
     protection_write_order(w, e);
@@ -172,12 +171,13 @@ static void write_env(struct vi_writer *w, const struct protection_survey *s, co
     put_wait(w, v.wait);
     put_text(w, "summary", v.summary);
     protection_write_missing(w, &v);
+    vi_close(w);
 }
 
 void protection_write(struct vi_writer *w, const struct protection_survey *s)
 {
     const struct env *named = envs_by_id(s->d, &s->env);
-    vi_write_map(w, 4);
+    vi_open_map(w);
     vi_write_str(w, "environments");
     vi_write_array(w, named ? 1 : protected_envs(s->d));
     for (unsigned i = 0; i < envs_places(s->d); i++)
@@ -189,6 +189,7 @@ void protection_write(struct vi_writer *w, const struct protection_survey *s)
     for (unsigned i = 0; i < s->n_hosts; i++)
         write_host(w, s, &s->host[i]);
     put_uint(w, "unasked", s->unasked);
+    vi_close(w);
 }
 
 static void answer(const struct protection_survey *s)

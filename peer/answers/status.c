@@ -16,26 +16,23 @@
 static void write_hypervisor(struct daemon *d, struct vi_writer *w)
 {
     vi_write_str(w, "hypervisor");
+    vi_open_map(w);
+    put_text(w, "state", host_witness_only(d) || host_hypervisor_there(d) ? "there" : "not there");
     if (host_witness_only(d)) {
-        vi_write_map(w, 2);
-        put_text(w, "state", "there");
         put_text(w, "kind", "none");
-        return;
-    }
-    vi_write_map(w, host_machine(d)->kind[0] ? 4 : 1);
-    put_text(w, "state", host_hypervisor_there(d) ? "there" : "not there");
-    if (host_machine(d)->kind[0]) {
+    } else if (host_machine(d)->kind[0]) {
         put_text(w, "kind", host_machine(d)->kind);
         put_text(w, "version", host_machine(d)->version);
         put_uint(w, "cpus", host_machine(d)->cpus);
     }
+    vi_close(w);
 }
 
 static void write_mesh(struct daemon *d, struct vi_writer *w)
 {
     const struct mesh_counters *n = mesh_counters(mesh_io_core(d->mesh));
     vi_write_str(w, "mesh");
-    vi_write_map(w, 7);
+    vi_open_map(w);
     put_uint(w, "handshakes_done", n->handshakes_done);
     put_uint(w, "init_computed", n->init_computed);
     put_uint(w, "response_computed", n->response_computed);
@@ -43,6 +40,7 @@ static void write_mesh(struct daemon *d, struct vi_writer *w)
     put_uint(w, "mac1_bad", n->rx_mac1);
     put_uint(w, "certificates_refused", n->rx_cert_bad + n->rx_cert_expired + n->rx_refused);
     put_uint(w, "stale_inits", n->rx_stale_init);
+    vi_close(w);
 }
 
 /* The warnings again, each with what it means for guests and what to do. */
@@ -54,12 +52,13 @@ static void write_findings(struct daemon *d, struct vi_writer *w, unsigned n)
         const struct advice *a = doctor_advice(daemon_warning_name(i));
         if (!daemon_warning(d, i)[0])
             continue;
-        vi_write_map(w, 5);
+        vi_open_map(w);
         put_text(w, "check", a->check);
         put_text(w, "what", a->what ? a->what : daemon_warning(d, i));
         put_text(w, "effect", a->effect);
         put_text(w, "remedy", a->remedy);
         put_bool(w, "critical", a->critical);
+        vi_close(w);
     }
 }
 
@@ -76,9 +75,7 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
         warnings += daemon_warning(d, i)[0] != 0;
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         n_guests += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
-    vi_write_map(w, 17U + (net_own_address(d)->family != 0) + (host_machine(d)->kind[0] != 0) +
-                        policy_drain_fields(d) + policy_placement_fields(d) +
-                        sleep_status_fields(d));
+    vi_open_map(w);
     put_text(w, "version", VIOLIN_VERSION);
     put_text(w, "host", d->me.name);
     put_text(w, "peer", vi_id_format(&d->me.id, id));
@@ -116,16 +113,14 @@ void answers_do_guests(void *arg, struct rpc_call *call, struct vi_reader *param
 {
     struct daemon *d = arg;
     struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
-    uint32_t n = 0;
     (void)params;
     if (!w)
         return;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        n += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
-    vi_write_array(w, n);
+    vi_open_array(w);
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         if (envs_of_guest(d, &host_guests(d)->guest[i]))
             policy_write_guest(d, w, &host_guests(d)->guest[i]);
+    vi_close(w);
     rpc_end(call);
 }
 
@@ -184,11 +179,12 @@ void answers_do_trace(void *arg, struct rpc_call *call, struct vi_reader *params
     vi_write_array(w, (uint32_t)n);
     /* This thread logs nothing meanwhile, and lines of other threads come after these n. */
     for (seq -= n; n && trace_after(seq, &e); n--, seq = e.seq) {
-        vi_write_map(w, 4);
+        vi_open_map(w);
         put_number(w, "at", (double)e.wall / 1e6);
         put_text(w, "level", levels[e.level]);
         put_text(w, "area", e.area);
         put_text(w, "text", e.text);
+        vi_close(w);
     }
     rpc_end(call);
 }

@@ -45,7 +45,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct poli
 {
     char command[DAEMON_COMMAND];
     bool move = dec->kind == POLICY_MOVE;
-    vi_write_map(w, 5U + (move ? 2U : 0));
+    vi_open_map(w);
     put_text(w, "subject", dec->name);
     put_text(w, "kind", policy_decision_text(dec->kind));
     put_text(w, "text", dec->text);
@@ -55,6 +55,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct poli
         put_number(w, "gain_cpu_s", policy_figure(dec, "gain_cpu_s", 0));
         put_number(w, "cost_cpu_s", policy_figure(dec, "cost_cpu_s", 0));
     }
+    vi_close(w);
 }
 
 static unsigned of_guests(struct daemon *d, struct vi_writer *w)
@@ -88,12 +89,13 @@ static unsigned of_envs(struct daemon *d, struct vi_writer *w)
         if (!w)
             continue;
         snprintf(command, sizeof command, "violin env move %s %s", e->def.name, last->would);
-        vi_write_map(w, 5);
+        vi_open_map(w);
         put_text(w, "subject", e->def.name);
         put_text(w, "kind", "envmove");
         put_text(w, "text", last->text);
         put_text(w, "command", command);
         put_number(w, "at", (double)(last->at + vi_clock_wall() - daemon_now()) / 1e6);
+        vi_close(w);
     }
     return n;
 }
@@ -110,7 +112,7 @@ void answers_do_todo(void *arg, struct rpc_call *call, struct vi_reader *params)
     (void)params;
     if (!w)
         return;
-    vi_write_map(w, 3);
+    vi_open_map(w);
     put_text(w, "host", d->me.name);
     put_text(w, "mode", host_paused(d) ? "paused" : d->cfg.mode);
     vi_write_str(w, "suggestions");

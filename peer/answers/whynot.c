@@ -188,8 +188,7 @@ static void answer(struct asking *q, const struct whynot_answer *a, const char *
     struct vi_writer *w = rpc_begin(q->call, 8192);
     if (!w)
         return;
-    vi_write_map(w,
-                 6U + (a ? 4U : 0) + (ranked ? 3U : 0) + (silent != NULL) + (q->fit.cost[0] != 0));
+    vi_open_map(w);
     put_text(w, "guest", g ? g->name : "?");
     put_text(w, "from", d->me.name);
     put_text(w, "on", net_member_name(d, &q->peer));

@@ -402,11 +402,6 @@ static const struct cert *shown(const struct gossip_member *m)
     return cert_decode(&c, m->cert, m->cert_len) ? NULL : &c;
 }
 
-unsigned authority_member_fields(const struct daemon *d, const struct gossip_member *m)
-{
-    return (keyring_caps(d->keyring, m->key, vi_clock_wall()) ? 1U : 0) + (shown(m) ? 2U : 0);
-}
-
 void authority_write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m)
 {
     uint32_t caps = keyring_caps(d->keyring, m->key, vi_clock_wall());

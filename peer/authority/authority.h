@@ -40,9 +40,7 @@ int authority_renew_answer(struct daemon *d, const struct vi_id *from, const uin
 
 /* ---- answers to people ---- */
 
-/* The fields capabilities, issued_by and cert_until of a member: how many there are, and the
- * fields. */
-unsigned authority_member_fields(const struct daemon *d, const struct gossip_member *m);
+/* The fields capabilities, issued_by and cert_until of a member, as far as it has them. */
 void authority_write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m);
 /* When this host's certificate is due for renewal, by the wall clock. */
 vi_time authority_renew_at(const struct daemon *d);

@@ -47,7 +47,7 @@ static void answer_waiting(struct daemon *d, int err, const char *why)
     w = rpc_begin(call, 64);
     if (!w)
         return;
-    vi_write_map(w, 1);
+    vi_open_map(w);
     put_number(w, "not_after", (double)d->me.cert.not_after / 1e6);
     rpc_end(call);
 }

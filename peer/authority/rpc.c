@@ -32,17 +32,19 @@ static void write_authorities(const struct daemon *d, struct vi_writer *w)
         if (strcmp(t->slot[i].domain, t->domain))
             continue;
         cert_authority_id(&a, t->slot[i].authority);
-        vi_write_map(w, 2U + ends);
+        vi_open_map(w);
         put_text(w, "id", vi_id_format(&a, id));
         put_text(w, "state", i == 0 ? "newest" : "trusted");
         if (ends)
             put_number(w, "until", (double)t->until[i] / 1e6);
+        vi_close(w);
     }
     for (unsigned i = 0; i < t->n_former; i++) {
         cert_authority_id(&a, t->former[i].authority);
-        vi_write_map(w, 2);
+        vi_open_map(w);
         put_text(w, "id", vi_id_format(&a, id));
         put_text(w, "state", "retired");
+        vi_close(w);
     }
 }
 
@@ -60,7 +62,7 @@ void authority_do_cert(void *arg, struct rpc_call *call, struct vi_reader *param
     (void)params;
     if (!w)
         return;
-    vi_write_map(w, 12U + (caps ? 2U : 0) + trouble);
+    vi_open_map(w);
     put_text(w, "host", c->host);
     put_text(w, "domain", c->domain);
     put_text(w, "peer", vi_id_format(&d->me.id, id));
@@ -105,7 +107,7 @@ static void answer_peer(struct rpc_call *call, int err, const char *why, const s
     w = rpc_begin(call, 128);
     if (!w)
         return;
-    vi_write_map(w, 1);
+    vi_open_map(w);
     put_text(w, "peer", vi_id_format(peer, id));
     rpc_end(call);
 }
@@ -134,7 +136,7 @@ void authority_do_revocations(void *arg, struct rpc_call *call, struct vi_reader
     vi_write_array(w, b->n);
     for (unsigned i = 0; i < b->n; i++) {
         const struct revocation *r = &b->e[i].r;
-        vi_write_map(w, 3U + (r->host[0] != 0) + (r->why[0] != 0));
+        vi_open_map(w);
         put_text(w, "peer", vi_id_format(&b->e[i].peer, id));
         if (r->host[0])
             put_text(w, "host", r->host);
@@ -142,6 +144,7 @@ void authority_do_revocations(void *arg, struct rpc_call *call, struct vi_reader
         put_text(w, "by", authority_issuer(d, r->delegated, &r->by));
         if (r->why[0])
             put_text(w, "why", r->why);
+        vi_close(w);
     }
     rpc_end(call);
 }
@@ -174,7 +177,7 @@ static void answer_newest(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin(call, 8192);
     if (!w)
         return;
-    vi_write_map(w, 1);
+    vi_open_map(w);
     write_authorities(d, w);
     rpc_end(call);
 }
@@ -238,7 +241,7 @@ void authority_do_invite(void *arg, struct rpc_call *call, struct vi_reader *par
     w = rpc_begin(call, 2048);
     if (!w)
         return;
-    vi_write_map(w, 2);
+    vi_open_map(w);
     put_text(w, "token", token);
     put_number(w, "expires_at", (double)expires / 1e6);
     rpc_end(call);

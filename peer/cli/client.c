@@ -111,6 +111,7 @@ void cli_disconnect(struct cli_client *c)
 void cli_params_init(struct cli_params *p)
 {
     vi_writer_init(&p->w, p->bytes, sizeof p->bytes);
+    vi_open_map(&p->w);
 }
 
 static int lost(const struct cli_client *c, const char *what)
@@ -192,14 +193,27 @@ static int keep_error(struct cli_client *c, const msgpack_object *e)
     return c->quiet || c->silent ? CLI_FAILED : cli_print_error(c);
 }
 
+/* A copy is closed, so that the caller can send the same parameters again. */
+static void close_params(struct cli_params *closed, const struct cli_params *open)
+{
+    if (open) {
+        *closed = *open;
+        closed->w.data = closed->bytes;
+    } else {
+        cli_params_init(closed);
+    }
+    vi_close(&closed->w);
+}
+
 int cli_call(struct cli_client *c, const char *method, const struct cli_params *params,
              msgpack_object *result)
 {
-    static const uint8_t empty_map[1] = {0x80};
+    struct cli_params closed;
     uint8_t head[128];
     struct vi_writer w;
     uint32_t id = ++c->next_id;
-    if (params && params->w.err) {
+    close_params(&closed, params);
+    if (closed.w.err) {
         fprintf(stderr, "violin: the arguments are too long\n");
         return CLI_USAGE;
     }
@@ -213,8 +227,7 @@ int cli_call(struct cli_client *c, const char *method, const struct cli_params *
     vi_write_uint(&w, 0);
     vi_write_uint(&w, id);
     vi_write_str(&w, method);
-    if (!file_send_all(c->fd, head, w.len) ||
-        !file_send_all(c->fd, params ? params->bytes : empty_map, params ? params->w.len : 1)) {
+    if (!file_send_all(c->fd, head, w.len) || !file_send_all(c->fd, closed.bytes, closed.w.len)) {
         /* The peer may have sent a reason before it closed the connection. */
         if (next_message(c))
             return CLI_NO_PEER;

@@ -41,7 +41,7 @@ struct cli_client {
 void cli_client_init(struct cli_client *c, const char *path);
 void cli_disconnect(struct cli_client *c);
 
-/* The parameters of a call. After cli_params_init() the caller writes one map into w. */
+/* The parameters of a call. After cli_params_init() the caller writes keys and values into w. */
 struct cli_params {
     uint8_t bytes[4096];
     struct vi_writer w;

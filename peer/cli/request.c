@@ -76,7 +76,6 @@ void cli_put_number(struct cli_params *p, const char *key, uint64_t value)
 void cli_one_param(struct cli_params *p, const char *key, const char *value)
 {
     cli_params_init(p);
-    vi_write_map(&p->w, 1);
     cli_put(p, key, value);
 }
 

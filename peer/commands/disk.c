@@ -132,7 +132,6 @@ static int do_create(struct cli_client *c, struct args *a)
                          "root.img:4G",
                          a->disk[0].text);
     cli_params_init(&p);
-    vi_write_map(&p.w, 1U + (d.mib > 0) + (size == NULL));
     cli_put(&p, "name", name);
     if (d.mib)
         cli_put_number(&p, "size", d.mib << 20);
@@ -171,7 +170,6 @@ static int do_adopt(struct cli_client *c, struct args *a)
     if (!absolute_path(a->arg[1], path) || strlen(path) > 1000)
         return cli_usage("the path `%.60s...` is too long: use at most 1000 characters", a->arg[1]);
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "path", path);
     err = cli_call_make(c, "disk.adopt", &p, &r);
@@ -285,7 +283,6 @@ static int do_attach(struct cli_client *c, struct args *a)
     bool shown;
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, a->n);
     cli_put(&p, "disk", a->arg[0]);
     cli_put(&p, "guest", a->arg[1]);
     if (a->n == 3)
@@ -303,7 +300,6 @@ static int remove_it(struct cli_client *c, const struct args *a)
 {
     struct cli_params p;
     cli_params_init(&p);
-    vi_write_map(&p.w, a->force ? 2 : 1);
     cli_put(&p, "disk", a->arg[0]);
     if (a->force)
         cli_put_number(&p, "force", 1);

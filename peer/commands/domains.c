@@ -41,7 +41,6 @@ static int print_card(struct cli_client *c, const struct args *a)
     struct cli_params p;
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, a->by_name);
     if (a->by_name)
         cli_put_number(&p, "by_name", 1);
     err = cli_call(c, "federation.card", &p, &r);
@@ -79,7 +78,6 @@ static int do_federate(struct cli_client *c, struct args *a)
         !cli_number("`--cpu`", a->cpu, 0, UINT32_MAX, &cpu))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 4);
     cli_put(&p, "card", a->arg[0]);
     cli_put_number(&p, "guests", guests);
     cli_put_number(&p, "memory_mib", guests ? memory : 0);

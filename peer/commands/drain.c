@@ -74,7 +74,6 @@ static void show(const msgpack_object *r)
 static void host_param(struct cli_params *p, const struct args *a)
 {
     cli_params_init(p);
-    vi_write_map(&p->w, a->n > 0);
     if (a->n > 0) {
         cli_put(p, "host", a->arg[0]);
     }
@@ -186,8 +185,6 @@ static int do_drain(struct cli_client *c, struct args *a)
     if (!cli_until("`--deadline`", a->deadline, 366, &s))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w,
-                 (a->n > 0 ? 1U : 0U) + (a->deadline ? 1U : 0U) + (a->within_domain ? 1U : 0U));
     if (a->n > 0) {
         cli_put(&p, "host", a->arg[0]);
     }
@@ -250,7 +247,6 @@ static int do_leave(struct cli_client *c, struct args *a)
         bool clear, over;
         int err;
         cli_params_init(&p);
-        vi_write_map(&p.w, 1);
         cli_put_number(&p, "within_s", s);
         err = cli_call(c, "clear", &p, &r);
         if (err)
@@ -279,7 +275,6 @@ static int do_pause(struct cli_client *c, struct args *a)
     if (!cli_until("`--for`", a->duration, 366, &s))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 1);
     cli_put_number(&p, "for_s", s);
     return cli_ask(c, a, "pause", &p, mode_fields, "");
 }

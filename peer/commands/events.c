@@ -162,7 +162,6 @@ static int print_events(struct cli_client *c, const struct args *a, uint64_t aft
     msgpack_object r;
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put_number(&p, "after", after);
     cli_put_number(&p, "limit", limit);
     err = cli_call(c, "events", &p, &r);
@@ -247,7 +246,6 @@ static int do_trace(struct cli_client *c, struct args *a)
     if (!cli_number("`--limit`", a->limit, 1, 512, &limit))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 1);
     cli_put_number(&p, "limit", limit);
     return cli_ask(c, a, "trace", &p, fields, "the peer has traced nothing yet");
 }

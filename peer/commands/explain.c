@@ -255,7 +255,6 @@ static int do_explain(struct cli_client *c, struct args *a)
         return cli_usage("`--on` needs a guest: use `violin explain GUEST --on %s`", a->on);
     snprintf(host, sizeof host, "host:%s", a->host ? a->host : "");
     cli_params_init(&p);
-    vi_write_map(&p.w, 1U + (a->on != NULL));
     cli_put(&p, "guest", a->host ? host : a->arg[0]);
     if (a->on)
         cli_put(&p, "on", a->on);

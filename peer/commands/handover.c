@@ -29,7 +29,6 @@ static int do_resolve(struct cli_client *c, struct args *a)
                          "or `give-up`",
                          a->arg[1]);
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "id", a->arg[0]);
     cli_put(&p, "action", a->arg[1]);
     return cli_order(c, a, "handover.resolve", &p);

@@ -85,7 +85,6 @@ void cli_print_moves(struct cli_client *c, const char *guest)
     int err;
     snprintf(subject, sizeof subject, "%s%s", strncmp(guest, "guest:", 6) ? "guest:" : "", guest);
     cli_params_init(&p);
-    vi_write_map(&p.w, 3);
     cli_put(&p, "subject", subject);
     cli_put(&p, "kind", "move");
     cli_put_number(&p, "limit", 5);
@@ -139,7 +138,6 @@ static int do_history(struct cli_client *c, struct args *a)
         !cli_number("`--limit`", a->limit, 1, 1000, &limit))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2U + (a->n > 0) + (a->kind != NULL));
     cli_put_number(&p, "since_s", since);
     cli_put_number(&p, "limit", limit);
     if (a->n > 0)

@@ -179,7 +179,6 @@ static int take_in(struct cli_client *c, const struct args *a, const char *name,
     char folder[512], file[64], path[600];
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put_number(&p, "size", size);
     cli_put(&p, "name", name);
     err = cli_call_make(c, "image.begin", &p, &r);
@@ -192,7 +191,6 @@ static int take_in(struct cli_client *c, const struct args *a, const char *name,
     if (err)
         return err;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "file", file);
     cli_put(&p, "name", name);
     err = cli_call(c, "image.add", &p, &r);

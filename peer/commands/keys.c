@@ -36,7 +36,6 @@ static int do_invite(struct cli_client *c, struct args *a)
         !cli_duration("`--ttl`", a->ttl, 366, &ttl))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put_number(&p, "uses", uses);
     cli_put_number(&p, "ttl_s", ttl);
     err = cli_call(c, "invite", &p, &r);
@@ -97,7 +96,6 @@ static int do_revoke(struct cli_client *c, struct args *a)
     char id[64];
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, a->why ? 2 : 1);
     cli_put(&p, "host", a->arg[0]);
     if (a->why)
         cli_put(&p, "why", a->why);
@@ -128,7 +126,6 @@ static int do_delegate(struct cli_client *c, struct args *a)
     if (!cli_duration("`--ttl`", a->ttl, 3660, &ttl))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 3);
     cli_put(&p, "host", a->arg[0]);
     cli_put(&p, "capabilities", a->arg[1]);
     cli_put_number(&p, "ttl_s", ttl);
@@ -170,7 +167,6 @@ static int do_rollover(struct cli_client *c, struct args *a)
     if (overlap < 60)
         return cli_usage("`%s` is too short for `--overlap`: use at least 1m", a->overlap);
     cli_params_init(&p);
-    vi_write_map(&p.w, 1);
     cli_put_number(&p, "overlap_s", overlap);
     return show_authorities(
         c, a, "authority.rollover", &p,
@@ -183,7 +179,6 @@ static int do_retire(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     cli_params_init(&p);
-    vi_write_map(&p.w, 1);
     cli_put_number(&p, "force", a->force);
     return show_authorities(c, a, "authority.retire", &p, "");
 }

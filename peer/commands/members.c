@@ -169,7 +169,6 @@ static int do_members(struct cli_client *c, struct args *a)
     if (a->n > NAMES_MAX)
         return cli_usage("that are too many hosts: name at most %d", NAMES_MAX);
     cli_params_init(&p);
-    vi_write_map(&p.w, (uint32_t)(a->state != NULL) + (a->n != 0));
     if (a->state)
         cli_put(&p, "state", a->state);
     if (a->n) {

@@ -97,7 +97,6 @@ static int do_migrate(struct cli_client *c, struct args *a)
     char id[64];
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, a->n + a->force + a->salvage);
     cli_put(&p, "guest", a->arg[0]);
     if (a->force)
         cli_put_number(&p, "force", 1);

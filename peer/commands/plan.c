@@ -120,15 +120,11 @@ static int do_plan(struct cli_client *c, struct args *a)
                  {"without", a->without}, {"env", a->env},       {"to", a->to}};
     struct cli_params p;
     msgpack_object r;
-    uint32_t n = 0;
     int err;
-    for (unsigned i = 0; i < 6; i++)
-        n += given[i].value != NULL;
     if (!a->guest && !a->without && !a->env)
         return cli_usage("what should be planned? Use `--guest` with `--memory` or `--cpu`, "
                          "`--without HOST`, or `--env ENV --to DOMAIN`");
     cli_params_init(&p);
-    vi_write_map(&p.w, n);
     for (unsigned i = 0; i < 6; i++)
         if (given[i].value)
             cli_put(&p, given[i].key, given[i].value);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/rpc_fields.h"
 
 struct events {
     unsigned keep;
@@ -91,34 +92,28 @@ uint64_t events_last(const struct events *e)
 
 void event_write(struct vi_writer *w, const struct event *ev)
 {
-    uint32_t words = 0;
-    for (unsigned at = 0; at < ev->words_len; at++)
-        words += ev->words[at] == 0;
-    vi_write_map(w, 5U + (ev->subject[0] != 0) + (words != 0));
-    vi_write_str(w, "seq");
-    vi_write_uint(w, ev->seq);
-    vi_write_str(w, "at");
-    vi_write_double(w, (double)ev->wall / 1e6);
-    vi_write_str(w, "kind");
-    vi_write_str(w, ev->kind);
-    if (ev->subject[0]) {
-        vi_write_str(w, "subject");
-        vi_write_str(w, ev->subject);
-    }
-    vi_write_str(w, "text");
-    vi_write_str(w, ev->text);
+    vi_open_map(w);
+    put_uint(w, "seq", ev->seq);
+    put_number(w, "at", (double)ev->wall / 1e6);
+    put_text(w, "kind", ev->kind);
+    if (ev->subject[0])
+        put_text(w, "subject", ev->subject);
+    put_text(w, "text", ev->text);
+
     vi_write_str(w, "numbers");
-    vi_write_map(w, ev->n_numbers);
-    for (unsigned i = 0; i < ev->n_numbers; i++) {
-        vi_write_str(w, ev->numbers[i].name);
-        vi_write_double(w, ev->numbers[i].value);
+    vi_open_map(w);
+    for (unsigned i = 0; i < ev->n_numbers; i++)
+        put_number(w, ev->numbers[i].name, ev->numbers[i].value);
+    vi_close(w);
+
+    if (ev->words_len) {
+        vi_write_str(w, "words");
+        vi_open_map(w);
+        for (unsigned at = 0; at < ev->words_len; at += (unsigned)strlen(ev->words + at) + 1)
+            vi_write_str(w, ev->words + at);
+        vi_close(w);
     }
-    if (!words)
-        return;
-    vi_write_str(w, "words");
-    vi_write_map(w, words / 2);
-    for (unsigned at = 0; at < ev->words_len; at += (unsigned)strlen(ev->words + at) + 1)
-        vi_write_str(w, ev->words + at);
+    vi_close(w);
 }
 
 /* ---- reading back ---- */

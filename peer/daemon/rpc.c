@@ -165,7 +165,9 @@ struct vi_writer *rpc_begin(struct rpc_call *call, size_t max)
 
 void rpc_end(struct rpc_call *call)
 {
-    if (call->w.err) {
+    if (call->w.depth)
+        vi_close(&call->w);
+    if (call->w.err || call->w.depth) {
         free(call->out);
         call->out = NULL;
         rpc_error(call, VI_EFULL, "the answer is too large to be sent");

@@ -58,7 +58,7 @@ void rpc_close(struct rpc *r);
 /* Starts the result of a call, of at most max bytes (and RPC_RESULT_MAX). Returns NULL if there is
  * no memory; the call has then been answered with that error. */
 struct vi_writer *rpc_begin(struct rpc_call *call, size_t max);
-/* Sends the result. */
+/* Sends the result, and closes its outermost map or array if that is open. */
 void rpc_end(struct rpc_call *call);
 /* Answers the call with an error: a map of code and message. */
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)

@@ -40,11 +40,12 @@ static void write_copies(struct disk_copies *q, struct vi_writer *w)
         const struct diskcopy *c = &q->copy[i];
         if (!q->roll.host[i].answered || !c->here)
             continue;
-        vi_write_map(w, 4);
+        vi_open_map(w);
         put_text(w, "host", q->roll.host[i].name);
         put_text(w, "state", disks_kind_text(c->kind, c->since, false, state, sizeof state));
         put_uint(w, "generation", c->generation);
         put_number(w, "since", (double)c->since);
+        vi_close(w);
     }
     vi_close(w);
     roll_write_missing(w, &q->roll);
@@ -63,7 +64,7 @@ static void answer_client(void *state)
     w = rpc_begin(q->call, 32768);
     if (!w)
         return;
-    vi_write_map(w, disks_fields(q->d, k) + 3);
+    vi_open_map(w);
     disks_write(q->d, w, k);
     write_copies(q, w);
     rpc_end(q->call);

@@ -38,8 +38,7 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
  * Returns out. */
 const char *disks_kind_text(enum disk_kind kind, int64_t since, bool adopted, char *out,
                             size_t cap);
-/* The number of fields that disks_write() writes for this disk. */
-unsigned disks_fields(struct daemon *d, const struct disk_info *k);
+/* Writes a disk's fields into an open map. */
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k);
 
 #endif

@@ -143,7 +143,7 @@ static void create(struct order *o)
     }
     w = rpc_begin(o->call, 128);
     if (w) {
-        vi_write_map(w, 1);
+        vi_open_map(w);
         put_text(w, "id", vi_id_format(&m->id, id));
         rpc_end(o->call);
     }
@@ -265,7 +265,7 @@ void disks_do_disk_making(void *arg, struct rpc_call *call, struct vi_reader *pa
     w = rpc_begin(call, 1024);
     if (!w)
         return;
-    vi_write_map(w, 7U + (over && k && k->device[0]));
+    vi_open_map(w);
     put_text(w, "id", text);
     put_text(w, "name", m->name);
     put_uint(w, "size", m->sectors * 512);
@@ -297,7 +297,7 @@ static void on_adopted_list(void *arg, int err, const char *detail, const struct
     }
     w = rpc_begin(o->call, 2048);
     if (w) {
-        vi_write_map(w, disks_fields(o->d, k));
+        vi_open_map(w);
         disks_write(o->d, w, k);
         rpc_end(o->call);
     }
@@ -471,7 +471,7 @@ static void answer_guest(struct order *o, bool attach)
     said(o, text);
     host_look_again(o->d);
     if (w) {
-        vi_write_map(w, 3U + attach);
+        vi_open_map(w);
         put_text(w, "disk", o->name);
         put_text(w, "guest", o->guest_name);
         put_text(w, "why", why);

@@ -181,13 +181,6 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
 
 /* ---- shown ---- */
 
-unsigned disks_fields(struct daemon *d, const struct disk_info *k)
-{
-    char user[HV_NAME_MAX + 32];
-    return 7U + (k->device[0] != 0) + (k->record.below[0] != 0) + (k->since > 0) +
-           (disks_user(d, &k->record.id, user, sizeof user)[0] != 0);
-}
-
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k)
 {
     char id[VI_ID_TEXT], state[200], user[HV_NAME_MAX + 32];
@@ -215,13 +208,14 @@ static void answer_list(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
     if (!w)
         return;
-    vi_write_map(w, 2);
+    vi_open_map(w);
     put_uint(w, "room", all->known && all->room > promised ? (all->room - promised) * 512 : 0);
     vi_write_str(w, "disks");
     vi_write_array(w, all->n);
     for (unsigned i = 0; i < all->n; i++) {
-        vi_write_map(w, disks_fields(d, &all->disk[i]));
+        vi_open_map(w);
         disks_write(d, w, &all->disk[i]);
+        vi_close(w);
     }
     rpc_end(call);
 }

@@ -63,7 +63,6 @@ int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_
 /* The control socket. */
 void envmove_counts(struct daemon *d, struct vi_writer *w); /* `env_moves` in status */
 /* Fields that envmove_explain() writes: allowed, hosts, decisions, moves. */
-#define DAEMON_ENVMOVE_EXPLAIN 4
 void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e);
 void envmove_do_env_move(void *arg, struct rpc_call *call, struct vi_reader *params);
 void envmove_do_env_moves(void *arg, struct rpc_call *call, struct vi_reader *params);

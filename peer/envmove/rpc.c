@@ -43,7 +43,7 @@ static void write_guests(struct daemon *d, struct vi_writer *w, const struct env
     for (unsigned i = 0; i < v->n; i++) {
         const struct hv_guest *g = host_guest_named(d, vi_uuid_format(&v->guest[i].uuid, uuid));
         bool to = !vi_id_is_zero(&v->guest[i].to);
-        vi_write_map(w, 4U + (g != NULL) + to);
+        vi_open_map(w);
         if (g)
             put_text(w, "name", g->name);
         put_text(w, "uuid", uuid);
@@ -53,6 +53,7 @@ static void write_guests(struct daemon *d, struct vi_writer *w, const struct env
         put_number(w, "memory_mib", (double)v->guest[i].kb / 1024);
         put_text(w, "state",
                  v->part == ENVMOVE_LEASE ? "leased" : envmove_guest_text(v->guest[i].state));
+        vi_close(w);
     }
 }
 
@@ -65,7 +66,7 @@ static void write_move(struct daemon *d, struct vi_writer *w, const struct envmo
     const struct env *e = envs_by_id(d, &v->env);
     char id[VI_ID_TEXT];
     bool domain = v->part != ENVMOVE_LEASE;
-    vi_write_map(w, 9U + domain + (v->why[0] != 0) + (e != NULL));
+    vi_open_map(w);
     put_text(w, "id", vi_id_format(&v->id, id));
     if (e)
         put_text(w, "environment", e->def.name);
@@ -83,6 +84,7 @@ static void write_move(struct daemon *d, struct vi_writer *w, const struct envmo
     if (v->why[0])
         put_text(w, "why", v->why);
     write_guests(d, w, v);
+    vi_close(w);
 }
 
 static unsigned views(struct daemon *d, const struct vi_id *env)
@@ -124,12 +126,13 @@ void envmove_counts(struct daemon *d, struct vi_writer *w)
         split += v.phase == LEAD_SPLIT;
     }
     vi_write_str(w, "env_moves");
-    vi_write_map(w, 5);
+    vi_open_map(w);
     put_uint(w, "leading", n[ENVMOVE_LEAD]);
     put_uint(w, "asked", n[ENVMOVE_ROOM]);
     put_uint(w, "granted", n[ENVMOVE_GRANT]);
     put_uint(w, "leases", n[ENVMOVE_LEASE]);
     put_uint(w, "split", split);
+    vi_close(w);
 }
 
 /* ---- explain ENV ---- */
@@ -137,9 +140,6 @@ void envmove_counts(struct daemon *d, struct vi_writer *w)
 void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     vi_time offset = vi_clock_wall() - daemon_now();
-    unsigned n = 0;
-    for (unsigned i = 0; i < ENVMOVE_NOTES; i++)
-        n += d->envmove->note[i].at && vi_id_equal(&d->envmove->note[i].env, &e->def.id);
     vi_write_str(w, "allowed");
     vi_write_array(w, e->def.n_allowed);
     for (unsigned i = 0; i < e->def.n_allowed; i++)
@@ -151,16 +151,18 @@ void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e)
     for (unsigned i = 0; i < e->n_participants; i++)
         vi_write_str(w, net_member_name(d, &e->participants[i]));
     vi_write_str(w, "decisions");
-    vi_write_array(w, n);
+    vi_open_array(w);
     for (unsigned i = 0; i < ENVMOVE_NOTES; i++) { /* the newest first */
         const struct envmove_note *x =
             &d->envmove->note[(d->envmove->next_note + ENVMOVE_NOTES - 1 - i) % ENVMOVE_NOTES];
         if (!x->at || !vi_id_equal(&x->env, &e->def.id))
             continue;
-        vi_write_map(w, 2);
+        vi_open_map(w);
         put_number(w, "at", (double)(x->at + offset) / 1e6);
         put_text(w, "text", x->text);
+        vi_close(w);
     }
+    vi_close(w);
     vi_write_str(w, "moves");
     write_moves(d, w, &e->def.id);
 }
@@ -271,7 +273,7 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
     if (w && o->what == ENVMOVE_ASK_SHOW) {
         vi_reader_init(&r, body, len);
         (void)vi_read_array(&r, 6);
-        vi_write_map(w, 7);
+        vi_open_map(w);
         put_text(w, "id", vi_id_format(&o->move, id));
         for (unsigned i = 0; i < 6; i++) {
             char text[ENVMOVE_WHY];
@@ -287,7 +289,7 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
         }
         rpc_end(o->call);
     } else if (w) {
-        vi_write_map(w, 1);
+        vi_open_map(w);
         put_text(w, "id", vi_id_format(&o->move, id));
         rpc_end(o->call);
     }

@@ -116,7 +116,7 @@ static void write_answer(struct lan *l)
 {
     struct vi_writer *w = l->call ? rpc_begin(l->call, 256) : NULL;
     if (w) {
-        vi_write_map(w, 2);
+        vi_open_map(w);
         put_text(w, "environment", env_name(l->d, &l->env));
         put_text(w, "interface", l->iface);
         rpc_end(l->call);
@@ -499,7 +499,7 @@ void ethernet_do_env_detach(void *arg, struct rpc_call *call, struct vi_reader *
     }
     w = rpc_begin(call, 256);
     if (w) {
-        vi_write_map(w, 2);
+        vi_open_map(w);
         put_text(w, "environment", e->def.name);
         put_text(w, "interface", l->iface);
         rpc_end(call);
@@ -519,9 +519,10 @@ void ethernet_lan_write_env(struct daemon *d, struct vi_writer *w, const struct 
     vi_write_array(w, l ? 1 : 0);
     if (!l)
         return;
-    vi_write_map(w, 4);
+    vi_open_map(w);
     put_text(w, "interface", l->iface);
     put_text(w, "state", l->listening ? state[l->a.state] : "absent");
     put_text(w, "why", l->problem);
     put_uint(w, "beacons_heard", l->heard);
+    vi_close(w);
 }

@@ -59,8 +59,7 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
     for (unsigned i = 0; i < d->federation->n_hosts; i++)
         here += !strcmp(d->federation->hosts[i].cert.domain, f->trust.with.domain);
     cert_authority_id(&a, f->trust.with.authority);
-    vi_write_map(w, 5U + (f->heard != 0) + (rep ? 2U : 0) +
-                        (fresh ? has_load(&f->view.summary) ? 7U : 3U : 0) + (l->guests ? 3U : 0));
+    vi_open_map(w);
     put_text(w, "domain", f->trust.with.domain);
     put_text(w, "state", state_of(f, now));
     put_text(w, "authority", vi_id_format(&a, id));
@@ -79,6 +78,7 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
         put_uint(w, "limit_memory_mib", l->memory_mib);
         put_uint(w, "limit_cpu_pct", l->cpu_pct);
     }
+    vi_close(w);
 }
 
 void federation_do_domains(void *arg, struct rpc_call *call, struct vi_reader *params)
@@ -89,7 +89,6 @@ void federation_do_domains(void *arg, struct rpc_call *call, struct vi_reader *p
     vi_time now = daemon_now();
     struct gossip_member m;
     struct vi_id said;
-    uint32_t n = 0;
     size_t pos = 0;
     (void)params;
     if (!w)
@@ -99,19 +98,18 @@ void federation_do_domains(void *arg, struct rpc_call *call, struct vi_reader *p
             said = m.id; /* a member that says so itself is surer than our own ranking */
             rep = &said;
         }
-    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
-        n += d->federation->domain[i].used && !d->federation->domain[i].trust.withdrawn;
-    vi_write_map(w, 3U + (rep != NULL));
+    vi_open_map(w);
     put_text(w, "domain", d->me.cert.domain);
     put_bool(w, "represents", d->federation->rep.acting);
     if (rep)
         put_text(w, "representative",
                  vi_id_equal(rep, &d->me.id) ? d->me.name : net_member_name(d, rep));
     vi_write_str(w, "domains");
-    vi_write_array(w, n);
+    vi_open_array(w);
     for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
         if (d->federation->domain[i].used && !d->federation->domain[i].trust.withdrawn)
             write_domain(d, w, &d->federation->domain[i], now);
+    vi_close(w);
     rpc_end(call);
 }
 
@@ -135,7 +133,7 @@ void federation_do_federation_card(void *arg, struct rpc_call *call, struct vi_r
     if (!w)
         return;
     cert_authority_id(&a, card.authority);
-    vi_write_map(w, 3);
+    vi_open_map(w);
     put_text(w, "card", text);
     put_text(w, "domain", card.domain);
     put_text(w, "authority", vi_id_format(&a, id));
@@ -173,7 +171,7 @@ void federation_do_federate(void *arg, struct rpc_call *call, struct vi_reader *
     if (!w)
         return;
     cert_authority_id(&a, card.authority);
-    vi_write_map(w, 2);
+    vi_open_map(w);
     put_text(w, "domain", card.domain);
     put_text(w, "authority", vi_id_format(&a, id));
     rpc_end(call);

@@ -28,9 +28,10 @@ void handover_counts(struct daemon *d, struct vi_writer *w)
         undecided += v.undecided;
     }
     vi_write_str(w, "handovers");
-    vi_write_map(w, 2);
+    vi_open_map(w);
     put_uint(w, "active", active);
     put_uint(w, "undecided", undecided);
+    vi_close(w);
 }
 
 static void write_disks(struct daemon *d, struct vi_writer *w, const struct handover_view *v)
@@ -71,8 +72,7 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     uint64_t bytes = m ? m->bytes : handover_bytes(d, &v->id);
     memcpy(why, v->why, sizeof why);
     handover_explain_refusal(v->role, v->guest, why);
-    vi_write_map(w, 10U + (bytes > 0) + (v->guest->n_disks ? 3U + source : 0U) + (why[0] != '\0') +
-                        with_lost);
+    vi_open_map(w);
     put_text(w, "id", vi_id_format(&v->id, id));
     put_text(w, "guest", v->guest->name);
     put_text(w, "uuid", vi_uuid_format(&v->guest->uuid, uuid));
@@ -91,6 +91,7 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
         put_text(w, "why", why);
     if (with_lost)
         salvage_write(d, &v->id, w);
+    vi_close(w);
 }
 
 void handover_do_list(void *arg, struct rpc_call *call, struct vi_reader *params)
@@ -98,15 +99,14 @@ void handover_do_list(void *arg, struct rpc_call *call, struct vi_reader *params
     struct daemon *d = arg;
     struct vi_writer *w = rpc_begin(call, 65536);
     struct handover_view v;
-    unsigned pos = 0, n = 0;
+    unsigned pos = 0;
     (void)params;
     if (!w)
         return;
+    vi_open_array(w);
     while (handover_next(d->handovers, &pos, &v))
-        n++;
-    vi_write_array(w, n);
-    for (pos = 0; handover_next(d->handovers, &pos, &v);)
         write_one(d, w, &v, false);
+    vi_close(w);
     rpc_end(call);
 }
 

@@ -109,15 +109,17 @@ void salvage_write(const struct daemon *d, const struct vi_id *handover, struct 
     vi_write_array(w, s->n);
     for (unsigned i = 0; i < s->n; i++) {
         const struct disk_damage *damage = &s->disk[i].damage;
-        vi_write_map(w, 3);
+        vi_open_map(w);
         put_text(w, "disk", s->disk[i].name);
         put_bool(w, "writes_lost", damage->writes_lost);
         vi_write_str(w, "ranges");
         vi_write_array(w, damage->n);
         for (unsigned k = 0; k < damage->n; k++) {
-            vi_write_map(w, 2);
+            vi_open_map(w);
             put_uint(w, "offset", damage->unreadable[k].first * DISK_SECTOR);
             put_uint(w, "bytes", damage->unreadable[k].sectors * DISK_SECTOR);
+            vi_close(w);
         }
+        vi_close(w);
     }
 }

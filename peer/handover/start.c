@@ -34,7 +34,7 @@ static void answer(struct rpc_call *call, const struct vi_id *id)
     struct vi_writer *w = rpc_begin(call, 128);
     if (!w)
         return;
-    vi_write_map(w, 1);
+    vi_open_map(w);
     put_text(w, "handover", vi_id_format(id, text));
     rpc_end(call);
 }

@@ -23,7 +23,7 @@ void host_do_mode_get(void *arg, struct rpc_call *call, struct vi_reader *params
     (void)params;
     if (!w)
         return;
-    vi_write_map(w, 1);
+    vi_open_map(w);
     put_text(w, "mode", d->cfg.mode);
     rpc_end(call);
 }
@@ -80,7 +80,7 @@ static void answer_mode(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin(call, 128);
     if (!w)
         return;
-    vi_write_map(w, 1U + host_paused(d));
+    vi_open_map(w);
     put_text(w, "mode", d->cfg.mode);
     if (host_paused(d))
         put_number(w, "paused_for_s", host_paused_for_s(d));

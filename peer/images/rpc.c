@@ -34,7 +34,7 @@ static unsigned further_names(const struct image_file *f)
     return n;
 }
 
-/* Writes the file_fields() fields of an image that is here. */
+/* Writes the fields of an image that is here. */
 static void write_file(struct daemon *d, struct vi_writer *w, const struct image_file *f)
 {
     const char *by = image_used_by(d, f->hash);
@@ -54,11 +54,6 @@ static void write_file(struct daemon *d, struct vi_writer *w, const struct image
     vi_write_array(w, further_names(f));
     while (image_further_name(f, &pos, name))
         vi_write_str(w, name);
-}
-
-static unsigned file_fields(struct daemon *d, const struct image_file *f)
-{
-    return 6U + (image_used_by(d, f->hash) != NULL) + (further_names(f) > 0);
 }
 
 static double percent(const struct image_fetch_view *v)
@@ -94,16 +89,18 @@ void images_do_image_list(void *arg, struct rpc_call *call, struct vi_reader *pa
         n += to_list(d, &im->fetch[i]);
     vi_write_array(w, n);
     for (unsigned i = 0; i < im->n && im->scanned; i++) {
-        vi_write_map(w, file_fields(d, &im->files[i]));
+        vi_open_map(w);
         write_file(d, w, &im->files[i]);
+        vi_close(w);
     }
     for (unsigned i = 0; i < IMAGE_FETCHES; i++) {
         struct image_fetch_view v;
         if (!to_list(d, &im->fetch[i]))
             continue;
         image_get_view(&im->fetch[i], &v);
-        vi_write_map(w, 5);
+        vi_open_map(w);
         write_fetch(w, &im->fetch[i], &v);
+        vi_close(w);
     }
     rpc_end(call);
 }
@@ -127,7 +124,7 @@ static void write_sources(struct daemon *d, struct vi_writer *w, struct fetching
     vi_write_str(w, "sources");
     vi_write_array(w, n);
     for (unsigned i = 0; i < n; i++) {
-        vi_write_map(w, 5);
+        vi_open_map(w);
         put_text(w, "host", net_member_name(d, &s[i].peer));
         put_uint(w, "bytes", s[i].bytes);
         put_uint(w, "wrong_chunks", s[i].bad);
@@ -137,6 +134,7 @@ static void write_sources(struct daemon *d, struct vi_writer *w, struct fetching
                  : s[i].gone     ? "gone"
                  : s[i].asked    ? "asked"
                                  : "idle");
+        vi_close(w);
     }
 }
 
@@ -186,7 +184,7 @@ void images_do_image_show(void *arg, struct rpc_call *call, struct vi_reader *pa
     w = rpc_begin(call, 16384);
     if (!w)
         return;
-    vi_write_map(w, (here ? file_fields(d, here) : 5U) + (f ? 7U : 0U));
+    vi_open_map(w);
     if (here) {
         write_file(d, w, here);
     } else {
@@ -222,7 +220,7 @@ static void answer_fetch(struct daemon *d, struct rpc_call *call, const uint8_t 
     w = rpc_begin(call, 256);
     if (!w)
         return;
-    vi_write_map(w, 1);
+    vi_open_map(w);
     put_hash(w, hash);
     rpc_end(call);
 }
@@ -355,7 +353,7 @@ static void answer_begin(struct disk_job *j)
     vi_rng_bytes(&j->d->rng, random, sizeof random);
     snprintf(file, sizeof file, ".add-%02x%02x%02x%02x%02x%02x%02x%02x", random[0], random[1],
              random[2], random[3], random[4], random[5], random[6], random[7]);
-    vi_write_map(w, 2);
+    vi_open_map(w);
     put_text(w, "folder", j->folder);
     put_text(w, "file", file);
     rpc_end(j->call);
@@ -635,7 +633,7 @@ void images_do_image_adding(void *arg, struct rpc_call *call, struct vi_reader *
     (void)params;
     if (!w)
         return;
-    vi_write_map(w, good ? 7 : 4);
+    vi_open_map(w);
     put_uint(w, "done_bytes", im->adding.progress.done);
     put_uint(w, "of_bytes", im->adding.progress.of);
     put_bool(w, "over", im->adding.over);

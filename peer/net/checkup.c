@@ -174,8 +174,7 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct ask
 {
     unsigned whole = whole_packet(d, &a->id);
     bool tried = !a->err && mesh_addr_equal(&a->answer.to, &d->net->own_addr);
-    vi_write_map(w, 2U + (whole != 0) + (a->err ? 0 : 3) + (tried ? 1 : 0) +
-                        (tried && a->answer.tcp != CHECKUP_UNTRIED));
+    vi_open_map(w);
     put_text(w, "host", net_member_name(d, &a->id));
     put_text(w, "state",
              !a->err                     ? "answers"
@@ -183,15 +182,16 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct ask
                                          : "silent");
     if (whole)
         put_uint(w, "packet_bytes", whole);
-    if (a->err)
-        return;
-    put_text(w, "version", a->answer.version);
-    put_uint(w, "overlay_mtu", a->answer.mtu);
-    put_number(w, "clock_ahead_s", (double)a->apart / 1e6);
-    if (tried)
-        put_bool(w, "udp_open", a->heard);
-    if (tried && a->answer.tcp != CHECKUP_UNTRIED)
-        put_bool(w, "tcp_open", a->answer.tcp == CHECKUP_OPEN);
+    if (!a->err) {
+        put_text(w, "version", a->answer.version);
+        put_uint(w, "overlay_mtu", a->answer.mtu);
+        put_number(w, "clock_ahead_s", (double)a->apart / 1e6);
+        if (tried)
+            put_bool(w, "udp_open", a->heard);
+        if (tried && a->answer.tcp != CHECKUP_UNTRIED)
+            put_bool(w, "tcp_open", a->answer.tcp == CHECKUP_OPEN);
+    }
+    vi_close(w);
 }
 
 static void finish(void *state)
@@ -200,7 +200,7 @@ static void finish(void *state)
     struct daemon *d = r->d;
     struct vi_writer *w = rpc_begin(r->call, 1024 + CHECKUP_MEMBERS * 512);
     if (w) {
-        vi_write_map(w, 4);
+        vi_open_map(w);
         put_text(w, "address", d->net->own_addr.family ? d->net->address : "");
         put_bool(w, "behind_nat", mesh_behind_nat(mesh_io_core(d->mesh)));
         put_uint(w, "unasked", r->unasked);

@@ -168,7 +168,7 @@ void net_write_standing(struct daemon *d, struct vi_writer *w)
     struct gossip_gauges g;
     gossip_gauges(d->gossip, &g);
     vi_write_str(w, "standing");
-    vi_write_map(w, 8U + (g.aside && d->net->aside_since));
+    vi_open_map(w);
     put_uint(w, "local_health", g.health);
     put_bool(w, "guarded", g.guarded);
     put_bool(w, "aside", g.aside);
@@ -179,6 +179,7 @@ void net_write_standing(struct daemon *d, struct vi_writer *w)
     put_uint(w, "probes", n->probes);
     put_uint(w, "probes_failed", n->probes_failed);
     put_uint(w, "accused", n->self_accused);
+    vi_close(w);
 }
 
 /* ---- questions about members ---- */
@@ -196,10 +197,11 @@ void net_write_members_count(struct daemon *d, struct vi_writer *w)
         dead += m.state == GOSSIP_DEAD;
     }
     vi_write_str(w, "members");
-    vi_write_map(w, 3);
+    vi_open_map(w);
     put_uint(w, "alive", alive);
     put_uint(w, "suspect", suspect);
     put_uint(w, "dead", dead);
+    vi_close(w);
 }
 
 int net_member_by_name(struct daemon *d, struct rpc_call *call, const char *name, struct vi_id *id)

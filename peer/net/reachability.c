@@ -110,9 +110,7 @@ static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r
     bool known = mesh_path_find(mesh_io_core(d->mesh), &r->id, &p), loss = p.probes >= PROBES_FEW;
     bool retry = p.kind == MESH_PATH_RELAYED && p.retry != VI_NEVER && p.retry > now;
     why_text(d, &p, known, why, sizeof why);
-    vi_write_map(w, 3U + (r->state != NULL) + (p.addr.family != 0) + (p.kind == MESH_PATH_RELAYED) +
-                        (p.rtt != 0) + loss + (p.since != 0) + (why[0] != 0) + retry +
-                        r->handshaking);
+    vi_open_map(w);
     put_text(w, "id", vi_id_format(&r->id, id));
     put_text(w, "name", r->name);
     if (r->state)
@@ -134,6 +132,7 @@ static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r
         put_number(w, "direct_tried_in_s", (double)(p.retry - now) / 1e6);
     if (r->handshaking)
         put_bool(w, "handshaking", true);
+    vi_close(w);
 }
 
 /* Goes through the domain's members, and then through other peers with which there is or was a

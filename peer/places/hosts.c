@@ -250,6 +250,17 @@ int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
     return ask_them(d, host, 1, NULL, done, arg);
 }
 
+void places_write_missing(struct vi_writer *w, const struct places_hosts *v)
+{
+    vi_write_str(w, "silent");
+    vi_open_array(w);
+    for (unsigned i = 0; i < v->n; i++)
+        if (!v->view[i].known)
+            vi_write_str(w, v->view[i].name);
+    vi_close(w);
+    put_uint(w, "unasked", v->unasked);
+}
+
 struct places *places_new(void)
 {
     return calloc(1, sizeof(struct places));

@@ -57,8 +57,7 @@ void places_do_env_rules(void *arg, struct rpc_call *call, struct vi_reader *par
 void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *params);
 void places_do_env_rule_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
 void places_do_env_priority(void *arg, struct rpc_call *call, struct vi_reader *params);
-/* Writes the DAEMON_RULES_FIELDS fields `priority` and `rules` of an environment. */
-#define DAEMON_RULES_FIELDS 2
+/* Writes the fields `priority` and `rules` of an environment. */
 void places_rules_write(struct daemon *d, struct vi_writer *w, const struct env *e);
 /* Answers another host that asks for the UUID of a guest by its name (CALL_GUEST). */
 int places_rules_named(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
@@ -101,6 +100,8 @@ int places_hosts_ask(struct daemon *d, places_hosts_wanted *wanted,
 /* The same question to one host. */
 int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
                          void (*done)(struct places_hosts *v), void *arg);
+/* Writes the fields `silent`, with the names, and `unasked`. */
+void places_write_missing(struct vi_writer *w, const struct places_hosts *v);
 /* Answers such a question of another host (CALL_VIEW). */
 int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 

@@ -48,7 +48,7 @@ void places_rules_write(struct daemon *d, struct vi_writer *w, const struct env 
     for (unsigned i = 0; i < e->n_rules; i++) {
         const struct policy_rule *r = &e->rule[i];
         bool host = r->kind == POLICY_RULE_PIN || r->kind == POLICY_RULE_NEVER;
-        vi_write_map(w, 4U + host);
+        vi_open_map(w);
         put_uint(w, "number", r->number);
         put_text(w, "kind", policy_rule_kind_text(r->kind));
         vi_write_str(w, "guests");
@@ -58,6 +58,7 @@ void places_rules_write(struct daemon *d, struct vi_writer *w, const struct env 
         if (host)
             put_text(w, "host", net_member_name(d, &r->host));
         put_bool(w, "broken_here", places_rules_broken(d, e, r));
+        vi_close(w);
     }
 }
 
@@ -66,7 +67,7 @@ static void tell(struct daemon *d, struct rpc_call *call, const struct env *e)
     struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
     if (!w)
         return;
-    vi_write_map(w, 1 + DAEMON_RULES_FIELDS);
+    vi_open_map(w);
     put_text(w, "name", e->def.name);
     places_rules_write(d, w, e);
     rpc_end(call);

@@ -158,11 +158,6 @@ void policy_drain_turn(struct daemon *d, vi_time now)
 
 /* ---- shown ---- */
 
-unsigned policy_drain_fields(const struct daemon *d)
-{
-    return (d->orders->drain_until ? 1U : 0U) + (host_paused(d) ? 1U : 0U);
-}
-
 void policy_drain_write(struct daemon *d, struct vi_writer *w)
 {
     if (d->orders->drain_until)
@@ -176,7 +171,7 @@ static void answer(struct rpc_call *call, const char *host, const struct drainwo
     struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
     if (!w)
         return;
-    vi_write_map(w, 6U + (x->deadline_s != 0) + x->stuck);
+    vi_open_map(w);
     put_text(w, "host", host);
     put_bool(w, "draining", x->draining);
     put_bool(w, "drained", x->drained);
@@ -189,9 +184,10 @@ static void answer(struct rpc_call *call, const char *host, const struct drainwo
     vi_write_str(w, "guests");
     vi_write_array(w, x->n);
     for (unsigned i = 0; i < x->n; i++) {
-        vi_write_map(w, 2);
+        vi_open_map(w);
         put_text(w, "name", x->guest[i].name);
         put_text(w, "why_here", x->guest[i].why);
+        vi_close(w);
     }
     rpc_end(call);
 }

@@ -5,11 +5,6 @@
 
 #include "peer/daemon/rpc_fields.h"
 
-unsigned policy_io_fields(const struct policy_load *l)
-{
-    return l->io.known ? 1U + (l->io.uplink_bytes_s > 0) + (policy_saturated(l) != NULL) : 0;
-}
-
 void policy_io_write(struct vi_writer *w, const struct policy_load *l)
 {
     const struct policy_io *io = &l->io;

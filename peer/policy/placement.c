@@ -56,11 +56,6 @@ void policy_placement_evaluated(struct daemon *d, vi_time now)
     d->orders->said_empty = is_empty;
 }
 
-unsigned policy_placement_fields(const struct daemon *d)
-{
-    return 1U + empty(d);
-}
-
 void policy_placement_write(const struct daemon *d, struct vi_writer *w)
 {
     put_text(w, "placement", d->cfg.placement);

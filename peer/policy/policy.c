@@ -484,7 +484,7 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
         vi_write_map(w, 0);
         return;
     }
-    vi_write_map(w, 8 + policy_io_fields(l));
+    vi_open_map(w);
     put_number(w, "cpu_capacity_pct", l->capacity_pct);
     put_number(w, "cpu_demand_pct", l->demand_pct);
     put_number(w, "cpu_entitled_pct", l->entitled_pct);
@@ -494,6 +494,7 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
     put_uint(w, "memory_reserve_mib", (uint64_t)d->cfg.memory_reserve);
     put_number(w, "memory_promised_mib", MIB(kb));
     policy_io_write(w, l);
+    vi_close(w);
 }
 
 static bool summary_of(struct daemon *d, const struct vi_id *peer, struct policy_load *l,
@@ -504,13 +505,6 @@ static bool summary_of(struct daemon *d, const struct vi_id *peer, struct policy
         return false;
     *age = s.age;
     return policy_summary_decode(l, s.bytes, s.len) == 0;
-}
-
-unsigned policy_summary_fields(struct daemon *d, const struct vi_id *peer)
-{
-    struct policy_load l;
-    vi_time age;
-    return summary_of(d, peer, &l, &age) ? 8U + policy_io_fields(&l) + (l.draining || l.paused) : 0;
 }
 
 void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi_id *peer)
@@ -546,7 +540,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     bool cpu = known && v.measured, memory = known && v.fresh_report,
          aged = known && v.report_age != VI_NEVER;
     char uuid[VI_UUID_TEXT];
-    vi_write_map(w, 11U + 6U * cpu + 2U * memory + aged + !g->movable + (known && v.stuck));
+    vi_open_map(w);
     put_text(w, "name", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
     put_text(w, "environment", e->def.name);
@@ -576,4 +570,5 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
         put_bool(w, "balloon_stuck", true);
     if (aged)
         put_number(w, "report_age_s", (double)v.report_age / 1e6);
+    vi_close(w);
 }

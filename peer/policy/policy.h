@@ -33,13 +33,11 @@ int policy_answer_history(struct daemon *d, const uint8_t *body, size_t len, uin
 
 void policy_write_load(struct daemon *d, struct vi_writer *w); /* `load` in status */
 void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
-/* What another host's summary says, and how many fields that has: 0 without a summary. */
-unsigned policy_summary_fields(struct daemon *d, const struct vi_id *peer);
+/* What another host's summary says; nothing if it has none. */
 void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi_id *peer);
 /* A member's load by its latest summary; all zeros if there is none. */
 struct policy_load policy_load_of(struct daemon *d, const struct vi_id *host);
 /* The fields of a map that tell the network and disk load. */
-unsigned policy_io_fields(const struct policy_load *l);
 void policy_io_write(struct vi_writer *w, const struct policy_load *l);
 
 /* admit.c */
@@ -72,12 +70,10 @@ void policy_do_undrain(void *arg, struct rpc_call *call, struct vi_reader *param
  * length or an error. */
 int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                        uint8_t *out);
-/* What status says about it, and how many fields that has. */
-unsigned policy_drain_fields(const struct daemon *d);
+/* What status says about it. */
 void policy_drain_write(struct daemon *d, struct vi_writer *w);
 
-/* placement.c: what status says about placement, and how many fields that has */
-unsigned policy_placement_fields(const struct daemon *d);
+/* placement.c: what status says about placement */
 void policy_placement_write(const struct daemon *d, struct vi_writer *w);
 
 #endif

@@ -244,7 +244,7 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
     w = rpc_begin(call, RPC_RESULT_MAX);
     if (!w)
         return;
-    vi_write_map(w, 4);
+    vi_open_map(w);
     put_text(w, "host", d->me.name);
     put_bool(w, "clear", is_clear(d, here) && !any_is_being_removed(d, now));
     put_bool(w, "over", now >= d->power->time.until);
@@ -254,9 +254,10 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
         const struct hv_guest *g = &host_guests(d)->guest[i];
         if (!is_leaving(d, g))
             continue;
-        vi_write_map(w, 2);
+        vi_open_map(w);
         put_text(w, "name", g->name);
         put_text(w, "why_here", why_here(d, now, g));
+        vi_close(w);
     }
     rpc_end(call);
 }

@@ -274,7 +274,7 @@ static void answer_job(struct rpc_call *call, const struct vi_id *id)
     struct vi_writer *w = rpc_begin(call, 128);
     if (!w)
         return;
-    vi_write_map(w, 1);
+    vi_open_map(w);
     put_text(w, "job", vi_id_format(id, text));
     rpc_end(call);
 }
@@ -388,7 +388,7 @@ static void checked(struct making *m)
 {
     struct vi_writer *w = rpc_begin(m->call, 32);
     if (w) {
-        vi_write_map(w, 1);
+        vi_open_map(w);
         put_bool(w, "checked", true);
         rpc_end(m->call);
     }
@@ -650,7 +650,7 @@ static void write_item(struct daemon *d, struct vi_writer *w, const struct provi
 {
     char name[HV_NAME_MAX];
     provision_guest_name(v->env_name, i->number, name);
-    vi_write_map(w, 7U + i->placed);
+    vi_open_map(w);
     put_text(w, "name", name);
     put_uint(w, "number", i->number);
     put_bool(w, "head", i->head);
@@ -661,6 +661,7 @@ static void write_item(struct daemon *d, struct vi_writer *w, const struct provi
     if (i->placed)
         put_text(w, "host",
                  vi_id_equal(&i->host, &d->me.id) ? d->me.name : net_member_name(d, &i->host));
+    vi_close(w);
 }
 
 /* Counts the environment's guests that are in other domains: a job can't start, stop or remove
@@ -696,7 +697,7 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     const struct env_closing *c = provision_closing(d, &v->id);
     bool waits = v->over && c && !c->over, failed = v->err || (c && c->over && c->err);
     char id[VI_ID_TEXT];
-    vi_write_map(w, 11U + guests);
+    vi_open_map(w);
     put_uint(w, "elsewhere", away);
     put_text(w, "where", where);
     put_text(w, "id", vi_id_format(&v->id, id));
@@ -708,28 +709,28 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     put_text(w, "why", v->err || !c ? v->why : c->why);
     put_uint(w, "done", v->done);
     put_uint(w, "total", v->n);
-    if (!guests)
-        return;
-    vi_write_str(w, "guests");
-    vi_write_array(w, v->n);
-    for (unsigned i = 0; i < v->n; i++)
-        write_item(d, w, v, &v->item[i]);
+    if (guests) {
+        vi_write_str(w, "guests");
+        vi_write_array(w, v->n);
+        for (unsigned i = 0; i < v->n; i++)
+            write_item(d, w, v, &v->item[i]);
+    }
+    vi_close(w);
 }
 
 void provision_do_env_jobs(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     static struct provision_job_view v;
     struct daemon *d = arg;
-    unsigned pos = 0, n = 0;
+    unsigned pos = 0;
     struct vi_writer *w = rpc_begin(call, 16384);
     (void)params;
     if (!w)
         return;
+    vi_open_array(w);
     while (provision_job_next(d->provision->core, &pos, &v))
-        n++;
-    vi_write_array(w, n);
-    for (pos = 0; provision_job_next(d->provision->core, &pos, &v);)
         write_job(d, w, &v, false);
+    vi_close(w);
     rpc_end(call);
 }
 
@@ -757,18 +758,18 @@ void provision_do_env_job(void *arg, struct rpc_call *call, struct vi_reader *pa
 void provision_write_env(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     struct provision_guest_view v;
-    unsigned pos = 0, n = 0;
-    while (provision_guest_next(d->provision->core, &pos, &v))
-        n += vi_id_equal(&v.env, &e->def.id);
+    unsigned pos = 0;
     vi_write_str(w, "kept");
-    vi_write_array(w, n);
-    for (pos = 0; provision_guest_next(d->provision->core, &pos, &v);) {
+    vi_open_array(w);
+    while (provision_guest_next(d->provision->core, &pos, &v)) {
         if (!vi_id_equal(&v.env, &e->def.id))
             continue;
-        vi_write_map(w, 4);
+        vi_open_map(w);
         put_text(w, "name", v.description.name);
         put_bool(w, "run", v.run);
         put_text(w, "state", v.state);
         put_text(w, "why", v.why);
+        vi_close(w);
     }
+    vi_close(w);
 }

@@ -90,7 +90,7 @@ static void answer(struct rpc_call *call, const struct changes *c)
     struct vi_writer *w = rpc_begin(call, 8192);
     if (!w)
         return;
-    vi_write_map(w, 3);
+    vi_open_map(w);
     put_names(w, "applied", c->applied, c->n_applied);
     put_names(w, "needs_restart", c->waiting, c->n_waiting);
     put_names(w, "needs_web_restart", c->web, c->n_web);

@@ -48,7 +48,7 @@ void sleep_write_member(struct daemon *d, struct vi_writer *w, const struct goss
     const struct sleep_host *h = sleep_host_of(d->sleep->core, &m->id);
     vi_time since = vi_clock_wall() / VI_SEC - h->note.since_s;
     char id[VI_ID_TEXT], reason[120];
-    vi_write_map(w, 7);
+    vi_open_map(w);
     put_text(w, "id", vi_id_format(&m->id, id));
     put_text(w, "name", m->name);
     put_text(w, "state", "asleep");
@@ -56,13 +56,15 @@ void sleep_write_member(struct daemon *d, struct vi_writer *w, const struct goss
     put_bool(w, "self", false);
     put_text(w, "reason", reason_of(h, reason, sizeof reason));
     vi_write_str(w, "sleep");
-    vi_write_map(w, 6);
+    vi_open_map(w);
     put_number(w, "since", h->note.since_s);
     put_number(w, "for_s", since > 0 ? (double)since : 0);
     put_bool(w, "waking", h->called != SLEEP_NO_CALL);
     put_bool(w, "failed", h->failed);
     put_number(w, "memory_mib", (double)h->note.room.kb / 1024);
     put_number(w, "cpu_pct", h->note.room.pct);
+    vi_close(w);
+    vi_close(w);
 }
 
 static unsigned count_asleep(const struct daemon *d)
@@ -74,21 +76,17 @@ static unsigned count_asleep(const struct daemon *d)
     return n;
 }
 
-unsigned sleep_status_fields(const struct daemon *d)
-{
-    return strcmp(d->cfg.sleep, "off") != 0 || count_asleep(d);
-}
-
 void sleep_status_write(struct daemon *d, struct vi_writer *w)
 {
     const char *needed = sleep_needed(d);
-    if (!sleep_status_fields(d))
+    if (!strcmp(d->cfg.sleep, "off") && !count_asleep(d))
         return;
     vi_write_str(w, "sleep");
-    vi_write_map(w, 3);
+    vi_open_map(w);
     put_text(w, "by", d->cfg.sleep);
     put_text(w, "awake_because", needed ? needed : sleep_why_awake(d->sleep->core, daemon_now()));
     put_uint(w, "asleep", count_asleep(d));
+    vi_close(w);
 }
 
 /* ---- wake ---- */
@@ -136,7 +134,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
     char name[CERT_NAME_MAX + 1];
     if (!w)
         return;
-    vi_write_map(w, 3);
+    vi_open_map(w);
     put_text(w, "host", sleep_name(d, id, name));
     put_bool(w, "awake", awake);
     put_bool(w, "waking", !awake && h->called);

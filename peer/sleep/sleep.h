@@ -36,8 +36,7 @@ struct sleep_position {
 bool sleep_member_next(struct daemon *d, struct sleep_position *pos, struct gossip_member *out);
 /* Writes a sleeping host's entry of `members`. */
 void sleep_write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m);
-/* What status says about it, and how many fields that has. */
-unsigned sleep_status_fields(const struct daemon *d);
+/* What status says about it. */
 void sleep_status_write(struct daemon *d, struct vi_writer *w);
 
 #endif

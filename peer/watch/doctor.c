@@ -131,12 +131,12 @@ static void write_json(const struct findings *found)
     if (!b)
         return;
     vi_writer_init(&w, b, cap);
-    vi_write_map(&w, 2);
+    vi_open_map(&w);
     vi_write_str(&w, "findings");
     vi_write_array(&w, found->n);
     for (unsigned i = 0; i < found->n; i++) {
         const struct finding *f = &found->finding[i];
-        vi_write_map(&w, 5);
+        vi_open_map(&w);
         vi_write_str(&w, "check");
         vi_write_str(&w, f->check);
         vi_write_str(&w, "what");
@@ -147,11 +147,14 @@ static void write_json(const struct findings *found)
         vi_write_str(&w, f->remedy);
         vi_write_str(&w, "critical");
         vi_write_bool(&w, f->critical);
+        vi_close(&w);
     }
     vi_write_str(&w, "unchecked");
     vi_write_array(&w, found->n_unchecked);
     for (unsigned i = 0; i < found->n_unchecked; i++)
         vi_write_str(&w, found->unchecked[i]);
+    vi_close(&w);
+
     msgpack_unpacked_init(&u);
     if (msgpack_unpack_next(&u, (const char *)b, w.len, &off) == MSGPACK_UNPACK_SUCCESS)
         cli_json(&u.data, true);

@@ -148,7 +148,6 @@ static bool catch_up(struct runner *r, struct cli_client *c)
     msgpack_object events;
     do {
         cli_params_init(&p);
-        vi_write_map(&p.w, 2);
         cli_put_number(&p, "after", r->last);
         cli_put_number(&p, "limit", BATCH);
         if (cli_call(c, "events", &p, &events))
@@ -183,7 +182,6 @@ static bool begin(struct runner *r, struct cli_client *c)
         r->last = 0;
     else if (!r->begun) {
         cli_params_init(&p);
-        vi_write_map(&p.w, 1);
         cli_put_number(&p, "limit", 1);
         if (cli_call(c, "events", &p, &s))
             return false;

@@ -68,7 +68,6 @@ static void ask_all(struct snapshot *s, struct round *r)
     struct cli_params since;
     r->whole_day = s->day_at == 0 || now - s->day_at > WHOLE_DAY;
     cli_params_init(&since);
-    vi_write_map(&since.w, 1);
     cli_put_number(&since, "since_s", r->whole_day ? DAY : LATELY);
     for (unsigned i = 0; i < QUESTIONS; i++) {
         struct cli_client *c = &r->client[i];

@@ -192,7 +192,6 @@ static int remove_extra(struct cli_client *c, const struct args *a, const struct
     struct cli_params p;
     msgpack_object job;
     cli_params_init(&p);
-    vi_write_map(&p.w, 3);
     cli_put(&p, "name", f->name);
     cli_put_number(&p, "from", f->guests + 1);
     cli_put_number(&p, "force", a->force);
@@ -204,7 +203,6 @@ static int set_priority(struct cli_client *c, const struct envfile *f)
     struct cli_params p;
     msgpack_object r;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", f->name);
     cli_put_number(&p, "priority", f->priority);
     return cli_call(c, "env.priority", &p, &r);

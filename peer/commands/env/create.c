@@ -100,8 +100,6 @@ void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool
     char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
     bool writable = write_disks(f, disks, sizeof disks);
     cli_params_init(p);
-    vi_write_map(&p->w,
-                 20U + (f->priority != ENVFILE_UNSAID) + f->spread + check + (f->type[0] != '\0'));
     if (f->type[0]) /* a peer of the previous release only makes PVH guests */
         cli_put(p, "type", f->type);
     if (f->priority != ENVFILE_UNSAID)
@@ -142,7 +140,6 @@ static int create_empty(struct cli_client *c, const struct args *a)
         !cli_number("`--priority`", a->priority, 0, 100, &priority))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2U + a->strict + (a->priority != NULL));
     if (a->priority)
         cli_put_number(&p, "priority", priority);
     cli_put(&p, "name", a->arg[0]);
@@ -177,7 +174,6 @@ static int by_name(struct cli_client *c, const struct args *a, const char *metho
     struct cli_params p;
     char text[160];
     cli_params_init(&p);
-    vi_write_map(&p.w, a->force ? 2 : 1);
     cli_put(&p, "name", a->arg[0]);
     if (a->force)
         cli_put_number(&p, "force", 1);

@@ -147,7 +147,6 @@ static int do_attach(struct cli_client *c, struct args *a)
     char iface[32];
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "interface", a->arg[1]);
     err = cli_call_make(c, "env.attach", &p, &r);
@@ -187,7 +186,6 @@ static int do_limit(struct cli_client *c, struct args *a)
     if (!cli_amount("a limit", a->arg[1], "MiB/s", 0, 100000, &bandwidth))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", a->arg[0]);
     cli_put_number(&p, "bandwidth_mib_s", bandwidth);
     return cli_env_show(c, a, "env.limit", &p);

@@ -101,7 +101,6 @@ static int do_move(struct cli_client *c, struct args *a)
     char id[64];
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "domain", a->arg[1]);
     err = cli_call(c, "env.move", &p, &r);
@@ -164,7 +163,6 @@ static int set_allowed(struct cli_client *c, const struct args *a, bool allow)
 {
     struct cli_params p;
     cli_params_init(&p);
-    vi_write_map(&p.w, 3);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "domain", a->arg[1]);
     cli_put_number(&p, "allow", allow);

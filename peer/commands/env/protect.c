@@ -10,7 +10,6 @@ int cli_order_protection(struct cli_client *c, const char *env, bool disks, cons
 {
     struct cli_params p;
     cli_params_init(&p);
-    vi_write_map(&p.w, witnesses ? 3 : 2);
     cli_put(&p, "name", env);
     cli_put_number(&p, "disks", disks);
     if (witnesses)
@@ -79,7 +78,6 @@ static int do_unprotect(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", a->arg[0]);
     cli_put_number(&p, "force", a->force);
     err = cli_call(c, "env.unprotect", &p, &r);

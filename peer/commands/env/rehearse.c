@@ -51,7 +51,6 @@ static int begin(struct cli_client *c, const struct args *a, struct rehearsal *x
     msgpack_object r;
     int err;
     cli_params_init(&p);
-    vi_write_map(&p.w, a->n);
     cli_put(&p, "name", a->arg[0]);
     if (a->n > 1)
         cli_put(&p, "host", a->arg[1]);

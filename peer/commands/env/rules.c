@@ -50,7 +50,6 @@ static int remove_rule(struct cli_client *c, const struct args *a)
     if (!cli_number("`--remove`", a->remove, 1, 32, &number))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", a->arg[0]);
     cli_put_number(&p, "number", number);
     return show(c, a, "env.rule.remove", &p);
@@ -73,7 +72,6 @@ static int add_rule(struct cli_client *c, const struct args *a)
         return cli_usage("which guest and host? Use `violin env rule %s %s GUEST HOST`", a->arg[0],
                          kind);
     cli_params_init(&p);
-    vi_write_map(&p.w, one ? 4 : 3);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "kind", kind);
     vi_write_str(&p.w, "guests");
@@ -103,7 +101,6 @@ static int do_priority(struct cli_client *c, struct args *a)
     if (!cli_number("a priority", a->arg[1], 0, 100, &priority))
         return CLI_USAGE;
     cli_params_init(&p);
-    vi_write_map(&p.w, 2);
     cli_put(&p, "name", a->arg[0]);
     cli_put_number(&p, "priority", priority);
     return show(c, a, "env.priority", &p);

@@ -183,6 +183,8 @@ struct vi_writer *__wrap_rpc_begin(struct rpc_call *call, size_t max)
 void __wrap_rpc_end(struct rpc_call *call)
 {
     struct rpc_answer *a = call->to;
+    if (call->w.depth)
+        vi_close(&call->w);
     a->there = true;
     a->code = 0;
     a->len = call->w.len;

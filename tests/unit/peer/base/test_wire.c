@@ -548,19 +548,19 @@ static int tear_down(void **unused)
 }
 
 /* A map of n arrays of n numbers, with or without the counts given. */
-static void write_square(struct vi_writer *w, uint32_t n, uint32_t inner, bool given)
+static void write_square(struct vi_writer *to, uint32_t n, uint32_t inner, bool given)
 {
-    given ? vi_write_map(w, n) : vi_open_map(w);
+    given ? vi_write_map(to, n) : vi_open_map(to);
     for (uint32_t i = 0; i < n; i++) {
-        vi_write_uint(w, i);
-        given ? vi_write_array(w, inner) : vi_open_array(w);
+        vi_write_uint(to, i);
+        given ? vi_write_array(to, inner) : vi_open_array(to);
         for (uint32_t k = 0; k < inner; k++)
-            vi_write_uint(w, k);
+            vi_write_uint(to, k);
         if (!given)
-            vi_close(w);
+            vi_close(to);
     }
     if (!given)
-        vi_close(w);
+        vi_close(to);
 }
 
 static void test_containers_count_themselves(void **state)
@@ -587,7 +587,6 @@ static void test_containers_count_themselves(void **state)
 static void test_containers_that_are_wrong(void **state)
 {
     uint8_t bytes[64];
-    struct vi_writer w;
     (void)state;
     vi_writer_init(&w, bytes, sizeof bytes);
     vi_open_map(&w);
