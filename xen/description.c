@@ -1,27 +1,20 @@
-/* Encodes and decodes a guest's description: msgpack, version 1.
- *   [1, uuid, name, type, vcpus, target_kb, max_kb, weight, cap, kernel|nil, ramdisk|nil, cmdline,
- *    [[mac, environment]…], [[kind, readonly, vdev, hash|storage id|disk's id]…],
- *    on_poweroff, on_reboot, on_crash, cpu_features, kept?, boot_kb?, wanted_kb?, options?]
+/* Encodes and decodes a guest's description.
  *
  * A description comes from another host, perhaps of another domain, and root builds a guest from
  * it. So everything that isn't plainly valid is refused. encode refuses it, too, so that a host
  * never offers a guest that no host would accept. A version that doesn't know disks that migrate
  * refuses their kind. */
-#include "peer/base/wire.h"
 #include "xen/hypervisor.h"
 
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/codec.h"
 
-#define VERSION 1
-/* A `kept` guest has a 19th field, so that a version that doesn't know `kept` refuses the guest. */
-#define FIELDS         18
-#define FIELDS_MEMORY  21 /* the last two are 0 but between a host's agent and its peer */
-#define FIELDS_OPTIONS 22 /* the previous release refuses such a guest, as it would lose them */
-#define VCPUS_MAX      128
-#define KB_MIN         4096
-#define KB_MAX         ((uint64_t)1 << 34) /* 16 TiB */
+#define VERSION   1
+#define VCPUS_MAX 128
+#define KB_MIN    4096
+#define KB_MAX    ((uint64_t)1 << 34) /* 16 TiB */
 
 static bool name_char(char c)
 {
@@ -163,154 +156,54 @@ const char *hv_description_fault(const struct hv_description *d)
     return NULL;
 }
 
-static void write_devices(struct vi_writer *w, const struct hv_description *d)
-{
-    vi_write_array(w, d->n_vifs);
-    for (unsigned i = 0; i < d->n_vifs; i++) {
-        vi_write_array(w, 2);
-        vi_write_bin(w, d->vifs[i].mac, 6);
-        vi_write_id(w, &d->vifs[i].environment);
-    }
-    vi_write_array(w, d->n_disks);
-    for (unsigned i = 0; i < d->n_disks; i++) {
-        vi_write_array(w, 4);
-        vi_write_uint(w, d->disks[i].kind);
-        vi_write_bool(w, d->disks[i].readonly);
-        vi_write_str(w, d->disks[i].vdev);
-        if (d->disks[i].kind == HV_DISK_IMAGE)
-            vi_write_bin(w, d->disks[i].hash, HV_HASH_SIZE);
-        else if (d->disks[i].kind == HV_DISK_MOVABLE)
-            vi_write_id(w, &d->disks[i].id);
-        else
-            vi_write_str(w, d->disks[i].storage_id);
-    }
-}
+/* clang-format off */
+static const struct codec disk_codec = CODEC(hv_disk, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(hv_disk, kind, HV_DISK_MOVABLE),
+    F_BOOL(hv_disk, readonly),
+    F_TEXT(hv_disk, vdev),
+    F_WHEN(hv_disk, kind, IS(HV_DISK_IMAGE), F_BYTES(hv_disk, hash)),
+    F_WHEN(hv_disk, kind, IS(HV_DISK_MOVABLE), F_BYTES(hv_disk, id)),
+    F_WHEN(hv_disk, kind, ~(IS(HV_DISK_IMAGE) | IS(HV_DISK_MOVABLE)),
+        F_TEXT(hv_disk, storage_id))));
 
-static void write_hash(struct vi_writer *w, bool has, const uint8_t hash[HV_HASH_SIZE])
-{
-    if (has)
-        vi_write_bin(w, hash, HV_HASH_SIZE);
-    else
-        vi_write_nil(w);
-}
+static const struct codec description_codec = CODEC(hv_description, HV_DESCRIPTION_MAX, F_TUPLE(
+    F_VERSION(VERSION),
+    F_BYTES(hv_description, uuid),
+    F_TEXT(hv_description, name),
+    F_UINT(hv_description, type, HV_PV),
+    F_UINT(hv_description, vcpus, VCPUS_MAX),
+    F_UINT(hv_description, target_kb, KB_MAX),
+    F_UINT(hv_description, max_kb, KB_MAX),
+    F_UINT(hv_description, weight, 65535),
+    F_UINT(hv_description, cap, 100 * VCPUS_MAX),
+    F_OR_NIL(hv_description, has_kernel, F_BYTES(hv_description, kernel)),
+    F_OR_NIL(hv_description, has_ramdisk, F_BYTES(hv_description, ramdisk)),
+    F_TEXT(hv_description, cmdline),
+    F_LIST(hv_description, vifs, n_vifs, F_TUPLE(
+        F_BYTES(hv_description, vifs[0].mac),
+        F_BYTES(hv_description, vifs[0].environment))),
+    F_LIST(hv_description, disks, n_disks, F_STRUCT(hv_description, disks[0], disk_codec)),
+    F_UINT(hv_description, on_poweroff, HV_ACT_PRESERVE),
+    F_UINT(hv_description, on_reboot, HV_ACT_PRESERVE),
+    F_UINT(hv_description, on_crash, HV_ACT_PRESERVE),
+    F_BYTES(hv_description, cpu_features),
+    F_OPTIONAL( /* a release that would lose one of these refuses the guest */
+        F_BOOL(hv_description, kept),
+        F_OPTIONAL( /* these two are 0 but between a host's agent and its peer */
+            F_UINT(hv_description, boot_kb, KB_MAX),
+            F_UINT(hv_description, wanted_kb, KB_MAX),
+            F_OPTIONAL(F_TEXT(hv_description, options))))));
+/* clang-format on */
 
 int hv_description_encode(const struct hv_description *d, uint8_t *out, size_t cap)
 {
-    struct vi_writer w;
-    bool options = d->options[0], memory = options || d->boot_kb || d->wanted_kb;
-
-    if (hv_description_fault(d))
-        return VI_EINVAL;
-    vi_writer_init(&w, out, cap < HV_DESCRIPTION_MAX ? cap : HV_DESCRIPTION_MAX);
-    vi_write_array(&w, options ? FIELDS_OPTIONS : memory ? FIELDS_MEMORY : FIELDS + d->kept);
-    vi_write_uint(&w, VERSION);
-    vi_write_id(&w, &d->uuid);
-    vi_write_str(&w, d->name);
-    vi_write_uint(&w, d->type);
-    vi_write_uint(&w, d->vcpus);
-    vi_write_uint(&w, d->target_kb);
-    vi_write_uint(&w, d->max_kb);
-    vi_write_uint(&w, d->weight);
-    vi_write_uint(&w, d->cap);
-    write_hash(&w, d->has_kernel, d->kernel);
-    write_hash(&w, d->has_ramdisk, d->ramdisk);
-    vi_write_str(&w, d->cmdline);
-    write_devices(&w, d);
-    vi_write_uint(&w, d->on_poweroff);
-    vi_write_uint(&w, d->on_reboot);
-    vi_write_uint(&w, d->on_crash);
-    vi_write_bin(&w, d->cpu_features, sizeof d->cpu_features);
-    if (d->kept || memory)
-        vi_write_bool(&w, d->kept);
-    if (memory) {
-        vi_write_uint(&w, d->boot_kb);
-        vi_write_uint(&w, d->wanted_kb);
-    }
-    if (options)
-        vi_write_str(&w, d->options);
-    return w.err ? w.err : (int)w.len;
-}
-
-static void read_devices(struct vi_reader *r, struct hv_description *d)
-{
-    d->n_vifs = vi_read_array(r, HV_VIFS_MAX);
-    for (unsigned i = 0; i < d->n_vifs && !r->err; i++) {
-        if (vi_read_array(r, 2) != 2)
-            r->err = VI_EPROTO;
-        vi_read_bytes(r, d->vifs[i].mac, 6);
-        vi_read_id(r, &d->vifs[i].environment);
-    }
-    d->n_disks = r->err ? 0 : vi_read_array(r, HV_DISKS_MAX);
-    for (unsigned i = 0; i < d->n_disks && !r->err; i++) {
-        struct hv_disk *k = &d->disks[i];
-        if (vi_read_array(r, 4) != 4)
-            r->err = VI_EPROTO;
-        k->kind = (enum hv_disk_kind)vi_read_uint(r, HV_DISK_MOVABLE);
-        k->readonly = vi_read_bool(r);
-        vi_read_cstr(r, k->vdev, sizeof k->vdev);
-        if (k->kind == HV_DISK_IMAGE)
-            vi_read_bytes(r, k->hash, HV_HASH_SIZE);
-        else if (k->kind == HV_DISK_MOVABLE)
-            vi_read_id(r, &k->id);
-        else
-            vi_read_cstr(r, k->storage_id, sizeof k->storage_id);
-    }
-}
-
-static bool read_hash(struct vi_reader *r, uint8_t hash[HV_HASH_SIZE])
-{
-    if (vi_read_peek(r) == VI_WIRE_NIL) {
-        vi_read_nil(r);
-        return false;
-    }
-    vi_read_bytes(r, hash, HV_HASH_SIZE);
-    return true;
+    return hv_description_fault(d) ? VI_EINVAL : codec_encode(&description_codec, d, out, cap);
 }
 
 int hv_description_decode(struct hv_description *d, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    uint32_t fields;
-    int err;
-
-    memset(d, 0, sizeof *d);
-    if (len > HV_DESCRIPTION_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len);
-    fields = vi_read_array(&r, FIELDS_OPTIONS);
-    if (fields < FIELDS || fields == FIELDS_MEMORY - 1)
-        return VI_EPROTO;
-    if (vi_read_uint(&r, UINT32_MAX) != VERSION)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    vi_read_id(&r, &d->uuid);
-    vi_read_cstr(&r, d->name, sizeof d->name);
-    d->type = (enum hv_type)vi_read_uint(&r, HV_PV);
-    d->vcpus = (uint32_t)vi_read_uint(&r, VCPUS_MAX);
-    d->target_kb = vi_read_uint(&r, KB_MAX);
-    d->max_kb = vi_read_uint(&r, KB_MAX);
-    d->weight = (uint32_t)vi_read_uint(&r, 65535);
-    d->cap = (uint32_t)vi_read_uint(&r, 100 * VCPUS_MAX);
-    d->has_kernel = read_hash(&r, d->kernel);
-    d->has_ramdisk = read_hash(&r, d->ramdisk);
-    vi_read_cstr(&r, d->cmdline, sizeof d->cmdline);
-    read_devices(&r, d);
-    d->on_poweroff = (enum hv_action)vi_read_uint(&r, HV_ACT_PRESERVE);
-    d->on_reboot = (enum hv_action)vi_read_uint(&r, HV_ACT_PRESERVE);
-    d->on_crash = (enum hv_action)vi_read_uint(&r, HV_ACT_PRESERVE);
-    vi_read_bytes(&r, d->cpu_features, sizeof d->cpu_features);
-    d->kept = fields > FIELDS && vi_read_bool(&r);
-    if (fields >= FIELDS_MEMORY) {
-        d->boot_kb = vi_read_uint(&r, KB_MAX);
-        d->wanted_kb = vi_read_uint(&r, KB_MAX);
-    }
-    if (fields == FIELDS_OPTIONS)
-        vi_read_cstr(&r, d->options, sizeof d->options);
-    err = vi_read_end(&r);
-    if (!err && hv_description_fault(d))
-        err = VI_EINVAL;
-    if (err)
-        memset(d, 0, sizeof *d);
-    return err;
+    int err = codec_decode(&description_codec, d, data, len);
+    return !err && hv_description_fault(d) ? codec_refuse(&description_codec, d, VI_EINVAL) : err;
 }
 
 /* ---- options */

@@ -3,6 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 
@@ -11,6 +12,34 @@
 static const char LABEL_CERT[] = "violin certificate";
 static const char LABEL_DELEG[] = "violin delegation";
 #define SIGNED_MAX 704
+
+/* clang-format off */
+static const struct codec delegation_codec = CODEC(cert_delegation, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(cert_delegation, issuer),
+    F_ANY(cert_delegation, not_before),
+    F_ANY(cert_delegation, not_after),
+    F_ANY(cert_delegation, caps),
+    F_BYTES(cert_delegation, sig)));
+
+/* All but the signature, which follows it. */
+static const struct codec body_codec = CODEC(cert, CERT_MAX - CERT_SIG, F_TUPLE(
+    F_VERSION(CERT_VERSION),
+    F_NAME(cert, domain, cert_name_ok),
+    F_NAME(cert, host, cert_name_ok),
+    F_BYTES(cert, authority),
+    F_BYTES(cert, ed),
+    F_BYTES(cert, x),
+    F_ANY(cert, not_before),
+    F_ANY(cert, not_after),
+    F_ANY(cert, caps),
+    F_OR_NIL(cert, delegated, F_STRUCT(cert, by, delegation_codec)),
+    F_OPTIONAL_IF(cert, renewed, F_TUPLE(
+        F_ANY(cert, root.not_before),
+        F_ANY(cert, root.not_after),
+        F_ANY(cert, root.caps),
+        F_OR_NIL(cert, root.delegated, F_STRUCT(cert, root.by, delegation_codec)),
+        F_BYTES(cert, root.sig)))));
+/* clang-format on */
 
 bool cert_name_ok(const char *name)
 {
@@ -35,75 +64,6 @@ static bool span_ok(vi_time from, vi_time to)
     return from >= 0 && to > from;
 }
 
-static void write_delegation(struct vi_writer *w, const struct cert_delegation *d)
-{
-    vi_write_array(w, 5);
-    vi_write_bin(w, d->issuer, CERT_KEY);
-    vi_write_int(w, d->not_before);
-    vi_write_int(w, d->not_after);
-    vi_write_uint(w, d->caps);
-    vi_write_bin(w, d->sig, CERT_SIG);
-}
-
-static void read_delegation(struct vi_reader *r, struct cert_delegation *d)
-{
-    if (vi_read_array(r, 5) != 5)
-        r->err = VI_EPROTO;
-    vi_read_bytes(r, d->issuer, CERT_KEY);
-    d->not_before = vi_read_int(r, 0, INT64_MAX);
-    d->not_after = vi_read_int(r, 0, INT64_MAX);
-    d->caps = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    vi_read_bytes(r, d->sig, CERT_SIG);
-}
-
-static void write_root(struct vi_writer *w, const struct cert_root *o)
-{
-    vi_write_array(w, 5);
-    vi_write_int(w, o->not_before);
-    vi_write_int(w, o->not_after);
-    vi_write_uint(w, o->caps);
-    if (o->delegated)
-        write_delegation(w, &o->by);
-    else
-        vi_write_nil(w);
-    vi_write_bin(w, o->sig, CERT_SIG);
-}
-
-static void read_root(struct vi_reader *r, struct cert_root *o)
-{
-    if (vi_read_array(r, 5) != 5)
-        r->err = VI_EPROTO;
-    o->not_before = vi_read_int(r, 0, INT64_MAX);
-    o->not_after = vi_read_int(r, 0, INT64_MAX);
-    o->caps = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    o->delegated = vi_read_peek(r) != VI_WIRE_NIL;
-    if (o->delegated)
-        read_delegation(r, &o->by);
-    else
-        vi_read_nil(r);
-    vi_read_bytes(r, o->sig, CERT_SIG);
-}
-
-static void write_body(struct vi_writer *w, const struct cert *c)
-{
-    vi_write_array(w, c->renewed ? 11 : 10);
-    vi_write_uint(w, CERT_VERSION);
-    vi_write_str(w, c->domain);
-    vi_write_str(w, c->host);
-    vi_write_id(w, &c->authority);
-    vi_write_bin(w, c->ed, CERT_KEY);
-    vi_write_bin(w, c->x, CERT_KEY);
-    vi_write_int(w, c->not_before);
-    vi_write_int(w, c->not_after);
-    vi_write_uint(w, c->caps);
-    if (c->delegated)
-        write_delegation(w, &c->by);
-    else
-        vi_write_nil(w);
-    if (c->renewed)
-        write_root(w, &c->root);
-}
-
 /* Writes the signed bytes of a certificate. Returns 0 if they don't fit, which can't happen with
  * valid names. */
 static size_t signed_cert(const struct cert *c, uint8_t out[SIGNED_MAX])
@@ -112,7 +72,7 @@ static size_t signed_cert(const struct cert *c, uint8_t out[SIGNED_MAX])
 
     vi_writer_init(&w, out, SIGNED_MAX);
     vi_write_str(&w, LABEL_CERT);
-    write_body(&w, c);
+    codec_write(&w, &body_codec, c);
     return w.err ? 0 : w.len;
 }
 
@@ -246,74 +206,32 @@ int cert_renew_as_delegate(struct cert *c, const struct cert *old, const struct 
 
 int cert_encode(const struct cert *c, uint8_t *out, size_t cap, size_t *len)
 {
-    struct vi_writer w;
-
     if (!cert_name_ok(c->domain) || !cert_name_ok(c->host))
         return VI_EINVAL;
-    vi_writer_init(&w, out, cap);
-    write_body(&w, c);
-    if (w.err || cap - w.len < CERT_SIG)
+    if (codec_encode_len(&body_codec, c, out, codec_without(cap, CERT_SIG), len))
         return VI_EFULL;
-    memcpy(out + w.len, c->sig, CERT_SIG);
-    *len = w.len + CERT_SIG;
+
+    memcpy(out + *len, c->sig, CERT_SIG);
+    *len += CERT_SIG;
     return 0;
 }
 
 int cert_decode(struct cert *c, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    uint32_t fields;
-
-    memset(c, 0, sizeof *c);
-    if (len <= CERT_SIG || len > CERT_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len - CERT_SIG);
-    fields = vi_read_array(&r, 11);
-    if (fields != 10 && fields != 11)
-        return VI_EPROTO;
-    if (vi_read_uint(&r, UINT32_MAX) != CERT_VERSION)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    vi_read_cstr(&r, c->domain, sizeof c->domain);
-    vi_read_cstr(&r, c->host, sizeof c->host);
-    vi_read_id(&r, &c->authority);
-    vi_read_bytes(&r, c->ed, CERT_KEY);
-    vi_read_bytes(&r, c->x, CERT_KEY);
-    c->not_before = vi_read_int(&r, 0, INT64_MAX);
-    c->not_after = vi_read_int(&r, 0, INT64_MAX);
-    c->caps = (uint32_t)vi_read_uint(&r, UINT32_MAX);
-    if (vi_read_peek(&r) == VI_WIRE_NIL) {
-        vi_read_nil(&r);
-    } else {
-        c->delegated = true;
-        read_delegation(&r, &c->by);
-    }
-    c->renewed = fields == 11;
-    if (c->renewed)
-        read_root(&r, &c->root);
-    memcpy(c->sig, data + len - CERT_SIG, CERT_SIG);
-    if (vi_read_end(&r) || !cert_name_ok(c->domain) || !cert_name_ok(c->host))
-        return VI_EPROTO;
-    return 0;
+    int err = codec_decode(&body_codec, c, data, codec_without(len, CERT_SIG));
+    if (!err)
+        memcpy(c->sig, data + len - CERT_SIG, CERT_SIG);
+    return err;
 }
 
 int cert_delegation_encode(const struct cert_delegation *d, uint8_t *out, size_t cap, size_t *len)
 {
-    struct vi_writer w;
-
-    vi_writer_init(&w, out, cap);
-    write_delegation(&w, d);
-    *len = w.len;
-    return w.err;
+    return codec_encode_len(&delegation_codec, d, out, cap, len);
 }
 
 int cert_delegation_decode(struct cert_delegation *d, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-
-    memset(d, 0, sizeof *d);
-    vi_reader_init(&r, data, len);
-    read_delegation(&r, d);
-    return vi_read_end(&r) ? VI_EPROTO : 0;
+    return codec_decode(&delegation_codec, d, data, len);
 }
 
 /* Subtracts the allowance from times that a stranger chose. That can't overflow, because times are

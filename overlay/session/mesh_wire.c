@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 void mesh_put32(uint8_t *p, uint32_t v)
 {
@@ -120,30 +120,35 @@ bool mesh_mac_ok(const void *data, size_t len, const uint8_t *key, size_t key_le
     return !sodium_memcmp(good, mac, MESH_MAC);
 }
 
+/* clang-format off */
+static const struct codec hello_codec = CODEC(mesh_hello, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(mesh_hello, counter, INT64_MAX),
+    F_UINT(mesh_hello, oldest, 255),
+    F_UINT(mesh_hello, newest, 255),
+    F_UINT(mesh_hello, ciphers, 255),
+    F_UINT(mesh_hello, queues, MESH_QUEUES),
+    F_ANY(mesh_hello, index),
+    F_RANGE(mesh_hello, err, -1000, 0),
+    F_VIEW(mesh_hello, cert_bytes, cert_len, CERT_MAX)));
+/* clang-format on */
+
 /* Writes length 2 bytes, msgpack, then zeros. */
 int mesh_hello_write(const struct mesh_hello *h, bool pad, uint8_t *out, size_t cap, size_t *len)
 {
     uint8_t c[CERT_MAX];
-    struct vi_writer w;
-    size_t n = 0;
+    struct mesh_hello m = *h;
+    size_t n;
 
-    if (h->cert && cert_encode(h->cert, c, sizeof c, &n))
+    m.cert_bytes = c;
+    m.cert_len = 0;
+    if (h->cert && cert_encode(h->cert, c, sizeof c, &m.cert_len))
         return VI_EINVAL;
-    vi_writer_init(&w, out + 2, cap - 2);
-    vi_write_array(&w, 8);
-    vi_write_uint(&w, h->counter);
-    vi_write_uint(&w, h->oldest);
-    vi_write_uint(&w, h->newest);
-    vi_write_uint(&w, h->ciphers);
-    vi_write_uint(&w, h->queues);
-    vi_write_uint(&w, h->index);
-    vi_write_int(&w, h->err);
-    vi_write_bin(&w, c, n);
-    if (w.err)
+    if (codec_encode_len(&hello_codec, &m, out + 2, cap - 2, &n))
         return VI_EFULL;
-    out[0] = (uint8_t)w.len;
-    out[1] = (uint8_t)(w.len >> 8);
-    *len = w.len + 2;
+
+    out[0] = (uint8_t)n;
+    out[1] = (uint8_t)(n >> 8);
+    *len = n + 2;
     if (pad) {
         memset(out + *len, 0, cap - *len);
         *len = cap;
@@ -153,27 +158,13 @@ int mesh_hello_write(const struct mesh_hello *h, bool pad, uint8_t *out, size_t 
 
 int mesh_hello_read(struct mesh_hello *h, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
     size_t n;
 
     memset(h, 0, sizeof *h);
     if (len < 2)
         return VI_EPROTO;
     n = (size_t)(data[0] | data[1] << 8);
-    if (n > len - 2)
-        return VI_EPROTO;
-    vi_reader_init(&r, data + 2, n);
-    if (vi_read_array(&r, 8) != 8)
-        return VI_EPROTO;
-    h->counter = vi_read_uint(&r, INT64_MAX);
-    h->oldest = (unsigned)vi_read_uint(&r, 255);
-    h->newest = (unsigned)vi_read_uint(&r, 255);
-    h->ciphers = (unsigned)vi_read_uint(&r, 255);
-    h->queues = (uint16_t)vi_read_uint(&r, MESH_QUEUES);
-    h->index = (uint32_t)vi_read_uint(&r, UINT32_MAX);
-    h->err = (int)vi_read_int(&r, -1000, 0);
-    h->cert_bytes = vi_read_bin(&r, CERT_MAX, &h->cert_len);
-    if (vi_read_end(&r))
+    if (n > len - 2 || codec_decode(&hello_codec, h, data + 2, n))
         return VI_EPROTO;
     if (h->newest < MESH_WIRE_OLDEST || h->oldest > MESH_WIRE)
         return VI_EVERSION;

@@ -3,9 +3,9 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
-#include "peer/base/wire.h"
 
 #define BODY_MAX  736 /* bytes of msgpack and checksum; (TOKEN_TEXT - prefix) * 3 / 4 is more */
 #define CHECKSUM  6   /* finds typing errors; it doesn't protect against forgery */
@@ -32,65 +32,45 @@ static void checksum(const uint8_t *data, size_t len, uint8_t out[CHECKSUM])
     memcpy(out, h.b, CHECKSUM);
 }
 
+/* clang-format off */
+static const struct codec token_codec = CODEC(token, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(token, id),
+    F_NAME(token, domain, cert_name_ok),
+    F_BYTES(token, authority),
+    F_BYTES(token, secret),
+    F_ANY(token, expires),
+    F_LIST(token, seed, seeds,
+        F_BYTES(token, seed[0].ed),
+        F_BYTES(token, seed[0].x),
+        F_NAME(token, seed[0].addr, addr_ok))));
+/* clang-format on */
+
 int token_encode(const struct token *t, char out[TOKEN_TEXT])
 {
     uint8_t body[BODY_MAX];
-    struct vi_writer w;
-    int err = VI_EINVAL;
+    size_t len;
+    int err;
 
     if (!cert_name_ok(t->domain) || t->seeds < 1 || t->seeds > TOKEN_SEEDS || t->expires < 0)
         return VI_EINVAL;
-    vi_writer_init(&w, body, sizeof body - CHECKSUM);
-    vi_write_array(&w, 6);
-    vi_write_id(&w, &t->id);
-    vi_write_str(&w, t->domain);
-    vi_write_bin(&w, t->authority, CERT_KEY);
-    vi_write_bin(&w, t->secret, TOKEN_SECRET);
-    vi_write_int(&w, t->expires);
-    vi_write_array(&w, 3 * t->seeds);
-    for (unsigned i = 0; i < t->seeds; i++) {
+    for (unsigned i = 0; i < t->seeds; i++)
         if (!addr_ok(t->seed[i].addr))
-            goto out;
-        vi_write_bin(&w, t->seed[i].ed, CERT_KEY);
-        vi_write_bin(&w, t->seed[i].x, CERT_KEY);
-        vi_write_str(&w, t->seed[i].addr);
+            return VI_EINVAL;
+
+    err = codec_encode_len(&token_codec, t, body, sizeof body - CHECKSUM, &len);
+    if (!err) {
+        checksum(body, len, body + len);
+        memcpy(out, TOKEN_PREFIX, sizeof TOKEN_PREFIX - 1);
+        sodium_bin2base64(out + sizeof TOKEN_PREFIX - 1, TOKEN_TEXT - (sizeof TOKEN_PREFIX - 1),
+                          body, len + CHECKSUM, VARIANT);
     }
-    if (w.err)
-        goto out;
-    checksum(body, w.len, body + w.len);
-    memcpy(out, TOKEN_PREFIX, sizeof TOKEN_PREFIX - 1);
-    sodium_bin2base64(out + sizeof TOKEN_PREFIX - 1, TOKEN_TEXT - (sizeof TOKEN_PREFIX - 1), body,
-                      w.len + CHECKSUM, VARIANT);
-    err = 0;
-out:
     sodium_memzero(body, sizeof body);
-    return err;
+    return err ? VI_EINVAL : 0;
 }
 
 static int read_token(struct token *t, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 6) != 6)
-        return VI_EPROTO;
-    vi_read_id(&r, &t->id);
-    vi_read_cstr(&r, t->domain, sizeof t->domain);
-    vi_read_bytes(&r, t->authority, CERT_KEY);
-    vi_read_bytes(&r, t->secret, TOKEN_SECRET);
-    t->expires = vi_read_int(&r, 0, INT64_MAX);
-    t->seeds = vi_read_array(&r, 3 * TOKEN_SEEDS);
-    if (r.err || t->seeds % 3 || !t->seeds)
-        return VI_EPROTO;
-    t->seeds /= 3;
-    for (unsigned i = 0; i < t->seeds; i++) {
-        vi_read_bytes(&r, t->seed[i].ed, CERT_KEY);
-        vi_read_bytes(&r, t->seed[i].x, CERT_KEY);
-        vi_read_cstr(&r, t->seed[i].addr, sizeof t->seed[i].addr);
-        if (r.err || !addr_ok(t->seed[i].addr))
-            return VI_EPROTO;
-    }
-    return vi_read_end(&r) || !cert_name_ok(t->domain) ? VI_EPROTO : 0;
+    return codec_decode(&token_codec, t, data, len) || !t->seeds ? VI_EPROTO : 0;
 }
 
 int token_decode(struct token *t, const char *text, const char **why)
@@ -166,92 +146,61 @@ int seed_parse(struct seed *s, const char *text)
     return 0;
 }
 
-static void write_request(struct vi_writer *w, const struct join_request *r)
-{
-    vi_write_array(w, 6);
-    vi_write_str(w, LABEL_JOIN);
-    vi_write_uint(w, 1);
-    vi_write_id(w, &r->token);
-    vi_write_bin(w, r->ed, CERT_KEY);
-    vi_write_bin(w, r->x, CERT_KEY);
-    vi_write_str(w, r->host);
-}
+struct answer {
+    struct join_answer is;
+    uint8_t cert[CERT_MAX];
+    size_t cert_len;
+};
+
+/* clang-format off */
+static const struct codec request_codec = CODEC(join_request, JOIN_MAX - CERT_SIG, F_TUPLE(
+    F_LABEL(LABEL_JOIN),
+    F_CONST(1),
+    F_BYTES(join_request, token),
+    F_BYTES(join_request, ed),
+    F_BYTES(join_request, x),
+    F_NAME(join_request, host, cert_name_ok)));
+
+static const struct codec answer_codec = CODEC(answer, JOIN_MAX, F_TUPLE(
+    F_RANGE(answer, is.err, -1000, 0),
+    F_TEXT(answer, is.why),
+    F_BIN(answer, cert, cert_len)));
+/* clang-format on */
 
 int join_request_encode(const struct join_request *r, const uint8_t secret[64], uint8_t *out,
                         size_t cap, size_t *len)
 {
-    struct vi_writer w;
-
     if (!cert_name_ok(r->host))
         return VI_EINVAL;
-    vi_writer_init(&w, out, cap);
-    write_request(&w, r);
-    if (w.err || cap - w.len < CERT_SIG)
+    if (codec_encode_len(&request_codec, r, out, codec_without(cap, CERT_SIG), len))
         return VI_EFULL;
-    if (crypto_sign_detached(out + w.len, NULL, out, w.len, secret))
+    if (crypto_sign_detached(out + *len, NULL, out, *len, secret))
         return VI_EINVAL;
-    *len = w.len + CERT_SIG;
+
+    *len += CERT_SIG;
     return 0;
 }
 
 int join_request_decode(struct join_request *q, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    char label[sizeof LABEL_JOIN];
-
-    memset(q, 0, sizeof *q);
-    if (len <= CERT_SIG || len > JOIN_MAX)
+    size_t body = codec_without(len, CERT_SIG);
+    if (codec_decode(&request_codec, q, data, body))
         return VI_EPROTO;
-    vi_reader_init(&r, data, len - CERT_SIG);
-    if (vi_read_array(&r, 6) != 6)
-        return VI_EPROTO;
-    vi_read_cstr(&r, label, sizeof label);
-    if (vi_read_uint(&r, UINT32_MAX) != 1)
-        return VI_EPROTO;
-    vi_read_id(&r, &q->token);
-    vi_read_bytes(&r, q->ed, CERT_KEY);
-    vi_read_bytes(&r, q->x, CERT_KEY);
-    vi_read_cstr(&r, q->host, sizeof q->host);
-    if (vi_read_end(&r) || strcmp(label, LABEL_JOIN) || !cert_name_ok(q->host))
-        return VI_EPROTO;
-    if (crypto_sign_verify_detached(data + len - CERT_SIG, data, len - CERT_SIG, q->ed))
-        return VI_EAUTH;
-    return 0;
+    return crypto_sign_verify_detached(data + body, data, body, q->ed) ? VI_EAUTH : 0;
 }
 
 int join_answer_encode(const struct join_answer *a, uint8_t *out, size_t cap, size_t *len)
 {
-    uint8_t c[CERT_MAX];
-    size_t n = 0;
-    struct vi_writer w;
-
-    if (!a->err && cert_encode(&a->cert, c, sizeof c, &n))
+    struct answer m = {.is = *a};
+    if (!a->err && cert_encode(&a->cert, m.cert, sizeof m.cert, &m.cert_len))
         return VI_EINVAL;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 3);
-    vi_write_int(&w, a->err);
-    vi_write_strn(&w, a->why, strnlen(a->why, sizeof a->why - 1));
-    vi_write_bin(&w, c, n);
-    *len = w.len;
-    return w.err;
+    return codec_encode_len(&answer_codec, &m, out, cap, len);
 }
 
 int join_answer_decode(struct join_answer *a, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    const uint8_t *c;
-    size_t n = 0;
-
-    memset(a, 0, sizeof *a);
-    if (len > JOIN_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 3) != 3)
-        return VI_EPROTO;
-    a->err = (int)vi_read_int(&r, -1000, 0);
-    vi_read_cstr(&r, a->why, sizeof a->why);
-    c = vi_read_bin(&r, CERT_MAX, &n);
-    if (vi_read_end(&r))
-        return VI_EPROTO;
-    return a->err ? 0 : cert_decode(&a->cert, c, n);
+    struct answer m;
+    int err = codec_decode(&answer_codec, &m, data, len);
+    *a = m.is;
+    return err || a->err ? err : cert_decode(&a->cert, m.cert, m.cert_len);
 }

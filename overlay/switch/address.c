@@ -1,44 +1,30 @@
 /* Which IP addresses the guests claim to have.
  *
- *   [5, env, counter, [mac, addresses]…]   my guests' MAC addresses, each with all of its IP
- *                                          addresses, 16 bytes each
- *
  * The message goes out with each statement, and when there is a new address. Only the host that
  * states a MAC address may tell its IP addresses, and its newest message counts. */
 #include <string.h>
 
 #include "overlay/switch/internal.h"
-#include "peer/base/wire.h"
 
-#define FORGET      (20 * 60 * VI_SEC)
-#define PER_MESSAGE 8
+#define FORGET (20 * 60 * VI_SEC)
 
 static void say_some(struct vswitch *s, const struct senv *e, const struct other *o, unsigned from,
                      unsigned to)
 {
-    struct switch_effect *fx = switch_push(s, SWITCH_FX_SEND);
-    struct vi_writer w;
-    if (!fx)
-        return;
-    fx->peer = o->peer;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, 5);
-    vi_write_id(&w, &e->id);
-    vi_write_uint(&w, ++s->counter);
-    vi_write_array(&w, (to - from) * 2);
-    for (unsigned i = from; i < to; i++) {
-        vi_write_bin(&w, e->local[i].mac, 6);
-        vi_write_bin(&w, e->local[i].says.ip[0], (size_t)e->local[i].says.n * IP_BYTES);
+    struct switch_message m = {SWITCH_MSG_ADDRESSES, .env = e->id, .counter = ++s->counter};
+    for (unsigned i = from; i < to; i++, m.n++) {
+        memcpy(m.addresses[m.n].mac, e->local[i].mac, 6);
+        memcpy(m.addresses[m.n].ip, e->local[i].says.ip, sizeof e->local[i].says.ip);
+        m.addresses[m.n].n = e->local[i].says.n;
     }
-    fx->len = w.len;
+    switch_send(s, &o->peer, &m);
 }
 
 void switch_say_addresses(struct vswitch *s, const struct senv *e, const struct other *o,
                           bool empty)
 {
-    for (unsigned from = 0; from < e->n_local; from += PER_MESSAGE) {
-        unsigned to = from + PER_MESSAGE < e->n_local ? from + PER_MESSAGE : e->n_local;
+    for (unsigned from = 0; from < e->n_local; from += ADDRESSES_PER_MSG) {
+        unsigned to = from + ADDRESSES_PER_MSG < e->n_local ? from + ADDRESSES_PER_MSG : e->n_local;
         bool any = empty;
         for (unsigned i = from; i < to; i++)
             any |= e->local[i].says.n > 0;
@@ -57,48 +43,24 @@ static struct stated *stated_by(struct senv *e, const struct vi_id *peer, const 
     return NULL;
 }
 
-/* Are there n / 2 entries and nothing behind them? A message is accepted whole or not at all. */
-static bool entries_whole(struct vi_reader r, uint32_t n)
+void switch_take_addresses(struct vswitch *s, const struct vi_id *from,
+                           const struct switch_message *m)
 {
-    for (uint32_t i = 0; i < n; i += 2) {
-        uint8_t mac[6];
-        size_t len;
-        vi_read_bytes(&r, mac, 6);
-        (void)vi_read_bin(&r, SWITCH_MAC_IPS * IP_BYTES, &len);
-        if (r.err || len % IP_BYTES)
-            return false;
-    }
-    return vi_read_end(&r) == 0;
-}
-
-void switch_take_addresses(struct vswitch *s, const struct vi_id *from, struct vi_reader *r)
-{
-    struct vi_id env;
-    struct senv *e;
-    uint64_t counter;
-    uint32_t n;
-    vi_read_id(r, &env);
-    counter = vi_read_uint(r, UINT64_MAX);
-    n = vi_read_array(r, PER_MESSAGE * 2);
-    e = switch_env(s, &env);
-    if (r->err || !e || switch_other(e, from) < 0 || n % 2 || !entries_whole(*r, n))
+    struct senv *e = switch_env(s, &m->env);
+    if (!e || switch_other(e, from) < 0)
         return;
-    for (uint32_t i = 0; i < n; i += 2) {
-        uint8_t mac[6];
-        const uint8_t *ips;
-        size_t len;
-        struct stated *m;
-        vi_read_bytes(r, mac, 6);
-        ips = vi_read_bin(r, SWITCH_MAC_IPS * IP_BYTES, &len);
-        m = stated_by(e, from, mac);
-        if (!m || counter <= m->says.counter)
+
+    for (unsigned i = 0; i < m->n; i++) {
+        struct stated *known = stated_by(e, from, m->addresses[i].mac);
+        unsigned n = m->addresses[i].n;
+        if (!known || m->counter <= known->says.counter)
             continue;
-        m->says.counter = counter;
-        if (m->says.n * IP_BYTES == len && (len == 0 || !memcmp(m->says.ip, ips, len)))
+        known->says.counter = m->counter;
+        if (known->says.n == n && !memcmp(known->says.ip, m->addresses[i].ip, n * IP_BYTES))
             continue;
-        m->says.n = (unsigned)(len / IP_BYTES);
-        if (len)
-            memcpy(m->says.ip, ips, len);
+
+        known->says.n = n;
+        memcpy(known->says.ip, m->addresses[i].ip, n * IP_BYTES);
         /* the table is published at the next tick, because many addresses may be new at once */
         e->addresses_new = true;
     }

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 struct stated *switch_find_stated(struct senv *e, const uint8_t mac[6], bool make)
 {
@@ -89,19 +88,6 @@ static void forget_unsaid(struct vswitch *s, struct senv *e, const struct other 
     }
 }
 
-/* Are there n / 3 entries and nothing behind them? A statement is accepted whole or not at all. */
-static bool entries_whole(struct vi_reader r, uint32_t n)
-{
-    for (uint32_t i = 0; i < n; i += 3) {
-        uint8_t mac[6];
-        struct vi_id guest;
-        vi_read_bytes(&r, mac, 6);
-        vi_read_id(&r, &guest);
-        (void)vi_read_uint(&r, UINT64_MAX);
-    }
-    return vi_read_end(&r) == 0;
-}
-
 /* A smaller counter is that of a late message, unless the greater one has stayed away for long.
  * Then the host was restored from a backup, and its clock is behind what it once showed. */
 static bool counts_anew(const struct vswitch *s, struct senv *e, struct other *o)
@@ -115,65 +101,41 @@ static bool counts_anew(const struct vswitch *s, struct senv *e, struct other *o
     return true;
 }
 
-static void take_statement(struct vswitch *s, const struct vi_id *from, struct vi_reader *r)
+static void take_statement(struct vswitch *s, const struct vi_id *from,
+                           const struct switch_message *m)
 {
-    struct vi_id env;
-    struct senv *e;
+    struct senv *e = switch_env(s, &m->env);
     struct other *o;
-    uint64_t number, counter, part, parts;
-    uint32_t n;
     int at;
-    vi_read_id(r, &env);
-    number = vi_read_uint(r, UINT16_MAX); /* another release may have more environments */
-    counter = vi_read_uint(r, UINT64_MAX);
-    part = vi_read_uint(r, 31);
-    parts = vi_read_uint(r, 32);
-    n = vi_read_array(r, PER_PART * 3);
-    e = switch_env(s, &env);
-    if (r->err || !e || number == 0 || parts == 0 || part >= parts || n % 3 ||
-        !entries_whole(*r, n))
+    if (!e || m->part >= m->parts)
         return;
     /* A host that has just taken a guest over is faster than its record that it takes part. */
-    at = n && !e->away && switch_may_take(s, e, from) ? switch_known_by_transfer(s, s->now, e, from)
-                                                      : switch_other(e, from);
+    at = m->n && !e->away && switch_may_take(s, e, from)
+             ? switch_known_by_transfer(s, s->now, e, from)
+             : switch_other(e, from);
     if (at < 0)
         return;
     o = &e->others[at];
-    if (counter < o->counter && !counts_anew(s, e, o))
+    if (m->counter < o->counter && !counts_anew(s, e, o))
         return;
     o->heard = s->now;
-    if (counter > o->counter) {
-        o->counter = counter;
+    if (m->counter > o->counter) {
+        o->counter = m->counter;
         o->parts_seen = 0;
     }
-    if (o->number != number) {
-        o->number = (uint16_t)number;
+    if (o->number != m->number) {
+        o->number = (uint16_t)m->number;
         switch_changed(s, e);
     }
-    for (uint32_t i = 0; i < n / 3; i++) {
-        uint8_t mac[6];
-        struct vi_id guest;
-        uint64_t epoch;
-        vi_read_bytes(r, mac, 6);
-        vi_read_id(r, &guest);
-        epoch = vi_read_uint(r, UINT64_MAX);
-        if (!(mac[0] & 1) && !e->away)
-            believe(s, e, from, mac, &guest, epoch, counter);
-    }
-    o->parts_seen |= 1U << part;
-    if (o->parts_seen == (parts == 32 ? UINT32_MAX : (1U << parts) - 1)) {
-        struct switch_effect *fx = switch_push(s, SWITCH_FX_SEND);
+    for (unsigned i = 0; i < m->n; i++)
+        if (!(m->stated[i].mac[0] & 1) && !e->away)
+            believe(s, e, from, m->stated[i].mac, &m->stated[i].guest, m->stated[i].epoch,
+                    m->counter);
+    o->parts_seen |= 1U << m->part;
+    if (o->parts_seen == (m->parts == PARTS_MAX ? UINT32_MAX : (1U << m->parts) - 1)) {
         forget_unsaid(s, e, o);
-        if (fx) {
-            struct vi_writer w;
-            fx->peer = *from;
-            vi_writer_init(&w, fx->data, sizeof fx->data);
-            vi_write_array(&w, 3);
-            vi_write_uint(&w, 2);
-            vi_write_id(&w, &env);
-            vi_write_uint(&w, counter);
-            fx->len = w.len;
-        }
+        switch_send(s, from,
+                    &(struct switch_message){SWITCH_MSG_ACK, e->id, .counter = m->counter});
     }
 }
 
@@ -307,59 +269,40 @@ static void take_transfer(struct vswitch *s, vi_time now, struct senv *e,
         (void)switch_known_by_transfer(s, now, e, &t.to);
 }
 
+static void take_from_participant(struct vswitch *s, vi_time now, struct senv *e, struct other *o,
+                                  const struct switch_message *m)
+{
+    if (m->kind == SWITCH_MSG_ASK_TRANSFERS)
+        switch_chain_show(s, e, &o->peer, m->mac);
+    else if (m->kind == SWITCH_MSG_ASK &&
+             (o->acked < e->counter || now - o->last_sent >= AGAIN / 2))
+        switch_say(s, e, o, now);
+    /* Accepting a number that was never used would keep the next statements from being repeated. */
+    else if (m->kind == SWITCH_MSG_ACK && m->counter > o->acked && m->counter <= e->counter)
+        o->acked = m->counter;
+}
+
 void switch_take_message(struct vswitch *s, vi_time now, const struct switch_event *ev)
 {
-    struct vi_reader r;
-    struct vi_id env;
-    struct senv *e;
-    uint64_t kind;
-    uint32_t n;
-    vi_reader_init(&r, ev->data, ev->len);
-    n = vi_read_array(&r, 7);
-    kind = vi_read_uint(&r, 255);
-    if (kind == 1 && n == 7) {
-        take_statement(s, &ev->peer, &r);
-    } else if (kind == 2 && n == 3) {
-        uint64_t counter;
-        int at;
-        vi_read_id(&r, &env);
-        counter = vi_read_uint(&r, UINT64_MAX);
-        e = switch_env(s, &env);
-        at = e ? switch_other(e, &ev->peer) : -1;
-        /* Accepting a number that was never used would keep the next statements from being
-         * repeated. */
-        if (!vi_read_end(&r) && at >= 0 && counter > e->others[at].acked && counter <= e->counter)
-            e->others[at].acked = counter;
-    } else if (kind == 5 && n == 4) {
-        switch_take_addresses(s, &ev->peer, &r);
-    } else if (kind == 6 && n == 3) {
-        uint8_t mac[6];
-        vi_read_id(&r, &env);
-        vi_read_bytes(&r, mac, sizeof mac);
-        e = switch_env(s, &env);
-        if (!vi_read_end(&r) && e && switch_other(e, &ev->peer) >= 0)
-            switch_chain_show(s, e, &ev->peer, mac);
-    } else if (kind == 7 && n == 4) {
-        switch_take_pinned(s, &ev->peer, &r);
-    } else if (kind == 8 && n == 4) {
-        switch_take_learned(s, now, &ev->peer, &r);
-    } else if (kind == 9 && n == 3) {
-        switch_take_seen(s, now, &ev->peer, &r);
-    } else if (kind == 3 && n == 3) {
-        size_t len;
-        const uint8_t *data;
-        vi_read_id(&r, &env);
-        data = vi_read_bin(&r, TRANSFER_MAX, &len);
-        e = switch_env(s, &env);
-        if (!vi_read_end(&r) && e)
-            take_transfer(s, now, e, &ev->peer, data, len);
-    } else if (kind == 4 && n == 2) {
-        int at;
-        vi_read_id(&r, &env);
-        e = switch_env(s, &env);
-        at = e ? switch_other(e, &ev->peer) : -1;
-        if (!vi_read_end(&r) && at >= 0 &&
-            (e->others[at].acked < e->counter || now - e->others[at].last_sent >= AGAIN / 2))
-            switch_say(s, e, &e->others[at], now);
+    struct switch_message m;
+    struct senv *e = switch_message_decode(&m, ev->data, ev->len) ? NULL : switch_env(s, &m.env);
+    int at;
+    if (!e)
+        return;
+
+    switch (m.kind) {
+    case SWITCH_MSG_STATEMENT: take_statement(s, &ev->peer, &m); break;
+    case SWITCH_MSG_TRANSFER:
+        take_transfer(s, now, e, &ev->peer, m.transfer, m.transfer_len);
+        break;
+    case SWITCH_MSG_ADDRESSES: switch_take_addresses(s, &ev->peer, &m); break;
+    case SWITCH_MSG_PINNED: switch_take_pinned(s, &ev->peer, &m); break;
+    case SWITCH_MSG_LEARNED: switch_take_learned(s, now, &ev->peer, &m); break;
+    case SWITCH_MSG_SEEN: switch_take_seen(s, now, &ev->peer, &m); break;
+    default:
+        at = switch_other(e, &ev->peer);
+        if (at >= 0)
+            take_from_participant(s, now, e, &e->others[at], &m);
+        break;
     }
 }

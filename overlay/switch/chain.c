@@ -1,7 +1,5 @@
 /* Two hosts state the same MAC address: whose is it? See switch.h.
  *
- *   [6, env, mac]   By which transfers do you state it? The answer is [3, env, transfer]…
- *
  * Each host keeps the transfers that it believed, and those that lead to them. If a peer itself
  * signed a transfer of a later epoch than it states, the address isn't its own any more, and it is
  * told so. A host that has the address by a transfer that is new to us shows it, and is then
@@ -9,7 +7,6 @@
 #include <string.h>
 
 #include "overlay/switch/internal.h"
-#include "peer/base/wire.h"
 
 /* chain.c: which host gave an address away, and what follows from it */
 static bool switch_transfer_has(const struct transfer *t, const uint8_t mac[6])
@@ -90,34 +87,18 @@ const struct kept *switch_given_away(const struct senv *e, const uint8_t mac[6],
 static void tell(struct vswitch *s, const struct senv *e, const struct vi_id *to,
                  const struct kept *k)
 {
-    struct switch_effect *fx = switch_push(s, SWITCH_FX_SEND);
-    struct vi_writer w;
-    if (!fx)
-        return;
-    fx->peer = *to;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 3);
-    vi_write_uint(&w, 3);
-    vi_write_id(&w, &e->id);
-    vi_write_bin(&w, k->data, k->len);
-    fx->len = w.len;
+    struct switch_message m = {SWITCH_MSG_TRANSFER, .env = e->id, .transfer = k->data,
+                               .transfer_len = k->len};
+    switch_send(s, to, &m);
 }
 
 void switch_chain_ask(struct vswitch *s, const struct senv *e, const struct vi_id *peer,
                       const uint8_t mac[6])
 {
-    struct switch_effect *fx =
-        vi_id_equal(peer, &s->cfg.self) ? NULL : switch_push(s, SWITCH_FX_SEND);
-    struct vi_writer w;
-    if (!fx)
-        return;
-    fx->peer = *peer;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 3);
-    vi_write_uint(&w, 6);
-    vi_write_id(&w, &e->id);
-    vi_write_bin(&w, mac, 6);
-    fx->len = w.len;
+    struct switch_message m = {SWITCH_MSG_ASK_TRANSFERS, .env = e->id};
+    memcpy(m.mac, mac, sizeof m.mac);
+    if (!vi_id_equal(peer, &s->cfg.self))
+        switch_send(s, peer, &m);
 }
 
 /* Sends the transfers in both orders. A host that believes an old one needs the next ones after it,

@@ -3,12 +3,10 @@
 #define OVERLAY_SWITCH_INTERNAL_H
 
 #include "overlay/switch/switch.h"
+#include "overlay/switch/wire.h"
 #include "peer/base/queue.h"
 
-struct vi_reader;
-
 #define EFFECTS     512
-#define PER_PART    24
 #define AGAIN       (500 * VI_MSEC)
 #define REFRESH     (10 * VI_SEC)
 #define ASKS        20            /* how often a statement is requested, at intervals of AGAIN */
@@ -221,10 +219,11 @@ void switch_vacate(struct vswitch *s, struct senv *e, const struct vi_id *peer,
 bool switch_sticks(const struct vswitch *s, const struct stated *m);
 void switch_pinned_tick(const struct vswitch *s, struct senv *e);
 void switch_say_pinned(struct vswitch *s, const struct senv *e, const struct other *o, bool empty);
-void switch_take_pinned(struct vswitch *s, const struct vi_id *from, struct vi_reader *r);
+void switch_take_pinned(struct vswitch *s, const struct vi_id *from,
+                        const struct switch_message *m);
 void switch_say_learned(struct vswitch *s, const struct senv *e, const struct other *o, bool empty);
 void switch_take_learned(struct vswitch *s, vi_time now, const struct vi_id *from,
-                         struct vi_reader *r);
+                         const struct switch_message *m);
 void switch_learned(struct vswitch *s, vi_time now, const struct switch_event *ev);
 void switch_unplugged(struct vswitch *s, vi_time now, const struct switch_event *ev);
 /* a host states this address now, so it isn't learned any more */
@@ -237,7 +236,7 @@ bool switch_is_stated(const struct senv *e, const uint8_t mac[6]);
 /* sightings.c */
 void switch_say_seen(struct vswitch *s, const struct senv *e, const struct other *o, bool fresh);
 void switch_take_seen(struct vswitch *s, vi_time now, const struct vi_id *from,
-                      struct vi_reader *r);
+                      const struct switch_message *m);
 /* An address is new here, and must be told soon. */
 void switch_seen_here(struct vswitch *s, vi_time now);
 /* Has this address changed its host so often lately that it must stay for a while? */
@@ -255,7 +254,8 @@ struct switch_env_table *switch_env_table_make(const struct senv *e);
 /* `empty`: include guests that claim no address (any more). */
 void switch_say_addresses(struct vswitch *s, const struct senv *e, const struct other *o,
                           bool empty);
-void switch_take_addresses(struct vswitch *s, const struct vi_id *from, struct vi_reader *r);
+void switch_take_addresses(struct vswitch *s, const struct vi_id *from,
+                           const struct switch_message *m);
 void switch_address(struct vswitch *s, vi_time now, const struct switch_event *ev);
 void switch_addresses_tick(struct vswitch *s, vi_time now, struct senv *e);
 /* The guest has come to this host: its addresses count as claimed now. */

@@ -1,14 +1,11 @@
 /* MAC addresses that no host states: stations of an attached LAN, and bridges inside guests.
  *
- *   [8, env, counter, [mac…]]   all addresses that I heard behind my TAP
- *
- * The message goes out with each statement, and at the next tick when an address is new. It says
+ * LEARNED goes out with each statement, and at the next tick when an address is new. It says
  * which addresses are no longer there, and hosts of the release before know nothing else. Who heard
  * an address last is said by sightings.c. */
 #include <string.h>
 
 #include "overlay/switch/internal.h"
-#include "peer/base/wire.h"
 
 #define FORGET      (300 * VI_SEC)
 #define HEARD_NOW   (30 * VI_SEC)
@@ -98,20 +95,14 @@ void switch_unplugged(struct vswitch *s, vi_time now, const struct switch_event 
 
 void switch_say_learned(struct vswitch *s, const struct senv *e, const struct other *o, bool empty)
 {
-    struct switch_effect *fx = e->n_own || empty ? switch_push(s, SWITCH_FX_SEND) : NULL;
-    struct vi_writer w;
-    if (!fx)
+    struct switch_message m = {SWITCH_MSG_LEARNED, .env = e->id};
+    if (!e->n_own && !empty)
         return;
-    fx->peer = o->peer;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, 8);
-    vi_write_id(&w, &e->id);
-    vi_write_uint(&w, ++s->counter);
-    vi_write_array(&w, e->n_own);
-    for (unsigned i = 0; i < e->n_own; i++)
-        vi_write_bin(&w, e->own[i].mac, 6);
-    fx->len = w.len;
+
+    for (; m.n < e->n_own; m.n++)
+        memcpy(m.learned[m.n], e->own[m.n].mac, 6);
+    m.counter = ++s->counter;
+    switch_send(s, &o->peer, &m);
 }
 
 /* Hosts that tell turns are believed by those alone. */
@@ -139,24 +130,15 @@ static void take_one(struct senv *e, vi_time now, const struct vi_id *from, cons
 }
 
 void switch_take_learned(struct vswitch *s, vi_time now, const struct vi_id *from,
-                         struct vi_reader *r)
+                         const struct switch_message *m)
 {
-    uint8_t macs[SWITCH_LEARNED_OWN][6];
-    struct vi_id env;
-    struct senv *e;
-    uint32_t n;
-    vi_read_id(r, &env);
-    (void)vi_read_uint(r, UINT64_MAX);
-    n = vi_read_array(r, SWITCH_LEARNED_OWN);
-    for (uint32_t i = 0; i < n && !r->err; i++)
-        vi_read_bytes(r, macs[i], 6);
-    e = switch_env(s, &env);
-    if (vi_read_end(r) || !e || e->strict || switch_other(e, from) < 0)
+    struct senv *e = switch_env(s, &m->env);
+    if (!e || e->strict || switch_other(e, from) < 0)
         return;
     for (unsigned i = 0; i < e->n_learned;) {
         bool listed = !vi_id_equal(&e->learned[i].peer, from);
-        for (uint32_t k = 0; k < n && !listed; k++)
-            listed = !memcmp(e->learned[i].mac, macs[k], 6);
+        for (uint32_t k = 0; k < m->n && !listed; k++)
+            listed = !memcmp(e->learned[i].mac, m->learned[k], 6);
         if (listed) {
             i++;
             continue;
@@ -164,8 +146,8 @@ void switch_take_learned(struct vswitch *s, vi_time now, const struct vi_id *fro
         switch_drop_learned(e->learned, &e->n_learned, &e->learned[i]);
         e->addresses_new = true;
     }
-    for (uint32_t i = 0; i < n; i++)
-        take_one(e, now, from, macs[i]);
+    for (uint32_t i = 0; i < m->n; i++)
+        take_one(e, now, from, m->learned[i]);
 }
 
 static void forget(struct senv *e, struct learned *list, unsigned *n, vi_time before, bool own)

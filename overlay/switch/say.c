@@ -1,32 +1,19 @@
 /* What the switch tells other hosts. See switch.h; overlay/switch/README.md has the messages. */
+#include <string.h>
+
 #include "overlay/switch/internal.h"
-#include "peer/base/wire.h"
 
 static void say_part(struct vswitch *s, struct senv *e, unsigned index, struct other *o,
                      unsigned part, unsigned parts)
 {
-    struct switch_effect *fx = switch_push(s, SWITCH_FX_SEND);
-    struct vi_writer w;
-    unsigned from = part * PER_PART,
-             to = from + PER_PART < e->n_local ? from + PER_PART : e->n_local;
-    if (!fx)
-        return;
-    fx->peer = o->peer;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 7);
-    vi_write_uint(&w, 1);
-    vi_write_id(&w, &e->id);
-    vi_write_uint(&w, index + 1);
-    vi_write_uint(&w, e->counter);
-    vi_write_uint(&w, part);
-    vi_write_uint(&w, parts);
-    vi_write_array(&w, (to - from) * 3);
-    for (unsigned i = from; i < to; i++) {
-        vi_write_bin(&w, e->local[i].mac, 6);
-        vi_write_id(&w, &e->local[i].guest);
-        vi_write_uint(&w, e->local[i].epoch);
+    struct switch_message m = {SWITCH_MSG_STATEMENT, .env = e->id, .counter = e->counter,
+                               .number = index + 1,  .part = part, .parts = parts};
+    for (unsigned i = part * PER_PART; i < e->n_local && m.n < PER_PART; i++, m.n++) {
+        memcpy(m.stated[m.n].mac, e->local[i].mac, 6);
+        m.stated[m.n].guest = e->local[i].guest;
+        m.stated[m.n].epoch = e->local[i].epoch;
     }
-    fx->len = w.len;
+    switch_send(s, &o->peer, &m);
 }
 
 void switch_say(struct vswitch *s, struct senv *e, struct other *o, vi_time now)
@@ -43,16 +30,7 @@ void switch_say(struct vswitch *s, struct senv *e, struct other *o, vi_time now)
 
 void switch_ask(struct vswitch *s, const struct senv *e, struct other *o)
 {
-    struct switch_effect *fx = switch_push(s, SWITCH_FX_SEND);
-    struct vi_writer w;
-    if (!fx)
-        return;
-    fx->peer = o->peer;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, 4);
-    vi_write_id(&w, &e->id);
-    fx->len = w.len;
+    switch_send(s, &o->peer, &(struct switch_message){SWITCH_MSG_ASK, .env = e->id});
     o->asks++;
 }
 
@@ -66,17 +44,8 @@ void switch_say_to_all(struct vswitch *s, struct senv *e, vi_time now)
 
 void switch_tell_transfer(struct vswitch *s, const struct senv *e, const uint8_t *data, size_t len)
 {
-    for (unsigned i = 0; i < e->n_others; i++) {
-        struct switch_effect *fx = switch_push(s, SWITCH_FX_SEND);
-        struct vi_writer w;
-        if (!fx)
-            return;
-        fx->peer = e->others[i].peer;
-        vi_writer_init(&w, fx->data, sizeof fx->data);
-        vi_write_array(&w, 3);
-        vi_write_uint(&w, 3);
-        vi_write_id(&w, &e->id);
-        vi_write_bin(&w, data, len);
-        fx->len = w.len;
-    }
+    struct switch_message m = {SWITCH_MSG_TRANSFER, .env = e->id, .transfer = data,
+                               .transfer_len = len};
+    for (unsigned i = 0; i < e->n_others; i++)
+        switch_send(s, &e->others[i].peer, &m);
 }

@@ -1,11 +1,9 @@
 /* Where a MAC address that nobody states was seen last: a virtual address that goes over to another
  * guest, a container whose guest has migrated, a station that was plugged in elsewhere.
  *
- *   [9, env, [mac, turn]…]   heard behind my TAP, for the turn-th time that it changed its host
- *
  * A host that hears an address which another one has told takes it over with the next turn, and
  * says so at once. The greatest turn counts, so a late message can't bring back what was before.
- * Hosts of the release before ignore this message. They go by [8, …], which learned.c describes.
+ * Hosts of the release before ignore SEEN. They go by LEARNED, which learned.c describes.
  *
  * When a guest leaves, addresses behind it leave with it, and nothing says which these are. So all
  * that were heard behind the TAP are in doubt for a moment. Those that aren't heard again are
@@ -13,13 +11,10 @@
 #include <string.h>
 
 #include "overlay/switch/internal.h"
-#include "peer/base/wire.h"
 
-#define GATHER      (5 * VI_MSEC)   /* what else is heard within this time is told together */
-#define APART       (100 * VI_MSEC) /* between two such messages */
-#define DOUBT       (200 * VI_MSEC)
-#define PER_MESSAGE 64
-#define TURNS_MOST  UINT32_MAX
+#define GATHER (5 * VI_MSEC)   /* what else is heard within this time is told together */
+#define APART  (100 * VI_MSEC) /* between two such messages */
+#define DOUBT  (200 * VI_MSEC)
 /* An address that two hosts hear at the same time would change for ever. After so many changes in
  * this time it stays where it is until the time is over. */
 #define CHANGES    8
@@ -62,32 +57,24 @@ void switch_doubt(struct vswitch *s, vi_time now, struct senv *e)
 static void say_some(struct vswitch *s, const struct senv *e, const struct other *o,
                      const struct learned *const *list, unsigned n)
 {
-    struct switch_effect *fx = n ? switch_push(s, SWITCH_FX_SEND) : NULL;
-    struct vi_writer w;
-    if (!fx)
-        return;
-    fx->peer = o->peer;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 3);
-    vi_write_uint(&w, 9);
-    vi_write_id(&w, &e->id);
-    vi_write_array(&w, 2 * n);
+    struct switch_message m = {SWITCH_MSG_SEEN, .env = e->id, .n = n};
     for (unsigned i = 0; i < n; i++) {
-        vi_write_bin(&w, list[i]->mac, 6);
-        vi_write_uint(&w, list[i]->turn);
+        memcpy(m.seen[i].mac, list[i]->mac, 6);
+        m.seen[i].turn = list[i]->turn;
     }
-    fx->len = w.len;
+    if (n)
+        switch_send(s, &o->peer, &m);
 }
 
 void switch_say_seen(struct vswitch *s, const struct senv *e, const struct other *o, bool fresh)
 {
-    const struct learned *list[PER_MESSAGE];
+    const struct learned *list[SEEN_PER_MSG];
     unsigned n = 0;
     for (unsigned i = 0; i < e->n_own; i++) {
         if (fresh && !e->own[i].fresh)
             continue;
         list[n++] = &e->own[i];
-        if (n < PER_MESSAGE)
+        if (n < SEEN_PER_MSG)
             continue;
         say_some(s, e, o, list, n);
         n = 0;
@@ -136,23 +123,15 @@ static void take_one(struct vswitch *s, struct senv *e, vi_time now, const struc
     l->at = now;
 }
 
-void switch_take_seen(struct vswitch *s, vi_time now, const struct vi_id *from, struct vi_reader *r)
+void switch_take_seen(struct vswitch *s, vi_time now, const struct vi_id *from,
+                      const struct switch_message *m)
 {
-    uint8_t macs[PER_MESSAGE][6];
-    uint32_t turns[PER_MESSAGE], n;
-    struct vi_id env;
-    struct senv *e;
-    vi_read_id(r, &env);
-    n = vi_read_array(r, 2 * PER_MESSAGE);
-    for (uint32_t i = 0; i < n / 2 && !r->err; i++) {
-        vi_read_bytes(r, macs[i], 6);
-        turns[i] = (uint32_t)vi_read_uint(r, TURNS_MOST);
-    }
-    e = switch_env(s, &env);
-    if (n % 2 || vi_read_end(r) || !e || e->strict || switch_other(e, from) < 0)
+    struct senv *e = switch_env(s, &m->env);
+    if (!e || e->strict || switch_other(e, from) < 0)
         return;
-    for (uint32_t i = 0; i < n / 2; i++)
-        take_one(s, e, now, from, macs[i], turns[i]);
+
+    for (unsigned i = 0; i < m->n; i++)
+        take_one(s, e, now, from, m->seen[i].mac, m->seen[i].turn);
 }
 
 /* ---- time ---- */

@@ -1,11 +1,5 @@
 /* The switch's core: events of its owner, and the passing of time. See switch.h;
- * overlay/switch/README.md has the messages.
- *
- *   [1, env, our number for it, counter, part, parts, [mac, guest, epoch]…]   statement
- *   [2, env, counter]                      acknowledgement of a statement
- *   [3, env, transfer]                     a guest has migrated
- *   [4, env]                               request for the other's statement
- *   [5, env, counter, [mac, addresses]…]   see address.c */
+ * overlay/switch/README.md has the messages. */
 #include "overlay/switch/internal.h"
 
 #include <stdlib.h>
@@ -13,7 +7,6 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 /* ---- effects ---- */
 

@@ -87,11 +87,7 @@ static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t 
     struct vi_writer w;
     vi_writer_init(&w, j->a->out, sizeof j->a->out);
     link_write_notification(&w, "disk.progress");
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, j->q.id);
-    vi_write_uint(&w, in_sync);
-    vi_write_uint(&w, sectors);
-    vi_write_uint(&w, to_copy);
+    codec_write(&w, &link_progress, &(struct link_progress){j->q.id, in_sync, sectors, to_copy});
     agent_send_out(j, &w, -1);
 }
 
@@ -101,9 +97,7 @@ static void on_lost(void *arg, const struct disk_damage *damage)
     struct vi_writer w;
     vi_writer_init(&w, j->a->out, sizeof j->a->out);
     link_write_notification(&w, "disk.lost");
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, j->q.id);
-    link_write_damage(&w, damage);
+    codec_write(&w, &link_lost, &(struct link_lost){j->q.id, *damage});
     agent_send_out(j, &w, -1);
 }
 
@@ -116,7 +110,7 @@ static void send_page(struct agent_job *j, const struct disk_info *disks, unsign
     vi_write_uint(&w, j->q.id);
     vi_write_array(&w, n);
     for (unsigned i = 0; i < n; i++)
-        link_write_disk(&w, &disks[i]);
+        codec_write(&w, &link_disk, &disks[i]);
     agent_send_out(j, &w, -1);
 }
 
@@ -126,19 +120,13 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
 {
     const unsigned most = PAGE_FULL / 1024;
     struct agent_job *j = arg;
-    struct vi_writer w;
     if (err) {
         agent_answer(j, err, detail);
         return;
     }
     for (unsigned i = 0; i < n; i += most)
         send_page(j, disks + i, n - i < most ? n - i : most);
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, n);
-    vi_write_uint(&w, room);
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    agent_result(j, &link_disks_listed, &(struct link_disks_listed){n, room}, -1);
 }
 
 /* ---- carrying out */

@@ -163,7 +163,7 @@ void agent_fence_serve(struct agent_job *j)
         return;
     }
     for (unsigned i = 0; i < j->q.n_tenures; i++)
-        link_read_tenure(&j->q.tenures, &f->list[i]);
+        codec_read(&j->q.tenures, &link_tenure, &f->list[i]);
     int err = tenures_replace(enter(f), j->q.life, f->list, j->q.n_tenures);
     tenures_facts(&f->tenures, &facts);
     leave(f);
@@ -174,19 +174,7 @@ void agent_fence_serve(struct agent_job *j)
     if (err)
         agent_answer(j, err, NULL);
     else
-        agent_fence_tell(j, &facts);
-}
-
-void agent_fence_tell(struct agent_job *j, const struct fence_facts *facts)
-{
-    struct vi_writer w;
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_array(&w, 3);
-    vi_write_bool(&w, facts->watchdog);
-    vi_write_str(&w, facts->why);
-    vi_write_uint(&w, facts->orphans);
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+        agent_result(j, &link_fence_facts, &facts, -1);
 }
 
 void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n)

@@ -4,9 +4,10 @@
 
 #include "peer/agent/agent.h"
 #include "peer/agent/probe.h"
-#include "peer/agent/request.h"
+#include "peer/link/request.h"
 #include "peer/agent/tap.h"
 #include "peer/link/fence.h"
+#include "peer/link/wire.h"
 #include "xen/disks/host.h"
 
 #define AGENT_ENVS_MAX    512 /* a domain has no more */
@@ -123,11 +124,10 @@ struct agent_job {
 };
 
 /* serve.c */
-/* agent_begin_answer() begins an answer in a->out, and the caller adds the result. agent_send_out()
- * sends it with a descriptor, or -1, if the peer that asked is still connected. */
-void agent_begin_answer(struct agent_job *j, struct vi_writer *w, int err, const char *text);
+/* Sends what is in a->out with a descriptor, or -1, if the peer that asked is still connected. */
 void agent_send_out(struct agent_job *j, struct vi_writer *w, int fd);
-void agent_end_job(struct agent_job *j);
+/* Sends a result, or nil if `codec` is NULL, with a descriptor or -1, and ends the job. */
+void agent_result(struct agent_job *j, const struct codec *codec, const void *result, int fd);
 /* Sends an answer without a result, and ends the job. */
 void agent_answer(struct agent_job *j, int err, const char *text);
 void agent_on_request(struct agent *a, const struct link_message *m, int *fd);
@@ -145,7 +145,6 @@ void agent_tell_troubles(struct agent *a);
 void agent_fence_open(struct agent *a);
 void agent_fence_close(struct agent *a);
 void agent_fence_serve(struct agent_job *j);
-void agent_fence_tell(struct agent_job *j, const struct fence_facts *facts); /* ends the job */
 void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n);
 /* Asked before each operation on a guest. */
 bool agent_fence_allows(struct agent_job *j);

@@ -116,17 +116,13 @@ static void power_off(struct agent_job *j)
 
 static void arm_card(struct agent_job *j)
 {
-    struct vi_writer w;
     uint8_t mac[6];
     if (!j->a->options->arms_card ||
         !agent_card_find("/sys/class/net", j->q.iface, agent_card_ethtool, mac)) {
         agent_answer(j, VI_EUNSUPPORTED, "no network card there can listen for Wake-on-LAN");
         return;
     }
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_bin(&w, mac, sizeof mac);
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    agent_result(j, &link_card, mac, -1);
 }
 
 void agent_power(struct agent_job *j)

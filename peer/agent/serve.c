@@ -32,13 +32,7 @@ void agent_send_out(struct agent_job *j, struct vi_writer *w, int fd)
         vi_log(VI_LOG_WARN, "agent", "an answer to the peer was lost: %s", vi_strerror(err));
 }
 
-void agent_begin_answer(struct agent_job *j, struct vi_writer *w, int err, const char *text)
-{
-    vi_writer_init(w, j->a->out, sizeof j->a->out);
-    link_write_response(w, j->q.id, err, text);
-}
-
-void agent_end_job(struct agent_job *j)
+static void agent_end_job(struct agent_job *j)
 {
     if (j->fd >= 0)
         close(j->fd);
@@ -54,9 +48,28 @@ void agent_end_job(struct agent_job *j)
 void agent_answer(struct agent_job *j, int err, const char *text)
 {
     struct vi_writer w;
-    agent_begin_answer(j, &w, err, text && text[0] ? text : vi_strerror(err));
+    vi_writer_init(&w, j->a->out, sizeof j->a->out);
+    link_write_response(&w, j->q.id, err, text && text[0] ? text : vi_strerror(err));
     vi_write_nil(&w);
     agent_send_out(j, &w, -1);
+    agent_end_job(j);
+}
+
+void agent_result(struct agent_job *j, const struct codec *codec, const void *result, int fd)
+{
+    struct vi_writer w;
+    vi_writer_init(&w, j->a->out, sizeof j->a->out);
+    link_write_response(&w, j->q.id, 0, "");
+    if (codec)
+        codec_write(&w, codec, result);
+    else
+        vi_write_nil(&w);
+    if (w.err) {
+        agent_answer(j, w.err, NULL);
+        return;
+    }
+
+    agent_send_out(j, &w, fd);
     agent_end_job(j);
 }
 
@@ -65,7 +78,7 @@ void agent_tell(struct agent *a, const struct hv_event *e)
     struct vi_writer w;
     vi_writer_init(&w, a->out, sizeof a->out);
     link_write_notification(&w, "event");
-    link_write_event(&w, e);
+    codec_write(&w, &link_event, e);
     if (a->peer)
         link_send(a->peer, a->out, w.len, -1);
 }
@@ -158,16 +171,10 @@ static void on_done(void *arg, int err, const char *detail)
 
 static void on_host(void *arg, int err, const struct hv_host *host)
 {
-    struct agent_job *j = arg;
-    struct vi_writer w;
-    if (err) {
-        agent_answer(j, err, NULL);
-        return;
-    }
-    agent_begin_answer(j, &w, 0, "");
-    link_write_host(&w, host);
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    if (err)
+        agent_answer(arg, err, NULL);
+    else
+        agent_result(arg, &link_host, host, -1);
 }
 
 static void send_page(struct agent_job *j, const struct vi_writer *page, uint32_t n)
@@ -188,7 +195,7 @@ static void send_page(struct agent_job *j, const struct vi_writer *page, uint32_
 static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned n)
 {
     struct agent_job *j = arg;
-    struct vi_writer page, w;
+    struct vi_writer page;
     uint32_t in_page = 0;
     if (err) {
         agent_answer(j, err, NULL);
@@ -197,7 +204,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     remember_list(j->a, guests, n);
     vi_writer_init(&page, j->a->page, sizeof j->a->page);
     for (unsigned i = 0; i < n; i++) {
-        link_write_guest(&page, &guests[i]);
+        codec_write(&page, &link_guest, &guests[i]);
         in_page++;
         if (page.len > PAGE_FULL || i + 1 == n) {
             send_page(j, &page, in_page);
@@ -205,45 +212,27 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
             in_page = 0;
         }
     }
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_uint(&w, n);
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    agent_result(j, &link_guests_listed, &(struct link_guests_listed){n}, -1);
 }
 
 static void on_describe(void *arg, int err, const char *detail, const struct hv_description *d)
 {
-    struct agent_job *j = arg;
-    struct vi_writer w;
-    agent_begin_answer(j, &w, 0, "");
-    if (!err) {
-        link_write_description(&w, d);
-        err = w.err;
-    }
-    if (err) {
-        agent_answer(j, err, detail);
-        return;
-    }
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    if (err)
+        agent_answer(arg, err, detail);
+    else
+        agent_result(arg, &link_description, d, -1);
 }
 
 static void on_restore(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
 {
     struct agent_job *j = arg;
     const struct hv_description *d = &j->q.description;
-    struct vi_writer w;
     if (err) {
         agent_answer(j, err, detail);
         return;
     }
     remember(j->a, domid, &d->uuid, d->max_kb, d->vcpus);
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, domid);
-    vi_write_uint(&w, kb);
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    agent_result(j, &link_built, &(struct link_built){domid, kb}, -1);
 }
 
 /* ---- carrying out ---------------------------------------------------------------------------- */
@@ -393,68 +382,50 @@ static void go_receive(struct agent_job *j)
 
 static void on_image(void *arg, int err, const char *detail, const uint8_t hash[HV_HASH_SIZE])
 {
-    struct agent_job *j = arg;
-    struct vi_writer w;
-    if (err) {
-        agent_answer(j, err, detail);
-        return;
-    }
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_bin(&w, hash, HV_HASH_SIZE);
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    if (err)
+        agent_answer(arg, err, detail);
+    else
+        agent_result(arg, &link_image, hash, -1);
 }
 
 static void go_env_open(struct agent_job *j)
 {
     char why[AGENT_WHY] = "";
     struct agent_env *e;
-    struct vi_writer w;
     int err = agent_env_make(j->a, &j->q, &e, why, sizeof why);
     if (err) {
         agent_answer(j, err, why);
         return;
     }
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_array(&w, 3);
-    vi_write_str(&w, e->tap);
-    vi_write_str(&w, e->bridge);
-    vi_write_bool(&w, j->a->taps == AGENT_TAPS_GOOD);
-    agent_send_out(j, &w, e->tap_fd);
-    agent_end_job(j);
+    struct link_env made = {.vnet = j->a->taps == AGENT_TAPS_GOOD};
+    memcpy(made.ifname, e->tap, sizeof made.ifname);
+    memcpy(made.bridge, e->bridge, sizeof made.bridge);
+    agent_result(j, &link_env, &made, e->tap_fd);
 }
 
 static void go_env_queue(struct agent_job *j)
 {
     char why[AGENT_WHY] = "";
     struct agent_env *e = agent_env_find(j->a, &j->q.uuid);
-    struct vi_writer w;
     int fd = e ? agent_tap_queue(e->tap, why, sizeof why) : VI_ENOTFOUND;
     if (fd < 0) {
         agent_answer(j, fd, why);
         return;
     }
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_nil(&w);
-    agent_send_out(j, &w, fd);
+    agent_result(j, NULL, NULL, fd);
     close(fd); /* the peer has its own descriptor now */
-    agent_end_job(j);
 }
 
 static void go_env_listen(struct agent_job *j)
 {
     char why[AGENT_WHY] = "";
-    struct vi_writer w;
     int fd = agent_lan_listen(j->a, &j->q, why, sizeof why);
     if (fd < 0) {
         agent_answer(j, fd, why);
         return;
     }
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_nil(&w);
-    agent_send_out(j, &w, fd);
+    agent_result(j, NULL, NULL, fd);
     close(fd); /* the peer has its own descriptor now */
-    agent_end_job(j);
 }
 
 static void go_env_attach(struct agent_job *j)
@@ -496,19 +467,13 @@ static void go_announce(struct agent_job *j)
 static void go_facts(struct agent_job *j)
 {
     struct agent *a = j->a;
-    struct vi_writer w;
     unsigned n = 0;
     for (unsigned i = 0; i < AGENT_ENVS_MAX; i++)
         n += a->envs[i].used;
-    agent_begin_answer(j, &w, 0, "");
-    vi_write_array(&w, 5);
-    vi_write_bool(&w, a->hv_up);
-    vi_write_strn(&w, a->options->hypervisor, strnlen(a->options->hypervisor, 15));
-    vi_write_str(&w, a->hv_up ? "" : a->problem);
-    vi_write_uint(&w, n);
-    vi_write_uint(&w, agent_count_streams(a));
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
+    struct agent_facts f = {a->hv_up, .environments = n, .streams = agent_count_streams(a)};
+    snprintf(f.kind, sizeof f.kind, "%.15s", a->options->hypervisor);
+    snprintf(f.problem, sizeof f.problem, "%s", a->hv_up ? "" : a->problem);
+    agent_result(j, &link_facts, &f, -1);
 }
 
 static void go_env_close(struct agent_job *j)

@@ -3,10 +3,10 @@
 
 #include <stdio.h>
 
-#include "peer/agent/request.h"
+#include "peer/link/request.h"
+#include "peer/link/wire.h"
 
 #define RECORD_FIELDS 4
-#define TENURE_FIELDS 5
 #define SET_TRIES     3
 
 static struct tenure *find(struct tenures *t, const struct vi_id *guest)
@@ -290,6 +290,15 @@ void tenures_keep_paused(struct tenures *t, const struct vi_id *guest)
 
 /* ---- the record ------------------------------------------------------------------------------ */
 
+/* clang-format off */
+static const struct codec tenure_codec = CODEC(tenure, CODEC_UNBOUNDED, F_TUPLE(
+    F_STRUCT(tenure, times, link_tenure),
+    F_UINT(tenure, kind, TENURE_LEAVING),
+    F_ANY(tenure, paused),
+    F_BOOL(tenure, stopped),
+    F_BOOL(tenure, ours)));
+/* clang-format on */
+
 size_t tenures_encode(const struct tenures *t, uint8_t out[TENURES_RECORD_MAX])
 {
     struct vi_writer w;
@@ -299,14 +308,8 @@ size_t tenures_encode(const struct tenures *t, uint8_t out[TENURES_RECORD_MAX])
     vi_write_uint(&w, t->life);
     vi_write_uint(&w, t->timer);
     vi_write_array(&w, t->n);
-    for (const struct tenure *e = t->of; e < t->of + t->n; e++) {
-        vi_write_array(&w, TENURE_FIELDS);
-        link_write_tenure(&w, &e->times);
-        vi_write_uint(&w, e->kind);
-        vi_write_uint(&w, e->paused);
-        vi_write_bool(&w, e->stopped);
-        vi_write_bool(&w, e->ours);
-    }
+    for (const struct tenure *e = t->of; e < t->of + t->n; e++)
+        codec_write(&w, &tenure_codec, e);
     return w.len;
 }
 
@@ -319,15 +322,8 @@ int tenures_decode(struct tenures *t, const uint8_t *data, size_t len)
     t->life = vi_read_uint(&r, UINT64_MAX);
     t->timer = (unsigned)vi_read_uint(&r, UINT8_MAX);
     t->n = vi_read_array(&r, TENURES_MAX);
-    for (struct tenure *e = t->of; e < t->of + t->n; e++) {
-        whole &= vi_read_array(&r, TENURE_FIELDS) == TENURE_FIELDS;
-        link_read_tenure(&r, &e->times);
-        e->kind = (enum tenure_kind)vi_read_uint(&r, TENURE_LEAVING);
-        e->paused = (uint32_t)vi_read_uint(&r, UINT32_MAX);
-        e->stopped = vi_read_bool(&r);
-        e->ours = vi_read_bool(&r);
-        e->starting = 0;
-    }
+    for (struct tenure *e = t->of; e < t->of + t->n; e++)
+        codec_read(&r, &tenure_codec, e);
     if (whole && !vi_read_end(&r))
         return 0;
     t->n = t->timer = 0;

@@ -10,28 +10,18 @@
 bool agent_witness_serve(struct agent_job *j)
 {
     enum agent_method m = j->q.method;
-    struct vi_writer w;
     if (m == AGENT_FACTS || m == AGENT_UDP_BUFFERS || m == AGENT_POWER_ON)
         return false;
-    if (m == AGENT_FENCE && !j->q.n_tenures) {
-        agent_fence_tell(j, &(struct fence_facts){.why = WHY});
-        return true;
-    }
-    if (m != AGENT_HOST && m != AGENT_LIST && m != AGENT_DISK_LIST) {
+
+    if (m == AGENT_FENCE && !j->q.n_tenures)
+        agent_result(j, &link_fence_facts, &(struct fence_facts){.why = WHY}, -1);
+    else if (m == AGENT_HOST)
+        agent_result(j, &link_host, &(struct hv_host){.kind = "none"}, -1);
+    else if (m == AGENT_LIST)
+        agent_result(j, &link_guests_listed, &(struct link_guests_listed){0}, -1);
+    else if (m == AGENT_DISK_LIST) /* no disks, and no room for any */
+        agent_result(j, &link_disks_listed, &(struct link_disks_listed){0}, -1);
+    else
         agent_answer(j, VI_EUNSUPPORTED, WHY);
-        return true;
-    }
-    agent_begin_answer(j, &w, 0, "");
-    if (m == AGENT_HOST) {
-        link_write_host(&w, &(struct hv_host){.kind = "none"});
-    } else if (m == AGENT_LIST) {
-        vi_write_uint(&w, 0);
-    } else { /* no disks, and no room for any */
-        vi_write_array(&w, 2);
-        vi_write_uint(&w, 0);
-        vi_write_uint(&w, 0);
-    }
-    agent_send_out(j, &w, -1);
-    agent_end_job(j);
     return true;
 }

@@ -103,7 +103,8 @@ static void read_history(struct daemon *d, struct news_past *s)
     free(r.past);
 }
 
-struct news *answers_news(struct daemon *d)
+/* Made at the first question; NULL if there is no memory. */
+static struct news *answers_news(struct daemon *d)
 {
     if (!d->news)
         d->news = calloc(1, sizeof *d->news);

@@ -11,8 +11,6 @@ struct news {
     struct news_past *past;
 };
 
-/* Made at the first question; NULL if there is no memory. */
-struct news *answers_news(struct daemon *d);
 /* Encodes this host's answer into out, which has CALL_BODY_MAX bytes. */
 int answers_news_own(struct daemon *d, const struct news_question *q, uint8_t *out);
 

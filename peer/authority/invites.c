@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 #define CERT_LIFE (365 * 24 * VI_HOUR)
 
@@ -36,33 +36,29 @@ struct invites {
     void *refused_arg;
 };
 
+/* clang-format off */
+static const struct codec invite_codec = CODEC(invite, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(invite, secret),
+    F_UINT(invite, uses, INVITE_USES_MAX),
+    F_ANY(invite, expires)));
+/* clang-format on */
+
 static int save(struct invites *v, const struct invite *i)
 {
     uint8_t b[80];
-    struct vi_writer w;
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 3);
-    vi_write_bin(&w, i->secret, sizeof i->secret);
-    vi_write_uint(&w, i->uses);
-    vi_write_int(&w, i->expires);
-    return store_put(v->store, STORE_INVITE, &i->id, b, w.len);
+    return store_put(v->store, STORE_INVITE, &i->id, b,
+                     codec_encode_fitting(&invite_codec, i, b, sizeof b));
 }
 
 static bool load_one(void *arg, const struct vi_id *key, const void *value, size_t len)
 {
     struct invites *v = arg;
-    struct vi_reader r;
     for (unsigned n = 0; n < INVITES_MAX; n++) {
         struct invite *i = &v->invite[n];
         if (i->open)
             continue;
-        vi_reader_init(&r, value, len);
-        vi_read_array(&r, 3);
-        vi_read_bytes(&r, i->secret, sizeof i->secret);
-        i->uses = (unsigned)vi_read_uint(&r, INVITE_USES_MAX);
-        i->expires = vi_read_int(&r, 0, INT64_MAX);
+        i->open = codec_decode(&invite_codec, i, value, len) == 0;
         i->id = *key;
-        i->open = vi_read_end(&r) == 0;
         return true;
     }
     return false;

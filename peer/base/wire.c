@@ -153,25 +153,37 @@ static void replace_head(struct vi_writer *w, size_t at, bool map, uint32_t n)
         return;
     }
 
-    memmove(w->data + at + head.len, w->data + at + 1, w->len - at - 1);
+    if (head.len > 1)
+        memmove(w->data + at + head.len, w->data + at + 1, w->len - at - 1);
     memcpy(w->data + at, bytes, head.len);
     w->len += head.len - 1;
+}
+
+/* Returns where the innermost container begins. */
+static size_t leave_container(struct vi_writer *w)
+{
+    if (!w->depth && !w->err)
+        w->err = VI_EPROTO;
+    w->depth -= w->depth > 0;
+    return w->err ? 0 : w->open[w->depth];
+}
+
+void vi_close_with(struct vi_writer *w, uint32_t values)
+{
+    size_t at = leave_container(w);
+    if (!w->err)
+        replace_head(w, at, false, values);
 }
 
 void vi_close(struct vi_writer *w)
 {
     struct vi_reader r;
     uint32_t values = 0;
-    size_t at;
+    size_t at = leave_container(w);
     bool map;
-
-    if (!w->depth && !w->err)
-        w->err = VI_EPROTO;
-    w->depth -= w->depth > 0;
     if (w->err)
         return;
 
-    at = w->open[w->depth];
     vi_reader_init(&r, w->data + at, w->len - at);
     map = vi_read_peek(&r) == VI_WIRE_MAP;
     for (vi_read_skip(&r); r.p < r.end && !r.err; values++)

@@ -38,6 +38,8 @@ void vi_write_map(struct vi_writer *w, uint32_t n);            /* n key/value pa
 void vi_open_map(struct vi_writer *w);
 void vi_open_array(struct vi_writer *w);
 void vi_close(struct vi_writer *w);
+/* Closes an array without counting, for who knows how many values it has. */
+void vi_close_with(struct vi_writer *w, uint32_t values);
 
 enum vi_wire_type {
     VI_WIRE_END,

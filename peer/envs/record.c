@@ -7,11 +7,35 @@
 #include <string.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 #include "peer/envs/record_internal.h"
 
 static const char label[] = "violin environment record";
+
+/* clang-format off */
+static const struct codec definition_codec = CODEC(env_definition, ENV_BODY_MAX, F_TUPLE(
+    F_VERSION(1),
+    F_TEXT(env_definition, name),
+    F_TEXT(env_definition, home),
+    F_BYTES(env_definition, nonce),
+    F_UINT(env_definition, shares, ENV_SHARES_MAX),
+    F_BOOL(env_definition, removed),
+    F_ANY(env_definition, version),
+    F_BIN(env_definition, cert, cert_len),
+    F_ADDED(
+        F_LIST(env_definition, allowed, n_allowed,
+            F_NAME(env_definition, allowed[0], cert_name_ok)),
+        F_OPTIONAL( /* so an older release never opens a strict environment to everybody */
+            F_BOOL(env_definition, strict),
+            F_OPTIONAL(F_UINT(env_definition, bandwidth, ENV_BANDWIDTH_MAX))))));
+
+static const struct codec takes_part_codec = CODEC(env_takes_part, ENV_BODY_MAX, F_TUPLE(
+    F_VERSION(1),
+    F_BYTES(env_takes_part, key),
+    F_ANY(env_takes_part, version),
+    F_BIN(env_takes_part, envs, n)));
+/* clang-format on */
 
 bool env_name_valid(const char *name)
 {
@@ -62,26 +86,17 @@ static void signature_input(crypto_sign_state *st, const uint8_t *body, size_t l
     crypto_sign_update(st, body, len);
 }
 
-int env_sign_body(struct vi_writer *w, const uint8_t sk[64])
+int env_encode_signed(const struct codec *c, const void *record, const uint8_t sk[64], uint8_t *out,
+                      size_t cap)
 {
     crypto_sign_state st;
-    if (w->err || w->cap - w->len < ENV_SIG)
-        return VI_EFULL;
-    signature_input(&st, w->data, w->len);
-    crypto_sign_final_create(&st, w->data + w->len, NULL, sk);
-    return (int)(w->len + ENV_SIG);
-}
+    int len = codec_encode(c, record, out, codec_without(cap, ENV_SIG));
+    if (len < 0)
+        return len;
 
-int env_read_body(struct vi_reader *r, const uint8_t *data, size_t len, uint32_t fields)
-{
-    if (len <= ENV_SIG || len > ENV_RECORD_MAX)
-        return VI_EPROTO;
-    vi_reader_init(r, data, len - ENV_SIG);
-    if (vi_read_array(r, fields) != fields)
-        return VI_EPROTO;
-    if (vi_read_uint(r, 1) != 1)
-        return r->err ? VI_EPROTO : VI_EVERSION;
-    return 0;
+    signature_input(&st, out, (size_t)len);
+    crypto_sign_final_create(&st, out + len, NULL, sk);
+    return len + ENV_SIG;
 }
 
 int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32])
@@ -96,27 +111,7 @@ int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32])
 int env_definition_encode(const struct env_definition *d, const uint8_t sk[64], uint8_t *out,
                           size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    /* Fields 10 (strict) and 11 (bandwidth) are written only when they are needed. An older version
-     * refuses a definition with them, so that it never opens a strict environment to everybody. */
-    vi_write_array(&w, d->bandwidth ? 11 : d->strict ? 10 : 9);
-    vi_write_uint(&w, 1);
-    vi_write_str(&w, d->name);
-    vi_write_str(&w, d->home);
-    vi_write_id(&w, &d->nonce);
-    vi_write_uint(&w, d->shares);
-    vi_write_bool(&w, d->removed);
-    vi_write_uint(&w, d->version);
-    vi_write_bin(&w, d->cert, d->cert_len);
-    vi_write_array(&w, d->n_allowed);
-    for (unsigned i = 0; i < d->n_allowed; i++)
-        vi_write_str(&w, d->allowed[i]);
-    if (d->strict || d->bandwidth)
-        vi_write_bool(&w, d->strict);
-    if (d->bandwidth)
-        vi_write_uint(&w, d->bandwidth);
-    return env_sign_body(&w, sk);
+    return env_encode_signed(&definition_codec, d, sk, out, cap);
 }
 
 bool env_allows(const struct env_definition *d, const char *domain)
@@ -127,53 +122,14 @@ bool env_allows(const struct env_definition *d, const char *domain)
     return yes;
 }
 
-static void read_allowed(struct vi_reader *r, struct env_definition *d)
-{
-    uint32_t n = vi_read_array(r, ENV_ALLOWED);
-    for (uint32_t i = 0; i < n && !r->err; i++) {
-        vi_read_cstr(r, d->allowed[i], sizeof d->allowed[i]);
-        if (!r->err && !cert_name_ok(d->allowed[i]))
-            r->err = VI_EPROTO;
-    }
-    d->n_allowed = r->err ? 0 : n;
-}
-
 int env_definition_decode(struct env_definition *d, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    const uint8_t *cert;
-    size_t n;
-    uint32_t fields;
-    int err;
-    memset(d, 0, sizeof *d);
-    if (len <= ENV_SIG || len > ENV_RECORD_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len - ENV_SIG);
-    /* Versions that knew no other domains wrote 8 fields. The 9th has the allowed domains, the 10th
-     * `strict`, the 11th the bandwidth. */
-    fields = vi_read_array(&r, 11);
-    if (fields < 8)
-        return VI_EPROTO;
-    if (vi_read_uint(&r, 1) != 1)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    vi_read_cstr(&r, d->name, sizeof d->name);
-    vi_read_cstr(&r, d->home, sizeof d->home);
-    vi_read_id(&r, &d->nonce);
-    d->shares = (uint32_t)vi_read_uint(&r, ENV_SHARES_MAX);
-    d->removed = vi_read_bool(&r);
-    d->version = vi_read_uint(&r, UINT64_MAX);
-    cert = vi_read_bin(&r, sizeof d->cert, &n);
-    if (fields >= 9)
-        read_allowed(&r, d);
-    d->strict = fields >= 10 && vi_read_bool(&r);
-    d->bandwidth = fields == 11 ? (uint32_t)vi_read_uint(&r, ENV_BANDWIDTH_MAX) : 0;
-    err = vi_read_end(&r);
+    int err = codec_decode(&definition_codec, d, data, codec_without(len, ENV_SIG));
     if (err)
         return err;
-    memcpy(d->cert, cert, n);
-    d->cert_len = (unsigned)n;
     if (!env_name_valid(d->name) || d->shares == 0)
         return VI_EINVAL;
+
     env_definition_identify(d);
     return 0;
 }
@@ -189,36 +145,10 @@ void env_list_key(struct vi_id *out, const struct vi_id *peer, unsigned list)
 int env_takes_part_encode(const struct env_takes_part *t, const uint8_t sk[64], uint8_t *out,
                           size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, 1);
-    vi_write_bin(&w, t->key, sizeof t->key);
-    vi_write_uint(&w, t->version);
-    vi_write_bin(&w, t->envs, t->n * sizeof t->envs[0]);
-    return env_sign_body(&w, sk);
+    return env_encode_signed(&takes_part_codec, t, sk, out, cap);
 }
 
 int env_takes_part_decode(struct env_takes_part *t, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    const uint8_t *ids;
-    size_t n = 0;
-    int err;
-    memset(t, 0, sizeof *t);
-    err = env_read_body(&r, data, len, 4);
-    if (err)
-        return err;
-    vi_read_bytes(&r, t->key, sizeof t->key);
-    t->version = vi_read_uint(&r, UINT64_MAX);
-    ids = vi_read_bin(&r, sizeof t->envs, &n);
-    err = vi_read_end(&r);
-    if (err)
-        return err;
-    if (n % ENV_TAG_SIZE)
-        return VI_EPROTO;
-    t->n = (unsigned)(n / ENV_TAG_SIZE);
-    if (n)
-        memcpy(t->envs, ids, n);
-    return 0;
+    return codec_decode(&takes_part_codec, t, data, codec_without(len, ENV_SIG));
 }

@@ -1,16 +1,20 @@
-/* Encodes and decodes whether an environment is protected: see record.h. The body is
- *
- *   [1, env, version, certificate, witnesses, disks]
- *
- * with 0 witnesses if it isn't. No other record's array has this length. */
+/* Encodes and decodes whether an environment is protected: see record.h. No other record's tuple
+ * has this length. */
 #include "peer/envs/record.h"
 
-#include <string.h>
-
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/envs/record_internal.h"
 
-#define FIELDS 6
+/* clang-format off */
+static const struct codec body_codec = CODEC(env_protection_record, ENV_BODY_MAX, F_TUPLE(
+    F_VERSION(1),
+    F_BYTES(env_protection_record, env),
+    F_ANY(env_protection_record, version),
+    F_BIN(env_protection_record, cert, cert_len),
+    F_UINT(env_protection_record, is.witnesses, ENV_WITNESSES_MAX), /* 0: it isn't protected */
+    F_BOOL(env_protection_record, is.disks)));
+/* clang-format on */
 
 bool env_witnesses_valid(uint64_t n)
 {
@@ -25,36 +29,15 @@ void env_protection_key(struct vi_id *out, const struct vi_id *env)
 int env_protection_encode(const struct env_protection_record *p, const uint8_t sk[64], uint8_t *out,
                           size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, FIELDS);
-    vi_write_uint(&w, 1);
-    vi_write_id(&w, &p->env);
-    vi_write_uint(&w, p->version);
-    vi_write_bin(&w, p->cert, p->cert_len);
-    vi_write_uint(&w, p->is.on ? p->is.witnesses : 0);
-    vi_write_bool(&w, p->is.disks);
-    return env_sign_body(&w, sk);
+    struct env_protection_record told = *p;
+    if (!p->is.on)
+        told.is.witnesses = 0;
+    return env_encode_signed(&body_codec, &told, sk, out, cap);
 }
 
 int env_protection_decode(struct env_protection_record *p, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    const uint8_t *cert;
-    size_t n;
-    int err = env_read_body(&r, data, len, FIELDS);
-    memset(p, 0, sizeof *p);
-    if (err)
-        return err;
-    vi_read_id(&r, &p->env);
-    p->version = vi_read_uint(&r, UINT64_MAX);
-    cert = vi_read_bin(&r, sizeof p->cert, &n);
-    p->is.witnesses = (unsigned)vi_read_uint(&r, ENV_WITNESSES_MAX);
+    int err = codec_decode(&body_codec, p, data, codec_without(len, ENV_SIG));
     p->is.on = p->is.witnesses != 0;
-    p->is.disks = vi_read_bool(&r);
-    if (vi_read_end(&r) || (p->is.on ? !env_witnesses_valid(p->is.witnesses) : p->is.disks))
-        return VI_EPROTO;
-    memcpy(p->cert, cert, n);
-    p->cert_len = (unsigned)n;
-    return 0;
+    return (p->is.on ? !env_witnesses_valid(p->is.witnesses) : p->is.disks) ? VI_EPROTO : err;
 }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/handover/standoff.h"
@@ -134,18 +135,20 @@ static bool loses_standoff(struct daemon *d, const struct rivalry *r, const stru
 
 /* ---- the store remembers which copies stand in ---- */
 
+/* clang-format off */
+static const struct codec stand_in_codec = CODEC(rivalry, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(rivalry, stands_in.host),
+    F_BYTES(rivalry, stands_in.original),
+    F_BYTES(rivalry, mac),
+    F_ANY(rivalry, stands_in.since),
+    F_BOOL(rivalry, stands_in.took)));
+/* clang-format on */
+
 static void stand_in_keep(struct daemon *d, const struct rivalry *r)
 {
     uint8_t b[2 * (VI_ID_SIZE + 2) + 24];
-    struct vi_writer w;
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 5);
-    vi_write_id(&w, &r->stands_in.host);
-    vi_write_id(&w, &r->stands_in.original);
-    vi_write_bin(&w, r->mac, sizeof r->mac);
-    vi_write_uint(&w, (uint64_t)r->stands_in.since);
-    vi_write_bool(&w, r->stands_in.took);
-    if (store_put(d->store, STORE_STANDS_IN, &r->guest, b, w.len))
+    if (store_put(d->store, STORE_STANDS_IN, &r->guest, b,
+                  codec_encode_fitting(&stand_in_codec, r, b, sizeof b)))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 
@@ -160,17 +163,11 @@ static void stand_in_end(struct daemon *d, struct rivalry *r)
 static bool stand_in_stored(void *arg, const struct vi_id *guest, const void *value, size_t len)
 {
     struct rivalry *r = rivalry_of(arg, guest, true);
-    struct vi_reader in;
     if (!r)
         return false;
-    vi_reader_init(&in, value, len);
-    vi_read_array(&in, 5);
-    vi_read_id(&in, &r->stands_in.host);
-    vi_read_id(&in, &r->stands_in.original);
-    vi_read_bytes(&in, r->mac, sizeof r->mac);
-    r->stands_in.since = (vi_time)vi_read_uint(&in, INT64_MAX);
-    r->stands_in.took = vi_read_bool(&in);
-    r->used = vi_read_end(&in) == 0;
+    r->used = codec_decode(&stand_in_codec, r, value, len) == 0;
+    r->guest = *guest;
+    r->since = daemon_now();
     r->peer = r->stands_in.host;
     r->other = r->stands_in.original;
     if (r->stands_in.since > daemon_now()) /* the clock began anew when this host booted */

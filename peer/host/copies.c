@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 struct host_copy *host_copy(const struct daemon *d, const struct vi_id *guest)
@@ -23,17 +24,19 @@ struct host_copy *host_copy_next(const struct daemon *d, unsigned *pos)
     return NULL;
 }
 
+/* clang-format off */
+static const struct codec copy_codec = CODEC(host_copy, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(host_copy, host),
+    F_BYTES(host_copy, original),
+    F_BYTES(host_copy, mac),
+    F_TEXT(host_copy, name)));
+/* clang-format on */
+
 static void keep(struct daemon *d, const struct host_copy *c)
 {
     uint8_t b[3 * (VI_ID_SIZE + 2) + 8 + HOST_COPY_NAME + 8];
-    struct vi_writer w;
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 4);
-    vi_write_id(&w, &c->host);
-    vi_write_id(&w, &c->original);
-    vi_write_bin(&w, c->mac, 6);
-    vi_write_str(&w, c->name);
-    if (store_put(d->store, STORE_COPY, &c->guest, b, w.len))
+    if (store_put(d->store, STORE_COPY, &c->guest, b,
+                  codec_encode_fitting(&copy_codec, c, b, sizeof b)))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 
@@ -65,20 +68,13 @@ static bool stored(void *arg, const struct vi_id *key, const void *value, size_t
 {
     struct host *h = arg;
     struct host_copy *c = NULL;
-    struct vi_reader r;
     for (unsigned i = 0; i < HOST_COPIES && !c; i++)
         if (!h->copies[i].used)
             c = &h->copies[i];
     if (!c)
         return false;
-    vi_reader_init(&r, value, len);
-    vi_read_array(&r, 4);
-    vi_read_id(&r, &c->host);
-    vi_read_id(&r, &c->original);
-    vi_read_bytes(&r, c->mac, 6);
-    vi_read_cstr(&r, c->name, sizeof c->name);
+    c->used = codec_decode(&copy_codec, c, value, len) == 0;
     c->guest = *key;
-    c->used = vi_read_end(&r) == 0;
     return true;
 }
 

@@ -2,9 +2,7 @@
  * so that a guest that starts on a host which has given it away is recognised as an old copy. */
 #include "peer/host/internal.h"
 
-#include <string.h>
-
-#include "peer/base/err.h"
+#include "peer/base/codec.h"
 #include "peer/base/log.h"
 
 struct owned_guest *host_owner_find(const struct daemon *d, const struct vi_id *guest)
@@ -53,12 +51,18 @@ static struct owned_guest *place(struct daemon *d)
     return old;
 }
 
+/* clang-format off */
+static const struct codec owner_codec = CODEC(owned_guest, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(owned_guest, owner),
+    F_ANY(owned_guest, epoch),
+    F_ANY(owned_guest, at)));
+/* clang-format on */
+
 void host_owner_set(struct daemon *d, const struct vi_id *guest, const struct vi_id *owner,
                     uint64_t epoch)
 {
     struct owned_guest *o = host_owner_find(d, guest);
     uint8_t b[64];
-    struct vi_writer w;
     if (!o)
         o = place(d);
     if (!o)
@@ -68,12 +72,8 @@ void host_owner_set(struct daemon *d, const struct vi_id *guest, const struct vi
     o->owner = *owner;
     o->epoch = epoch;
     o->at = vi_clock_wall();
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 3);
-    vi_write_id(&w, owner);
-    vi_write_uint(&w, epoch);
-    vi_write_int(&w, o->at);
-    if (store_put(d->store, STORE_OWNER, guest, b, w.len))
+    if (store_put(d->store, STORE_OWNER, guest, b,
+                  codec_encode_fitting(&owner_codec, o, b, sizeof b)))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 
@@ -89,16 +89,10 @@ static bool stored(void *arg, const struct vi_id *key, const void *value, size_t
 {
     struct daemon *d = arg;
     struct owned_guest *o = place(d);
-    struct vi_reader r;
     if (!o)
         return false;
-    vi_reader_init(&r, value, len);
-    vi_read_array(&r, 3);
-    vi_read_id(&r, &o->owner);
-    o->epoch = vi_read_uint(&r, UINT64_MAX);
-    o->at = vi_read_int(&r, 0, INT64_MAX);
+    o->used = codec_decode(&owner_codec, o, value, len) == 0;
     o->guest = *key;
-    o->used = vi_read_end(&r) == 0;
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/base/wire.h"
@@ -139,143 +140,84 @@ bool image_chunk_good(const uint8_t *manifest, uint32_t chunk, const void *data,
 
 /* ---- questions and answers ---- */
 
-/* Reads what all messages begin with: an array, and the version. */
-static void open_message(struct vi_reader *r, const uint8_t *data, size_t len, uint32_t fields,
-                         int *err)
+static void write_wanted(struct vi_writer *w, const void *find)
 {
-    vi_reader_init(r, data, len);
-    *err = 0;
-    if (len > IMAGE_BODY_MAX || vi_read_array(r, fields) != fields)
-        *err = VI_EPROTO;
-    else if (vi_read_uint(r, UINT32_MAX) != VERSION)
-        *err = r->err ? VI_EPROTO : VI_EVERSION;
+    const struct image_find *f = find;
+    if (f->by_name)
+        vi_write_str(w, f->name);
+    else
+        vi_write_bin(w, f->hash, IMAGE_HASH);
 }
 
-static int close_writer(const struct vi_writer *w)
+static void read_wanted(struct vi_reader *r, void *find)
 {
-    return w->err ? w->err : (int)w->len;
+    struct image_find *f = find;
+    f->by_name = vi_read_peek(r) == VI_WIRE_STR;
+    if (f->by_name)
+        vi_read_cstr(r, f->name, sizeof f->name);
+    else
+        vi_read_bytes(r, f->hash, IMAGE_HASH);
 }
+
+/* clang-format off */
+static const struct codec find_codec = CODEC(image_find, IMAGE_BODY_MAX, F_TUPLE(
+    F_VERSION(VERSION),
+    F_CUSTOM_ALL(write_wanted, read_wanted)));
+
+static const struct codec found_codec = CODEC(image_found, IMAGE_BODY_MAX, F_TUPLE(
+    F_VERSION(VERSION),
+    F_BYTES(image_found, hash),
+    F_BYTES(image_found, manifest),
+    F_UINT(image_found, size, IMAGE_SIZE_MAX),
+    F_TEXT(image_found, name)));
+
+static const struct codec ask_codec = CODEC(image_ask, IMAGE_BODY_MAX, F_TUPLE(
+    F_VERSION(VERSION),
+    F_BYTES(image_ask, stream),
+    F_BYTES(image_ask, hash),
+    F_NIL_IF(image_ask, manifest, F_LIST(image_ask, ranges, n_ranges,
+        F_UINT(image_ask, ranges[0].first, IMAGE_CHUNKS_MAX - 1),
+        F_RANGE(image_ask, ranges[0].n, 1, IMAGE_CHUNKS_MAX)))));
+/* clang-format on */
 
 int image_find_encode(const struct image_find *f, uint8_t *out, size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, VERSION);
-    if (f->by_name)
-        vi_write_str(&w, f->name);
-    else
-        vi_write_bin(&w, f->hash, IMAGE_HASH);
-    return close_writer(&w);
+    return codec_encode(&find_codec, f, out, cap);
 }
 
 int image_find_decode(struct image_find *f, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    int err;
-    memset(f, 0, sizeof *f);
-    open_message(&r, data, len, 2, &err);
-    if (err)
-        return err;
-    f->by_name = vi_read_peek(&r) == VI_WIRE_STR;
-    if (f->by_name)
-        vi_read_cstr(&r, f->name, sizeof f->name);
-    else
-        vi_read_bytes(&r, f->hash, IMAGE_HASH);
-    err = vi_read_end(&r);
-    if (!err && f->by_name && !image_name_valid(f->name))
-        err = VI_EINVAL;
-    if (err)
-        memset(f, 0, sizeof *f);
+    int err = codec_decode(&find_codec, f, data, len);
+    if (f->by_name && !image_name_valid(f->name))
+        return codec_refuse(&find_codec, f, VI_EINVAL);
     return err;
 }
 
 int image_found_encode(const struct image_found *f, uint8_t *out, size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 5);
-    vi_write_uint(&w, VERSION);
-    vi_write_bin(&w, f->hash, IMAGE_HASH);
-    vi_write_bin(&w, f->manifest, IMAGE_HASH);
-    vi_write_uint(&w, f->size);
-    vi_write_str(&w, f->name);
-    return close_writer(&w);
+    return codec_encode(&found_codec, f, out, cap);
 }
 
 int image_found_decode(struct image_found *f, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    int err;
-    memset(f, 0, sizeof *f);
-    open_message(&r, data, len, 5, &err);
-    if (err)
-        return err;
-    vi_read_bytes(&r, f->hash, IMAGE_HASH);
-    vi_read_bytes(&r, f->manifest, IMAGE_HASH);
-    f->size = vi_read_uint(&r, IMAGE_SIZE_MAX);
-    vi_read_cstr(&r, f->name, sizeof f->name);
-    err = vi_read_end(&r);
+    int err = codec_decode(&found_codec, f, data, len);
     if (!err && (f->size == 0 || (f->name[0] && !image_name_valid(f->name))))
-        err = VI_EINVAL;
-    if (err)
-        memset(f, 0, sizeof *f);
+        return codec_refuse(&found_codec, f, VI_EINVAL);
     return err;
 }
 
 int image_ask_encode(const struct image_ask *a, uint8_t *out, size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, VERSION);
-    vi_write_id(&w, &a->stream);
-    vi_write_bin(&w, a->hash, IMAGE_HASH);
-    if (a->manifest) {
-        vi_write_nil(&w);
-        return close_writer(&w);
-    }
-    vi_write_array(&w, 2 * a->n_ranges);
-    for (unsigned i = 0; i < a->n_ranges; i++) {
-        vi_write_uint(&w, a->ranges[i].first);
-        vi_write_uint(&w, a->ranges[i].n);
-    }
-    return close_writer(&w);
-}
-
-static void read_ranges(struct vi_reader *r, struct image_ask *a)
-{
-    uint32_t numbers = vi_read_array(r, 2 * IMAGE_RANGES);
-    if (numbers == 0 || numbers % 2)
-        r->err = VI_EPROTO;
-    for (; a->n_ranges < numbers / 2 && !r->err; a->n_ranges++) {
-        struct image_range *g = &a->ranges[a->n_ranges];
-        g->first = (uint32_t)vi_read_uint(r, IMAGE_CHUNKS_MAX - 1);
-        g->n = (uint32_t)vi_read_uint(r, IMAGE_CHUNKS_MAX - g->first);
-        if (g->n == 0)
-            r->err = VI_EPROTO;
-    }
+    return codec_encode(&ask_codec, a, out, cap);
 }
 
 int image_ask_decode(struct image_ask *a, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    int err;
-    memset(a, 0, sizeof *a);
-    open_message(&r, data, len, 4, &err);
-    if (err)
-        return err;
-    vi_read_id(&r, &a->stream);
-    vi_read_bytes(&r, a->hash, IMAGE_HASH);
-    a->manifest = vi_read_peek(&r) == VI_WIRE_NIL;
-    if (a->manifest)
-        vi_read_nil(&r);
-    else
-        read_ranges(&r, a);
-    err = vi_read_end(&r);
-    if (err)
-        memset(a, 0, sizeof *a);
-    return err;
+    int err = codec_decode(&ask_codec, a, data, len);
+    bool whole = a->manifest || a->n_ranges;
+    for (unsigned i = 0; i < a->n_ranges; i++)
+        whole &= a->ranges[i].n <= IMAGE_CHUNKS_MAX - a->ranges[i].first;
+    return err || whole ? err : codec_refuse(&ask_codec, a, VI_EPROTO);
 }
 
 /* ---- the stream ---- */

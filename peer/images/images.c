@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/thread.h"
 #include "peer/base/log.h"
@@ -22,58 +23,41 @@ static void key_of(const struct image_file *f, struct vi_id *key)
     vi_id_hash(key, "violin image", f->path, strlen(f->path), "", 0);
 }
 
+/* clang-format off */
+static const struct codec file_codec = CODEC(image_file, RECORD_MAX, F_TUPLE(
+    F_CONST(1),
+    F_TEXT(image_file, path),
+    F_BYTES(image_file, hash),
+    F_BYTES(image_file, manifest),
+    F_UINT(image_file, size, IMAGE_SIZE_MAX),
+    F_ANY(image_file, inode),
+    F_RANGE(image_file, mtime, INT64_MIN, INT64_MAX),
+    F_RANGE(image_file, ctime, INT64_MIN, INT64_MAX),
+    F_BOOL(image_file, cached),
+    F_BOOL(image_file, added),
+    F_TEXT(image_file, name),
+    F_ANY(image_file, used),
+    F_OPTIONAL(F_TEXT(image_file, also))));
+/* clang-format on */
+
 static void store(struct daemon *d, const struct image_file *f)
 {
     uint8_t b[RECORD_MAX];
-    struct vi_writer w;
     struct vi_id key;
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, f->also[0] ? 13 : 12);
-    vi_write_uint(&w, 1);
-    vi_write_str(&w, f->path);
-    vi_write_bin(&w, f->hash, IMAGE_HASH);
-    vi_write_bin(&w, f->manifest, IMAGE_HASH);
-    vi_write_uint(&w, f->size);
-    vi_write_uint(&w, f->inode);
-    vi_write_int(&w, f->mtime);
-    vi_write_int(&w, f->ctime);
-    vi_write_bool(&w, f->cached);
-    vi_write_bool(&w, f->added);
-    vi_write_str(&w, f->name);
-    vi_write_int(&w, f->used);
-    if (f->also[0]) /* the previous release knows no further names */
-        vi_write_str(&w, f->also);
+    size_t len;
+    int err = codec_encode_len(&file_codec, f, b, sizeof b, &len);
     key_of(f, &key);
-    if (w.err || store_put(d->store, STORE_IMAGE, &key, b, w.len))
+    if (err || store_put(d->store, STORE_IMAGE, &key, b, len))
         daemon_warn(d, WARN_STORE, "%s",
-                    w.err ? "an image's record is too long for the store" : store_error(d->store));
+                    err ? "an image's record is too long for the store" : store_error(d->store));
 }
 
 static bool stored(void *arg, const struct vi_id *key, const void *value, size_t len)
 {
     struct images_daemon *im = arg;
-    struct image_file f = {.size = 0};
-    struct vi_reader r;
-    uint32_t fields;
+    struct image_file f;
     (void)key;
-    vi_reader_init(&r, value, len);
-    fields = vi_read_array(&r, 13);
-    if (fields < 12 || vi_read_uint(&r, 1) != 1)
-        return true;
-    vi_read_cstr(&r, f.path, sizeof f.path);
-    vi_read_bytes(&r, f.hash, IMAGE_HASH);
-    vi_read_bytes(&r, f.manifest, IMAGE_HASH);
-    f.size = vi_read_uint(&r, IMAGE_SIZE_MAX);
-    f.inode = vi_read_uint(&r, UINT64_MAX);
-    f.mtime = vi_read_int(&r, INT64_MIN, INT64_MAX);
-    f.ctime = vi_read_int(&r, INT64_MIN, INT64_MAX);
-    f.cached = vi_read_bool(&r);
-    f.added = vi_read_bool(&r);
-    vi_read_cstr(&r, f.name, sizeof f.name);
-    f.used = vi_read_int(&r, 0, INT64_MAX);
-    if (fields == 13)
-        vi_read_cstr(&r, f.also, sizeof f.also);
-    if (!vi_read_end(&r) && im->n < IMAGE_FILES_MAX)
+    if (!codec_decode(&file_codec, &f, value, len) && im->n < IMAGE_FILES_MAX)
         im->files[im->n++] = f;
     return true;
 }
@@ -348,47 +332,51 @@ void images_needed(struct daemon *d, const struct hv_description *desc, const st
     }
 }
 
+struct hashes {
+    unsigned n;
+    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
+};
+
+struct lacking {
+    unsigned n;
+};
+
+/* clang-format off */
+static const struct codec hashes_codec = CODEC(hashes, CALL_BODY_MAX, F_TUPLE(
+    F_CONST(1),
+    F_LIST(hashes, of, n, F_BYTES(hashes, of[0]))));
+
+static const struct codec lacking_codec = CODEC(lacking, CALL_BODY_MAX, F_TUPLE(
+    F_CONST(1),
+    F_ANY(lacking, n)));
+/* clang-format on */
+
 /* The question is [1, [hash …]], the answer [1, how many of these images aren't here]. */
 int images_lacks(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
-    struct vi_reader r;
-    struct vi_writer w;
-    uint8_t hash[IMAGE_HASH];
-    uint32_t n, lacks = 0;
-    vi_reader_init(&r, body, len);
-    if (vi_read_array(&r, 2) != 2 || vi_read_uint(&r, 1) != 1)
+    struct hashes asked;
+    struct lacking lacking = {0};
+    if (codec_decode(&hashes_codec, &asked, body, len))
         return VI_EPROTO;
-    n = vi_read_array(&r, IMAGE_OF_GUEST);
-    for (uint32_t i = 0; i < n && !r.err; i++) {
-        vi_read_bytes(&r, hash, sizeof hash);
-        lacks += !image_here(d, hash);
-    }
-    if (vi_read_end(&r))
-        return VI_EPROTO;
-    vi_writer_init(&w, out, CALL_BODY_MAX);
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, 1);
-    vi_write_uint(&w, lacks);
-    return (int)w.len;
+
+    for (unsigned i = 0; i < asked.n; i++)
+        lacking.n += !image_here(d, asked.of[i]);
+    return codec_encode(&lacking_codec, &lacking, out, CALL_BODY_MAX);
+}
+
+unsigned images_lacking(const uint8_t *answer, size_t len)
+{
+    struct lacking lacking;
+    (void)codec_decode(&lacking_codec, &lacking, answer, len);
+    return lacking.n;
 }
 
 size_t images_ask_lacks(struct daemon *d, const struct vi_id *guest, uint8_t *out)
 {
-    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
-    struct vi_writer w;
-    unsigned n = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (vi_id_equal(&host_guests(d)->guest[i].uuid, guest))
-            n = image_of_guest(&host_guests(d)->guest[i], of);
-    if (!n)
-        return 0;
-    vi_writer_init(&w, out, CALL_BODY_MAX);
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, 1);
-    vi_write_array(&w, n);
-    for (unsigned i = 0; i < n; i++)
-        vi_write_bin(&w, of[i], IMAGE_HASH);
-    return w.err ? 0 : w.len;
+    const struct hv_guest *g = host_guest(d, guest);
+    struct hashes asked;
+    asked.n = g ? image_of_guest(g, asked.of) : 0;
+    return asked.n ? codec_encode_fitting(&hashes_codec, &asked, out, CALL_BODY_MAX) : 0;
 }
 
 /* ---- reading the folders, in a worker thread ---- */

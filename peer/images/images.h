@@ -41,6 +41,8 @@ struct fetching *image_getting(struct daemon *d, const uint8_t hash[IMAGE_HASH])
 /* Writes the question how many images of this host's guest another host lacks (CALL_IMAGE_LACKS).
  * Returns its length, or 0 if the guest has no images. images_lacks() answers it. */
 size_t images_ask_lacks(struct daemon *d, const struct vi_id *guest, uint8_t *out);
+/* What the answer says; 0 if it is none. */
+unsigned images_lacking(const uint8_t *answer, size_t len);
 int images_lacks(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 
 /* ---- the daemon's life (images.c) ---- */

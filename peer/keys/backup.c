@@ -6,11 +6,24 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 #define LABEL   "violin authority backup"
 #define VERSION 1
+
+/* clang-format off */
+static const struct codec backup_codec = CODEC(backup, BACKUP_MAX, F_TUPLE(
+    F_LABEL(LABEL),
+    F_VERSION(VERSION),
+    F_NAME(backup, domain, cert_name_ok),
+    F_BYTES(backup, authority),
+    F_RANGE(backup, ops, 1, BACKUP_OPS_MAX),
+    F_RANGE(backup, memory, 8192, BACKUP_MEMORY_MAX),
+    F_BYTES(backup, salt),
+    F_BYTES(backup, nonce),
+    F_BYTES(backup, box)));
+/* clang-format on */
 
 int backup_key(const char *passphrase, const uint8_t salt[16], uint64_t ops, uint64_t memory,
                uint8_t key[32])
@@ -32,7 +45,6 @@ int backup_make(const char *domain, const uint8_t secret[64], const char *passph
 {
     struct backup b = {.ops = BACKUP_OPS, .memory = BACKUP_MEMORY};
     size_t n = strlen(passphrase);
-    struct vi_writer w;
     uint8_t key[32], plain[64 + VI_ID_SIZE];
     struct vi_id id;
     int err;
@@ -50,46 +62,13 @@ int backup_make(const char *domain, const uint8_t secret[64], const char *passph
     crypto_secretbox_easy(b.box, plain, sizeof plain, b.nonce, key);
     sodium_memzero(key, sizeof key);
     sodium_memzero(plain, sizeof plain);
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 9);
-    vi_write_str(&w, LABEL);
-    vi_write_uint(&w, VERSION);
-    vi_write_str(&w, domain);
-    vi_write_bin(&w, b.authority, sizeof b.authority);
-    vi_write_uint(&w, b.ops);
-    vi_write_uint(&w, b.memory);
-    vi_write_bin(&w, b.salt, sizeof b.salt);
-    vi_write_bin(&w, b.nonce, sizeof b.nonce);
-    vi_write_bin(&w, b.box, sizeof b.box);
-    *len = w.len;
-    return w.err;
+    memcpy(b.domain, domain, strlen(domain));
+    return codec_encode_len(&backup_codec, &b, out, cap, len);
 }
 
 int backup_decode(struct backup *b, const uint8_t *data, size_t len)
 {
-    char label[sizeof LABEL];
-    struct vi_reader r;
-    memset(b, 0, sizeof *b);
-    if (len > BACKUP_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 9) != 9)
-        return VI_EPROTO;
-    vi_read_cstr(&r, label, sizeof label);
-    if (r.err || strcmp(label, LABEL))
-        return VI_EPROTO;
-    if (vi_read_uint(&r, UINT32_MAX) != VERSION)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    vi_read_cstr(&r, b->domain, sizeof b->domain);
-    vi_read_bytes(&r, b->authority, sizeof b->authority);
-    b->ops = vi_read_uint(&r, BACKUP_OPS_MAX);
-    b->memory = vi_read_uint(&r, BACKUP_MEMORY_MAX);
-    vi_read_bytes(&r, b->salt, sizeof b->salt);
-    vi_read_bytes(&r, b->nonce, sizeof b->nonce);
-    vi_read_bytes(&r, b->box, sizeof b->box);
-    if (vi_read_end(&r) || !cert_name_ok(b->domain) || b->ops < 1 || b->memory < 8192)
-        return VI_EPROTO;
-    return 0;
+    return codec_decode(&backup_codec, b, data, len);
 }
 
 int backup_open(const struct backup *b, const char *passphrase, uint8_t secret[64])

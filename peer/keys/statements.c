@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 
@@ -15,30 +16,112 @@ static const char label_revocation[] = "violin revocation";
 static const char label_rollover[] = "violin authority rollover";
 static const char label_retired[] = "violin authority retired";
 
+static void write_delegation(struct vi_writer *w, const void *delegation)
+{
+    uint8_t b[CERT_DELEG_MAX];
+    size_t n;
+    if (cert_delegation_encode(delegation, b, sizeof b, &n))
+        w->err = VI_EFULL;
+    vi_write_bin(w, b, n);
+}
+
+static void read_delegation(struct vi_reader *r, void *delegation)
+{
+    size_t n;
+    const uint8_t *b = vi_read_bin(r, CERT_DELEG_MAX, &n);
+    if (!r->err && cert_delegation_decode(delegation, b, n))
+        r->err = VI_EPROTO;
+}
+
+/* No bytes if the authority itself has signed. */
+static void write_signer(struct vi_writer *w, const void *revocation)
+{
+    const struct revocation *r = revocation;
+    if (r->delegated)
+        write_delegation(w, &r->by);
+    else
+        vi_write_bin(w, "", 0);
+}
+
+static void read_signer(struct vi_reader *in, void *revocation)
+{
+    struct revocation *r = revocation;
+    size_t n;
+    const uint8_t *b = vi_read_bin(in, CERT_DELEG_MAX, &n);
+    r->delegated = n > 0;
+    if (n && cert_delegation_decode(&r->by, b, n))
+        in->err = VI_EPROTO;
+}
+
+/* clang-format off */
+/* Without the signatures, which follow. */
+static const struct codec revocation_codec = CODEC(revocation, STATEMENT_MAX - CERT_SIG, F_TUPLE(
+    F_VERSION(VERSION),
+    F_TEXT(revocation, domain),
+    F_BYTES(revocation, key),
+    F_TEXT(revocation, host),
+    F_TEXT(revocation, why),
+    F_ANY(revocation, at),
+    F_UINT(revocation, issue, UINT32_MAX),
+    F_BYTES(revocation, authority),
+    F_CUSTOM_ALL(write_signer, read_signer)));
+
+static const struct codec rollover_codec = CODEC(rollover, STATEMENT_MAX - 3 * CERT_SIG, F_TUPLE(
+    F_VERSION(VERSION),
+    F_TEXT(rollover, domain),
+    F_BYTES(rollover, before),
+    F_BYTES(rollover, after),
+    F_ANY(rollover, at),
+    F_ANY(rollover, until),
+    F_ANY(rollover, retired)));
+
+static const struct codec delegation_message = CODEC(delegation, STATEMENT_MAX, F_TUPLE(
+    F_VERSION(VERSION),
+    F_NAME(delegation, domain, cert_name_ok),
+    F_BYTES(delegation, authority),
+    F_CUSTOM(delegation, d, write_delegation, read_delegation)));
+/* clang-format on */
+
 void statement_key(struct vi_id *out, unsigned kind, const uint8_t ed[CERT_KEY])
 {
     uint8_t k = (uint8_t)kind;
     vi_id_hash(out, "violin key statement", &k, 1, ed, CERT_KEY);
 }
 
-static int sign(uint8_t sig[CERT_SIG], const char *label, const uint8_t *body, size_t len,
-                const uint8_t secret[64])
+/* Hashes the label and the statement. It is encoded anew, so that only one encoding is signed. */
+static bool signature_input(crypto_sign_state *st, const char *label, const struct codec *c,
+                            const void *statement)
+{
+    uint8_t body[STATEMENT_MAX];
+    size_t len;
+    int err = codec_encode_len(c, statement, body, sizeof body, &len);
+    crypto_sign_init(st);
+    crypto_sign_update(st, (const uint8_t *)label, strlen(label) + 1);
+    crypto_sign_update(st, body, len);
+    return !err;
+}
+
+static int sign(uint8_t sig[CERT_SIG], const char *label, const struct codec *c,
+                const void *statement, const uint8_t secret[64])
 {
     crypto_sign_state st;
-    crypto_sign_init(&st);
-    crypto_sign_update(&st, (const uint8_t *)label, strlen(label) + 1);
-    crypto_sign_update(&st, body, len);
+    if (!signature_input(&st, label, c, statement))
+        return VI_EINVAL;
     return crypto_sign_final_create(&st, sig, NULL, secret) ? VI_EINVAL : 0;
 }
 
-static bool signed_by(const uint8_t sig[CERT_SIG], const char *label, const uint8_t *body,
-                      size_t len, const uint8_t key[CERT_KEY])
+static bool signed_by(const uint8_t sig[CERT_SIG], const char *label, const struct codec *c,
+                      const void *statement, const uint8_t key[CERT_KEY])
 {
     crypto_sign_state st;
-    crypto_sign_init(&st);
-    crypto_sign_update(&st, (const uint8_t *)label, strlen(label) + 1);
-    crypto_sign_update(&st, body, len);
-    return crypto_sign_final_verify(&st, sig, key) == 0;
+    return signature_input(&st, label, c, statement) &&
+           crypto_sign_final_verify(&st, sig, key) == 0;
+}
+
+static void append_signature(uint8_t *out, size_t *len, const uint8_t sig[CERT_SIG])
+{
+    memcpy(out + *len, sig, CERT_SIG);
+    *len += CERT_SIG;
 }
 
 /* Text for people may not have control characters. */
@@ -50,48 +133,7 @@ static bool text_ok(const char *s)
     return true;
 }
 
-static int begin(struct vi_reader *r, const uint8_t *data, size_t len, size_t sigs, uint32_t fields)
-{
-    if (len <= sigs || len > STATEMENT_MAX)
-        return VI_EPROTO;
-    vi_reader_init(r, data, len - sigs);
-    if (vi_read_array(r, fields) != fields)
-        return VI_EPROTO;
-    if (vi_read_uint(r, UINT32_MAX) != VERSION)
-        return r->err ? VI_EPROTO : VI_EVERSION;
-    return 0;
-}
-
-static int end(const struct vi_writer *w, uint8_t *out, size_t cap, const uint8_t *const *sigs,
-               unsigned n, size_t *len)
-{
-    if (w->err || cap - w->len < n * CERT_SIG)
-        return VI_EFULL;
-    for (unsigned i = 0; i < n; i++)
-        memcpy(out + w->len + i * CERT_SIG, sigs[i], CERT_SIG);
-    *len = w->len + n * CERT_SIG;
-    return 0;
-}
-
 /* ---- revocation ---- */
-
-static void write_revocation(struct vi_writer *w, const struct revocation *r)
-{
-    uint8_t b[CERT_DELEG_MAX];
-    size_t n = 0;
-    if (r->delegated && cert_delegation_encode(&r->by, b, sizeof b, &n))
-        w->err = VI_EFULL;
-    vi_write_array(w, 9);
-    vi_write_uint(w, VERSION);
-    vi_write_str(w, r->domain);
-    vi_write_bin(w, r->key, CERT_KEY);
-    vi_write_str(w, r->host);
-    vi_write_str(w, r->why);
-    vi_write_int(w, r->at);
-    vi_write_uint(w, r->issue);
-    vi_write_id(w, &r->authority);
-    vi_write_bin(w, b, n);
-}
 
 static bool revocation_ok(const struct revocation *r)
 {
@@ -102,8 +144,6 @@ static bool revocation_ok(const struct revocation *r)
 int revocation_sign(struct revocation *r, const struct vi_id *authority,
                     const struct cert_delegation *by, const uint8_t secret[64])
 {
-    uint8_t b[STATEMENT_MAX];
-    struct vi_writer w;
     if (!revocation_ok(r) || (by && !(by->caps & CERT_REVOKE)))
         return VI_EINVAL;
     r->authority = *authority;
@@ -111,60 +151,35 @@ int revocation_sign(struct revocation *r, const struct vi_id *authority,
     memset(&r->by, 0, sizeof r->by);
     if (by)
         r->by = *by;
-    vi_writer_init(&w, b, sizeof b);
-    write_revocation(&w, r);
-    return w.err ? VI_EINVAL : sign(r->sig, label_revocation, b, w.len, secret);
+    return sign(r->sig, label_revocation, &revocation_codec, r, secret);
 }
 
 int revocation_encode(const struct revocation *r, uint8_t *out, size_t cap, size_t *len)
 {
-    const uint8_t *sigs[] = {r->sig};
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    write_revocation(&w, r);
-    return end(&w, out, cap, sigs, 1, len);
+    int err = codec_encode_len(&revocation_codec, r, out, codec_without(cap, CERT_SIG), len);
+    if (!err)
+        append_signature(out, len, r->sig);
+    return err;
 }
 
 int revocation_decode(struct revocation *r, const uint8_t *data, size_t len)
 {
-    struct vi_reader in;
-    const uint8_t *by;
-    size_t n = 0;
-    int err;
-    memset(r, 0, sizeof *r);
-    err = begin(&in, data, len, CERT_SIG, 9);
-    if (err)
-        return err;
-    vi_read_cstr(&in, r->domain, sizeof r->domain);
-    vi_read_bytes(&in, r->key, CERT_KEY);
-    vi_read_cstr(&in, r->host, sizeof r->host);
-    vi_read_cstr(&in, r->why, sizeof r->why);
-    r->at = vi_read_int(&in, 0, INT64_MAX);
-    r->issue = vi_read_uint(&in, UINT32_MAX);
-    vi_read_id(&in, &r->authority);
-    by = vi_read_bin(&in, CERT_DELEG_MAX, &n);
-    if (vi_read_end(&in) || !revocation_ok(r))
-        return VI_EPROTO;
-    r->delegated = n > 0;
-    if (n && cert_delegation_decode(&r->by, by, n))
-        return VI_EPROTO;
+    int err = codec_decode(&revocation_codec, r, data, codec_without(len, CERT_SIG));
+    if (err || !revocation_ok(r))
+        return err ? err : VI_EPROTO;
+
     memcpy(r->sig, data + len - CERT_SIG, CERT_SIG);
     return 0;
 }
 
 int revocation_verify(const struct revocation *r, const uint8_t authority[CERT_KEY])
 {
-    uint8_t b[STATEMENT_MAX];
-    struct vi_writer w;
     struct vi_id id;
     cert_authority_id(&id, authority);
     if (!vi_id_equal(&id, &r->authority))
         return VI_EAUTH;
-    vi_writer_init(&w, b, sizeof b);
-    /* encode the fields again, so that only the canonical encoding is accepted */
-    write_revocation(&w, r);
-    if (w.err ||
-        !signed_by(r->sig, label_revocation, b, w.len, r->delegated ? r->by.issuer : authority))
+    if (!signed_by(r->sig, label_revocation, &revocation_codec, r,
+                   r->delegated ? r->by.issuer : authority))
         return VI_EAUTH;
     if (r->delegated && (!(r->by.caps & CERT_REVOKE) ||
                          cert_delegation_verify(&r->by, r->domain, authority, r->at)))
@@ -176,38 +191,12 @@ int revocation_verify(const struct revocation *r, const uint8_t authority[CERT_K
 
 int delegation_encode(const struct delegation *d, uint8_t *out, size_t cap, size_t *len)
 {
-    uint8_t b[CERT_DELEG_MAX];
-    struct vi_writer w;
-    size_t n;
-    int err = cert_delegation_encode(&d->d, b, sizeof b, &n);
-    if (err)
-        return err;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, VERSION);
-    vi_write_str(&w, d->domain);
-    vi_write_id(&w, &d->authority);
-    vi_write_bin(&w, b, n);
-    *len = w.len;
-    return w.err;
+    return codec_encode_len(&delegation_message, d, out, cap, len);
 }
 
 int delegation_decode(struct delegation *d, const uint8_t *data, size_t len)
 {
-    struct vi_reader in;
-    const uint8_t *b;
-    size_t n = 0;
-    int err;
-    memset(d, 0, sizeof *d);
-    err = begin(&in, data, len, 0, 4);
-    if (err)
-        return err;
-    vi_read_cstr(&in, d->domain, sizeof d->domain);
-    vi_read_id(&in, &d->authority);
-    b = vi_read_bin(&in, CERT_DELEG_MAX, &n);
-    if (vi_read_end(&in) || !cert_name_ok(d->domain) || cert_delegation_decode(&d->d, b, n))
-        return VI_EPROTO;
-    return 0;
+    return codec_decode(&delegation_message, d, data, len);
 }
 
 int delegation_verify(const struct delegation *d, const uint8_t authority[CERT_KEY], vi_time wall)
@@ -254,18 +243,6 @@ char *caps_format(uint32_t caps, char out[CAPS_TEXT])
 
 /* ---- rollover ---- */
 
-static void write_rollover(struct vi_writer *w, const struct rollover *r, vi_time retired)
-{
-    vi_write_array(w, 7);
-    vi_write_uint(w, VERSION);
-    vi_write_str(w, r->domain);
-    vi_write_bin(w, r->before, CERT_KEY);
-    vi_write_bin(w, r->after, CERT_KEY);
-    vi_write_int(w, r->at);
-    vi_write_int(w, r->until);
-    vi_write_int(w, retired);
-}
-
 static bool rollover_ok(const struct rollover *r)
 {
     return cert_name_ok(r->domain) && r->at >= 0 && r->until > r->at && r->retired >= 0 &&
@@ -275,57 +252,43 @@ static bool rollover_ok(const struct rollover *r)
 int rollover_sign(struct rollover *r, const uint8_t before_secret[64],
                   const uint8_t after_secret[64])
 {
-    uint8_t b[STATEMENT_MAX];
-    struct vi_writer w;
     crypto_sign_ed25519_sk_to_pk(r->before, before_secret);
     crypto_sign_ed25519_sk_to_pk(r->after, after_secret);
     r->retired = 0;
     memset(r->sig_retired, 0, sizeof r->sig_retired);
-    vi_writer_init(&w, b, sizeof b);
-    write_rollover(&w, r, 0);
-    if (w.err || !rollover_ok(r) || sign(r->sig_before, label_rollover, b, w.len, before_secret))
+    if (!rollover_ok(r) || sign(r->sig_before, label_rollover, &rollover_codec, r, before_secret))
         return VI_EINVAL;
-    return sign(r->sig_after, label_rollover, b, w.len, after_secret);
+    return sign(r->sig_after, label_rollover, &rollover_codec, r, after_secret);
 }
 
 int rollover_retire(struct rollover *r, vi_time at, const uint8_t after_secret[64])
 {
-    uint8_t b[STATEMENT_MAX], pk[CERT_KEY];
-    struct vi_writer w;
+    uint8_t pk[CERT_KEY];
     crypto_sign_ed25519_sk_to_pk(pk, after_secret);
     if (at <= 0 || memcmp(pk, r->after, CERT_KEY))
         return VI_EINVAL;
     r->retired = at;
-    vi_writer_init(&w, b, sizeof b);
-    write_rollover(&w, r, at);
-    return w.err ? VI_EINVAL : sign(r->sig_retired, label_retired, b, w.len, after_secret);
+    return sign(r->sig_retired, label_retired, &rollover_codec, r, after_secret);
 }
 
 int rollover_encode(const struct rollover *r, uint8_t *out, size_t cap, size_t *len)
 {
-    const uint8_t *sigs[] = {r->sig_before, r->sig_after, r->sig_retired};
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    write_rollover(&w, r, r->retired);
-    return end(&w, out, cap, sigs, 3, len);
+    int err = codec_encode_len(&rollover_codec, r, out, codec_without(cap, 3 * CERT_SIG), len);
+    if (err)
+        return err;
+
+    append_signature(out, len, r->sig_before);
+    append_signature(out, len, r->sig_after);
+    append_signature(out, len, r->sig_retired);
+    return 0;
 }
 
 int rollover_decode(struct rollover *r, const uint8_t *data, size_t len)
 {
-    struct vi_reader in;
-    int err;
-    memset(r, 0, sizeof *r);
-    err = begin(&in, data, len, 3 * CERT_SIG, 7);
-    if (err)
-        return err;
-    vi_read_cstr(&in, r->domain, sizeof r->domain);
-    vi_read_bytes(&in, r->before, CERT_KEY);
-    vi_read_bytes(&in, r->after, CERT_KEY);
-    r->at = vi_read_int(&in, 0, INT64_MAX);
-    r->until = vi_read_int(&in, 0, INT64_MAX);
-    r->retired = vi_read_int(&in, 0, INT64_MAX);
-    if (vi_read_end(&in) || !rollover_ok(r))
-        return VI_EPROTO;
+    int err = codec_decode(&rollover_codec, r, data, codec_without(len, 3 * CERT_SIG));
+    if (err || !rollover_ok(r))
+        return err ? err : VI_EPROTO;
+
     memcpy(r->sig_before, data + len - 3 * CERT_SIG, CERT_SIG);
     memcpy(r->sig_after, data + len - 2 * CERT_SIG, CERT_SIG);
     memcpy(r->sig_retired, data + len - CERT_SIG, CERT_SIG);
@@ -335,18 +298,15 @@ int rollover_decode(struct rollover *r, const uint8_t *data, size_t len)
 int rollover_verify(const struct rollover *r)
 {
     static const uint8_t none[CERT_SIG];
-    uint8_t b[STATEMENT_MAX];
-    struct vi_writer w;
-    vi_writer_init(&w, b, sizeof b);
-    write_rollover(&w, r, 0);
-    if (w.err || !signed_by(r->sig_before, label_rollover, b, w.len, r->before) ||
-        !signed_by(r->sig_after, label_rollover, b, w.len, r->after))
+    struct rollover begun = *r;
+    begun.retired = 0;
+    if (!signed_by(r->sig_before, label_rollover, &rollover_codec, &begun, r->before) ||
+        !signed_by(r->sig_after, label_rollover, &rollover_codec, &begun, r->after))
         return VI_EAUTH;
+
     if (!r->retired)
         return memcmp(r->sig_retired, none, CERT_SIG) ? VI_EAUTH : 0;
-    vi_writer_init(&w, b, sizeof b);
-    write_rollover(&w, r, r->retired);
-    return !w.err && signed_by(r->sig_retired, label_retired, b, w.len, r->after) ? 0 : VI_EAUTH;
+    return signed_by(r->sig_retired, label_retired, &rollover_codec, r, r->after) ? 0 : VI_EAUTH;
 }
 
 uint64_t rollover_version(const struct rollover *r)

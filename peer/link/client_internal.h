@@ -1,10 +1,10 @@
-/* Shared by client.c, client_disks.c, client_power.c and fence.c. */
+/* Shared by client.c, client_requests.c and client_disks.c. */
 #ifndef PEER_AGENT_CLIENT_INTERNAL_H
 #define PEER_AGENT_CLIENT_INTERNAL_H
 
 #include "peer/link/client.h"
-#include "peer/link/fence.h"
-#include "peer/link/link.h"
+#include "peer/link/request.h"
+#include "peer/link/wire.h"
 
 /* The agent takes 256 calls at the same time. Slot 0 is one more, which is kept for the fence. */
 #define CALLS_MAX 257
@@ -45,12 +45,10 @@ struct call {
         disks_list_done *disks;
     } cb;
     void *arg;
-    struct vi_id env;        /* R_QUEUE */
-    struct hv_guest *guests; /* R_LIST: the guests that have arrived so far */
-    bool no_memory;          /* there was no memory for some of them */
-    unsigned n_guests;
-    struct disk_info *disks; /* R_DISKS: the disks that have arrived so far */
-    unsigned n_disks;
+    struct vi_id env; /* R_QUEUE */
+    void *listed;     /* R_LIST, R_DISKS: the guests or disks that have arrived so far */
+    unsigned n_listed;
+    bool no_memory;           /* there was no memory for some of them */
     disks_progress *progress; /* R_DONE of a copy; NULL: the caller doesn't want progress */
     disks_lost *lost;         /* R_DONE of a salvage */
 };
@@ -70,30 +68,23 @@ struct agent_client {
     uint8_t out[LINK_MESSAGE_MAX];
 };
 
-struct hv_call {
-    struct agent_client *c;
-    struct call *slot;
-    struct vi_writer w;
-};
+/* client.c */
+/* Takes a slot for a call as `how` describes it, and sends the request with a descriptor or -1. fd
+ * stays the caller's. */
+int agent_call(struct agent_client *c, struct agent_request *q, const struct call *how, int fd);
+/* The same, but closes fd in every case. */
+int agent_call_with_stream(struct agent_client *c, struct agent_request *q, const struct call *how,
+                           int fd);
+/* A call whose answer is only an error or none. */
+#define DONE_CALL(callback, its_arg)                                                               \
+    (&(struct call){R_DONE, .cb.done = (callback), .arg = (its_arg)})
+/* Copies a text into a request's array. False: it is too long. */
+#define SET_TEXT(array, text) ((size_t)snprintf(array, sizeof(array), "%s", text) < sizeof(array))
+/* Ends the calls that were made through the hypervisor's ops. */
+void agent_cancel_remote(struct agent_client *c);
 
-/* Takes a slot and begins a request. The caller writes the params, and then sends it. */
-int agent_call_begin(struct hv_call *q, struct agent_client *c, enum result kind,
-                     const char *method, void *arg);
-int agent_call_send(struct hv_call *q, int fd);        /* fd stays the caller's */
-int agent_call_send_stream(struct hv_call *q, int fd); /* closes fd in every case */
-struct call *agent_call_find(struct agent_client *c, uint32_t id);
-
-/* fence.c */
-void agent_fence_answer(const struct call *k, int err, struct vi_reader *r);
-
-/* client_power.c */
-void agent_card_answer(const struct call *k, int err, struct vi_reader *r); /* R_CARD */
-
-/* client_disks.c */
-void agent_disks_init(struct agent_client *c);
-void agent_disks_answer(struct call *k, int err, const char *text,
-                        struct vi_reader *r); /* R_DISKS */
-void agent_disks_told(struct agent_client *c, const char *method,
-                      struct vi_reader *r); /* `disk.page`, `disk.progress`, `disk.lost` */
+/* client_requests.c, client_disks.c */
+extern const struct hypervisor_ops agent_hypervisor_ops;
+extern const struct disks_ops agent_disks_ops;
 
 #endif

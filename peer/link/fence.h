@@ -4,7 +4,7 @@
 #define PEER_LINK_FENCE_H
 
 #include "peer/base/clock.h"
-#include "peer/base/wire.h"
+#include "peer/base/id.h"
 
 #define FENCE_TENURES_MAX 1024
 /* The agent's file in the run folder. It exists while a guest is behind the fence. */
@@ -37,9 +37,5 @@ typedef void agent_fence_done(void *arg, int err, const struct fence_facts *f);
  * Returns as the functions of client.h do. */
 int agent_fence(struct agent_client *c, uint64_t life, const struct fence_tenure *t, unsigned n,
                 agent_fence_done *done, void *arg);
-
-/* A tenure as one msgpack array. The reader sets r->err if it isn't valid. */
-void link_write_tenure(struct vi_writer *w, const struct fence_tenure *t);
-void link_read_tenure(struct vi_reader *r, struct fence_tenure *t);
 
 #endif

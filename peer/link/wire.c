@@ -1,285 +1,32 @@
-/* Encodes hypervisor.h's and disks.h's structures for the agent link. See wire.h. */
+/* The agent's results and notifications. See wire.h. */
 #include "peer/link/wire.h"
-
-#include <string.h>
 
 #include "peer/base/err.h"
 
-#define GUEST_FIELDS 24
+#define KB_MAX   (UINT64_C(1) << 50)
+#define CPUS_MAX (1U << 20)
 
-static void read_memory(struct vi_reader *r, uint64_t *kb)
+static void write_cpu(struct vi_writer *w, const void *cpu)
 {
-    *kb = vi_read_uint(r, (uint64_t)1 << 50);
+    hv_cpu_write(w, cpu);
 }
 
-static void expect_array(struct vi_reader *r, uint32_t n)
+static void read_cpu(struct vi_reader *r, void *cpu)
 {
-    if (vi_read_array(r, n) != n && !r->err)
-        r->err = VI_EPROTO;
+    hv_cpu_read(r, cpu);
 }
 
-static void write_io(struct vi_writer *w, const uint64_t counter[IO_KINDS])
+static void write_tsc(struct vi_writer *w, const void *tsc)
 {
-    vi_write_array(w, IO_KINDS);
-    for (unsigned k = 0; k < IO_KINDS; k++)
-        vi_write_uint(w, counter[k]);
+    vi_write_uint(w, hv_tsc_pack(tsc));
 }
 
-static void read_io(struct vi_reader *r, uint64_t counter[IO_KINDS])
+static void read_tsc(struct vi_reader *r, void *tsc)
 {
-    expect_array(r, IO_KINDS);
-    for (unsigned k = 0; k < IO_KINDS; k++)
-        counter[k] = vi_read_uint(r, UINT64_MAX);
+    *(struct hv_tsc *)tsc = hv_tsc_unpack(vi_read_uint(r, HV_TSC_PACKED_MOST));
 }
 
-void link_write_host(struct vi_writer *w, const struct hv_host *h)
-{
-    vi_write_array(w, 15);
-    vi_write_id(w, &h->boot_id);
-    vi_write_str(w, h->kind);
-    vi_write_str(w, h->version);
-    vi_write_uint(w, h->cpus);
-    vi_write_uint(w, h->total_kb);
-    vi_write_uint(w, h->free_kb);
-    vi_write_uint(w, h->dom0_kb);
-    vi_write_bool(w, h->no_dom0_mem);
-    hv_cpu_write(w, &h->offer.most);
-    hv_cpu_write(w, &h->offer.fresh);
-    vi_write_uint(w, hv_tsc_pack(&h->tsc));
-    vi_write_uint(w, h->io.at_us);
-    write_io(w, h->io.bytes);
-    write_io(w, h->io.busy_us);
-    vi_write_uint(w, h->io.uplink_bytes_s);
-}
-
-void link_read_host(struct vi_reader *r, struct hv_host *h)
-{
-    memset(h, 0, sizeof *h);
-    expect_array(r, 15);
-    vi_read_id(r, &h->boot_id);
-    vi_read_cstr(r, h->kind, sizeof h->kind);
-    vi_read_cstr(r, h->version, sizeof h->version);
-    h->cpus = (uint32_t)vi_read_uint(r, 1u << 20);
-    read_memory(r, &h->total_kb);
-    read_memory(r, &h->free_kb);
-    read_memory(r, &h->dom0_kb);
-    h->no_dom0_mem = vi_read_bool(r);
-    hv_cpu_read(r, &h->offer.most);
-    hv_cpu_read(r, &h->offer.fresh);
-    h->tsc = hv_tsc_unpack(vi_read_uint(r, HV_TSC_PACKED_MOST));
-    h->io.at_us = vi_read_uint(r, UINT64_MAX);
-    read_io(r, h->io.bytes);
-    read_io(r, h->io.busy_us);
-    h->io.uplink_bytes_s = vi_read_uint(r, UINT64_MAX);
-}
-
-static void write_disk(struct vi_writer *w, const struct hv_disk *d)
-{
-    vi_write_array(w, 6);
-    vi_write_uint(w, d->kind);
-    vi_write_bool(w, d->readonly);
-    vi_write_str(w, d->vdev);
-    vi_write_bin(w, d->hash, sizeof d->hash);
-    vi_write_str(w, d->storage_id);
-    vi_write_id(w, &d->id);
-}
-
-static void read_disk(struct vi_reader *r, struct hv_disk *d)
-{
-    expect_array(r, 6);
-    d->kind = (enum hv_disk_kind)vi_read_uint(r, HV_DISK_MOVABLE);
-    d->readonly = vi_read_bool(r);
-    vi_read_cstr(r, d->vdev, sizeof d->vdev);
-    vi_read_bytes(r, d->hash, sizeof d->hash);
-    vi_read_cstr(r, d->storage_id, sizeof d->storage_id);
-    vi_read_id(r, &d->id);
-}
-
-static void write_report(struct vi_writer *w, const struct hv_report *p)
-{
-    if (!p->present) {
-        vi_write_nil(w);
-        return;
-    }
-    vi_write_array(w, 5);
-    vi_write_uint(w, p->sequence);
-    vi_write_uint(w, p->total_kb);
-    vi_write_uint(w, p->available_kb);
-    vi_write_uint(w, p->swap_used_kb);
-    vi_write_uint(w, p->steal_ms);
-}
-
-static void read_report(struct vi_reader *r, struct hv_report *p)
-{
-    if (vi_read_peek(r) == VI_WIRE_NIL) {
-        vi_read_nil(r);
-        return;
-    }
-    expect_array(r, 5);
-    p->present = true;
-    p->sequence = vi_read_uint(r, UINT64_MAX);
-    p->total_kb = vi_read_uint(r, UINT64_MAX);
-    p->available_kb = vi_read_uint(r, UINT64_MAX);
-    p->swap_used_kb = vi_read_uint(r, UINT64_MAX);
-    p->steal_ms = vi_read_uint(r, UINT64_MAX);
-}
-
-void link_write_guest(struct vi_writer *w, const struct hv_guest *g)
-{
-    vi_write_array(w, GUEST_FIELDS);
-    vi_write_uint(w, g->domid);
-    vi_write_id(w, &g->uuid);
-    vi_write_str(w, g->name);
-    vi_write_uint(w, g->type);
-    vi_write_uint(w, g->state);
-    vi_write_uint(w, g->reason);
-    vi_write_bool(w, g->incoming);
-    vi_write_uint(w, g->vcpus);
-    vi_write_uint(w, g->cpu_time_ns);
-    vi_write_uint(w, g->current_kb);
-    vi_write_uint(w, g->target_kb);
-    vi_write_uint(w, g->max_kb);
-    vi_write_uint(w, g->weight);
-    vi_write_uint(w, g->cap);
-    vi_write_array(w, g->n_vifs);
-    for (unsigned i = 0; i < g->n_vifs; i++) {
-        vi_write_array(w, 2);
-        vi_write_bin(w, g->vifs[i].mac, 6);
-        vi_write_str(w, g->vifs[i].bridge);
-    }
-    vi_write_array(w, g->n_disks);
-    for (unsigned i = 0; i < g->n_disks; i++)
-        write_disk(w, &g->disks[i]);
-    write_report(w, &g->report);
-    vi_write_bool(w, g->movable);
-    vi_write_str(w, g->why_not);
-    vi_write_array(w, g->n_boot);
-    for (unsigned i = 0; i < g->n_boot; i++)
-        vi_write_bin(w, g->boot[i], HV_HASH_SIZE);
-    hv_cpu_write(w, &g->cpu);
-    vi_write_uint(w, g->tsc_khz);
-    vi_write_uint(w, g->extra_kb);
-    write_io(w, g->io_bytes);
-}
-
-void link_read_guest(struct vi_reader *r, struct hv_guest *g)
-{
-    memset(g, 0, sizeof *g);
-    expect_array(r, GUEST_FIELDS);
-    g->domid = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    vi_read_id(r, &g->uuid);
-    vi_read_cstr(r, g->name, sizeof g->name);
-    g->type = (enum hv_type)vi_read_uint(r, HV_PV);
-    g->state = (enum hv_guest_state)vi_read_uint(r, HV_SHUTDOWN);
-    g->reason = (enum hv_reason)vi_read_uint(r, HV_WATCHDOG);
-    g->incoming = vi_read_bool(r);
-    g->vcpus = (uint32_t)vi_read_uint(r, 1u << 20);
-    g->cpu_time_ns = vi_read_uint(r, UINT64_MAX);
-    read_memory(r, &g->current_kb);
-    read_memory(r, &g->target_kb);
-    read_memory(r, &g->max_kb);
-    g->weight = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    g->cap = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    g->n_vifs = vi_read_array(r, HV_VIFS_MAX);
-    for (unsigned i = 0; i < g->n_vifs && !r->err; i++) {
-        expect_array(r, 2);
-        vi_read_bytes(r, g->vifs[i].mac, 6);
-        vi_read_cstr(r, g->vifs[i].bridge, sizeof g->vifs[i].bridge);
-    }
-    g->n_disks = vi_read_array(r, HV_DISKS_MAX);
-    for (unsigned i = 0; i < g->n_disks && !r->err; i++)
-        read_disk(r, &g->disks[i]);
-    read_report(r, &g->report);
-    g->movable = vi_read_bool(r);
-    vi_read_cstr(r, g->why_not, sizeof g->why_not);
-    g->n_boot = vi_read_array(r, HV_BOOT_MAX);
-    for (unsigned i = 0; i < g->n_boot && !r->err; i++)
-        vi_read_bytes(r, g->boot[i], HV_HASH_SIZE);
-    hv_cpu_read(r, &g->cpu);
-    g->tsc_khz = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    read_memory(r, &g->extra_kb);
-    read_io(r, g->io_bytes);
-}
-
-void link_write_disk(struct vi_writer *w, const struct disk_info *d)
-{
-    const struct disk_record *k = &d->record;
-    vi_write_array(w, 11);
-    vi_write_id(w, &k->id);
-    vi_write_str(w, k->name);
-    vi_write_uint(w, k->kind);
-    vi_write_uint(w, k->sectors);
-    vi_write_uint(w, k->generation);
-    vi_write_id(w, &k->by);
-    vi_write_str(w, k->below);
-    vi_write_str(w, d->device);
-    vi_write_bool(w, d->busy);
-    vi_write_uint(w, d->since > 0 ? (uint64_t)d->since : 0);
-    vi_write_uint(w, d->hold);
-}
-
-void link_read_disk(struct vi_reader *r, struct disk_info *d)
-{
-    struct disk_record *k = &d->record;
-    memset(d, 0, sizeof *d);
-    expect_array(r, 11);
-    vi_read_id(r, &k->id);
-    vi_read_cstr(r, k->name, sizeof k->name);
-    k->kind = (enum disk_kind)vi_read_uint(r, DISK_STANDBY);
-    k->sectors = vi_read_uint(r, DISK_SECTORS_MAX);
-    k->generation = vi_read_uint(r, UINT64_MAX);
-    vi_read_id(r, &k->by);
-    vi_read_cstr(r, k->below, sizeof k->below);
-    vi_read_cstr(r, d->device, sizeof d->device);
-    d->busy = vi_read_bool(r);
-    d->since = (int64_t)vi_read_uint(r, INT64_MAX);
-    d->hold = (enum disk_hold)vi_read_uint(r, DISK_OWN_FAILED);
-}
-
-void link_write_damage(struct vi_writer *w, const struct disk_damage *d)
-{
-    vi_write_array(w, 2);
-    vi_write_bool(w, d->writes_lost);
-    vi_write_array(w, d->n);
-    for (unsigned i = 0; i < d->n; i++) {
-        vi_write_array(w, 2);
-        vi_write_uint(w, d->unreadable[i].first);
-        vi_write_uint(w, d->unreadable[i].sectors);
-    }
-}
-
-void link_read_damage(struct vi_reader *r, struct disk_damage *d)
-{
-    memset(d, 0, sizeof *d);
-    expect_array(r, 2);
-    d->writes_lost = vi_read_bool(r);
-    d->n = vi_read_array(r, DISK_LOST_RANGES_MAX);
-    for (unsigned i = 0; i < d->n; i++) {
-        expect_array(r, 2);
-        d->unreadable[i].first = vi_read_uint(r, DISK_SECTORS_MAX);
-        d->unreadable[i].sectors = vi_read_uint(r, DISK_LOST_SECTORS_MAX);
-    }
-}
-
-void link_write_event(struct vi_writer *w, const struct hv_event *e)
-{
-    vi_write_array(w, 4);
-    vi_write_uint(w, e->kind);
-    vi_write_uint(w, e->domid);
-    vi_write_id(w, &e->uuid);
-    vi_write_uint(w, e->reason);
-}
-
-void link_read_event(struct vi_reader *r, struct hv_event *e)
-{
-    expect_array(r, 4);
-    e->kind = (enum hv_event_kind)vi_read_uint(r, HV_EV_NO_SOFT_RESET);
-    e->domid = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    vi_read_id(r, &e->uuid);
-    e->reason = (enum hv_reason)vi_read_uint(r, HV_WATCHDOG);
-}
-
-void link_write_description(struct vi_writer *w, const struct hv_description *d)
+static void write_description(struct vi_writer *w, const void *d)
 {
     uint8_t bytes[HV_DESCRIPTION_MAX];
     int n = hv_description_encode(d, bytes, sizeof bytes);
@@ -289,11 +36,143 @@ void link_write_description(struct vi_writer *w, const struct hv_description *d)
         vi_write_bin(w, bytes, (size_t)n);
 }
 
-void link_read_description(struct vi_reader *r, struct hv_description *d)
+static void read_description(struct vi_reader *r, void *d)
 {
-    size_t len = 0;
+    size_t len;
     const uint8_t *bytes = vi_read_bin(r, HV_DESCRIPTION_MAX, &len);
-    memset(d, 0, sizeof *d);
     if (!r->err && hv_description_decode(d, bytes, len))
         r->err = VI_EPROTO;
 }
+
+/* clang-format off */
+#define IO_COUNTERS(T, m) F_TUPLE(F_EACH(T, m, F_ANY(T, m[0])))
+
+const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(hv_host, boot_id),
+    F_TEXT(hv_host, kind),
+    F_TEXT(hv_host, version),
+    F_UINT(hv_host, cpus, CPUS_MAX),
+    F_UINT(hv_host, total_kb, KB_MAX),
+    F_UINT(hv_host, free_kb, KB_MAX),
+    F_UINT(hv_host, dom0_kb, KB_MAX),
+    F_BOOL(hv_host, no_dom0_mem),
+    F_CUSTOM(hv_host, offer.most, write_cpu, read_cpu),
+    F_CUSTOM(hv_host, offer.fresh, write_cpu, read_cpu),
+    F_CUSTOM(hv_host, tsc, write_tsc, read_tsc),
+    F_ANY(hv_host, io.at_us),
+    IO_COUNTERS(hv_host, io.bytes),
+    IO_COUNTERS(hv_host, io.busy_us),
+    F_ANY(hv_host, io.uplink_bytes_s)));
+
+const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
+    F_ANY(hv_guest, domid),
+    F_BYTES(hv_guest, uuid),
+    F_TEXT(hv_guest, name),
+    F_UINT(hv_guest, type, HV_PV),
+    F_UINT(hv_guest, state, HV_SHUTDOWN),
+    F_UINT(hv_guest, reason, HV_WATCHDOG),
+    F_BOOL(hv_guest, incoming),
+    F_UINT(hv_guest, vcpus, CPUS_MAX),
+    F_ANY(hv_guest, cpu_time_ns),
+    F_UINT(hv_guest, current_kb, KB_MAX),
+    F_UINT(hv_guest, target_kb, KB_MAX),
+    F_UINT(hv_guest, max_kb, KB_MAX),
+    F_ANY(hv_guest, weight),
+    F_ANY(hv_guest, cap),
+    F_LIST(hv_guest, vifs, n_vifs, F_TUPLE(
+        F_BYTES(hv_guest, vifs[0].mac),
+        F_TEXT(hv_guest, vifs[0].bridge))),
+    F_LIST(hv_guest, disks, n_disks, F_TUPLE(
+        F_UINT(hv_guest, disks[0].kind, HV_DISK_MOVABLE),
+        F_BOOL(hv_guest, disks[0].readonly),
+        F_TEXT(hv_guest, disks[0].vdev),
+        F_BYTES(hv_guest, disks[0].hash),
+        F_TEXT(hv_guest, disks[0].storage_id),
+        F_BYTES(hv_guest, disks[0].id))),
+    F_OR_NIL(hv_guest, report.present, F_TUPLE(
+        F_ANY(hv_guest, report.sequence),
+        F_ANY(hv_guest, report.total_kb),
+        F_ANY(hv_guest, report.available_kb),
+        F_ANY(hv_guest, report.swap_used_kb),
+        F_ANY(hv_guest, report.steal_ms))),
+    F_BOOL(hv_guest, movable),
+    F_TEXT(hv_guest, why_not),
+    F_LIST(hv_guest, boot, n_boot, F_BYTES(hv_guest, boot[0])),
+    F_CUSTOM(hv_guest, cpu, write_cpu, read_cpu),
+    F_ANY(hv_guest, tsc_khz),
+    F_UINT(hv_guest, extra_kb, KB_MAX),
+    IO_COUNTERS(hv_guest, io_bytes)));
+
+const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(hv_event, kind, HV_EV_NO_SOFT_RESET),
+    F_ANY(hv_event, domid),
+    F_BYTES(hv_event, uuid),
+    F_UINT(hv_event, reason, HV_WATCHDOG)));
+
+const struct codec link_description = CODEC(hv_description, CODEC_UNBOUNDED,
+    F_CUSTOM_ALL(write_description, read_description));
+
+const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(disk_info, record.id),
+    F_TEXT(disk_info, record.name),
+    F_UINT(disk_info, record.kind, DISK_STANDBY),
+    F_UINT(disk_info, record.sectors, DISK_SECTORS_MAX),
+    F_ANY(disk_info, record.generation),
+    F_BYTES(disk_info, record.by),
+    F_TEXT(disk_info, record.below),
+    F_TEXT(disk_info, device),
+    F_BOOL(disk_info, busy),
+    F_CLAMPED(disk_info, since, INT64_MAX),
+    F_UINT(disk_info, hold, DISK_OWN_FAILED)));
+
+const struct codec link_tenure = CODEC(fence_tenure, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(fence_tenure, guest),
+    F_ANY(fence_tenure, until),
+    F_ANY(fence_tenure, reset_by)));
+
+const struct codec link_fence_facts = CODEC(fence_facts, CODEC_UNBOUNDED, F_TUPLE(
+    F_BOOL(fence_facts, watchdog),
+    F_TEXT(fence_facts, why),
+    F_UINT(fence_facts, orphans, UINT16_MAX)));
+
+const struct codec link_facts = CODEC(agent_facts, CODEC_UNBOUNDED, F_TUPLE(
+    F_BOOL(agent_facts, hypervisor),
+    F_TEXT(agent_facts, kind),
+    F_TEXT(agent_facts, problem),
+    F_UINT(agent_facts, environments, UINT16_MAX),
+    F_UINT(agent_facts, streams, UINT16_MAX)));
+
+const struct codec link_built = CODEC(link_built, CODEC_UNBOUNDED, F_TUPLE(
+    F_ANY(link_built, domid),
+    F_ANY(link_built, kb)));
+
+const struct codec link_image = CODEC(link_image, CODEC_UNBOUNDED, F_BYTES(link_image, hash));
+
+const struct codec link_card = CODEC(link_card, CODEC_UNBOUNDED, F_BYTES(link_card, mac));
+
+const struct codec link_env = CODEC(link_env, CODEC_UNBOUNDED, F_TUPLE(
+    F_TEXT(link_env, ifname),
+    F_TEXT(link_env, bridge),
+    F_BOOL(link_env, vnet)));
+
+const struct codec link_guests_listed = CODEC(link_guests_listed, CODEC_UNBOUNDED,
+    F_ANY(link_guests_listed, n));
+
+const struct codec link_disks_listed = CODEC(link_disks_listed, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(link_disks_listed, n, DISKS_MAX),
+    F_ANY(link_disks_listed, room)));
+
+const struct codec link_progress = CODEC(link_progress, CODEC_UNBOUNDED, F_TUPLE(
+    F_ANY(link_progress, id),
+    F_ANY(link_progress, in_sync),
+    F_ANY(link_progress, sectors),
+    F_ANY(link_progress, to_copy)));
+
+const struct codec link_lost = CODEC(link_lost, CODEC_UNBOUNDED, F_TUPLE(
+    F_ANY(link_lost, id),
+    F_TUPLE(
+        F_BOOL(link_lost, damage.writes_lost),
+        F_LIST(link_lost, damage.unreadable, damage.n, F_TUPLE(
+            F_UINT(link_lost, damage.unreadable[0].first, DISK_SECTORS_MAX),
+            F_UINT(link_lost, damage.unreadable[0].sectors, DISK_LOST_SECTORS_MAX))))));
+/* clang-format on */

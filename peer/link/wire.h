@@ -1,24 +1,59 @@
-/* Encodes the structures of hypervisor.h and disks.h for the agent link. Each is one msgpack array.
- * A reader sets r->err if anything is out of its range, so test r->err before you use the
- * structure. */
+/* The agent's results and notifications: the structures of hypervisor.h and disks.h, and those that
+ * exist only on the link. request.h has the requests. */
 #ifndef PEER_LINK_WIRE_H
 #define PEER_LINK_WIRE_H
 
-#include "peer/base/wire.h"
+#include "peer/base/codec.h"
+#include "peer/link/client.h"
+#include "peer/link/fence.h"
 #include "xen/disks/disks.h"
 
-void link_write_host(struct vi_writer *w, const struct hv_host *h);
-void link_read_host(struct vi_reader *r, struct hv_host *h);
-void link_write_guest(struct vi_writer *w, const struct hv_guest *g);
-void link_read_guest(struct vi_reader *r, struct hv_guest *g);
-void link_write_disk(struct vi_writer *w, const struct disk_info *d);
-void link_read_disk(struct vi_reader *r, struct disk_info *d);
-void link_write_damage(struct vi_writer *w, const struct disk_damage *d);
-void link_read_damage(struct vi_reader *r, struct disk_damage *d);
-void link_write_event(struct vi_writer *w, const struct hv_event *e);
-void link_read_event(struct vi_reader *r, struct hv_event *e);
-/* A description is a bin with the bytes of hv_description_encode(). */
-void link_write_description(struct vi_writer *w, const struct hv_description *d);
-void link_read_description(struct vi_reader *r, struct hv_description *d);
+/* For the structs hv_host, hv_guest, hv_event, hv_description, disk_info, fence_tenure, fence_facts
+ * and agent_facts. */
+extern const struct codec link_host, link_guest, link_event, link_description, link_disk,
+    link_tenure, link_fence_facts, link_facts;
+
+/* For these structs, each under its name. */
+extern const struct codec link_built, link_image, link_card, link_env, link_guests_listed,
+    link_disks_listed, link_progress, link_lost;
+
+struct link_built {
+    uint32_t domid;
+    uint64_t kb;
+};
+
+struct link_image {
+    uint8_t hash[HV_HASH_SIZE];
+};
+
+struct link_card {
+    uint8_t mac[6];
+};
+
+struct link_env {
+    char ifname[16], bridge[16];
+    bool vnet;
+};
+
+/* The end of a list, whose pages have come as notifications. */
+struct link_guests_listed {
+    unsigned n;
+};
+
+struct link_disks_listed {
+    unsigned n;
+    uint64_t room;
+};
+
+/* Notifications about the request `id`. */
+struct link_progress {
+    uint32_t id;
+    uint64_t in_sync, sectors, to_copy;
+};
+
+struct link_lost {
+    uint32_t id;
+    struct disk_damage damage;
+};
 
 #endif

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/codec.h"
 
 /* What the system called this host at the last start, and what Violin did. If both were the same,
  * nobody gave it another name when it joined, and it keeps following the system. */
@@ -17,44 +17,44 @@ struct home {
     char system[CERT_NAME_MAX + 1], name[CERT_NAME_MAX + 1];
 };
 
+static void write_address(struct vi_writer *w, const void *addr)
+{
+    struct gossip_addr a;
+    net_gossip_encode_addr(&a, addr);
+    vi_write_bin(w, a.b, a.len);
+}
+
+static void read_address(struct vi_reader *r, void *addr)
+{
+    size_t len;
+    const uint8_t *bytes = vi_read_bin(r, GOSSIP_ADDR_MAX, &len);
+    struct gossip_addr a = {.len = (uint8_t)len};
+    memcpy(a.b, bytes, len);
+    net_gossip_addr(addr, &a);
+}
+
+/* clang-format off */
+static const struct codec home_codec = CODEC(home, CODEC_UNBOUNDED, F_TUPLE(
+    F_ANY(home, since),
+    F_CUSTOM(home, at, write_address, read_address),
+    F_TEXT(home, system),
+    F_TEXT(home, name)));
+/* clang-format on */
+
 static void read_home(struct daemon *d, struct home *h)
 {
     uint8_t b[256];
-    struct gossip_addr a = {0};
-    struct vi_reader r;
-    const uint8_t *addr;
     size_t len;
     memset(h, 0, sizeof *h);
-    if (store_get(d->store, STORE_HOME, &h->key, b, sizeof b, &len))
-        return;
-    vi_reader_init(&r, b, len);
-    vi_read_array(&r, 4);
-    h->since = vi_read_uint(&r, UINT64_MAX);
-    addr = vi_read_bin(&r, GOSSIP_ADDR_MAX, &len);
-    a.len = (uint8_t)len;
-    if (addr)
-        memcpy(a.b, addr, len);
-    vi_read_cstr(&r, h->system, sizeof h->system);
-    vi_read_cstr(&r, h->name, sizeof h->name);
-    if (vi_read_end(&r))
-        memset(h, 0, sizeof *h);
-    else
-        net_gossip_addr(&h->at, &a);
+    if (!store_get(d->store, STORE_HOME, &h->key, b, sizeof b, &len))
+        (void)codec_decode(&home_codec, h, b, len);
 }
 
 static void write_home(struct daemon *d, const struct home *h)
 {
     uint8_t b[256];
-    struct gossip_addr a;
-    struct vi_writer w;
-    net_gossip_encode_addr(&a, &h->at);
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, h->since);
-    vi_write_bin(&w, a.b, a.len);
-    vi_write_str(&w, h->system);
-    vi_write_str(&w, h->name);
-    if (store_put(d->store, STORE_HOME, &h->key, b, w.len))
+    if (store_put(d->store, STORE_HOME, &h->key, b,
+                  codec_encode_fitting(&home_codec, h, b, sizeof b)))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 

@@ -4,152 +4,85 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 #define VERSION  1
 #define MOST_MIB ((uint64_t)1 << 30)     /* 1 PiB */
 #define MOST_PCT ((uint64_t)100 * 65536) /* 65,536 CPUs */
 
-enum { OBSERVES = 1, PAUSED = 2, DRAINING = 4, DRAINED = 8, NO_OUTSIDE = 16 };
-enum { MOVABLE = 1, RUNNING = 2, MOVING = 4, SHORT_MEMORY = 8, SHORT_CPU = 16 };
+struct question {
+    unsigned first;
+};
+
+/* clang-format off */
+static const struct codec question_codec = CODEC(question, CODEC_UNBOUNDED, F_TUPLE(
+    F_CONST(VERSION),
+    F_UINT(question, first, HOSTVIEW_GUESTS)));
+
+static const struct codec guest_codec = CODEC(hostview_guest, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(hostview_guest, uuid),
+    F_BYTES(hostview_guest, env),
+    F_TEXT(hostview_guest, name),
+    F_UNITS(hostview_guest, kb, 1024, MOST_MIB),
+    F_UNITS(hostview_guest, size_kb, 1024, MOST_MIB),
+    F_UNITS(hostview_guest, max_kb, 1024, MOST_MIB),
+    F_ROUNDED(hostview_guest, pct, 1, MOST_PCT),
+    F_FLAGS(255, F_BOOL(hostview_guest, movable), F_BOOL(hostview_guest, running),
+        F_BOOL(hostview_guest, moving), F_BOOL(hostview_guest, short_of_memory),
+        F_BOOL(hostview_guest, short_of_cpu)),
+    F_TEXT(hostview_guest, why_not)));
+
+static const struct codec page_codec = CODEC(hostview_page, CODEC_UNBOUNDED, F_TUPLE(
+    F_VERSION(VERSION),
+    F_FLAGS(255, F_BOOL(hostview_page, host.observes), F_BOOL(hostview_page, host.paused),
+        F_BOOL(hostview_page, host.draining), F_BOOL(hostview_page, host.drained),
+        F_BOOL(hostview_page, host.no_outside)),
+    F_PARTS(hostview_page, host.capacity_pct, 1, 0, MOST_PCT),
+    F_ROUNDED(hostview_page, host.demand_pct, 1, MOST_PCT),
+    F_UNITS(hostview_page, host.total_kb, 1024, MOST_MIB),
+    F_UNITS(hostview_page, host.free_kb, 1024, MOST_MIB),
+    F_UINT(hostview_page, host.arrivals, 1000),
+    F_UINT(hostview_page, host.arrivals_most, 1000),
+    F_ROUNDED(hostview_page, host.range_low, 1000, 1000),
+    F_ROUNDED(hostview_page, host.range_high, 1000, 1000),
+    F_UINT(hostview_page, host.guests, HOSTVIEW_GUESTS),
+    F_UINT(hostview_page, first, HOSTVIEW_GUESTS),
+    F_LIST(hostview_page, guest, n, F_STRUCT(hostview_page, guest[0], guest_codec))));
+/* clang-format on */
 
 int hostview_question_encode(unsigned first, uint8_t *out, size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, VERSION);
-    vi_write_uint(&w, first);
-    return w.err ? w.err : (int)w.len;
+    return codec_encode(&question_codec, &(struct question){first}, out, cap);
 }
 
 int hostview_question_decode(unsigned *first, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 2) != 2 || vi_read_uint(&r, 255) != VERSION)
-        return VI_EPROTO;
-    *first = (unsigned)vi_read_uint(&r, HOSTVIEW_GUESTS);
-    return vi_read_end(&r);
-}
-
-static void write_guest(struct vi_writer *w, const struct hostview_guest *g)
-{
-    vi_write_array(w, 9);
-    vi_write_id(w, &g->uuid);
-    vi_write_id(w, &g->env);
-    vi_write_str(w, g->name);
-    vi_write_uint(w, g->kb / 1024);
-    vi_write_uint(w, g->size_kb / 1024);
-    vi_write_uint(w, g->max_kb / 1024);
-    vi_write_uint(w, (uint64_t)(g->pct + 0.5));
-    vi_write_uint(w, (g->movable ? MOVABLE : 0U) | (g->running ? RUNNING : 0U) |
-                         (g->moving ? MOVING : 0U) | (g->short_of_memory ? SHORT_MEMORY : 0U) |
-                         (g->short_of_cpu ? SHORT_CPU : 0U));
-    vi_write_str(w, g->why_not);
-}
-
-static void write_head(struct vi_writer *w, const struct hostview *h, unsigned first, unsigned n)
-{
-    vi_write_array(w, 13);
-    vi_write_uint(w, VERSION);
-    vi_write_uint(w, (h->observes ? OBSERVES : 0U) | (h->paused ? PAUSED : 0U) |
-                         (h->draining ? DRAINING : 0U) | (h->drained ? DRAINED : 0U) |
-                         (h->no_outside ? NO_OUTSIDE : 0U));
-    vi_write_uint(w, (uint64_t)h->capacity_pct);
-    vi_write_uint(w, (uint64_t)(h->demand_pct + 0.5));
-    vi_write_uint(w, h->total_kb / 1024);
-    vi_write_uint(w, h->free_kb / 1024);
-    vi_write_uint(w, h->arrivals);
-    vi_write_uint(w, h->arrivals_most);
-    vi_write_uint(w, (uint64_t)(h->range_low * 1000 + 0.5));
-    vi_write_uint(w, (uint64_t)(h->range_high * 1000 + 0.5));
-    vi_write_uint(w, h->guests);
-    vi_write_uint(w, first);
-    vi_write_array(w, n);
+    struct question q;
+    int err = codec_decode(&question_codec, &q, data, len);
+    *first = q.first;
+    return err;
 }
 
 int hostview_encode(const struct hostview *h, const struct hostview_guest *guests, unsigned first,
                     uint8_t *out, size_t cap)
 {
-    unsigned n = first < h->guests ? h->guests - first : 0;
-    struct vi_writer w;
-    if (n > HOSTVIEW_PAGE)
-        n = HOSTVIEW_PAGE;
-    for (;;) { /* one guest less, until they fit */
-        vi_writer_init(&w, out, cap);
-        write_head(&w, h, first, n);
-        for (unsigned i = 0; i < n; i++)
-            write_guest(&w, &guests[first + i]);
-        if (!w.err)
-            return (int)w.len;
-        if (n <= 1)
-            return w.err;
-        n--;
-    }
+    struct hostview_page p = {.host = *h, .first = first};
+    int len;
+    for (; p.n < HOSTVIEW_PAGE && first + p.n < h->guests; p.n++)
+        p.guest[p.n] = guests[first + p.n];
+
+    while ((len = codec_encode(&page_codec, &p, out, cap)) < 0 && p.n > 1)
+        p.n--;
+    return len;
 }
 
-static void read_guest(struct vi_reader *r, struct hostview_guest *g)
+int hostview_decode(struct hostview_page *p, const uint8_t *data, size_t len)
 {
-    uint64_t flags;
-    memset(g, 0, sizeof *g);
-    if (vi_read_array(r, 9) != 9) {
-        r->err = VI_EPROTO;
-        return;
-    }
-    vi_read_id(r, &g->uuid);
-    vi_read_id(r, &g->env);
-    vi_read_cstr(r, g->name, sizeof g->name);
-    g->kb = vi_read_uint(r, MOST_MIB) * 1024;
-    g->size_kb = vi_read_uint(r, MOST_MIB) * 1024;
-    g->max_kb = vi_read_uint(r, MOST_MIB) * 1024;
-    g->pct = (double)vi_read_uint(r, MOST_PCT);
-    flags = vi_read_uint(r, 255);
-    vi_read_cstr(r, g->why_not, sizeof g->why_not);
-    g->movable = flags & MOVABLE;
-    g->running = flags & RUNNING;
-    g->moving = flags & MOVING;
-    g->short_of_memory = flags & SHORT_MEMORY;
-    g->short_of_cpu = flags & SHORT_CPU;
-}
-
-int hostview_decode(struct hostview *h, unsigned *first, unsigned *n,
-                    struct hostview_guest guests[HOSTVIEW_PAGE], const uint8_t *data, size_t len)
-{
-    struct vi_reader r;
-    uint64_t flags;
-    memset(h, 0, sizeof *h);
-    *first = *n = 0;
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 13) != 13)
-        return VI_EPROTO;
-    if (vi_read_uint(&r, 255) != VERSION)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    flags = vi_read_uint(&r, 255);
-    h->observes = flags & OBSERVES;
-    h->paused = flags & PAUSED;
-    h->draining = flags & DRAINING;
-    h->drained = flags & DRAINED;
-    h->no_outside = flags & NO_OUTSIDE;
-    h->capacity_pct = (double)vi_read_uint(&r, MOST_PCT);
-    h->demand_pct = (double)vi_read_uint(&r, MOST_PCT);
-    h->total_kb = vi_read_uint(&r, MOST_MIB) * 1024;
-    h->free_kb = vi_read_uint(&r, MOST_MIB) * 1024;
-    h->arrivals = (unsigned)vi_read_uint(&r, 1000);
-    h->arrivals_most = (unsigned)vi_read_uint(&r, 1000);
-    h->range_low = (double)vi_read_uint(&r, 1000) / 1000;
-    h->range_high = (double)vi_read_uint(&r, 1000) / 1000;
-    h->guests = (unsigned)vi_read_uint(&r, HOSTVIEW_GUESTS);
-    *first = (unsigned)vi_read_uint(&r, HOSTVIEW_GUESTS);
-    *n = vi_read_array(&r, HOSTVIEW_PAGE);
-    for (unsigned i = 0; i < *n && !r.err; i++)
-        read_guest(&r, &guests[i]);
-    if (!vi_read_end(&r) && (h->free_kb > h->total_kb || *first + *n > h->guests))
-        r.err = VI_EINVAL;
-    if (r.err)
-        *n = 0;
-    return r.err;
+    int err = codec_decode(&page_codec, p, data, len);
+    if (p->host.free_kb > p->host.total_kb || p->first + p->n > p->host.guests)
+        return codec_refuse(&page_codec, p, VI_EINVAL);
+    return err;
 }
 
 /* ---- amounts as people write them ---- */

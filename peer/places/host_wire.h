@@ -37,14 +37,18 @@ struct hostview {
     unsigned guests;                  /* on all pages */
 };
 
+struct hostview_page {
+    struct hostview host;
+    unsigned first, n; /* the number of its first guest, and how many it has */
+    struct hostview_guest guest[HOSTVIEW_PAGE];
+};
+
 /* Encodes a page: the host, and as many of guests[h->guests] as fit, from number `first` on.
  * Returns its length, or VI_EFULL. */
 int hostview_encode(const struct hostview *h, const struct hostview_guest *guests, unsigned first,
                     uint8_t *out, size_t cap);
-/* Decodes a page with *n guests, of which the first has the number *first. Returns 0, VI_EPROTO,
- * VI_EVERSION, or VI_EINVAL if the figures contradict each other. */
-int hostview_decode(struct hostview *h, unsigned *first, unsigned *n,
-                    struct hostview_guest guests[HOSTVIEW_PAGE], const uint8_t *data, size_t len);
+/* Returns 0, VI_EPROTO, VI_EVERSION, or VI_EINVAL if the figures contradict each other. */
+int hostview_decode(struct hostview_page *p, const uint8_t *data, size_t len);
 int hostview_question_encode(unsigned first, uint8_t *out, size_t cap);
 int hostview_question_decode(unsigned *first, const uint8_t *data, size_t len);
 

@@ -95,17 +95,15 @@ static void free_views(void *state)
 static bool take_page(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
     struct places_host *x = &((struct places_hosts *)state)->view[host];
-    struct hostview_guest page[HOSTVIEW_PAGE];
-    struct hostview h;
-    unsigned first, n;
-    if (err || hostview_decode(&h, &first, &n, page, body, len) || first != x->n ||
-        (n == 0 && h.guests > first))
+    struct hostview_page p;
+    if (err || hostview_decode(&p, body, len) || p.first != x->n ||
+        (p.n == 0 && p.host.guests > p.first))
         return false;
 
-    x->host = h;
-    memcpy(&x->guest[first], page, n * sizeof page[0]);
-    x->n = first + n;
-    x->known = x->n >= h.guests;
+    x->host = p.host;
+    memcpy(&x->guest[p.first], p.guest, p.n * sizeof p.guest[0]);
+    x->n = p.first + p.n;
+    x->known = x->n >= p.host.guests;
     return !x->known;
 }
 

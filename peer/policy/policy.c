@@ -260,12 +260,7 @@ static void ask_for_disks(struct probing *p)
 static void on_lacks(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct probing *p = arg;
-    struct vi_reader r;
-    vi_reader_init(&r, body, err ? 0 : len);
-    if (vi_read_array(&r, 2) == 2 && vi_read_uint(&r, 1) == 1)
-        p->lacks = (unsigned)vi_read_uint(&r, UINT32_MAX);
-    if (r.err)
-        p->lacks = 0;
+    p->lacks = err ? 0 : images_lacking(body, len);
     ask_for_disks(p);
 }
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/wire.h"
 #include "xen/disks/store.h"
 
@@ -72,22 +73,19 @@ uint64_t recipe_hash(const uint8_t *data, size_t len)
     return hash | 1;
 }
 
+/* clang-format off */
+static const struct codec question_codec = CODEC(recipe_question, RECIPE_QUESTION,
+    F_BYTES(recipe_question, guest),
+    F_ANY(recipe_question, hash),
+    F_UINT(recipe_question, offset, RECIPE_MAX));
+/* clang-format on */
+
 size_t recipe_question_encode(const struct recipe_question *q, uint8_t out[RECIPE_QUESTION])
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, RECIPE_QUESTION);
-    vi_write_id(&w, &q->guest);
-    vi_write_uint(&w, q->hash);
-    vi_write_uint(&w, q->offset);
-    return w.len;
+    return codec_encode_fitting(&question_codec, q, out, RECIPE_QUESTION);
 }
 
 int recipe_question_decode(struct recipe_question *q, const uint8_t *data, size_t len)
 {
-    struct vi_reader in;
-    vi_reader_init(&in, data, len);
-    vi_read_id(&in, &q->guest);
-    q->hash = vi_read_uint(&in, UINT64_MAX);
-    q->offset = (size_t)vi_read_uint(&in, RECIPE_MAX);
-    return vi_read_end(&in);
+    return codec_decode(&question_codec, q, data, len);
 }

@@ -1,8 +1,6 @@
-/* Encodes and decodes the environment moves' messages, [version, kind, move, n, …], and records,
- * [version, what, boot, …]. Both may be hostile, so every field is checked. A plan lists its hosts
- * once in a table, and refers to them by index. */
-#include <string.h>
-
+/* Encodes and decodes the environment moves' messages and records. Both may be hostile, so every
+ * field is checked. */
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "policy/envmove/internal.h"
@@ -22,17 +20,35 @@ void envmove_lease_key(struct vi_id *key, const struct vi_id *move, const struct
     vi_id_hash(key, "violin environment move: lease", move->b, VI_ID_SIZE, guest->b, VI_ID_SIZE);
 }
 
-static void write_pct(struct vi_writer *w, double pct)
-{
-    vi_write_int(w, (int64_t)(pct * 100));
-}
+/* ---- a plan, which lists its hosts once and refers to them by their index ---- */
 
-static double read_pct(struct vi_reader *r, bool negative)
-{
-    return (double)vi_read_int(r, negative ? -(int64_t)PCT_MAX : 0, PCT_MAX) / 100;
-}
+#define PLAN_FIELDS 6
 
-/* ---- plan ---- */
+struct packed_plan {
+    struct vi_id env, domain, lead;
+    unsigned version, n_hosts, n;
+    struct vi_id host[2 * ENVMOVE_GUESTS];
+    struct packed_guest {
+        struct envmove_moving is;
+        unsigned from, to;
+    } guest[ENVMOVE_GUESTS];
+};
+
+/* clang-format off */
+static const struct codec plan_fields = CODEC(packed_plan, CODEC_UNBOUNDED,
+    F_BYTES(packed_plan, env),
+    F_BYTES(packed_plan, domain),
+    F_BYTES(packed_plan, lead),
+    F_UINT(packed_plan, version, 60000),
+    F_BIN(packed_plan, host, n_hosts),
+    F_LIST(packed_plan, guest, n,
+        F_BYTES(packed_plan, guest[0].is.uuid),
+        F_UINT(packed_plan, guest[0].from, NO_HOST),
+        F_UINT(packed_plan, guest[0].to, NO_HOST),
+        F_UINT(packed_plan, guest[0].is.kb, KB_MAX),
+        F_PARTS(packed_plan, guest[0].is.pct, 100, 0, PCT_MAX),
+        F_UINT(packed_plan, guest[0].is.state, ENVMOVE_LEFT)));
+/* clang-format on */
 
 static unsigned host_index(struct vi_id *table, unsigned *n, const struct vi_id *id)
 {
@@ -45,71 +61,47 @@ static unsigned host_index(struct vi_id *table, unsigned *n, const struct vi_id 
     return (*n)++;
 }
 
-static void write_plan(struct vi_writer *w, const struct envmove_places *p)
+static void write_plan(struct vi_writer *w, const void *plan)
 {
-    struct vi_id table[2 * ENVMOVE_GUESTS];
-    unsigned n = 0;
+    const struct envmove_places *p = plan;
+    struct packed_plan packed = {p->env, p->domain, p->lead, p->version, .n = p->n};
     for (unsigned i = 0; i < p->n; i++) {
-        (void)host_index(table, &n, &p->g[i].from);
-        (void)host_index(table, &n, &p->g[i].to);
+        packed.guest[i].is = p->g[i];
+        packed.guest[i].from = host_index(packed.host, &packed.n_hosts, &p->g[i].from);
+        packed.guest[i].to = host_index(packed.host, &packed.n_hosts, &p->g[i].to);
     }
-    vi_write_id(w, &p->env);
-    vi_write_id(w, &p->domain);
-    vi_write_id(w, &p->lead);
-    vi_write_uint(w, p->version);
-    vi_write_bin(w, table, n * sizeof table[0]);
-    vi_write_array(w, p->n * 6);
-    for (unsigned i = 0; i < p->n; i++) {
-        const struct envmove_moving *g = &p->g[i];
-        vi_write_id(w, &g->uuid);
-        vi_write_uint(w, host_index(table, &n, &g->from));
-        vi_write_uint(w, host_index(table, &n, &g->to));
-        vi_write_uint(w, g->kb);
-        write_pct(w, g->pct);
-        vi_write_uint(w, g->state);
-    }
+    codec_write(w, &plan_fields, &packed);
 }
 
-static void read_host(struct vi_reader *r, const uint8_t *table, size_t bytes, struct vi_id *id)
+static bool host_at(const struct packed_plan *p, unsigned i, struct vi_id *id)
 {
-    uint64_t i = vi_read_uint(r, NO_HOST);
-    memset(id, 0, sizeof *id);
-    if (r->err || i == NO_HOST)
-        return;
-    if ((i + 1) * VI_ID_SIZE > bytes)
-        r->err = VI_EPROTO;
-    else
-        memcpy(id->b, table + i * VI_ID_SIZE, VI_ID_SIZE);
+    if (i < p->n_hosts)
+        *id = p->host[i];
+    return i < p->n_hosts || i == NO_HOST;
 }
 
-static void read_plan(struct vi_reader *r, struct envmove_places *p)
+static void read_plan(struct vi_reader *r, void *plan)
 {
-    const uint8_t *table;
-    size_t bytes;
-    uint32_t n;
-    vi_read_id(r, &p->env);
-    vi_read_id(r, &p->domain);
-    vi_read_id(r, &p->lead);
-    p->version = (unsigned)vi_read_uint(r, 60000);
-    table = vi_read_bin(r, 2 * ENVMOVE_GUESTS * VI_ID_SIZE, &bytes);
-    n = vi_read_array(r, ENVMOVE_GUESTS * 6);
-    if (!r->err && (bytes % VI_ID_SIZE || n % 6 || n == 0))
-        r->err = VI_EPROTO;
-    for (unsigned i = 0; !r->err && i < n / 6; i++) {
-        struct envmove_moving *g = &p->g[i];
-        vi_read_id(r, &g->uuid);
-        read_host(r, table, bytes, &g->from);
-        read_host(r, table, bytes, &g->to);
-        g->kb = vi_read_uint(r, KB_MAX);
-        g->pct = read_pct(r, false);
-        g->state = (enum envmove_guest_state)vi_read_uint(r, ENVMOVE_LEFT);
-        if (vi_id_is_zero(&g->from))
-            r->err = VI_EPROTO;
+    struct envmove_places *p = plan;
+    struct packed_plan packed;
+    bool whole = true;
+    codec_read(r, &plan_fields, &packed);
+    p->env = packed.env;
+    p->domain = packed.domain;
+    p->lead = packed.lead;
+    p->version = packed.version;
+
+    for (p->n = 0; p->n < packed.n; p->n++) {
+        struct packed_guest *g = &packed.guest[p->n];
+        whole &= host_at(&packed, g->from, &g->is.from) && host_at(&packed, g->to, &g->is.to) &&
+                 !vi_id_is_zero(&g->is.from);
+        p->g[p->n] = g->is;
     }
-    p->n = r->err ? 0 : n / 6;
+    if (!whole || !p->n)
+        r->err = VI_EPROTO;
 }
 
-/* ---- seen ---- */
+/* ---- what a host has ---- */
 
 /* Later versions also tell the guests' ages, and which guests stay. This is a separate list at the
  * end, and only sent if LOOK says that its sender understands it. LOOK says so in its move field,
@@ -117,8 +109,9 @@ static void read_plan(struct vi_reader *r, struct envmove_places *p)
 #define AGE_STEP (10 * VI_SEC)
 #define AGE_MOST 16383 /* 45 hours */
 
-static void write_seen_more(struct vi_writer *w, const struct envmove_seen *s)
+static void write_ages(struct vi_writer *w, const void *seen)
 {
+    const struct envmove_seen *s = seen;
     vi_write_array(w, s->n);
     for (unsigned i = 0; i < s->n; i++) {
         uint64_t age = s->guest[i].age > 0 ? (uint64_t)(s->guest[i].age / AGE_STEP) : 0;
@@ -126,8 +119,9 @@ static void write_seen_more(struct vi_writer *w, const struct envmove_seen *s)
     }
 }
 
-static void read_seen_more(struct vi_reader *r, struct envmove_seen *s)
+static void read_ages(struct vi_reader *r, void *seen)
 {
+    struct envmove_seen *s = seen;
     uint32_t n = vi_read_array(r, ENVMOVE_SEEN);
     if (!r->err && n != s->n)
         r->err = VI_EPROTO;
@@ -138,295 +132,154 @@ static void read_seen_more(struct vi_reader *r, struct envmove_seen *s)
     }
 }
 
-static void write_seen(struct vi_writer *w, const struct envmove_seen *s)
+static void write_flags(struct vi_writer *w, const void *guest)
 {
-    vi_write_uint(w, s->total_kb);
-    write_pct(w, s->capacity_pct);
-    vi_write_int(w, s->free_kb);
-    write_pct(w, s->free_pct);
-    vi_write_uint(w, s->of_home.guests);
-    vi_write_uint(w, s->of_home.kb);
-    write_pct(w, s->of_home.pct);
-    vi_write_uint(w, s->more);
-    vi_write_array(w, s->n * 6);
-    for (unsigned i = 0; i < s->n; i++) {
-        const struct envmove_guest *g = &s->guest[i];
-        vi_write_id(w, &g->uuid);
-        vi_write_id(w, &g->env);
-        vi_write_uint(w, g->kb);
-        vi_write_uint(w, g->size_kb);
-        write_pct(w, g->pct);
-        vi_write_uint(w, (unsigned)g->movable | (unsigned)g->running << 1);
-    }
+    const struct envmove_guest *g = guest;
+    vi_write_uint(w, (unsigned)g->movable | (unsigned)g->running << 1);
 }
 
-static void read_seen(struct vi_reader *r, struct envmove_seen *s)
+/* Some releases sent ages in this field, without being asked. */
+static void read_flags(struct vi_reader *r, void *guest)
 {
-    uint32_t n;
-    s->total_kb = vi_read_uint(r, KB_MAX);
-    s->capacity_pct = read_pct(r, false);
-    s->free_kb = vi_read_int(r, -(int64_t)KB_MAX, (int64_t)KB_MAX);
-    s->free_pct = read_pct(r, true);
-    s->of_home.guests = (uint32_t)vi_read_uint(r, 100000);
-    s->of_home.kb = vi_read_uint(r, KB_MAX);
-    s->of_home.pct = read_pct(r, false);
-    s->more = (unsigned)vi_read_uint(r, 100000);
-    n = vi_read_array(r, ENVMOVE_SEEN * 6);
-    if (!r->err && n % 6)
-        r->err = VI_EPROTO;
-    for (unsigned i = 0; !r->err && i < n / 6; i++) {
-        struct envmove_guest *g = &s->guest[i];
-        uint64_t flags;
-        vi_read_id(r, &g->uuid);
-        vi_read_id(r, &g->env);
-        g->kb = vi_read_uint(r, KB_MAX);
-        g->size_kb = vi_read_uint(r, KB_MAX);
-        g->pct = read_pct(r, false);
-        /* Some releases sent ages in this field, without being asked. */
-        flags = vi_read_uint(r, (uint64_t)AGE_MOST << 2 | 3);
-        g->age = (vi_time)(flags >> 2) * AGE_STEP;
-        g->movable = flags & 1;
-        g->running = flags & 2;
-    }
-    s->n = r->err ? 0 : n / 6;
+    struct envmove_guest *g = guest;
+    uint64_t flags = vi_read_uint(r, (uint64_t)AGE_MOST << 2 | 3);
+    g->age = (vi_time)(flags >> 2) * AGE_STEP;
+    g->movable = flags & 1;
+    g->running = flags & 2;
 }
+
+/* clang-format off */
+static const struct codec seen_fields = CODEC(envmove_seen, CODEC_UNBOUNDED,
+    F_UINT(envmove_seen, total_kb, KB_MAX),
+    F_PARTS(envmove_seen, capacity_pct, 100, 0, PCT_MAX),
+    F_RANGE(envmove_seen, free_kb, -(int64_t)KB_MAX, KB_MAX),
+    F_PARTS(envmove_seen, free_pct, 100, -PCT_MAX, PCT_MAX),
+    F_UINT(envmove_seen, of_home.guests, 100000),
+    F_UINT(envmove_seen, of_home.kb, KB_MAX),
+    F_PARTS(envmove_seen, of_home.pct, 100, 0, PCT_MAX),
+    F_UINT(envmove_seen, more, 100000),
+    F_LIST(envmove_seen, guest, n,
+        F_BYTES(envmove_seen, guest[0].uuid),
+        F_BYTES(envmove_seen, guest[0].env),
+        F_UINT(envmove_seen, guest[0].kb, KB_MAX),
+        F_UINT(envmove_seen, guest[0].size_kb, KB_MAX),
+        F_PARTS(envmove_seen, guest[0].pct, 100, 0, PCT_MAX),
+        F_CUSTOM(envmove_seen, guest[0], write_flags, read_flags)));
 
 /* ---- messages ---- */
 
-/* The fields after version, kind, move and n, in this order. A plan counts as six fields, and a
- * host's description as nine. */
-enum {
-    ENV = 1,
-    HOME = 2,
-    GUEST = 4,
-    PEER = 8,
-    NEEDS = 16,
-    LEFT = 32,
-    ERR = 64,
-    WHY = 128,
-    PLAN = 256,
-    SEEN = 512,
-    ROUND = 1024,
-    FLAG = 2048
-};
+#define MSG(kind)      IS(ENVMOVE_MSG_##kind)
+#define IN(kinds, ...) F_WHEN(envmove_msg, kind, kinds, __VA_ARGS__)
 
-static const unsigned fields[] = {
-    [ENVMOVE_MSG_LOOK] = ENV | HOME,
-    [ENVMOVE_MSG_SEEN] = SEEN,
-    [ENVMOVE_MSG_SHORT] = ENV | NEEDS,
-    [ENVMOVE_MSG_GRANT] = PLAN | ROUND,
-    [ENVMOVE_MSG_GRANTED] = ROUND,
-    [ENVMOVE_MSG_BUSY] = PEER,
-    [ENVMOVE_MSG_YIELD] = PEER,
-    [ENVMOVE_MSG_TAKE] = 0,
-    [ENVMOVE_MSG_HELD] = PLAN | FLAG,
-    [ENVMOVE_MSG_NONE] = FLAG,
-    [ENVMOVE_MSG_RELEASE] = 0,
-    [ENVMOVE_MSG_GO] = PLAN | ROUND,
-    [ENVMOVE_MSG_ASK] = PLAN | ROUND,
-    [ENVMOVE_MSG_WAIT] = WHY | ROUND,
-    [ENVMOVE_MSG_ROOM] = PLAN | LEFT | ROUND,
-    [ENVMOVE_MSG_REFUSE] = WHY | ROUND,
-    [ENVMOVE_MSG_BACK] = 0,
-    [ENVMOVE_MSG_LEASE] = ENV | HOME | GUEST | PEER | NEEDS,
-    [ENVMOVE_MSG_LEASED] = GUEST,
-    [ENVMOVE_MSG_NOLEASE] = GUEST | WHY,
-    [ENVMOVE_MSG_RENEW_LEASE] = GUEST,
-    [ENVMOVE_MSG_DROP] = GUEST,
-    [ENVMOVE_MSG_SHIFT] = GUEST | PEER,
-    [ENVMOVE_MSG_SHIFTED] = GUEST | ERR | WHY,
-};
-
-static unsigned count(unsigned f)
-{
-    unsigned n = 4;
-    for (unsigned bit = ENV; bit <= FLAG; bit <<= 1)
-        if (f & bit)
-            n += bit == PLAN ? 6 : bit == SEEN ? 9 : bit == NEEDS ? 2 : 1;
-    return n;
-}
+static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_MESSAGE_MAX, F_TUPLE(
+    F_VERSION(VERSION),
+    F_RANGE(envmove_msg, kind, ENVMOVE_MSG_LOOK, ENVMOVE_MSG_SHIFTED),
+    F_BYTES(envmove_msg, move),
+    F_ANY(envmove_msg, n),
+    IN(MSG(LOOK) | MSG(SHORT) | MSG(LEASE), F_BYTES(envmove_msg, env)),
+    IN(MSG(LOOK) | MSG(LEASE), F_BYTES(envmove_msg, home)),
+    IN(MSG(LEASE) | MSG(LEASED) | MSG(NOLEASE) | MSG(RENEW_LEASE) | MSG(DROP) | MSG(SHIFT) |
+       MSG(SHIFTED), F_BYTES(envmove_msg, guest)),
+    IN(MSG(BUSY) | MSG(YIELD) | MSG(LEASE) | MSG(SHIFT), F_BYTES(envmove_msg, peer)),
+    IN(MSG(SHORT) | MSG(LEASE),
+        F_UINT(envmove_msg, kb, KB_MAX),
+        F_PARTS(envmove_msg, pct, 100, 0, PCT_MAX)),
+    IN(MSG(ROOM), F_UNITS(envmove_msg, left, VI_MSEC, VI_HOUR / VI_MSEC)),
+    IN(MSG(SHIFTED), F_RANGE(envmove_msg, err, -1000, 0)),
+    IN(MSG(WAIT) | MSG(REFUSE) | MSG(NOLEASE) | MSG(SHIFTED), F_TEXT(envmove_msg, why)),
+    IN(MSG(GRANT) | MSG(HELD) | MSG(GO) | MSG(ASK) | MSG(ROOM),
+        F_CUSTOMS(PLAN_FIELDS, envmove_msg, plan, write_plan, read_plan)),
+    IN(MSG(GRANT) | MSG(GRANTED) | MSG(GO) | MSG(ASK) | MSG(WAIT) | MSG(ROOM) | MSG(REFUSE),
+        F_ANY(envmove_msg, round)),
+    IN(MSG(HELD) | MSG(NONE), F_BOOL(envmove_msg, flag)),
+    IN(MSG(SEEN),
+        F_STRUCT(envmove_msg, seen, seen_fields),
+        F_OPTIONAL_IF(envmove_msg, more, F_CUSTOM(envmove_msg, seen, write_ages, read_ages)))));
+/* clang-format on */
 
 int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap)
 {
-    unsigned f = fields[m->kind];
-    bool more = m->kind == ENVMOVE_MSG_SEEN && m->more;
-    struct vi_id move = m->move;
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap < ENVMOVE_MESSAGE_MAX ? cap : ENVMOVE_MESSAGE_MAX);
-    if (m->kind == ENVMOVE_MSG_LOOK)
-        move.b[0] = m->more ? ENVMOVE_SEEN_MORE : 0;
-    vi_write_array(&w, count(f) + more);
-    vi_write_uint(&w, VERSION);
-    vi_write_uint(&w, m->kind);
-    vi_write_id(&w, &move);
-    vi_write_uint(&w, m->n);
-    if (f & ENV)
-        vi_write_id(&w, &m->env);
-    if (f & HOME)
-        vi_write_id(&w, &m->home);
-    if (f & GUEST)
-        vi_write_id(&w, &m->guest);
-    if (f & PEER)
-        vi_write_id(&w, &m->peer);
-    if (f & NEEDS) {
-        vi_write_uint(&w, m->kb);
-        write_pct(&w, m->pct);
-    }
-    if (f & LEFT)
-        vi_write_uint(&w, (uint64_t)(m->left / VI_MSEC));
-    if (f & ERR)
-        vi_write_int(&w, m->err);
-    if (f & WHY)
-        vi_write_str(&w, m->why);
-    if (f & PLAN)
-        write_plan(&w, &m->plan);
-    if (f & SEEN)
-        write_seen(&w, &m->seen);
-    if (f & ROUND)
-        vi_write_uint(&w, m->round);
-    if (f & FLAG)
-        vi_write_bool(&w, m->flag);
-    if (more)
-        write_seen_more(&w, &m->seen);
-    return w.err ? w.err : (int)w.len;
-}
+    struct envmove_msg look;
+    if (m->kind != ENVMOVE_MSG_LOOK)
+        return codec_encode(&message_codec, m, out, cap);
 
-static void read_fields(struct vi_reader *r, struct envmove_msg *m, unsigned f)
-{
-    if (f & ENV)
-        vi_read_id(r, &m->env);
-    if (f & HOME)
-        vi_read_id(r, &m->home);
-    if (f & GUEST)
-        vi_read_id(r, &m->guest);
-    if (f & PEER)
-        vi_read_id(r, &m->peer);
-    if (f & NEEDS) {
-        m->kb = vi_read_uint(r, KB_MAX);
-        m->pct = read_pct(r, false);
-    }
-    if (f & LEFT)
-        m->left = (vi_time)vi_read_uint(r, 3600000) * VI_MSEC;
-    if (f & ERR)
-        m->err = (int)vi_read_int(r, -1000, 0);
-    if (f & WHY)
-        vi_read_cstr(r, m->why, sizeof m->why);
-    if (f & PLAN)
-        read_plan(r, &m->plan);
-    if (f & SEEN)
-        read_seen(r, &m->seen);
-    if (f & ROUND)
-        m->round = (unsigned)vi_read_uint(r, UINT32_MAX);
-    if (f & FLAG)
-        m->flag = vi_read_bool(r);
+    look = *m;
+    look.move.b[0] = m->more ? ENVMOVE_SEEN_MORE : 0;
+    return codec_encode(&message_codec, &look, out, cap);
 }
 
 int envmove_decode(struct envmove_msg *m, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    uint32_t n;
-    memset(m, 0, sizeof *m);
-    if (len > ENVMOVE_MESSAGE_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len);
-    n = vi_read_array(&r, 32);
-    if (vi_read_uint(&r, 255) != VERSION)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    m->kind = (enum envmove_kind)vi_read_uint(&r, ENVMOVE_MSG_SHIFTED);
-    if (r.err || m->kind < ENVMOVE_MSG_LOOK)
-        return VI_EPROTO;
-    m->more = m->kind == ENVMOVE_MSG_SEEN && n == count(fields[ENVMOVE_MSG_SEEN]) + 1;
-    if (n != count(fields[m->kind]) + m->more)
-        return VI_EPROTO;
-    vi_read_id(&r, &m->move);
-    m->n = vi_read_uint(&r, UINT64_MAX);
-    read_fields(&r, m, fields[m->kind]);
+    int err = codec_decode(&message_codec, m, data, len);
     if (m->kind == ENVMOVE_MSG_LOOK)
         m->more = m->move.b[0] >= ENVMOVE_SEEN_MORE;
-    else if (m->more)
-        read_seen_more(&r, &m->seen);
-    return vi_read_end(&r);
+    return err;
 }
 
 /* ---- records ---- */
 
-enum { GRANT_RECORD = 1, LEASE_RECORD = 2 };
+struct record {
+    enum { GRANT_RECORD = 1, LEASE_RECORD } kind;
+    struct vi_id boot;
+    enum { WAS_GRANTED, HAS_GO, IS_OVER } progress;
+    struct envmove_grant grant;
+    struct envmove_lease lease;
+};
+
+/* clang-format off */
+static const struct codec record_codec = CODEC(record, ENVMOVE_RECORD_MAX, F_TUPLE(
+    F_VERSION(VERSION),
+    F_RANGE(record, kind, GRANT_RECORD, LEASE_RECORD),
+    F_BYTES(record, boot),
+    F_WHEN(record, kind, IS(GRANT_RECORD),
+        F_BYTES(record, grant.move),
+        F_UINT(record, progress, IS_OVER),
+        F_ANY(record, grant.ballot),
+        F_CUSTOMS(PLAN_FIELDS, record, grant.plan, write_plan, read_plan)),
+    F_WHEN(record, kind, IS(LEASE_RECORD),
+        F_BYTES(record, lease.move),
+        F_BYTES(record, lease.env),
+        F_BYTES(record, lease.home),
+        F_BYTES(record, lease.guest),
+        F_BYTES(record, lease.from),
+        F_UINT(record, lease.kb, KB_MAX),
+        F_PARTS(record, lease.pct, 100, 0, PCT_MAX),
+        F_ANY(record, lease.since))));
+/* clang-format on */
 
 int envmove_grant_encode(const struct envmove_grant *g, const struct vi_id *boot, uint8_t *out,
                          size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap < ENVMOVE_RECORD_MAX ? cap : ENVMOVE_RECORD_MAX);
-    vi_write_array(&w, 12);
-    vi_write_uint(&w, VERSION);
-    vi_write_uint(&w, GRANT_RECORD);
-    vi_write_id(&w, boot);
-    vi_write_id(&w, &g->move);
-    vi_write_uint(&w, g->over ? 2 : g->phase == GRANT_GO);
-    vi_write_uint(&w, g->ballot);
-    write_plan(&w, &g->plan);
-    return w.err ? w.err : (int)w.len;
+    struct record r = {GRANT_RECORD, *boot, g->phase == GRANT_GO ? HAS_GO : WAS_GRANTED,
+                       .grant = *g};
+    if (g->over)
+        r.progress = IS_OVER;
+    return codec_encode(&record_codec, &r, out, cap);
 }
 
 int envmove_lease_encode(const struct envmove_lease *e, const struct vi_id *boot, uint8_t *out,
                          size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap < ENVMOVE_RECORD_MAX ? cap : ENVMOVE_RECORD_MAX);
-    vi_write_array(&w, 11);
-    vi_write_uint(&w, VERSION);
-    vi_write_uint(&w, LEASE_RECORD);
-    vi_write_id(&w, boot);
-    vi_write_id(&w, &e->move);
-    vi_write_id(&w, &e->env);
-    vi_write_id(&w, &e->home);
-    vi_write_id(&w, &e->guest);
-    vi_write_id(&w, &e->from);
-    vi_write_uint(&w, e->kb);
-    write_pct(&w, e->pct);
-    vi_write_int(&w, e->since);
-    return w.err ? w.err : (int)w.len;
+    struct record r = {LEASE_RECORD, *boot, .lease = *e};
+    return codec_encode(&record_codec, &r, out, cap);
 }
 
 int envmove_record_decode(bool *is_lease, struct envmove_grant *g, struct envmove_lease *e,
                           struct vi_id *boot, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    uint64_t what, phase;
-    uint32_t n;
-    memset(g, 0, sizeof *g);
-    memset(e, 0, sizeof *e);
-    if (len > ENVMOVE_RECORD_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len);
-    n = vi_read_array(&r, 12);
-    if (vi_read_uint(&r, 255) != VERSION)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    what = vi_read_uint(&r, LEASE_RECORD);
-    *is_lease = what == LEASE_RECORD;
-    if (n != (*is_lease ? 11 : 12))
-        return VI_EPROTO;
-    vi_read_id(&r, boot);
-    if (what == GRANT_RECORD) {
-        vi_read_id(&r, &g->move);
-        phase = vi_read_uint(&r, 2);
-        g->phase = phase ? GRANT_GO : GRANT_GRANTED;
-        g->over = phase == 2;
-        g->ballot = vi_read_uint(&r, UINT64_MAX);
-        read_plan(&r, &g->plan);
-    } else if (what == LEASE_RECORD) {
-        vi_read_id(&r, &e->move);
-        vi_read_id(&r, &e->env);
-        vi_read_id(&r, &e->home);
-        vi_read_id(&r, &e->guest);
-        vi_read_id(&r, &e->from);
-        e->kb = vi_read_uint(&r, KB_MAX);
-        e->pct = read_pct(&r, false);
-        e->since = vi_read_int(&r, 0, INT64_MAX);
+    struct record r;
+    int err = codec_decode(&record_codec, &r, data, len);
+    *is_lease = r.kind == LEASE_RECORD;
+    *boot = r.boot;
+    *g = r.grant;
+    *e = r.lease;
+
+    if (*is_lease)
         e->phase = LEASE_LEASED;
-    } else
-        return VI_EPROTO;
-    return vi_read_end(&r);
+    else
+        g->phase = r.progress == WAS_GRANTED ? GRANT_GRANTED : GRANT_GO;
+    g->over = r.progress == IS_OVER;
+    return err;
 }
 
 int envmove_message_check(const uint8_t *data, size_t len)

@@ -121,6 +121,7 @@ int handover_record_decode(struct handover *h, const uint8_t *data, size_t len);
 /* A decoded message. The names show which kinds have a field. */
 struct message {
     enum msg kind;
+    unsigned version;
     struct vi_id id, boot, journal;
     uint64_t epoch;
     struct handover_guest guest; /* OFFER */

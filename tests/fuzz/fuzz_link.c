@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/agent/request.h"
+#include "peer/link/request.h"
 #include "peer/link/wire.h"
 #include "peer/supervisor/notify.h"
 
@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hv_host h;
     struct hv_event e;
     struct disk_info d;
-    struct disk_damage damage;
+    struct link_lost lost;
     if (link_decode(&m, data, size))
         return 0;
     if (!agent_request_decode(&q, &m) && agent_request_on_disk(&q) && q.method != AGENT_DISK_LIST &&
@@ -30,14 +30,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (notify_read(&m, text) != NOTIFY_NOTHING && strpbrk(text, "\n\r"))
         abort(); /* a second line would be an assignment of its own for systemd */
     struct vi_reader r = m.body;
-    link_read_guest(&r, &g);
+    codec_read(&r, &link_guest, &g);
     r = m.body;
-    link_read_host(&r, &h);
+    codec_read(&r, &link_host, &h);
     r = m.body;
-    link_read_event(&r, &e);
+    codec_read(&r, &link_event, &e);
     r = m.body;
-    link_read_disk(&r, &d);
+    codec_read(&r, &link_disk, &d);
     r = m.body;
-    link_read_damage(&r, &damage);
+    codec_read(&r, &link_lost, &lost);
     return 0;
 }

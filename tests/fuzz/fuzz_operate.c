@@ -15,19 +15,19 @@ static uint8_t bytes[65536];
 
 static void view(const uint8_t *data, size_t size)
 {
-    static struct hostview_guest a[HOSTVIEW_PAGE], b[HOSTVIEW_PAGE], all[HOSTVIEW_GUESTS];
-    struct hostview h, g;
-    unsigned first, n, first2, n2;
+    static struct hostview_guest all[HOSTVIEW_GUESTS];
+    struct hostview_page a, b;
     int len;
-    if (hostview_decode(&h, &first, &n, a, data, size))
+    if (hostview_decode(&a, data, size))
         return;
-    if (n > HOSTVIEW_PAGE || first + n > h.guests || h.guests > HOSTVIEW_GUESTS)
+    if (a.n > HOSTVIEW_PAGE || a.first + a.n > a.host.guests || a.host.guests > HOSTVIEW_GUESTS)
         abort();
     memset(all, 0, sizeof all);
-    memcpy(&all[first], a, n * sizeof a[0]);
-    len = hostview_encode(&h, all, first, bytes, sizeof bytes);
-    if (len < 0 || hostview_decode(&g, &first2, &n2, b, bytes, (size_t)len) || first2 != first ||
-        n2 < n || memcmp(a, b, n * sizeof a[0]) != 0 || memcmp(&h, &g, sizeof h) != 0)
+    memcpy(&all[a.first], a.guest, a.n * sizeof all[0]);
+    len = hostview_encode(&a.host, all, a.first, bytes, sizeof bytes);
+    if (len < 0 || hostview_decode(&b, bytes, (size_t)len) || b.first != a.first || b.n < a.n ||
+        memcmp(a.guest, b.guest, a.n * sizeof all[0]) != 0 ||
+        memcmp(&a.host, &b.host, sizeof a.host) != 0)
         abort();
 }
 

@@ -28,7 +28,7 @@ PUBLIC = {
     "policy/survive": {"survive.h"},
     "xen": {"hypervisor.h", "fencing.h", "images.h"}, "xen/disks": {"disk.h", "disks.h", "store.h", "host.h"}, "xen/stream": {"check.h"},
     "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
-    "peer/keys": {"keys.h"}, "peer/config": {"config.h"}, "peer/link": {"fence.h", "client.h", "iface.h", "link.h", "wire.h"},
+    "peer/keys": {"keys.h"}, "peer/config": {"config.h"}, "peer/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/supervisor": {"supervisor.h", "notify.h"}, "peer/agent": {"agent.h"}, "peer/setup": {"setup.h"},
     "peer/cli": {"cli.h", "client.h", "command.h", "print.h", "terminal.h"}, "peer/commands": set(),
     "peer/doctor": {"doctor.h", "hooks.h"}, "peer/watch": {"watch.h"}, "peer/web": {"web.h"},

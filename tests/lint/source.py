@@ -95,10 +95,12 @@ def uncalled(texts):
         for name in names:
             where.setdefault(name, set()).add(path)
     pasted = tuple({m for text in texts.values() for m in re.findall(r"\b(\w+)##", text)}) or ("##",)  # names that macros put together
+    in_macros = {name for text in texts.values() for macro in re.findall(r"^#define (?:.*\\\n)*.*", text, re.M)
+                 for name in re.findall(r"\w+", macro)}
     for path, text in texts.items():
         if path.startswith("tests/"):
             continue
         for m in DEFINED.finditer(text):
             users = {p for p in where.get(m.group(1), ()) if p != path and not p.endswith(".h")}
-            if not users and m.group(1) != "main" and not m.group(1).startswith(pasted):
+            if not users and m.group(1) != "main" and m.group(1) not in in_macros and not m.group(1).startswith(pasted):
                 yield path, text.count("\n", 0, m.start()) + 1, m.group(1)

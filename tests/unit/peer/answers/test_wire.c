@@ -28,10 +28,8 @@ static struct hostview_guest all[HOSTVIEW_GUESTS], got[HOSTVIEW_GUESTS + HOSTVIE
 
 static int decode_view(const uint8_t *b, size_t len)
 {
-    struct hostview h;
-    struct hostview_guest page[HOSTVIEW_PAGE];
-    unsigned first, n;
-    return hostview_decode(&h, &first, &n, page, b, len);
+    struct hostview_page page;
+    return hostview_decode(&page, b, len);
 }
 
 static void fill(struct hostview *h, unsigned guests)
@@ -66,24 +64,25 @@ static void fill(struct hostview *h, unsigned guests)
 /* Page by page everything comes over, whatever it takes. */
 static void test_view(void **unused)
 {
-    struct hostview h, back;
+    struct hostview h;
+    struct hostview_page back;
     uint8_t b[BODY + 1];
     unsigned have = 0, pages = 0;
     (void)unused;
     fill(&h, HOSTVIEW_GUESTS);
     while (have < h.guests) {
-        unsigned first, n;
         int len = hostview_encode(&h, all, have, b, BODY);
         assert_in_range(len, 1, BODY);
-        assert_int_equal(hostview_decode(&back, &first, &n, got + have, b, (size_t)len), 0);
-        assert_int_equal(first, have);
-        assert_true(n > 0);
-        have += n;
+        assert_int_equal(hostview_decode(&back, b, (size_t)len), 0);
+        assert_int_equal(back.first, have);
+        assert_true(back.n > 0);
+        memcpy(got + have, back.guest, back.n * sizeof got[0]);
+        have += back.n;
         if (pages++ == 0)
             REFUSES_CUT(decode_view, b, len);
     }
     assert_memory_equal(all, got, sizeof all);
-    assert_memory_equal(&h, &back, sizeof h);
+    assert_memory_equal(&h, &back.host, sizeof h);
     fill(&h, 0);
     assert_true(hostview_encode(&h, all, 0, b, BODY) > 0);
     assert_true(hostview_encode(&h, all, 5, b, BODY) > 0); /* beyond the end: none */

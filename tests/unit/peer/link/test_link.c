@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "peer/agent/request.h"
+#include "peer/link/request.h"
 #include "peer/base/err.h"
 #include "peer/link/link.h"
 #include "peer/link/wire.h"
@@ -168,16 +168,16 @@ static void a_guest_reads_back(void **state)
     g.max_kb = 1u << 30;
     snprintf(g.why_not, sizeof g.why_not, "because");
     vi_writer_init(&w, m, sizeof m);
-    link_write_guest(&w, &g);
+    codec_write(&w, &link_guest, &g);
     assert_int_equal(w.err, 0);
     assert_true(w.len < 2048); /* what the agent's pages count on */
     vi_reader_init(&r, m, w.len);
-    link_read_guest(&r, &back);
+    codec_read(&r, &link_guest, &back);
     assert_int_equal(vi_read_end(&r), 0);
     assert_memory_equal(&g, &back, sizeof g);
     for (size_t cut = 0; cut < w.len; cut++) {
         vi_reader_init(&r, m, cut);
-        link_read_guest(&r, &back);
+        codec_read(&r, &link_guest, &back);
         assert_int_not_equal(r.err, 0);
     }
 }

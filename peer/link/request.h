@@ -1,7 +1,8 @@
-/* Decodes the peer's requests to the agent. Pure, and a fuzz target. */
-#ifndef PEER_AGENT_REQUEST_H
-#define PEER_AGENT_REQUEST_H
+/* The peer's requests to the agent, for both sides. Pure, and a fuzz target. */
+#ifndef PEER_LINK_REQUEST_H
+#define PEER_LINK_REQUEST_H
 
+#include "peer/link/fence.h"
 #include "peer/link/link.h"
 #include "xen/disks/disks.h"
 
@@ -84,12 +85,15 @@ struct agent_request {
     enum disk_step step;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
-    /* FENCE: `tenures` reads so many valid ones, as long as the message is there */
+    /* FENCE: `list` is written. After decoding, `tenures` reads so many valid ones, as long as the
+     * message is there. */
     uint64_t life;
     unsigned n_tenures;
+    const struct fence_tenure *list;
     struct vi_reader tenures;
 };
 
+void agent_request_write(struct vi_writer *w, const struct agent_request *q);
 /* Returns 0. VI_EUNSUPPORTED: there is no such method. VI_EPROTO: the params have another form or
  * are out of range. VI_EINVAL: the message isn't a request. q->id is set for every request. */
 int agent_request_decode(struct agent_request *q, const struct link_message *m);
