@@ -158,7 +158,7 @@ static void own_delegation(struct daemon *d, const struct delegation *e)
         daemon_warn(d, WARN_STORE, "%s", why);
     d->me.delegation = e->d;
     d->me.has_delegation = true;
-    daemon_event_done(d, daemon_event(d, "keys", d->me.name,
+    daemon_event_done(d, daemon_event(d, EVENT_OF_KEYS, d->me.name,
                                       "this host may now act for the authority: %s",
                                       caps_format(e->d.caps, caps)));
 }
@@ -177,14 +177,14 @@ static void changed(struct daemon *d, unsigned kind, const uint8_t *bytes, size_
         text[8] = 0;
         d->authority->enforce = true;
         daemon_event_done(
-            d, daemon_event(d, "revoked", r.host[0] ? r.host : text,
+            d, daemon_event(d, EVENT_OF_REVOKED, r.host[0] ? r.host : text,
                             "%s (%s) was revoked by %s%s%s", r.host[0] ? r.host : "a host", text,
                             authority_issuer(d, r.delegated, &r.by), r.why[0] ? ": " : "", r.why));
     } else if (kind == KEY_RECORD_DELEGATION && !delegation_decode(&e, bytes, len)) {
         own_delegation(d, &e);
     } else if (kind == KEY_RECORD_ROLLOVER && !rollover_decode(&o, bytes, len)) {
         daemon_event_done(
-            d, daemon_event(d, "keys", d->me.cert.domain,
+            d, daemon_event(d, EVENT_OF_KEYS, d->me.cert.domain,
                             o.retired ? "an authority of %s is retired" : "%s has a new authority",
                             d->me.cert.domain));
         d->authority->next = 0;
@@ -377,7 +377,7 @@ void authority_turn(struct daemon *d, vi_time now)
         return;
     k->next = now + VI_SEC;
     if (keyring_tick(&k->ring, vi_clock_wall()))
-        daemon_event_done(d, daemon_event(d, "keys", d->me.cert.domain,
+        daemon_event_done(d, daemon_event(d, EVENT_OF_KEYS, d->me.cert.domain,
                                           "an old authority of %s is no longer trusted",
                                           d->me.cert.domain));
     /* Members may have had their new certificates before this host knew the new authority. */

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "peer/base/event_kinds.h"
 #include "peer/base/version.h"
 #include "peer/cli/command.h"
 #include "peer/cli/manual_text.h"
@@ -143,6 +144,17 @@ static void print_command(FILE *out, const struct cli_command *c)
     }
 }
 
+static void print_events(FILE *out)
+{
+#define DESCRIBED(constant, name, subject, when) {name, "About " subject ". " when},
+    static const char *const kinds[][2] = {ALL_EVENTS(DESCRIBED)};
+    print_section(out, "Events");
+    for (unsigned i = 0; i < EVENT_KINDS; i++) {
+        fprintf(out, ".TP\n.B %s\n", kinds[i][0]);
+        print_prose(out, kinds[i][1], strchr(kinds[i][1], '\0'));
+    }
+}
+
 void cli_manual(FILE *out)
 {
     print_title(out, "VIOLIN", "8", "runs private clusters of virtual machines across Xen hosts");
@@ -154,6 +166,7 @@ void cli_manual(FILE *out)
             if (!c->hidden)
                 print_command(out, c);
     }
+    print_events(out);
     print_sections(out, manual_after);
 }
 

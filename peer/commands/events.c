@@ -6,14 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "peer/base/event_kinds.h"
 #include "peer/commands/internal.h"
 
-/* For --kind, its help and the shell's completion. */
-#define KINDS                                                                                      \
-    "member env guest balloon weight short moving envmove handover moved arrived refused failed "  \
-    "image disk attach conflict drain sleep keys admitted revoked federation address mode "        \
-    "warning "                                                                                     \
-    "started"
+#define KINDS ALL_EVENTS(EVENT_WORD)
 
 static const struct cli_option events_options[] = {
     CLI_FLAG("follow", 'f', follow, "Go on with the events that happen from now on."),
@@ -24,7 +20,7 @@ static const struct cli_option events_options[] = {
               "Show only what happened since TIME, like 90m, 18:30, yesterday or 2026-12-21."),
     {0}};
 static const struct cli_option monitor_options[] = {
-    CLI_CHOICE("kind", 'k', "KIND[,KIND]", kind, "Show only events of these kinds.", KINDS),
+    CLI_CHOICE("kind", 'k', "KIND[,KIND]", kind, "Show only events of these kinds.", &KINDS[1]),
     CLI_VALUE("subject", 'b', "NAME", subject,
               "Show only events about this host, guest or environment."),
     {0}};
@@ -210,7 +206,7 @@ static bool kinds_ok(const char *text)
         size_t n = strcspn(k, ",");
         char word[64];
         snprintf(word, sizeof word, " %.*s ", (int)n, k);
-        if (n == 0 || !strstr(" " KINDS " ", word)) {
+        if (n == 0 || !strstr(KINDS " ", word)) {
             cli_usage("`%.*s` is not a kind of event: `violin monitor --help` lists them", (int)n,
                       k);
             return false;
@@ -264,7 +260,7 @@ const struct cli_command cli_events_commands[] = {
      .what = "Show events as they happen, until Ctrl-C.",
      .text = "Each event is one line; with `--json` it is one object. When a member changes, the "
              "line says who suspected it and why.\n"
-             "Kinds are " KINDS ".",
+             "Kinds are" KINDS ".",
      .options = monitor_options,
      .ask = do_monitor},
     {.name = "trace",

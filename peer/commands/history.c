@@ -1,6 +1,7 @@
 /* `violin history`: what was decided and done on this host. The peer keeps it over restarts. */
 #include <string.h>
 
+#include "peer/base/event_kinds.h"
 #include "peer/commands/internal.h"
 
 static const struct cli_option options[] = {
@@ -9,8 +10,7 @@ static const struct cli_option options[] = {
         "Show only what happened since TIME, like 90m, 7d, 18:30, yesterday or 2026-12-21. The "
         "default is all that is kept."),
     CLI_CHOICE("kind", 'k', "KIND[,KIND]", kind, "Show only records of these kinds.",
-               "move moving moved arrived failed envmove refused balloon weight short drain sleep "
-               "mode disk"),
+               "move" HISTORY_EVENTS(EVENT_WORD)),
     CLI_VALUE(
         "limit", 'n', "N", limit,
         "Show the newest N records, at most 1000. The default is 100. The summary counts all."),
@@ -164,21 +164,21 @@ const struct cli_command cli_history_commands[] = {
     {.name = "history",
      .args = "[GUEST|ENV|HOST]",
      .what = "Show what was decided and done, over restarts.",
-     .text =
-         "Each record has its time, kind, reason, and where a guest came from and went. A "
-         "migration also has how much was sent, how long it took, and how long the guest stood "
-         "still. A summary of all that was asked for follows.\n"
-         "A migration within the domain is in the histories of both hosts, as `moved` where "
-         "the guest left, with its figures, and as `arrived` where it came. An environment's "
-         "move to another domain is in the history of the representative that led it, and its "
-         "guests are in those of their hosts.\n"
-         "Kinds are `moving` (decided), `moved`, `arrived`, `failed`, `envmove`, `refused`, "
-         "`balloon`, `weight`, `short`, `drain`, `sleep` and `mode`; `move` stands for the first "
-         "five.\n"
-         "If several things have one name, say which is meant: `guest:NAME`, `env:NAME` or "
-         "`host:NAME`.\n"
-         "20,000 records are kept for 90 days, and the newest 1,000 however old they are. What "
-         "repeats itself, like a refusal, is recorded once an hour.",
+     .text = "Each record has its time, kind, reason, and where a guest came from and went. A "
+             "migration also has how much was sent, how long it took, and how long the guest stood "
+             "still. A summary of all that was asked for follows.\n"
+             "A migration within the domain is in the histories of both hosts, as `moved` where "
+             "the guest left, with its figures, and as `arrived` where it came. An environment's "
+             "move to another domain is in the history of the representative that led it, and its "
+             "guests are in those of their hosts.\n"
+             "Kinds are" HISTORY_EVENTS(
+                 EVENT_WORD) "; `move` stands for the first five.\n"
+                             "If several things have one name, say which is meant: `guest:NAME`, "
+                             "`env:NAME` or "
+                             "`host:NAME`.\n"
+                             "20,000 records are kept for 90 days, and the newest 1,000 however "
+                             "old they are. What "
+                             "repeats itself, like a refusal, is recorded once an hour.",
      .options = options,
      .ask = do_history},
     {.name = NULL}};

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 
@@ -20,25 +19,24 @@ vi_time daemon_now(void)
 /* ---- events and warnings ---- */
 
 /* Events that somebody should look at, whatever else is logged. */
-static enum vi_level level_of(const char *kind)
+static enum vi_level level_of(enum event_kind kind)
 {
-    static const char *const bad[] = {"warning", "failed", "conflict", "revoked"};
-    for (unsigned i = 0; i < ARRAY_SIZE(bad); i++)
-        if (!strcmp(kind, bad[i]))
-            return VI_LOG_WARN;
-    return VI_LOG_INFO;
+    bool bad = kind == EVENT_OF_WARNING || kind == EVENT_OF_FAILED || kind == EVENT_OF_CONFLICT ||
+               kind == EVENT_OF_REVOKED;
+    return bad ? VI_LOG_WARN : VI_LOG_INFO;
 }
 
-struct event *daemon_event(struct daemon *d, const char *kind, const char *subject, const char *fmt,
-                           ...)
+struct event *daemon_event(struct daemon *d, enum event_kind kind, const char *subject,
+                           const char *fmt, ...)
 {
+    static const char *const names[] = {ALL_EVENTS(EVENT_NAME)};
     char text[EVENT_TEXT];
     va_list ap;
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
-    vi_log(level_of(kind), kind, "%s", text);
-    return events_add(d->services->events, vi_clock_wall(), kind, subject, "%s", text);
+    vi_log(level_of(kind), names[kind], "%s", text);
+    return events_add(d->services->events, vi_clock_wall(), names[kind], subject, "%s", text);
 }
 
 void daemon_event_done(struct daemon *d, const struct event *ev)
@@ -66,7 +64,7 @@ void daemon_warn(struct daemon *d, enum warning which, const char *fmt, ...)
         return;
     memcpy(d->services->warnings[which], text, sizeof text);
     if (text[0])
-        daemon_event_done(d, daemon_event(d, "warning", NULL, "%s", text));
+        daemon_event_done(d, daemon_event(d, EVENT_OF_WARNING, NULL, "%s", text));
 }
 
 void daemon_warn_of_doubts(struct daemon *d, const char *doubts)

@@ -5,6 +5,7 @@
 #define PEER_DAEMON_DAEMON_H
 
 #include <uv.h>
+#include "peer/base/event_kinds.h"
 #include "peer/base/rng.h"
 #include "peer/base/store.h"
 #include "peer/config/config.h"
@@ -68,8 +69,8 @@ vi_time daemon_now(void);
 
 /* Adds an event to the log and to the events that `violin events` shows. The caller may add numbers
  * and words to it until the next event, and then calls daemon_event_done() or daemon_history(). */
-struct event *daemon_event(struct daemon *d, const char *kind, const char *subject, const char *fmt,
-                           ...) __attribute__((format(printf, 4, 5)));
+struct event *daemon_event(struct daemon *d, enum event_kind kind, const char *subject,
+                           const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 /* Sends a finished event to the clients that follow events. */
 void daemon_event_done(struct daemon *d, const struct event *ev);
 /* Does the same, and also keeps the event in the store for `violin history`. */

@@ -5,12 +5,10 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/event_kinds.h"
 
-/* The kinds of records, in the order of `violin history --help`. */
-static const char *const kept[] = {"moving",  "moved",   "arrived", "failed", "envmove",
-                                   "refused", "balloon", "weight",  "short",  "drain",
-                                   "mode",    "sleep",   "disk"};
-#define OF_MOVES 5 /* the first five are about migrations */
+static const char *const kept[] = {HISTORY_EVENTS(EVENT_NAME)};
+static const char *const of_moves[] = {MIGRATION_EVENTS(EVENT_NAME)};
 
 static bool add(struct history_filter *f, const char *kind, size_t n)
 {
@@ -24,8 +22,8 @@ static bool add(struct history_filter *f, const char *kind, size_t n)
 static bool take(struct history_filter *f, const char *kind, size_t n)
 {
     if (n == 4 && !memcmp(kind, "move", n)) {
-        for (unsigned i = 0; i < OF_MOVES; i++)
-            if (!add(f, kept[i], strlen(kept[i])))
+        for (unsigned i = 0; i < ARRAY_SIZE(of_moves); i++)
+            if (!add(f, of_moves[i], strlen(of_moves[i])))
                 return false;
         return true;
     }

@@ -8,7 +8,7 @@
 
 #include "peer/daemon/events.h"
 
-#define HISTORY_KINDS 16
+#define HISTORY_KINDS 24
 
 /* What kind of thing a name belongs to, as a mask. */
 enum history_what { HISTORY_GUEST = 1, HISTORY_ENV = 2, HISTORY_HOST = 4 };

@@ -401,8 +401,9 @@ static void note(struct daemon *d, const struct envmove_effect *fx)
     n->env = fx->env;
     n->move = fx->id;
     snprintf(n->text, sizeof n->text, "%s", fx->why);
-    ev = daemon_event(d, "envmove", e ? e->def.name : NULL, "move of %s to another domain: %s",
-                      e ? e->def.name : "an environment", fx->why);
+    ev = daemon_event(d, EVENT_OF_ENVMOVE, e ? e->def.name : NULL,
+                      "move of %s to another domain: %s", e ? e->def.name : "an environment",
+                      fx->why);
     about_lead(d, ev, fx);
     f = vi_id_is_zero(&fx->peer) ? NULL : domain_of(d, &fx->peer);
     snprintf(n->would, sizeof n->would, "%s", f ? f->trust.with.domain : "");

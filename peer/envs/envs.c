@@ -122,7 +122,7 @@ void envs_turn(struct daemon *d, vi_time now)
 static void forget_env(struct daemon *d, struct env *e)
 {
     daemon_event_done(
-        d, daemon_event(d, "env", e->def.name, "environment %s is removed", e->def.name));
+        d, daemon_event(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name));
     d->envs->hooks->closing(d, e);
     envs_protection_forget(d, e);
     if (e->open)
@@ -149,7 +149,7 @@ static void say_settings(struct daemon *d, const struct env_definition *had,
         signed_here(d, def))
         return;
     daemon_event_done(
-        d, daemon_event(d, "env", def->name,
+        d, daemon_event(d, EVENT_OF_ENV, def->name,
                         "environment %s had been created on another host, and that host's settings "
                         "count: %u shares, %s",
                         def->name, def->shares, def->strict ? "strict" : "not strict"));
@@ -196,8 +196,8 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         e->def = *def;
         envs_protection_load(d, e);
         d->envs->hooks->known(d, e);
-        daemon_event_done(d, daemon_event(d, "env", def->name, "environment %s is known, bridge %s",
-                                          def->name, bridge));
+        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, def->name,
+                                          "environment %s is known, bridge %s", def->name, bridge));
         open_env(d, e);
         envs_participants(d);
         return;
@@ -582,7 +582,7 @@ void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned 
         if (e && !guests[i].incoming &&
             !was_there(host_guests(d)->guest, host_guests(d)->n, &guests[i]))
             daemon_event_done(d,
-                              daemon_event(d, "guest", guests[i].name,
+                              daemon_event(d, EVENT_OF_GUEST, guests[i].name,
                                            "guest %s of %s is on this host now, %s", guests[i].name,
                                            e->def.name, hv_state_name(guests[i].state)));
     }
@@ -590,7 +590,7 @@ void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned 
         struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
         if (e && !host_guests(d)->guest[i].incoming &&
             !was_there(guests, n, &host_guests(d)->guest[i]))
-            daemon_event_done(d, daemon_event(d, "guest", host_guests(d)->guest[i].name,
+            daemon_event_done(d, daemon_event(d, EVENT_OF_GUEST, host_guests(d)->guest[i].name,
                                               "guest %s of %s is no longer on this host",
                                               host_guests(d)->guest[i].name, e->def.name));
     }

@@ -41,11 +41,12 @@ static void take(struct daemon *d, struct env *e, const struct env_protection *p
     if (same(&e->protection, p))
         return;
     e->protection = *p;
-    daemon_event_done(
-        d, p->on
-               ? daemon_event(d, "env", name, "environment %s is to be protected by %u witnesses%s",
-                              name, p->witnesses, p->disks ? ", with its disks" : "")
-               : daemon_event(d, "env", name, "environment %s is no longer protected", name));
+    daemon_event_done(d, p->on
+                             ? daemon_event(d, EVENT_OF_ENV, name,
+                                            "environment %s is to be protected by %u witnesses%s",
+                                            name, p->witnesses, p->disks ? ", with its disks" : "")
+                             : daemon_event(d, EVENT_OF_ENV, name,
+                                            "environment %s is no longer protected", name));
     d->envs->hooks->changed(d, e);
 }
 

@@ -160,7 +160,7 @@ static void said_conflict(struct daemon *d, const struct switch_effect *fx)
     if (fx->decided == SWITCH_UNDECIDED)
         daemon_warn(d, WARN_CONFLICT, "%s", line);
     else
-        daemon_event_done(d, daemon_event(d, "conflict", e ? e->def.name : "?", "%s", line));
+        daemon_event_done(d, daemon_event(d, EVENT_OF_CONFLICT, e ? e->def.name : "?", "%s", line));
 }
 
 /* Clears the warning when no conflict is undecided any more. */

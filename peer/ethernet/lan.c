@@ -196,8 +196,8 @@ static void on_joined(void *arg, int err, const char *detail)
     if (l->call)
         keep(l);
     take_part(d, &l->env, true);
-    daemon_event_done(d, daemon_event(d, "attach", env_name(d, &l->env), "%s is attached to %s",
-                                      l->iface, env_name(d, &l->env)));
+    daemon_event_done(d, daemon_event(d, EVENT_OF_ATTACH, env_name(d, &l->env),
+                                      "%s is attached to %s", l->iface, env_name(d, &l->env)));
     write_answer(l);
 }
 
@@ -254,7 +254,8 @@ static void heard(struct lan *l, const struct attach_beacon *b)
     }
     snprintf(l->problem, sizeof l->problem, "%s", text);
     ask_bridge(l, false);
-    daemon_event_done(l->d, daemon_event(l->d, "attach", env_name(l->d, &l->env), "%s", text));
+    daemon_event_done(l->d,
+                      daemon_event(l->d, EVENT_OF_ATTACH, env_name(l->d, &l->env), "%s", text));
 }
 
 static void on_frames(uv_poll_t *p, int status, int events)
@@ -506,8 +507,8 @@ void ethernet_do_env_detach(void *arg, struct rpc_call *call, struct vi_reader *
     }
     (void)store_delete(d->store, STORE_ATTACHED, &e->def.id);
     (void)part(l);
-    daemon_event_done(d, daemon_event(d, "attach", e->def.name, "%s is no longer attached to %s",
-                                      l->iface, e->def.name));
+    daemon_event_done(d, daemon_event(d, EVENT_OF_ATTACH, e->def.name,
+                                      "%s is no longer attached to %s", l->iface, e->def.name));
     end_lan(l);
 }
 

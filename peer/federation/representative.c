@@ -116,7 +116,7 @@ static void begin(struct daemon *d)
     if (!f->gossip)
         return;
     f->publish_at = f->view_at = 0;
-    daemon_event_done(d, daemon_event(d, "federation", d->me.cert.domain,
+    daemon_event_done(d, daemon_event(d, EVENT_OF_FEDERATION, d->me.cert.domain,
                                       "this host represents %s from now on", d->me.cert.domain));
     represent_seeds(d);
 }
@@ -131,7 +131,7 @@ static void end(struct daemon *d)
     gossip_free(d->federation->gossip);
     d->federation->gossip = NULL;
     daemon_event_done(d,
-                      daemon_event(d, "federation", d->me.cert.domain,
+                      daemon_event(d, EVENT_OF_FEDERATION, d->me.cert.domain,
                                    "this host does not represent %s any more", d->me.cert.domain));
 }
 
@@ -372,10 +372,10 @@ static void member_changed(struct daemon *d, const struct gossip_effect *fx)
     else if (fx->change == GOSSIP_DOWN || fx->change == GOSSIP_GOODBYE)
         represent_seeds(d);
     if (fx->change == GOSSIP_UP)
-        daemon_event_done(
-            d, daemon_event(d, "federation", c.domain, "%s represents %s", c.host, c.domain));
+        daemon_event_done(d, daemon_event(d, EVENT_OF_FEDERATION, c.domain, "%s represents %s",
+                                          c.host, c.domain));
     else if (fx->change == GOSSIP_DOWN)
-        daemon_event_done(d, daemon_event(d, "federation", c.domain,
+        daemon_event_done(d, daemon_event(d, EVENT_OF_FEDERATION, c.domain,
                                           "%s, which represented %s, is dead", c.host, c.domain));
     d->federation->view_at = 0;
 }

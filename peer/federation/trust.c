@@ -283,7 +283,7 @@ void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len)
                     t.with.domain);
     if (was == t.withdrawn)
         daemon_event_done(
-            d, daemon_event(d, "federation", t.with.domain,
+            d, daemon_event(d, EVENT_OF_FEDERATION, t.with.domain,
                             t.withdrawn
                                 ? "no longer federated with %s"
                                 : "%s is trusted; they are federated once it trusts this domain",

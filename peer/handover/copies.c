@@ -224,8 +224,8 @@ static void make_copy(struct daemon *d, struct rivalry *r, const struct hv_guest
     give_back(d, r);
     stand_in_end(d, r);
     ethernet_withdraw_copy(d, g);
-    daemon_event_done(d, daemon_event(d, "guest", g->name, "%s is paused: %s has %s", g->name,
-                                      net_member_name(d, &c.host), c.name));
+    daemon_event_done(d, daemon_event(d, EVENT_OF_GUEST, g->name, "%s is paused: %s has %s",
+                                      g->name, net_member_name(d, &c.host), c.name));
 }
 
 static void on_runs(void *arg, int err, const char *detail)
@@ -239,7 +239,7 @@ static void on_runs(void *arg, int err, const char *detail)
 
 static void run_on(struct daemon *d, struct rivalry *r, const struct hv_guest *g)
 {
-    daemon_event_done(d, daemon_event(d, "guest", g->name,
+    daemon_event_done(d, daemon_event(d, EVENT_OF_GUEST, g->name,
                                       "%s runs on: no other host has its MAC address any more",
                                       g->name));
     if (r->stands_in.since) {

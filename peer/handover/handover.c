@@ -404,7 +404,7 @@ static void said_state(struct daemon *d, const struct handover_effect *fx)
 {
     const char *peer = net_member_name(d, &fx->peer);
     struct event *ev =
-        daemon_event(d, "handover", fx->guest->name, "%s %s %s: %s%s%s", fx->guest->name,
+        daemon_event(d, EVENT_OF_HANDOVER, fx->guest->name, "%s %s %s: %s%s%s", fx->guest->name,
                      fx->role == HANDOVER_SOURCE ? "to" : "from", peer,
                      handover_state_text(fx->state), fx->why[0] ? ", " : "", fx->why);
     timed(d, fx);
@@ -435,10 +435,10 @@ static void said_over(struct daemon *d, const struct handover_effect *fx, const 
     if (!source && fx->err)
         return;
     if (fx->err)
-        ev = daemon_event(d, "failed", name, "%s stays here and did not migrate to %s: %s", name,
-                          peer, fx->why);
+        ev = daemon_event(d, EVENT_OF_FAILED, name, "%s stays here and did not migrate to %s: %s",
+                          name, peer, fx->why);
     else
-        ev = daemon_event(d, source ? "moved" : "arrived", name, "%s %s %s", name,
+        ev = daemon_event(d, source ? EVENT_OF_MOVED : EVENT_OF_ARRIVED, name, "%s %s %s", name,
                           source ? "moved to" : "came from", peer);
     event_word(ev, "from", source ? d->me.name : peer);
     event_word(ev, "to", source ? peer : d->me.name);

@@ -66,7 +66,7 @@ bool salvage_is_ordered(const struct daemon *d, const struct vi_id *handover)
 static void record(struct daemon *d, const struct handover_view *v, const char *disk,
                    const char *what)
 {
-    struct event *ev = daemon_event(d, "disk", v->guest->name, "%s: disk %s is salvaged %s",
+    struct event *ev = daemon_event(d, EVENT_OF_DISK, v->guest->name, "%s: disk %s is salvaged %s",
                                     v->guest->name, disk, what);
     event_word(ev, "disk", disk);
     vi_log(VI_LOG_WARN, "disk", "%s", ev->text);

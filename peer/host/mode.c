@@ -41,7 +41,7 @@ void host_do_mode_set(void *arg, struct rpc_call *call, struct vi_reader *params
     if (strcmp(mode, d->cfg.mode) != 0) {
         snprintf(d->cfg.mode, sizeof d->cfg.mode, "%s", mode);
         d->host->hooks->mode_changed(d);
-        daemon_history(d, daemon_event(d, "mode", d->me.name,
+        daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
                                        "mode is now %s (until the peer is restarted)", mode));
     }
     host_do_mode_get(arg, call, params);
@@ -71,8 +71,8 @@ void host_mode_turn(struct daemon *d)
     if (!d->host->paused_until || host_paused(d))
         return;
     set_pause(d, 0);
-    daemon_history(d,
-                   daemon_event(d, "mode", d->me.name, "the pause is over: mode %s", d->cfg.mode));
+    daemon_history(
+        d, daemon_event(d, EVENT_OF_MODE, d->me.name, "the pause is over: mode %s", d->cfg.mode));
 }
 
 static void answer_mode(struct daemon *d, struct rpc_call *call)
@@ -94,7 +94,7 @@ void host_do_pause(void *arg, struct rpc_call *call, struct vi_reader *params)
     if (!rpc_param_uint(call, *params, "for_s", LONGEST_S, &s))
         return;
     set_pause(d, vi_clock_wall() + (vi_time)s * VI_SEC);
-    daemon_history(d, daemon_event(d, "mode", d->me.name,
+    daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
                                    "paused for %llu s: the policy changes and migrates nothing",
                                    (unsigned long long)s));
     answer_mode(d, call);
@@ -106,7 +106,7 @@ void host_do_resume(void *arg, struct rpc_call *call, struct vi_reader *params)
     (void)params;
     if (d->host->paused_until) {
         set_pause(d, 0);
-        daemon_history(d, daemon_event(d, "mode", d->me.name,
+        daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
                                        "an operator has ended the pause: mode %s", d->cfg.mode));
     }
     answer_mode(d, call);

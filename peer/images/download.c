@@ -83,10 +83,10 @@ static void over(struct fetching *f, const struct image_effect *fx)
             f->n_sources++;
     image_hash_format(f->hash, hex);
     if (fx->err)
-        ev = daemon_event(f->d, "image", f->name, "image %.12s%s%s can't be fetched: %s", hex,
-                          f->name[0] ? " " : "", f->name, fx->why);
+        ev = daemon_event(f->d, EVENT_OF_IMAGE, f->name, "image %.12s%s%s can't be fetched: %s",
+                          hex, f->name[0] ? " " : "", f->name, fx->why);
     else
-        ev = daemon_event(f->d, "image", f->name, "image %.12s%s%s is here", hex,
+        ev = daemon_event(f->d, EVENT_OF_IMAGE, f->name, "image %.12s%s%s is here", hex,
                           f->name[0] ? " " : "", f->name);
     event_number(ev, "bytes", (double)f->last.bytes);
     event_number(ev, "sources", f->n_sources);
@@ -225,7 +225,7 @@ int image_get(struct daemon *d, const uint8_t hash[IMAGE_HASH], const char *name
         return VI_ENOMEM;
     }
     f->used = true;
-    daemon_event_done(d, daemon_event(d, "image", f->name, "image %.12s is being fetched",
+    daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %.12s is being fetched",
                                       image_hash_format(hash, hex)));
     return 0;
 }

@@ -148,9 +148,9 @@ static void room_known(struct job *j)
         struct image_file *old = image_here(f->d, r->remove[i]);
         if (!old)
             continue;
-        daemon_event_done(f->d,
-                          daemon_event(f->d, "image", old->name, "image %s is removed to make room",
-                                       old->name[0] ? old->name : "without a name"));
+        daemon_event_done(f->d, daemon_event(f->d, EVENT_OF_IMAGE, old->name,
+                                             "image %s is removed to make room",
+                                             old->name[0] ? old->name : "without a name"));
         image_forget(f->d, old);
     }
     if (!job_start(r))

@@ -435,7 +435,7 @@ void images_do_image_remove(void *arg, struct rpc_call *call, struct vi_reader *
         rpc_error(call, VI_ESTATE, "it is in use: %s", by);
     else if ((j = disk_job(d, call))) {
         memcpy(j->remove[j->n++], f->hash, IMAGE_HASH);
-        daemon_event_done(d, daemon_event(d, "image", f->name, "image %s is removed",
+        daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %s is removed",
                                           f->name[0] ? f->name : text));
         image_forget(d, f);
         came = image_getting(d, j->remove[0]);
@@ -573,7 +573,7 @@ static void on_taken(uv_work_t *req, int status)
         struct image_file kept = *f;
         keep_names(image_here(d, f->hash), &kept);
         image_keep(d, &kept);
-        daemon_event_done(d, daemon_event(d, "image", f->name, "image %.12s %s was added",
+        daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %.12s %s was added",
                                           image_hash_format(f->hash, hex), f->name));
     }
     free(t);

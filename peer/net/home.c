@@ -76,7 +76,7 @@ static void find_name(struct daemon *d, struct home *h)
     if (!h->name[0])
         memcpy(h->name, d->me.cert.host, sizeof h->name);
     else if (now[0] && !strcmp(h->system, h->name) && strcmp(now, h->name) != 0) {
-        daemon_event_done(d, daemon_event(d, "name", now,
+        daemon_event_done(d, daemon_event(d, EVENT_OF_NAME, now,
                                           "%s is called %s now, because the system's name changed",
                                           h->name, now));
         memcpy(h->name, now, sizeof h->name);

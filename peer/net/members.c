@@ -128,7 +128,7 @@ void net_members_changed(struct daemon *d, const struct gossip_effect *fx)
     }
     if (!says)
         return;
-    ev = daemon_event(d, "member", name, "%s %s", name, says);
+    ev = daemon_event(d, EVENT_OF_MEMBER, name, "%s %s", name, says);
     event_word(ev, "change", word);
     explain_event(d, ev, fx, b, now);
     daemon_event_done(d, ev);

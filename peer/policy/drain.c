@@ -148,7 +148,7 @@ void policy_drain_turn(struct daemon *d, vi_time now)
         return;
     note_leaving(d, now, here);
     if (host_drained(d) && !d->orders->drain_told)
-        daemon_history(d, daemon_event(d, "drain", d->me.name,
+        daemon_history(d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
                                        "this host is drained: no guest of an environment is here"));
     d->orders->drain_told = host_drained(d);
     warn(d, here);
@@ -203,7 +203,7 @@ static void begin(struct daemon *d, const struct drainword_order *o, const char 
         return;
     if (anew)
         daemon_history(
-            d, daemon_event(d, "drain", d->me.name,
+            d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
                             "this host is being drained: its guests leave, and it takes none%s%s",
                             by ? "; ordered from " : "", by ? by : ""));
     if (anew || o->deadline_s) {
@@ -233,8 +233,9 @@ static void end(struct daemon *d, const char *by)
     host_set_draining(d, false);
     policy_set_draining(d->policy, daemon_now(), false);
     daemon_warn(d, WARN_DRAIN, NULL);
-    daemon_history(d, daemon_event(d, "drain", d->me.name, "this host takes guests again%s%s",
-                                   by ? "; ordered from " : "", by ? by : ""));
+    daemon_history(d,
+                   daemon_event(d, EVENT_OF_DRAIN, d->me.name, "this host takes guests again%s%s",
+                                by ? "; ordered from " : "", by ? by : ""));
 }
 
 static void obey(struct daemon *d, const struct drainword_order *o, const char *by)

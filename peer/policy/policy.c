@@ -307,10 +307,11 @@ static void on_done(void *arg, int err, const char *detail)
 
 static void say(struct daemon *d, const struct policy_decision *dec)
 {
-    static const char *const kinds[] = {
-        [POLICY_GROW] = "balloon",  [POLICY_SHRINK] = "balloon", [POLICY_WEIGHT] = "weight",
-        [POLICY_SHORT] = "short",   [POLICY_MOVE] = "moving",    [POLICY_REFUSE] = "refused",
-        [POLICY_STUCK] = "balloon", [POLICY_FAILED] = "failed"};
+    static const enum event_kind kinds[] = {
+        [POLICY_GROW] = EVENT_OF_BALLOON,  [POLICY_SHRINK] = EVENT_OF_BALLOON,
+        [POLICY_WEIGHT] = EVENT_OF_WEIGHT, [POLICY_SHORT] = EVENT_OF_SHORT,
+        [POLICY_MOVE] = EVENT_OF_MOVING,   [POLICY_REFUSE] = EVENT_OF_REFUSED,
+        [POLICY_STUCK] = EVENT_OF_BALLOON, [POLICY_FAILED] = EVENT_OF_FAILED};
     struct event *ev = daemon_event(d, kinds[dec->kind], dec->name, "%s%s",
                                     dec->done ? "" : "would do: ", dec->text);
     const struct hv_guest *g = host_guest(d, &dec->guest);

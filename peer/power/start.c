@@ -31,7 +31,7 @@ static void ended(struct starting *s, int err, const char *why)
         g->m.boot = host_machine(s->d)->boot_id;
         g->m.starting = false;
         power_keep(s->d, g);
-        daemon_history(s->d, daemon_event(s->d, "guest", g->m.name,
+        daemon_history(s->d, daemon_event(s->d, EVENT_OF_GUEST, g->m.name,
                                           "%s is started again after the reboot of this host",
                                           g->m.name));
     }
@@ -123,14 +123,14 @@ static void start(struct daemon *d, struct power_guest *g, const struct hv_descr
     if (err != VI_EEXIST)
         return;
     if (same) {
-        daemon_history(d, daemon_event(d, "guest", g->m.name,
+        daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->m.name,
                                        "%s isn't started again here, because it is on %s",
                                        g->m.name, net_member_name(d, &host)));
         power_guest_given(d, &g->m.uuid);
         return;
     }
     daemon_history(d,
-                   daemon_event(d, "guest", g->m.name,
+                   daemon_event(d, EVENT_OF_GUEST, g->m.name,
                                 "%s isn't started again here, because a guest of this name is on "
                                 "%s. If that is another one, start this one with `xl create`",
                                 g->m.name, net_member_name(d, &host)));

@@ -10,7 +10,7 @@ static void on_rescued(void *arg, int err, const char *detail)
     const char *name = ward_name(w->d, &w->guest);
     ward_step_ended(w, err, detail);
     host_disks_changed(w->d);
-    daemon_history(w->d, daemon_event(w->d, "protect", name,
+    daemon_history(w->d, daemon_event(w->d, EVENT_OF_PROTECT, name,
                                       "the standby copies of the disks of %s %s%s", name,
                                       err ? "can't be made this host's: "
                                           : "are this host's now, and may lack the last writes",
@@ -53,7 +53,7 @@ static int order_each(struct daemon *d, const struct vi_id *env, enum survive_ev
             (kind == SURVIVE_EV_RELEASE && rescue_disks(d, &v)) || protect_step(d, &ev) ||
             !protect_owns(&v))
             continue;
-        daemon_history(d, daemon_event(d, "protect", name, "%s %s", name, done));
+        daemon_history(d, daemon_event(d, EVENT_OF_PROTECT, name, "%s %s", name, done));
         n++;
     }
     return n;

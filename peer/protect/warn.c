@@ -14,7 +14,7 @@ static void record_change(struct daemon *d, const struct protect_report *r)
     if (!w || w->said_holds == r->holds)
         return;
     w->said_holds = r->holds;
-    daemon_event_done(d, daemon_event(d, "protect", r->name, "%s is %s%s", r->name,
+    daemon_event_done(d, daemon_event(d, EVENT_OF_PROTECT, r->name, "%s is %s%s", r->name,
                                       r->holds ? "protected" : "not protected now: ", r->missing));
 }
 

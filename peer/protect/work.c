@@ -106,7 +106,8 @@ static void on_runs(void *arg, int err, const char *detail)
     struct event *ev;
     if (has_failed(w, err, detail))
         return;
-    ev = daemon_event(w->d, "protect", name, "%s is started again on %s", name, w->d->me.name);
+    ev = daemon_event(w->d, EVENT_OF_PROTECT, name, "%s is started again on %s", name,
+                      w->d->me.name);
     event_word(ev, "to", w->d->me.name);
     event_number(ev, "start_s", (double)(daemon_now() - w->work_began) / VI_SEC);
     daemon_history(w->d, ev);
@@ -162,9 +163,9 @@ static void start(struct ward *w)
     if (has_failed(w, w->hash ? 0 : VI_ENOTFOUND, "this host has lost its description"))
         return;
     if (!host_owns(d, &w->guest) || host_guest_epoch(d, &w->guest) < w->epoch) {
-        struct event *ev =
-            daemon_event(d, "protect", name, "%s takes %s over from %s, which has fallen silent",
-                         d->me.name, name, net_member_name(d, &w->peer));
+        struct event *ev = daemon_event(d, EVENT_OF_PROTECT, name,
+                                        "%s takes %s over from %s, which has fallen silent",
+                                        d->me.name, name, net_member_name(d, &w->peer));
         event_word(ev, "from", net_member_name(d, &w->peer));
         event_word(ev, "to", d->me.name);
         daemon_history(d, ev);
@@ -207,9 +208,10 @@ static void evict(struct ward *w)
     struct daemon *d = w->d;
     const char *name = ward_name(d, &w->guest);
     if (host_owns(d, &w->guest)) {
-        struct event *ev = daemon_event(
-            d, "protect", name, "%s was taken over by %s: what is left of it here is removed", name,
-            net_member_name(d, &w->peer));
+        struct event *ev =
+            daemon_event(d, EVENT_OF_PROTECT, name,
+                         "%s was taken over by %s: what is left of it here is removed", name,
+                         net_member_name(d, &w->peer));
         event_word(ev, "from", d->me.name);
         event_word(ev, "to", net_member_name(d, &w->peer));
         daemon_history(d, ev);

@@ -419,7 +419,7 @@ static void over(struct daemon *d, const struct provision_effect *fx)
     struct provision_job_view v;
     bool known = provision_find_job(d->provision->core, &fx->id, &v);
     if (fx->job != PROVISION_LOOK)
-        daemon_event_done(d, daemon_event(d, "env", name, "%s: %s%s%s", name,
+        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, name, "%s: %s%s%s", name,
                                           (fx->err ? failed : done)[fx->job], fx->err ? ": " : "",
                                           fx->err ? fx->text : ""));
     if (fx->job == PROVISION_REMOVE && !fx->err && known && !v.part)
@@ -437,7 +437,7 @@ static void perform(struct daemon *d, const struct provision_effect *fx)
     case PROVISION_FX_OVER: over(d, fx); break;
     case PROVISION_FX_NOTE:
         e = envs_by_id(d, &fx->env);
-        daemon_event_done(d, daemon_event(d, "env", e ? e->def.name : NULL, "%s", fx->text));
+        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, e ? e->def.name : NULL, "%s", fx->text));
         break;
     }
 }

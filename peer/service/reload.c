@@ -61,11 +61,11 @@ static void say(struct daemon *d, const struct changes *c)
 {
     char names[200];
     if (c->n_applied)
-        daemon_history(d, daemon_event(d, "config", d->me.name,
+        daemon_history(d, daemon_event(d, EVENT_OF_CONFIG, d->me.name,
                                        "the configuration was read again, and is in force for %s",
                                        list(c->applied, c->n_applied, names, sizeof names)));
     else
-        daemon_event_done(d, daemon_event(d, "config", d->me.name,
+        daemon_event_done(d, daemon_event(d, EVENT_OF_CONFIG, d->me.name,
                                           "the configuration was read again: nothing that can "
                                           "change while the peer runs has changed"));
     if (c->n_waiting)

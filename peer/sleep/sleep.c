@@ -116,7 +116,7 @@ static void tick(struct daemon *d, vi_time now)
 static void say(struct daemon *d, const char *host, const char *change, const char *what,
                 const char *why)
 {
-    struct event *ev = daemon_event(d, "sleep", host, "%s %s: %s", host, what, why);
+    struct event *ev = daemon_event(d, EVENT_OF_SLEEP, host, "%s %s: %s", host, what, why);
     event_word(ev, "change", change);
     daemon_history(d, ev);
 }
@@ -198,7 +198,8 @@ struct waking {
 
 static void signal_failed(struct daemon *d, const char *host, const char *way, const char *why)
 {
-    struct event *ev = daemon_event(d, "sleep", host, "%s for %s has failed: %s", way, host, why);
+    struct event *ev =
+        daemon_event(d, EVENT_OF_SLEEP, host, "%s for %s has failed: %s", way, host, why);
     event_word(ev, "change", "unsignalled");
     daemon_event_done(d, ev);
 }
