@@ -12,6 +12,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/base/wire.h"
 
 #define VERSION     1
@@ -105,18 +106,18 @@ void hv_cpu_take_msr(struct hv_cpu *c, uint32_t index, uint64_t value)
 static bool lacks(const struct hv_cpu *guest, const struct hv_cpu *most, char *out, size_t cap)
 {
     unsigned n = 0;
-    size_t at = 0;
+    out[0] = '\0';
     for (unsigned i = 0; i < ARRAY_SIZE(features); i++) {
         unsigned word = features[i].bit / 32;
         uint32_t bit = BIT(features[i].bit % 32);
         if (word >= HV_CPU_WORDS ||
             !(guest->words[word] & ~most->words[word] & ~always[word] & bit))
             continue;
-        if (n++ < NAMED && at < cap)
-            at += (size_t)snprintf(out + at, cap - at, "%s%s", n > 1 ? ", " : "", features[i].name);
+        if (n++ < NAMED)
+            vi_text_item(out, cap, ", ", "%s", features[i].name);
     }
-    if (n > NAMED && at < cap)
-        snprintf(out + at, cap - at, " and %u more", n - NAMED);
+    if (n > NAMED)
+        vi_text_add(out, cap, " and %u more", n - NAMED);
     return n > 0;
 }
 

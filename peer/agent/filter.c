@@ -15,6 +15,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
+
 #define SEQ       1
 #define NAME      40 /* longer names are nobody's that is known */
 #define CHAINS    8
@@ -160,7 +162,7 @@ static void add(char *out, size_t size, const char *command)
 {
     size_t n = strlen(out);
     if (!strstr(out, command) && n + strlen(command) + 3 <= size)
-        snprintf(out + n, size - n, "%s%s", n ? "; " : "", command);
+        vi_text_item(out, size, "; ", "%s", command);
 }
 
 static bool installed(const char *program)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 
 #define GUESTS_NAMED 2 /* in a refusal */
 
@@ -14,9 +15,8 @@ static void refuse_guests(const struct protection_survey *s, const struct env *e
     char text[GUESTS_NAMED * (PROTECT_WHY + 2 * HV_NAME_MAX + 16)] = "";
     for (unsigned i = 0; i < s->n_guests && i < GUESTS_NAMED; i++) {
         const struct protection_guest *g = &s->guest[i];
-        size_t at = strlen(text);
-        snprintf(text + at, sizeof text - at, ". %s on %s: %s", g->is.name,
-                 net_member_name(s->d, &g->host), g->is.missing);
+        vi_text_add(text, sizeof text, ". %s on %s: %s", g->is.name,
+                    net_member_name(s->d, &g->host), g->is.missing);
     }
     rpc_error(s->call, VI_EUNSUPPORTED, "%u guest(s) of %s can't be protected%s", s->n_guests,
               e->def.name, text);

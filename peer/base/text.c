@@ -1,6 +1,8 @@
 #include "peer/base/text.h"
 
+#include <stdarg.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/array.h"
@@ -35,6 +37,38 @@ bool vi_text_is_utf8(const char *s)
             return false;
     }
     return true;
+}
+
+static bool append(char *out, size_t cap, const char *fmt, va_list ap)
+{
+    size_t at = strlen(out), last = cap - 1;
+    int n = vsnprintf(out + at, cap - at, fmt, ap);
+    if (n >= 0 && (size_t)n < cap - at)
+        return true;
+
+    while (last > at && (out[--last] & 0xc0) == 0x80)
+        continue;
+    if (n < 0 || !vi_utf8(out + last, cap - 1 - last))
+        out[n < 0 ? at : last] = '\0';
+    return false;
+}
+
+bool vi_text_add(char *out, size_t cap, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    bool fits = append(out, cap, fmt, ap);
+    va_end(ap);
+    return fits;
+}
+
+bool vi_text_item(char *out, size_t cap, const char *between, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    bool fits = (!out[0] || vi_text_add(out, cap, "%s", between)) && append(out, cap, fmt, ap);
+    va_end(ap);
+    return fits;
 }
 
 /* Hyphens and minus signs stand for one dash, a long dash for the two that were typed. */

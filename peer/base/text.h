@@ -1,4 +1,4 @@
-/* Texts that people type and paste. */
+/* Texts that people type and paste, and texts that are put together. */
 #ifndef PEER_BASE_TEXT_H
 #define PEER_BASE_TEXT_H
 
@@ -8,6 +8,12 @@
 /* How many bytes the UTF-8 character at s has (RFC 3629), of at most n; 0 if there is none. */
 size_t vi_utf8(const char *s, size_t n);
 bool vi_text_is_utf8(const char *s);
+
+/* Appends to the text in out. What doesn't fit is cut off between two characters: then false. */
+bool vi_text_add(char *out, size_t cap, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* The same for an item of a list: `between` comes first, unless the text is empty. */
+bool vi_text_item(char *out, size_t cap, const char *between, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 
 /* Copies a code that was pasted from a mail, a chat or a file: a prefix and then base64url. What
  * stands before the prefix is left out, such as a byte-order mark or the command that it belongs

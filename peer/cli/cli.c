@@ -9,6 +9,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/cli/command.h"
 
 #define OPTIONS_MAX 48  /* of all commands of a family together */
@@ -210,7 +211,6 @@ struct reading {
 
 static void add_option(struct reading *r, const struct cli_option *o)
 {
-    size_t at = strlen(r->letters);
     int has = !o->value ? no_argument : o->value[0] == '[' ? optional_argument : required_argument;
     for (unsigned i = 0; i < r->n; i++)
         if (!strcmp(r->option[i]->name, o->name))
@@ -219,7 +219,7 @@ static void add_option(struct reading *r, const struct cli_option *o)
         return;
     r->longs[r->n] = (struct option){o->name, has, NULL, LONG_OPTION + (int)r->n};
     if (o->letter)
-        snprintf(r->letters + at, sizeof r->letters - at, "%c%s", o->letter, o->value ? ":" : "");
+        vi_text_add(r->letters, sizeof r->letters, "%c%s", o->letter, o->value ? ":" : "");
     r->option[r->n++] = o;
 }
 

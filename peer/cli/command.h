@@ -140,8 +140,6 @@ uint32_t cli_length(const msgpack_object *list); /* 0 if it is no list */
 double cli_seconds_now(void);                    /* for durations */
 void cli_pause(unsigned ms);
 
-/* Adds to a text, as far as it has room. */
-void cli_add(char *line, size_t cap, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* A map of numbers, on one line after lead; nothing when it is empty. */
 void cli_print_numbers(const msgpack_object *map, const char *lead);
 

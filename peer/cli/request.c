@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/cli/command.h"
 
 int cli_usage(const char *fmt, ...)
@@ -118,27 +119,18 @@ uint32_t cli_length(const msgpack_object *list)
     return list && list->type == MSGPACK_OBJECT_ARRAY ? list->via.array.size : 0;
 }
 
-void cli_add(char *line, size_t cap, const char *fmt, ...)
-{
-    size_t at = strlen(line);
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(line + at, cap - at, fmt, ap);
-    va_end(ap);
-}
-
 void cli_print_numbers(const msgpack_object *map, const char *lead)
 {
     char line[4096] = "", text[64];
     if (!map || map->type != MSGPACK_OBJECT_MAP || map->via.map.size == 0)
         return;
-    cli_add(line, sizeof line, "%s", lead + strspn(lead, "\n"));
+    vi_text_add(line, sizeof line, "%s", lead + strspn(lead, "\n"));
     for (uint32_t i = 0; i < map->via.map.size; i++) {
         const msgpack_object_kv *kv = &map->via.map.ptr[i];
         if (kv->key.type != MSGPACK_OBJECT_STR)
             continue;
-        cli_add(line, sizeof line, "%s%.*s %s", i ? ", " : "", (int)kv->key.via.str.size,
-                kv->key.via.str.ptr, cli_format_value(&kv->val, CLI_TEXT, text, sizeof text));
+        vi_text_add(line, sizeof line, "%s%.*s %s", i ? ", " : "", (int)kv->key.via.str.size,
+                    kv->key.via.str.ptr, cli_format_value(&kv->val, CLI_TEXT, text, sizeof text));
     }
     printf("%s", lead[0] == '\n' ? "\n" : "");
     cli_line(line, (int)strspn(line, " ") + 4);

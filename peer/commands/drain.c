@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 #define WAIT_EVERY_S 2
@@ -123,10 +124,10 @@ static void say_stuck(struct cli_client *c, const msgpack_object *r)
     cli_get_text(r, "host", host, sizeof host);
     for (uint32_t i = 0; i < n; i++) {
         cli_get_text(&guests->via.array.ptr[i], "name", name, sizeof name);
-        cli_add(names, sizeof names, "%s%s", i ? ", " : "", name);
+        vi_text_add(names, sizeof names, "%s%s", i ? ", " : "", name);
     }
     if (n && guests_of(r) > n)
-        cli_add(names, sizeof names, " and %u more", guests_of(r) - n);
+        vi_text_add(names, sizeof names, " and %u more", guests_of(r) - n);
     fprintf(stderr, "violin: no guest could leave %s for two minutes, and it still has %s\n", host,
             n ? names : "guests that aren't known");
     print_commands(c, host);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/event_kinds.h"
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 #define KINDS ALL_EVENTS(EVENT_WORD)
@@ -43,10 +44,11 @@ static void add_details(char *line, size_t cap, const msgpack_object *e)
             cli_format_value(&lists[k]->via.map.ptr[i].key, CLI_TEXT, name, sizeof name);
             if (!strcmp(name, "change")) /* the text says it, too */
                 continue;
-            cli_add(line, cap, "%s%s: %s", n++ ? ", " : "  (", name,
-                    cli_format_value(&lists[k]->via.map.ptr[i].val, CLI_TEXT, text, sizeof text));
+            vi_text_add(
+                line, cap, "%s%s: %s", n++ ? ", " : "  (", name,
+                cli_format_value(&lists[k]->via.map.ptr[i].val, CLI_TEXT, text, sizeof text));
         }
-    cli_add(line, cap, "%s", n ? ")" : "");
+    vi_text_add(line, cap, "%s", n ? ")" : "");
 }
 
 /* A suggestion is printed with the command that would carry it out. Other details are printed only
@@ -58,13 +60,13 @@ static void print_event(const msgpack_object *e, bool json)
         cli_json(e, true);
         return;
     }
-    cli_add(line, sizeof line, "%s  %-10s %s",
-            cli_format_value(cli_get(e, "at"), CLI_TIME, when, sizeof when),
-            cli_format_value(cli_get(e, "kind"), CLI_TEXT, kind, sizeof kind),
-            cli_format_value(cli_get(e, "text"), CLI_TEXT, text, sizeof text));
+    vi_text_add(line, sizeof line, "%s  %-10s %s",
+                cli_format_value(cli_get(e, "at"), CLI_TIME, when, sizeof when),
+                cli_format_value(cli_get(e, "kind"), CLI_TEXT, kind, sizeof kind),
+                cli_format_value(cli_get(e, "text"), CLI_TEXT, text, sizeof text));
     if (cli_get(e, "words.command"))
-        cli_add(line, sizeof line, "  [%s]",
-                cli_format_value(cli_get(e, "words.command"), CLI_TEXT, text, sizeof text));
+        vi_text_add(line, sizeof line, "  [%s]",
+                    cli_format_value(cli_get(e, "words.command"), CLI_TEXT, text, sizeof text));
     else if (cli_get(e, "words") && !cli_get(e, "words.environment"))
         add_details(line, sizeof line, e);
     cli_line(line, 21);

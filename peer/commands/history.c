@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/base/event_kinds.h"
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 static const struct cli_option options[] = {
@@ -30,28 +31,28 @@ static void add_figures(char *line, size_t cap, const msgpack_object *r)
     char text[32];
     double v;
     if (is_number(r, "numbers.memory_mib", &v)) {
-        cli_add(line, cap, "%s%.0f MiB", sep, v);
+        vi_text_add(line, cap, "%s%.0f MiB", sep, v);
         sep = ", ";
     }
     if (is_number(r, "numbers.bytes", &v) && v > 0) {
-        cli_add(line, cap, "%s%s sent", sep,
-                cli_format_value(cli_get(r, "numbers.bytes"), CLI_BYTES, text, sizeof text));
+        vi_text_add(line, cap, "%s%s sent", sep,
+                    cli_format_value(cli_get(r, "numbers.bytes"), CLI_BYTES, text, sizeof text));
         sep = ", ";
     }
     if (is_number(r, "numbers.disk_mib", &v)) {
-        cli_add(line, cap, "%s%.0f MiB of disks", sep, v);
+        vi_text_add(line, cap, "%s%.0f MiB of disks", sep, v);
         sep = ", ";
         if (is_number(r, "numbers.disk_bytes", &v) && v > 0)
-            cli_add(
+            vi_text_add(
                 line, cap, ", %s sent",
                 cli_format_value(cli_get(r, "numbers.disk_bytes"), CLI_BYTES, text, sizeof text));
     }
     if (is_number(r, "numbers.duration_s", &v)) {
-        cli_add(line, cap, "%sin %.1f s", !strcmp(sep, ", ") ? " " : sep, v);
+        vi_text_add(line, cap, "%sin %.1f s", !strcmp(sep, ", ") ? " " : sep, v);
         sep = ", ";
     }
     if (is_number(r, "numbers.pause_s", &v))
-        cli_add(line, cap, "%spause %.2f s", sep, v);
+        vi_text_add(line, cap, "%spause %.2f s", sep, v);
 }
 
 static void print_record(const msgpack_object *r)
@@ -60,19 +61,19 @@ static void print_record(const msgpack_object *r)
     bool ways = cli_get(r, "words.from") && cli_get(r, "words.to");
     cli_format_value(cli_get(r, "at"), CLI_TIME, when, sizeof when);
     cli_format_value(cli_get(r, "kind"), CLI_TEXT, kind, sizeof kind);
-    cli_add(line, sizeof line, "%s  %-8s ", when, kind);
+    vi_text_add(line, sizeof line, "%s  %-8s ", when, kind);
     cli_get_text(r, "text", text, sizeof text);
     if (ways && strcmp(kind, "failed") != 0) {
         cli_get_text(r, "subject", text, sizeof text);
         cli_get_text(r, "words.from", from, sizeof from);
         cli_get_text(r, "words.to", to, sizeof to);
-        cli_add(line, sizeof line, "%s  %s → %s", text, from, to);
+        vi_text_add(line, sizeof line, "%s  %s → %s", text, from, to);
         add_figures(line, sizeof line, r);
     } else
-        cli_add(line, sizeof line, "%s", text);
+        vi_text_add(line, sizeof line, "%s", text);
     if (ways && cli_get(r, "words.why"))
-        cli_add(line, sizeof line, "  (%s)",
-                cli_format_value(cli_get(r, "words.why"), CLI_TEXT, text, sizeof text));
+        vi_text_add(line, sizeof line, "  (%s)",
+                    cli_format_value(cli_get(r, "words.why"), CLI_TEXT, text, sizeof text));
     cli_line(line, 19);
 }
 
@@ -108,21 +109,21 @@ static void print_summary(const msgpack_object *r)
     bool sent = cli_get_number(s, "bytes", 0) > 0;
     double pause;
     cli_get_text(r, "host", host, sizeof host);
-    cli_add(line, sizeof line, "%s: %.0f moved away", host, cli_get_number(s, "moved", 0));
+    vi_text_add(line, sizeof line, "%s: %.0f moved away", host, cli_get_number(s, "moved", 0));
     if (sent)
-        cli_add(line, sizeof line, " (%s sent",
-                cli_format_value(cli_get(s, "bytes"), CLI_BYTES, bytes, sizeof bytes));
+        vi_text_add(line, sizeof line, " (%s sent",
+                    cli_format_value(cli_get(s, "bytes"), CLI_BYTES, bytes, sizeof bytes));
     if (is_number(s, "mean_pause_s", &pause))
-        cli_add(line, sizeof line, "%s mean pause %.2f s", sent ? "," : " (", pause);
-    cli_add(line, sizeof line, "%s, %.0f came, %.0f failed", sent || pause >= 0 ? ")" : "",
-            cli_get_number(s, "arrived", 0), cli_get_number(s, "failed", 0));
+        vi_text_add(line, sizeof line, "%s mean pause %.2f s", sent ? "," : " (", pause);
+    vi_text_add(line, sizeof line, "%s, %.0f came, %.0f failed", sent || pause >= 0 ? ")" : "",
+                cli_get_number(s, "arrived", 0), cli_get_number(s, "failed", 0));
     if (cli_get_number(s, "environments", 0) > 0)
-        cli_add(line, sizeof line, ", %.0f environments moved to other domains",
-                cli_get_number(s, "environments", 0));
-    cli_add(line, sizeof line, "; %.0f records", cli_get_number(s, "records", 0));
+        vi_text_add(line, sizeof line, ", %.0f environments moved to other domains",
+                    cli_get_number(s, "environments", 0));
+    vi_text_add(line, sizeof line, "; %.0f records", cli_get_number(s, "records", 0));
     if (cli_get(r, "kept.since"))
-        cli_add(line, sizeof line, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
-                cli_format_value(cli_get(r, "kept.since"), CLI_TIME, since, sizeof since));
+        vi_text_add(line, sizeof line, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
+                    cli_format_value(cli_get(r, "kept.since"), CLI_TIME, since, sizeof since));
     printf("\n");
     cli_line(line, 2);
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 /* On a terminal one line that changes; otherwise a line for each state. */
@@ -9,18 +10,18 @@ static void progress_line(const msgpack_object *h, double seconds, bool tty, cha
 {
     char state[48], sent[32], memory[32], disks[32], line[160];
     const msgpack_object *bytes = cli_get(h, "bytes");
-    int n;
     cli_get_text(h, "state", state, sizeof state);
-    n = snprintf(line, sizeof line, "%6.1f s  %-12s", seconds, state);
+    snprintf(line, sizeof line, "%6.1f s  %-12s", seconds, state);
     if (!bytes && cli_get_number(h, "disk_bytes", 0) > 0)
-        snprintf(line + n, sizeof line - (size_t)n, " %s of its disks sent, %s of %s are copied",
-                 cli_format_value(cli_get(h, "disk_bytes"), CLI_BYTES, sent, sizeof sent),
-                 cli_format_value(cli_get(h, "disk_in_sync_mib"), CLI_MIB, memory, sizeof memory),
-                 cli_format_value(cli_get(h, "disk_mib"), CLI_MIB, disks, sizeof disks));
+        vi_text_add(
+            line, sizeof line, " %s of its disks sent, %s of %s are copied",
+            cli_format_value(cli_get(h, "disk_bytes"), CLI_BYTES, sent, sizeof sent),
+            cli_format_value(cli_get(h, "disk_in_sync_mib"), CLI_MIB, memory, sizeof memory),
+            cli_format_value(cli_get(h, "disk_mib"), CLI_MIB, disks, sizeof disks));
     else if (bytes)
-        snprintf(line + n, sizeof line - (size_t)n, " %s sent, the guest has %s",
-                 cli_format_value(bytes, CLI_BYTES, sent, sizeof sent),
-                 cli_format_value(cli_get(h, "memory_mib"), CLI_MIB, memory, sizeof memory));
+        vi_text_add(line, sizeof line, " %s sent, the guest has %s",
+                    cli_format_value(bytes, CLI_BYTES, sent, sizeof sent),
+                    cli_format_value(cli_get(h, "memory_mib"), CLI_MIB, memory, sizeof memory));
     if (tty)
         fprintf(stderr, "\r%-70s", line);
     else if (strcmp(last, state))

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/text.h"
 #include "peer/cli/terminal.h"
 #include "peer/commands/internal.h"
 
@@ -168,8 +169,8 @@ static void head(struct top_picture *p, const msgpack_object *s)
              alive + cli_get_number(s, "members.suspect", 0) +
                  cli_get_number(s, "members.dead", 0));
     if (cli_get_number(s, "handovers.active", 0) > 0)
-        cli_add(line, sizeof line, ", %.0f guest(s) migrating",
-                cli_get_number(s, "handovers.active", 0));
+        vi_text_add(line, sizeof line, ", %.0f guest(s) migrating",
+                    cli_get_number(s, "handovers.active", 0));
     add(&p->head, CLI_PLAIN, line);
     for (uint32_t i = 0; i < cli_length(w); i++) {
         snprintf(line, sizeof line, "warning: %s",

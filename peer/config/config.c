@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 
 #define AT(f) offsetof(struct config, f)
 #define K_TEXT(n, f, d, w)                                                                         \
@@ -350,15 +351,14 @@ const struct key *config_key(const char *name)
 
 void config_allowed(const struct key *k, char *out, size_t cap)
 {
-    size_t at = 0;
     out[0] = '\0';
     if (k->kind == WHOLE || k->kind == REAL)
         snprintf(out, cap, "%.10g to %.10g%s%s", k->least, k->most, k->unit ? " " : "",
                  k->unit ? k->unit : "");
-    for (const char *w = k->words; k->kind == WORD && *w && at < cap;) {
+    for (const char *w = k->words; k->kind == WORD && *w;) {
         size_t n = strcspn(w, "|");
-        const char *between = !at ? "" : strchr(w, '|') ? ", " : " or ";
-        at += (size_t)snprintf(out + at, cap - at, "%s`%.*s`", between, (int)n, w);
+        const char *between = !out[0] ? "" : strchr(w, '|') ? ", " : " or ";
+        vi_text_add(out, cap, "%s`%.*s`", between, (int)n, w);
         w += n + (w[n] == '|');
     }
 }

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
+
 #define SHOWN 40 /* bytes of a client's text that a message repeats */
 
 /* Which of the method's names is this? Counted from 0; -1: none. */
@@ -33,13 +35,12 @@ static void printable(char out[SHOWN + 1], const char *text, size_t len)
 
 static void say_unknown(char *why, const char *method, const char *takes, const char *name)
 {
-    int n = snprintf(why, RPC_PARAMS_WHY, "`%s` has no parameter `%s`: it takes ", method, name);
+    snprintf(why, RPC_PARAMS_WHY, "`%s` has no parameter `%s`: it takes ", method, name);
     if (!*takes)
-        snprintf(why + n, RPC_PARAMS_WHY - (size_t)n, "none");
-    for (const char *p = takes; *p && n < RPC_PARAMS_WHY;) {
+        vi_text_add(why, RPC_PARAMS_WHY, "none");
+    for (const char *p = takes; *p;) {
         size_t len = strcspn(p, " ");
-        n += snprintf(why + n, RPC_PARAMS_WHY - (size_t)n, "%s`%.*s`", p == takes ? "" : ", ",
-                      (int)len, p);
+        vi_text_add(why, RPC_PARAMS_WHY, "%s`%.*s`", p == takes ? "" : ", ", (int)len, p);
         p += len + (p[len] == ' ');
     }
 }

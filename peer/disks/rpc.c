@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/standby/standby.h"
 
@@ -166,14 +167,14 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
     if (moves)
         how_far(d, &v, far);
     if (moves && v.role == HANDOVER_SOURCE)
-        snprintf(out + at, cap - at, ", being moved to %s%s", net_member_name(d, &v.peer), far);
+        vi_text_add(out, cap, ", being moved to %s%s", net_member_name(d, &v.peer), far);
     else if (moves)
-        snprintf(out + at, cap - at, "%s from %s%s",
-                 k->record.kind == DISK_ARRIVING ? "" : ", come", net_member_name(d, &v.peer), far);
+        vi_text_add(out, cap, "%s from %s%s", k->record.kind == DISK_ARRIVING ? "" : ", come",
+                    net_member_name(d, &v.peer), far);
     else if (k->record.kind == DISK_ARRIVING)
-        snprintf(out + at, cap - at, ", but the migration that it belongs to is no longer known");
+        vi_text_add(out, cap, ", but the migration that it belongs to is no longer known");
     else if (k->record.kind == DISK_STANDBY && !k->busy)
-        snprintf(out + at, cap - at, ", not connected");
+        vi_text_add(out, cap, ", not connected");
     else if (k->record.kind == DISK_TRUE)
         standby_text(d, k, out + at, cap - at);
     return out;

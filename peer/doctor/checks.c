@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/doctor/doctor.h"
 
 #define CLOCK_APART   5.0  /* seconds between two hosts' clocks; NTP keeps them within 0.1 */
@@ -269,16 +270,14 @@ struct list {
 
 static void list_add(struct list *l, const char *name)
 {
-    size_t at = strlen(l->text);
     if (l->n++ < NAMES_LISTED)
-        snprintf(l->text + at, sizeof l->text - at, "%s%s", at ? ", " : "", name);
+        vi_text_item(l->text, sizeof l->text, ", ", "%s", name);
 }
 
 static const char *list_end(struct list *l)
 {
-    size_t at = strlen(l->text);
     if (l->n > NAMES_LISTED)
-        snprintf(l->text + at, sizeof l->text - at, " and %u more", l->n - NAMES_LISTED);
+        vi_text_add(l->text, sizeof l->text, " and %u more", l->n - NAMES_LISTED);
     return l->text;
 }
 

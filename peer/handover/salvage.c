@@ -9,6 +9,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 
 #define RANGES_IN_A_RECORD 4 /* so that they fit its text, whatever the names are */
@@ -78,9 +79,8 @@ static void record_ranges(struct daemon *d, const struct handover_view *v, const
 {
     char text[32 + RANGES_IN_A_RECORD * RANGE_TEXT] = "with zeros for the bytes";
     for (unsigned i = 0; i < n; i++) {
-        size_t at = strlen(text);
-        snprintf(text + at, sizeof text - at, "%s %" PRIu64 "-%" PRIu64, i ? "," : "",
-                 r[i].first * DISK_SECTOR, (r[i].first + r[i].sectors) * DISK_SECTOR - 1);
+        vi_text_add(text, sizeof text, "%s %" PRIu64 "-%" PRIu64, i ? "," : "",
+                    r[i].first * DISK_SECTOR, (r[i].first + r[i].sectors) * DISK_SECTOR - 1);
     }
     record(d, v, disk, text);
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 
 struct beginning {
@@ -170,7 +171,6 @@ static void on_fits(void *arg, const struct places_fit *fit)
 {
     struct beginning *b = arg;
     char why[HANDOVER_WHY];
-    size_t at = strlen(b->reason);
     bool disks = false;
     int err;
     if (fit->err) {
@@ -182,7 +182,7 @@ static void on_fits(void *arg, const struct places_fit *fit)
     if (fit->judged)
         memcpy(b->description.cpu_features, fit->features, sizeof fit->features);
     if (fit->cost[0])
-        snprintf(b->reason + at, sizeof b->reason - at, "; %s", fit->cost);
+        vi_text_add(b->reason, sizeof b->reason, "; %s", fit->cost);
     for (unsigned i = 0; i < b->description.n_disks; i++)
         disks |= b->description.disks[i].kind == HV_DISK_MOVABLE;
     if (!disks)

@@ -7,6 +7,7 @@
 
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/base/wire.h"
 
 #define VERSION 1
@@ -233,11 +234,12 @@ int caps_parse(uint32_t *caps, const char *text)
 
 char *caps_format(uint32_t caps, char out[CAPS_TEXT])
 {
-    size_t n = 0;
-    snprintf(out, CAPS_TEXT, "none");
+    out[0] = '\0';
     for (unsigned i = 0; i < 5; i++)
         if (caps & 1U << i)
-            n += (size_t)snprintf(out + n, CAPS_TEXT - n, "%s%s", n ? "," : "", caps_names[i]);
+            vi_text_item(out, CAPS_TEXT, ",", "%s", caps_names[i]);
+    if (!out[0])
+        snprintf(out, CAPS_TEXT, "none");
     return out;
 }
 

@@ -8,6 +8,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 
 #define DOUBTED_MOST   256
@@ -57,10 +58,8 @@ static const char *via_or_null(struct daemon *d, const struct vi_id *via, const 
 static void confirmers_word(struct daemon *d, struct event *ev, const struct doubt *b)
 {
     char text[EVENT_WORDS] = "";
-    size_t at = 0;
-    for (unsigned i = 0; i < b->n_confirmers && at < sizeof text; i++)
-        at += (size_t)snprintf(text + at, sizeof text - at, "%s%s", i ? " " : "",
-                               net_member_name(d, &b->confirmers[i]));
+    for (unsigned i = 0; i < b->n_confirmers; i++)
+        vi_text_item(text, sizeof text, " ", "%s", net_member_name(d, &b->confirmers[i]));
     if (text[0])
         event_word(ev, "confirmed_by", text);
 }

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 
 /* The value of drain_until if the host is being drained without a deadline. */
@@ -115,16 +116,14 @@ static void warn(struct daemon *d, unsigned here)
     vi_time wall = vi_clock_wall(), left = d->orders->drain_until - wall,
             near = (d->orders->drain_until - d->orders->drain_since) / 5;
     char list[160] = "";
-    size_t at = 0;
     near = d->orders->drain_since && near < NEAR_MOST ? near : NEAR_MOST;
     if (!here || d->orders->drain_until <= NO_DEADLINE || left > near) {
         daemon_warn(d, WARN_DRAIN, NULL);
         return;
     }
     fill(d, &w);
-    for (unsigned i = 0; i < w.n && i < 2 && at < sizeof list; i++)
-        at += (size_t)snprintf(list + at, sizeof list - at, "%s%.24s (%.45s)", i ? ", " : "",
-                               w.guest[i].name, w.guest[i].why);
+    for (unsigned i = 0; i < w.n && i < 2; i++)
+        vi_text_item(list, sizeof list, ", ", "%.24s (%.45s)", w.guest[i].name, w.guest[i].why);
     if (left > 0)
         daemon_warn(d, WARN_DRAIN,
                     "this host should be empty in %lld min, and %u guest(s) are still here: %s; "

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
+
 /* If the agent needs longer for a step, another host should stand by. */
 #define STEP_MOST (30 * VI_SEC)
 
@@ -160,7 +162,7 @@ static bool has_room(const struct ward *w, const struct survive_view *v, char wh
     (void)host_promised(w->d, HOST_BY_ANY, &promised, &pct);
     err = policy_can_take(w->d->policy, &needs, promised + before, pct, 0, why, SURVIVE_WHY);
     if (err == VI_EFULL && before)
-        snprintf(why + strlen(why), SURVIVE_WHY - strlen(why), " beside other guests of its host");
+        vi_text_add(why, SURVIVE_WHY, " beside other guests of its host");
     /* The policy's figure is some seconds old, and may not show guests that were just started. */
     if (!err && host_machine(w->d)->free_kb < needs.kb) {
         snprintf(why, SURVIVE_WHY, "it needs more memory than is free");

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
+
 static void say_copy(struct daemon *d, const struct survive_view *v, char out[PROTECT_WHY])
 {
     const char *host = net_member_name(d, &v->invited.host);
@@ -24,8 +26,7 @@ static const char *silent_ones(struct daemon *d, const struct survive_view *v, c
     out[0] = '\0';
     for (unsigned i = 0; i < v->entry->n_seats; i++)
         if (!(v->answering & 1U << i))
-            snprintf(out + strlen(out), cap - strlen(out), "%s%s", out[0] ? ", " : "",
-                     net_member_name(d, &v->entry->seat[i].host));
+            vi_text_item(out, cap, ", ", "%s", net_member_name(d, &v->entry->seat[i].host));
     return out;
 }
 

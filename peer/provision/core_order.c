@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 
 #define SOON       (300 * VI_MSEC) /* until the next question to the same host */
 #define LOOK_MOST  (8 * VI_SEC)    /* then a host counts as silent */
@@ -178,17 +179,16 @@ static void they_run(struct provision *m, struct provision_job *j)
 {
     char why[PROVISION_WHY], name[HV_NAME_MAX];
     unsigned n = 0;
-    size_t at = (size_t)snprintf(why, sizeof why, "it has guests that run (");
+    snprintf(why, sizeof why, "it has guests that run (");
     for (const struct provision_item *t = next_running(j, NULL); t; t = next_running(j, t)) {
         if (n++ >= NAMED)
             continue;
         provision_guest_name(j->name, t->number, name);
-        at += (size_t)snprintf(why + at, sizeof why - at, "%s%.24s", n > 1 ? ", " : "", name);
+        vi_text_add(why, sizeof why, "%s%.24s", n > 1 ? ", " : "", name);
     }
     if (n > NAMED)
-        at += (size_t)snprintf(why + at, sizeof why - at, ", and %u more", n - NAMED);
-    snprintf(why + at, sizeof why - at, "): use --force%s",
-             j->least ? "" : ", or violin env stop first");
+        vi_text_add(why, sizeof why, ", and %u more", n - NAMED);
+    vi_text_add(why, sizeof why, "): use --force%s", j->least ? "" : ", or violin env stop first");
     provision_job_over(m, j, VI_ESTATE, why);
 }
 

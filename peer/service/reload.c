@@ -8,6 +8,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 
 struct changes {
     unsigned n_applied, n_waiting, n_web;
@@ -46,14 +47,9 @@ static void take_over(struct daemon *d, const struct config *now, struct changes
 /* "`mode`, `pinned` and `placement`" */
 static const char *list(const char *const *names, unsigned n, char *out, size_t cap)
 {
-    size_t at = 0;
     out[0] = '\0';
-    for (unsigned i = 0; i < n && at < cap; i++)
-        at += (size_t)snprintf(out + at, cap - at, "%s`%s`",
-                               !i          ? ""
-                               : i + 1 < n ? ", "
-                                           : " and ",
-                               names[i]);
+    for (unsigned i = 0; i < n; i++)
+        vi_text_add(out, cap, "%s`%s`", !i ? "" : i + 1 < n ? ", " : " and ", names[i]);
     return out;
 }
 

@@ -16,6 +16,7 @@
 #include "peer/base/err.h"
 #include "peer/keys/keys.h"
 #include "overlay/overlay.h"
+#include "peer/base/text.h"
 #include "peer/setup/internal.h"
 
 #define TRY_FOR   (20 * VI_SEC) /* for the last address of each seed */
@@ -190,11 +191,10 @@ static int save(const struct setup *s, const struct identity *me, const struct t
                 size_t cap)
 {
     char text[TOKEN_SEEDS * SEED_TEXT] = "", line[SEED_TEXT];
-    size_t len = 0;
     for (unsigned i = 0; i < t->seeds; i++)
         if (!seed_format(&t->seed[i], line))
-            len += (size_t)snprintf(text + len, sizeof text - len, "%s\n", line);
-    if (identity_write_file(s->state_dir, "seeds", text, len, why, cap))
+            vi_text_add(text, sizeof text, "%s\n", line);
+    if (identity_write_file(s->state_dir, "seeds", text, strlen(text), why, cap))
         return VI_EIO;
     return identity_save(me, s->state_dir, why, cap);
 }

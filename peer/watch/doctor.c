@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/base/version.h"
 #include "peer/base/wire.h"
 #include "peer/doctor/doctor.h"
@@ -87,8 +88,8 @@ static void read_protection(struct doctor_facts *f, const msgpack_object *r)
         cli_get_text(e, "summary", text, sizeof text);
         snprintf(x->what, sizeof x->what, "%s %s", name, text);
         for (uint32_t k = 0; k < cli_length(missing); k++)
-            cli_add(x->what, sizeof x->what, "; %s",
-                    cli_format_value(&missing->via.array.ptr[k], CLI_TEXT, text, sizeof text));
+            vi_text_add(x->what, sizeof x->what, "; %s",
+                        cli_format_value(&missing->via.array.ptr[k], CLI_TEXT, text, sizeof text));
         snprintf(x->remedy, sizeof x->remedy,
                  "`violin env protection %s` says what each guest lacks.", name);
     }

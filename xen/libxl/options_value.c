@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "xen/libxl/options.h"
 
 #define BITS   4096 /* no set has a number above 4095 */
@@ -152,16 +153,14 @@ static bool covers(const struct set *s, unsigned n)
 
 static void say_set(const struct set *s, char *out, size_t cap)
 {
-    size_t at = 0;
     out[0] = '\0';
-    for (unsigned i = 0; i < BITS && at < cap; i++) {
+    for (unsigned i = 0; i < BITS; i++) {
         unsigned from = i;
         if (!has(s, i))
             continue;
         while (i + 1 < BITS && has(s, i + 1))
             i++;
-        at += (size_t)snprintf(out + at, cap - at, i > from ? "%s%u-%u" : "%s%u", at ? "," : "",
-                               from, i);
+        vi_text_item(out, cap, ",", i > from ? "%u-%u" : "%u", from, i);
     }
 }
 

@@ -15,6 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
+
 #define COMMANDS_MAX 4
 #define WORDS_MAX    18
 
@@ -76,9 +78,9 @@ static void command_ended(uv_process_t *p, int64_t status, int sig)
     struct chain *c = p->data;
     if (status || sig) {
         const struct command *k = &c->commands[c->at];
-        size_t at = (size_t)snprintf(c->detail, sizeof c->detail, "failed:");
-        for (unsigned i = 0; i < k->n && at < sizeof c->detail; i++)
-            at += (size_t)snprintf(c->detail + at, sizeof c->detail - at, " %s", k->words[i]);
+        snprintf(c->detail, sizeof c->detail, "failed:");
+        for (unsigned i = 0; i < k->n; i++)
+            vi_text_add(c->detail, sizeof c->detail, " %s", k->words[i]);
         c->err = VI_EIO;
     }
     c->at++;

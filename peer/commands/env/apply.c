@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
 
@@ -30,8 +31,7 @@ static bool is_running(const msgpack_object *guest)
 
 static void add_name(char *list, size_t cap, const char *name)
 {
-    size_t at = strlen(list);
-    snprintf(list + at, cap - at, "%s%.40s", at ? ", " : "", name);
+    vi_text_item(list, cap, ", ", "%.40s", name);
 }
 
 static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned number,

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
 
@@ -79,17 +80,15 @@ static bool write_disks(const struct envfile *f, char *out, size_t cap)
     static const char *const words[] = {
         [ENVFILE_IMAGE] = "image=", [ENVFILE_COPY] = "copy=", [ENVFILE_EMPTY] = "disk="};
     bool writable = false;
-    size_t at = 0;
     out[0] = '\0';
     for (unsigned i = 0; i < f->n_disks; i++)
         writable |= f->disk[i].kind != ENVFILE_IMAGE;
     for (unsigned i = 0; i < f->n_disks; i++) {
         const struct envfile_disk *d = &f->disk[i];
-        at += (size_t)snprintf(out + at, cap - at, "%s%s%s", i ? "," : "",
-                               writable ? words[d->kind] : "", d->image);
+        vi_text_item(out, cap, ",", "%s%s", writable ? words[d->kind] : "", d->image);
         if (d->mib)
-            at += (size_t)snprintf(out + at, cap - at, "%s%llu", d->kind == ENVFILE_COPY ? ":" : "",
-                                   (unsigned long long)d->mib);
+            vi_text_add(out, cap, "%s%llu", d->kind == ENVFILE_COPY ? ":" : "",
+                        (unsigned long long)d->mib);
     }
     return writable;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 #define LINE 700
@@ -58,8 +59,8 @@ static void add(char line[LINE], const char *before, const msgpack_object *map, 
 {
     char text[LINE];
     if (cli_get(map, key))
-        cli_add(line, LINE, "%s%s", before,
-                cli_format_value(cli_get(map, key), f, text, sizeof text));
+        vi_text_add(line, LINE, "%s%s", before,
+                    cli_format_value(cli_get(map, key), f, text, sizeof text));
 }
 
 static void print_env(const msgpack_object *env, const msgpack_object *guests, unsigned most)

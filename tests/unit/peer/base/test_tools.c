@@ -1,4 +1,4 @@
-/* The queue, backing off, and the assertion. */
+/* The queue, backing off, building a text, and the assertion. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,6 +18,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/queue.h"
+#include "peer/base/text.h"
 
 static unsigned lines;
 static char last_line[200];
@@ -83,6 +84,20 @@ static void a_wait_doubles_up_to_its_limit(void **state)
     assert_int_equal(vi_backoff(UINT_MAX, 1, VI_NEVER), VI_NEVER);
 }
 
+static void a_text_is_cut_between_characters(void **state)
+{
+    char text[10] = "";
+    (void)state;
+    assert_true(vi_text_item(text, sizeof text, ", ", "%d", 1));
+    assert_true(vi_text_item(text, sizeof text, ", ", "%s", "two"));
+    assert_false(vi_text_add(text, sizeof text, "x\u20ac"));
+    assert_string_equal(text, "1, twox");
+    assert_false(vi_text_add(text, sizeof text, "\u00e4y"));
+    assert_string_equal(text, "1, twox\u00e4");
+    assert_false(vi_text_item(text, sizeof text, ", ", "more"));
+    assert_string_equal(text, "1, twox\u00e4");
+}
+
 static void a_false_assertion_ends_the_process_and_says_which(void **state)
 {
     char said[300] = "";
@@ -114,6 +129,7 @@ int main(void)
         cmocka_unit_test(a_queue_keeps_the_order_round_its_end),
         cmocka_unit_test(a_full_queue_says_so_and_keeps_what_it_has),
         cmocka_unit_test(a_wait_doubles_up_to_its_limit),
+        cmocka_unit_test(a_text_is_cut_between_characters),
         cmocka_unit_test(a_false_assertion_ends_the_process_and_says_which),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
