@@ -8,8 +8,8 @@ import os, re, sys, threading, time
 
 sys.dont_write_bytecode = True
 import facts
-from facts import (alive_inside, events, fact, guest, know_each_other, last_seq, report, reported, state_of, wait_for,
-                   xl_migrate)
+from facts import (alive_inside, events, fact, follows, guest, know_each_other, last_seq, report, reported, state_of,
+                   wait_for, xl_migrate)
 from xenlab import XenLab
 
 PERIOD = 5
@@ -74,18 +74,23 @@ def restart(host, fault=None):
 
 # ---- facts --------------------------------------------------------------------------------------
 
-@fact
-def starts():
-    """two hosts boot; a domain is made; the first peer answers"""
-    began = time.monotonic()
-    lab.boot((h1, h2))
-    for h in (h1, h2):
-        h.configure(evaluation_period=PERIOD, settle_time=3600)  # booting takes an emulated CPU as a whole
+def first_peer():
+    h1.configure(evaluation_period=PERIOD, settle_time=3600)  # booting takes an emulated CPU as a whole
     h1.violin("init --domain lab")
     h1.start()
     h1.violin("env create web --shares 300")
     h1.violin("env create batch --shares 100")
     wait_for("bridges", lambda: all("bridge" in e for e in h1.json("env list")), 60)
+
+
+@fact
+@follows(None)
+def starts():
+    """two hosts boot; a domain is made; the first peer answers"""
+    began = time.monotonic()
+    lab.boot((h1, h2))
+    h2.configure(evaluation_period=PERIOD, settle_time=3600)
+    first_peer()
     assert "nf_tables" not in h1.sh("cat /var/log/violin.log"), "bridges aren't guarded"
     return {"boot_s": round(time.monotonic() - began, 1), "xen": h1.json("status")["hypervisor"]["version"]}
 
@@ -95,8 +100,12 @@ def bridge(env):
 
 
 @fact
+@follows(None)
 def shares():
     """two guests want a whole CPU, their environments have 300 and 100 shares: CPU time 3:1, and explain says so"""
+    h1.calm = False  # Xen's usual timers, which would leave a slow machine no time for the other facts
+    lab.boot((h1,))
+    first_peer()
     for name, env, mac in (("hog-web", "web", "00:16:3e:09:00:03"), ("hog-batch", "batch", "00:16:3e:09:00:04")):
         h1.create(name, bridge(env), mac, 96, 192, "burn=1")
 
@@ -128,23 +137,10 @@ def shares():
             "ratio": round(ratio, 2), "explained_ratio": round(e, 2)}
 
 
-def calm_down():
-    """Only `shares` needs Xen's usual timers, which leave a slow machine no time for the later facts."""
-    h1.stop()
-    h1.sh("sync")
-    h1.kill()
-    h1.calm = True
-    lab.boot((h1,))
-    h1.configure(evaluation_period=PERIOD, settle_time=3600)
-    h1.start()
-    wait_for("bridges", lambda: all("bridge" in e for e in h1.json("env list")), 60)
-
-
 @fact
+@follows(starts)
 def joins():
     """the second host is admitted by a token"""
-    if not h1.calm:
-        calm_down()
     token = h1.json("invite")["token"]
     h2.violin("join " + token)
     h2.start()
@@ -152,6 +148,7 @@ def joins():
 
 
 @fact
+@follows(joins)
 def balloon():
     """a guest that uses 80 % of its memory is given double within five evaluations"""
     # A kernel outside of the image folders: the server is one that can't move, the clocks of its log go on.
@@ -175,6 +172,7 @@ def balloon():
 
 
 @fact
+@follows(balloon)
 def xl_baseline():
     """the same guest by `xl migrate`, there and back, for comparison"""
     for h in (h1, h2):
@@ -186,6 +184,7 @@ def xl_baseline():
 
 
 @fact
+@follows(balloon)
 def moves():
     """a guest that its host can't satisfy moves live; its TCP connection survives"""
     for h in (h2, h1):  # the destination first: its restart would end a migration that has begun
@@ -274,6 +273,7 @@ def grower():
 
 
 @fact
+@follows(balloon)
 def given_memory_while_copied():
     """somebody sets a guest's memory while it is copied: the copy is given up at once, and it goes on with what it was given"""
     at = grower()
@@ -303,6 +303,7 @@ def reboot(at):
 
 
 @fact
+@follows(given_memory_while_copied)
 def reboots_by_xl():
     """xl starts a guest again that never moved, with what it had last; violin gives it what it was configured with to boot"""
     at = grower()
@@ -313,6 +314,7 @@ def reboots_by_xl():
 
 
 @fact
+@follows(reboots_by_xl)
 def grows():
     """a guest that was given memory just before it moves has every byte of it at the other host"""
     moves, at, held = int(os.environ.get("MOVES", "1")), grower(), []
@@ -325,6 +327,7 @@ def grows():
 
 
 @fact
+@follows(grows)
 def reboots():
     """the moved guest reboots by itself, is started again by violin as it was configured, and is in its network again"""
     at = grower()
@@ -350,10 +353,9 @@ def fault_struck(host):
 
 
 @fact
+@follows(joins)
 def destination_peer_killed():
     """the destination's peer is killed while the stream arrives: the guest goes on at the source"""
-    for name, h in (("mover", h2), ("server", h1)):
-        h.sh(f"xl destroy {name}", check=False)
     fresh_guest("f")
     restart(h2, "handover.stream.arriving:kill")
     h1.violin("migrate f host2", check=False)
@@ -364,6 +366,7 @@ def destination_peer_killed():
 
 
 @fact
+@follows(destination_peer_killed)
 def source_peer_killed():
     """the source's peer is killed right after GO is journalled: one copy runs"""
     restart(h2)
@@ -377,6 +380,7 @@ def source_peer_killed():
 
 
 @fact
+@follows(source_peer_killed)
 def destination_host_killed():
     """the destination's whole host dies after RESTORED: the guest isn't doubled, status says what is known"""
     restart(h2)
@@ -433,6 +437,7 @@ def let_go(name, seconds):
 
 
 @fact
+@follows(joins)
 def streams():
     """guest-to-guest TCP at full speed across hosts, before, during and after a live migration to a third host"""
     for h in (h1, h2):
@@ -461,13 +466,18 @@ def streams():
             "gap_before_s": max(g for _, g in s[n0:n1]) / 1000}
 
 
+def resumed():
+    if h2.sh("test -e /run/violin.pid && echo joined", check=False):
+        know_each_other((h1, h2))
+
+
 def main():
     global lab, h1, h2, h3
     lab = XenLab(sys.argv[1], 3, calm=True)
     h1, h2, h3 = lab.hosts
-    h1.calm = bool(sys.argv[2:]) and shares.__name__ not in sys.argv[2:]
     compared = bool(os.environ.get("COMPARE"))
-    failed = facts.run(lab, "report.json", sys.argv[2:] or [f.__name__ for f in facts.facts if compared or f is not xl_baseline])
+    chosen = sys.argv[2:] or [f.__name__ for f in facts.facts if compared or f is not xl_baseline]
+    failed = facts.run(lab, "report.json", chosen, ("joins", "balloon"), resumed)
     compare()
     stream()
     facts.ends("check_xen", failed)

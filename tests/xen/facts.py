@@ -1,8 +1,12 @@
 """facts.py: what the checks on real Xen share: facts with figures and their report, waiting for a state, asking hosts.
 
 A program's facts run in the order in which they stand there. Each returns its figures; one that fails doesn't keep
-the next from being tried, except the first and others that all the rest needs."""
-import json, os, re, sys, time, traceback
+the next from being tried, except the first and others that all the rest needs.
+
+A fact with @follows(other) finds the hosts as the other has left them, whatever ran in between, and so can run alone."""
+import inspect, json, os, re, sys, time, traceback
+
+from saved import Saved
 
 facts, report = [], []
 began = time.monotonic()
@@ -11,6 +15,14 @@ began = time.monotonic()
 def fact(f):
     facts.append(f)
     return f
+
+
+def follows(earlier):
+    """earlier: a fact; None for hosts that have never run."""
+    def mark(f):
+        f.earlier = earlier
+        return f
+    return mark
 
 
 PATIENCE = 2  # emulation is several times slower on some machines than on others
@@ -181,27 +193,72 @@ def dump(lab):
                 print(f"---- {h.name}: {e}")
 
 
-def run(lab, file, only=(), needed=()):
+class Scenes:
+    """The hosts as facts have left them: saved for those facts that others follow."""
+
+    def __init__(self, lab, resumed):
+        self.lab, self.resumed, self.last = lab, resumed, None
+
+    def saved(self, f):
+        chain, e = [], f
+        while e:
+            chain.append(inspect.getsource(e))
+            e = e.earlier
+        return Saved(os.path.join(self.lab.run, "saved", f.__name__), chain)
+
+    def enter(self, f):
+        """Brings the hosts to where f begins; plays the facts before it that have never been saved."""
+        earlier, last, self.last = f.earlier, self.last, None
+        if earlier and earlier is last:
+            return
+        self.lab.reset()
+        if hosts := earlier and self.saved(earlier).hosts(self.lab.hosts):
+            self.saved(earlier).start(hosts)
+            self.resumed()
+        elif earlier:
+            print(f"      {f.__name__} follows {earlier.__name__}, which runs first", flush=True)
+            self.enter(earlier)
+            earlier()
+            self.leave(earlier)
+        self.last = None
+
+    def leave(self, f):
+        if any(getattr(other, "earlier", None) is f for other in facts):
+            self.saved(f).save([h for h in self.lab.hosts if h.up])
+        self.last = f
+
+
+def play(f, scenes):
+    """One entry of the report."""
+    start = time.monotonic()
+    entry = {"name": f.__name__, "what": f.__doc__.splitlines()[0], "ok": False}
+    try:
+        if hasattr(f, "earlier"):
+            scenes.enter(f)
+            entry["began_after_s"] = round(time.monotonic() - start, 1)
+        entry.update(f() or {})
+        scenes.leave(f)
+        entry["ok"] = True
+    except Exception as e:  # a failed fact must not keep the next from being tried
+        entry["why"] = f"{type(e).__name__}: {e}"
+        print(traceback.format_exc())
+        dump(scenes.lab)
+    return {**entry, "took_s": round(time.monotonic() - start, 1)}
+
+
+def run(lab, file, only=(), needed=(), resumed=lambda: None):
     """Runs the facts (only these, if given), writes build/xen/FILE after each; how many failed. needed: without these, as
-    without the first, there is nothing to try. If XEN_UNTIL is set, no fact begins after that time (seconds since 1970)."""
-    failed, until = 0, float(os.environ.get("XEN_UNTIL", "inf"))
+    without the first, there is nothing to try. resumed: waits until saved hosts are ready. If XEN_UNTIL is set, no fact
+    begins after that time (seconds since 1970)."""
+    failed, until, scenes = 0, float(os.environ.get("XEN_UNTIL", "inf")), Scenes(lab, resumed)
     for f in facts:
         if only and f.__name__ not in only:
             continue
         if time.time() > until:
             print(f"NOT RUN {f.__name__}: this machine is too slow to reach it before XEN_UNTIL", flush=True)
             continue
-        start = time.monotonic()
-        entry = {"name": f.__name__, "what": f.__doc__.splitlines()[0], "ok": False}
-        try:
-            entry.update(f() or {})
-            entry["ok"] = True
-        except Exception as e:  # a failed fact must not keep the next from being tried
-            failed += 1
-            entry["why"] = f"{type(e).__name__}: {e}"
-            print(traceback.format_exc())
-            dump(lab)
-        entry["took_s"] = round(time.monotonic() - start, 1)
+        entry = play(f, scenes)
+        failed += not entry["ok"]
         report.append(entry)
         write_report(lab.images.path(file))
         figures = ", ".join(f"{k} {v}" for k, v in entry.items() if k not in ("name", "what", "ok"))

@@ -1,6 +1,6 @@
 """images_dom0.py: dom0 of a release of Debian as an initramfs, with what its operators have: Xen's tools, QEMU as the device
-model of HVM guests, and violin."""
-import glob, os, shutil, subprocess
+model of HVM guests, and the libraries of violin."""
+import glob, os, shutil
 
 DOM0_MODULES = """xen-netback xen-blkback xen-evtchn xen-gntdev xen-gntalloc xen-privcmd xenfs bridge tun veth virtio_net
 virtio_pci virtio_blk crc32c_generic ext4 9p 9pnet_virtio loop dm-mod dm-log dm-mirror dm-delay nbd nf_tables sch_netem inet_diag tcp_diag""".split()
@@ -56,7 +56,7 @@ def build(debian, program, more):
     debian.copy_binary(root, usr + "libexec/xen-qemu-system-i386")
     debian.copy_binary(root, usr + "lib/x86_64-linux-gnu/libgcc_s.so.1")  # xl's pthread_cancel loads it by name
     debian.copy_binary(root, program, "/usr/sbin/violin")
-    subprocess.run(["strip", "--strip-debug", root + "/usr/sbin/violin"], check=True)
+    os.unlink(root + "/usr/sbin/violin")  # only its libraries stay
     for p in more:
         shutil.copy(p, root + "/bin/")
     debian.busybox(root)
