@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "policy/handover/internal.h"
 
@@ -168,8 +169,13 @@ void handover_persist(struct handovers *s, struct handover *h, enum handover_sta
 void handover_hv(struct handovers *s, struct handover *h, enum handover_op op)
 {
     struct handover_effect *fx = handover_push(s, h, HANDOVER_FX_HV);
+    bool disks_are_its_own = !h->guest.n_disks || h->disks_done;
+    VI_ASSERT(op != HANDOVER_OP_UNPAUSE || (h->state == HANDOVER_DEST_OWNED && disks_are_its_own));
+    VI_ASSERT(op != HANDOVER_OP_RESUME ||
+              (h->state == HANDOVER_SOURCE_RESUMING && disks_are_its_own));
     if (!fx)
         return;
+
     fx->op = op;
     h->op = op;
     h->wait = WAIT_HV;

@@ -19,6 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
 
@@ -307,6 +308,9 @@ static void look_up(struct disk_job *j)
         j->err =
             disk_store_device(j->host->store, &w->id, w->path, w->below, j->why, sizeof j->why);
     }
+
+    /* Another host never writes to a true copy. */
+    VI_ASSERT(j->err || !w->serves || r->kind != DISK_TRUE);
 }
 
 static int new_copy(struct disk_way *w)
