@@ -40,7 +40,7 @@ FUZZERS   := $(patsubst tests/fuzz/%.c,$(BUILD)/fuzz/%,$(wildcard tests/fuzz/fuz
 
 # Every test program calls these through tests/sim/engine/invariants_*.c, which ask after each step whether all holds that must.
 CHECKED   := $(foreach f,gossip_step mesh_step switch_step handovers_step envmoves_step policy_step \
-    provision_asked provision_answered provision_done provision_tick,-Wl$(comma)--wrap=$(f)$(comma)-u$(comma)__wrap_$(f))
+    provision_asked provision_answered provision_done provision_tick keeper_tick,-Wl$(comma)--wrap=$(f)$(comma)-u$(comma)__wrap_$(f))
 
 .PHONY: all demo check check-xen check-long check-unit check-sim check-net check-asan check-asan-run check-tsan-run fuzz lint soak \
         format deps install clean help need need-build

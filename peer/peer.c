@@ -41,12 +41,12 @@ struct peer {
 static vi_time earliest(struct daemon *d)
 {
     vi_time t[] = {
-        mesh_io_deadline(d->mesh), gossip_deadline(d->gossip), calls_deadline(d->calls),
-        host_guests_deadline(d),   policy_next_turn(d),        handover_deadline(d),
-        ethernet_deadline(d),      ethernet_lan_deadline(d),   federation_deadline(d),
-        envmove_deadline(d),       provision_next_turn(d),     images_deadline(d),
-        net_twins_deadline(d),     protect_deadline(d),        gathers_deadline(d->gathers),
-        daemon_now() + VI_SEC};
+        mesh_io_deadline(d->mesh),    gossip_deadline(d->gossip), calls_deadline(d->calls),
+        host_guests_deadline(d),      policy_next_turn(d),        handover_deadline(d),
+        ethernet_deadline(d),         ethernet_lan_deadline(d),   federation_deadline(d),
+        envmove_deadline(d),          provision_next_turn(d),     guests_deadline(d),
+        images_deadline(d),           net_twins_deadline(d),      protect_deadline(d),
+        gathers_deadline(d->gathers), daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -76,6 +76,7 @@ static void turn(struct daemon *d)
         power_turn(d, now);
         envmove_turn(d, now);
         provision_turn(d, now);
+        guests_turn(d, now);
         images_turn(d, now);
         protect_turn(d, now); /* it may let a handover go on */
         handover_turn(d, now);
@@ -164,7 +165,9 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     host_mode_open(d);
     net_find_address(d, NULL);
     net_twins_open(d);
-    err = federation_open(d, why, cap);
+    err = guests_open(d, why, cap);
+    if (!err)
+        err = federation_open(d, why, cap);
     if (!err)
         err = sleep_open(d, why, cap);
     if (!err)
@@ -197,7 +200,7 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
 /* Reads the store's records once every folder is open, since they concern several of them. */
 static void load_all(struct daemon *d)
 {
-    host_owner_load(d);
+    guests_load(d);
     host_copies_load(d);
     handover_copies_load(d);
     net_connect_seeds(d);
@@ -206,7 +209,6 @@ static void load_all(struct daemon *d)
     federation_load(d);
     envs_load(d);
     places_rules_load(d);
-    power_load(d);
     sleep_load(d);
 }
 
@@ -263,6 +265,7 @@ static void free_all(struct daemon *d)
     answers_news_free(d);
     answers_protection_free(d);
     envs_free(d);
+    guests_free(d);
     host_free(d);
     authority_free(d);
     free(d->net);

@@ -53,7 +53,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_HISTORY: return policy_answer_history(d, body, len, out);
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
-    case CALL_WHOSE: return provision_whose(d, from, body, len, power_starts, out);
+    case CALL_WHOSE: return guests_whose(d, from, body, len, out);
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);
     case CALL_NEWS: return answers_news_answer(d, body, len, out);
@@ -201,6 +201,7 @@ static void recover_moves(struct daemon *d)
         return;
     }
     host_set_recovered(d);
+    guests_boot(d);
     handover_records_end(d);
     provision_resume(d);
     protect_boot(d);
@@ -241,7 +242,7 @@ static const struct host_hooks host_hooks = {
     .promised = {by_handovers, envmove_room_leased, provision_room_promised},
     .disk_room_promised = disk_room_promised,
     .is_moving = is_moving,
-    .given = provision_guest_given,
+    .given = guests_disowned,
 };
 
 /* ---- envs/ ---- */
@@ -288,30 +289,17 @@ static const struct images_hooks images_hooks = {.kept_guest = provision_next_de
 
 static void arrived(struct daemon *d, const struct handover_guest *g, const struct vi_id *from)
 {
-    provision_guest_arrived(d, g);
-    power_guest_arrived(d, g);
+    guests_arrived(d, g);
     policy_arrived(d, g, from);
 }
 
-static void given(struct daemon *d, const struct vi_id *guest)
-{
-    provision_guest_given(d, guest);
-    power_guest_given(d, guest);
-}
-
-static void stayed(struct daemon *d, const struct handover_guest *g)
-{
-    provision_guest_arrived(d, g);
-    power_guest_stayed(d, g);
-}
-
 static const struct handover_hooks handover_hooks = {
-    .describe = provision_describe_kept,
+    .describe = guests_describe,
     .admit = policy_admit,
     .allows = protect_allows,
     .arrived = arrived,
-    .given = given,
-    .kept = stayed,
+    .given = guests_given,
+    .kept = guests_stayed,
     .moved = policy_guest_moved,
     .came = envmove_came,
 };

@@ -55,7 +55,7 @@ int store_journal_forget(struct store *s, const struct vi_id *handover);
 enum store_kind {
     STORE_PEER = 1,   /* how to reach a member */
     STORE_RECORD = 2, /* a signed record of the gossip's store */
-    STORE_OWNER = 3,  /* who owns a guest */
+    STORE_OWNER = 3,  /* who owns a guest: peer/keeper/record.h */
     STORE_INVITE = 4,
     STORE_TAKES_PART = 5, /* a host's signed list of the environments it takes part in */
     /* the latest transfers of a guest that came or went, each preceded by its length in two
@@ -65,10 +65,10 @@ enum store_kind {
     STORE_ATTACHED = 7,
     STORE_COPY = 8,             /* a guest that is paused as a copy: peer/host/copies.c */
     STORE_HOME = 9,             /* where this identity lives: peer/net/home.c */
-    STORE_KEPT = 30,            /* a guest that Violin made: peer/provision/core.h */
+    STORE_KEPT = 30,            /* a guest that Violin made: peer/keeper/record.h */
     STORE_MAKING = 31,          /* an environment whose guests are being made */
     STORE_LEFT_DISK = 32,       /* the environment of an old copy of such a guest's disk */
-    STORE_MOVED = 33,           /* a guest that Violin has migrated: peer/power/moved.h */
+    STORE_MOVED = 33,           /* a guest that Violin has migrated: the same */
     STORE_REGISTER = 40,        /* that this host witnesses: policy/survive/wire.h */
     STORE_STAKE = 41,           /* this host's part in a protected guest: the same */
     STORE_RECIPE = 42,          /* what that guest is started from: peer/protect/recipe.h */

@@ -34,6 +34,7 @@ struct daemon {
     struct vswitch *vswitch;     /* ethernet/ */
     struct datapath *datapath;   /* ethernet/ */
     struct handovers *handovers; /* handover/ */
+    struct keeper *keeper;       /* guests/; host/ for owners, provision/ for its jobs */
     struct policy *policy;       /* policy/ */
     struct survive *survive;     /* protect/ */
 
@@ -51,6 +52,7 @@ struct daemon {
     struct federation *federation;
     struct envmove_daemon *envmove;
     struct provision_daemon *provision;
+    struct guests *guests;
     struct disk_orders *disk_orders; /* disks/ */
     struct operator_orders *orders;  /* policy/ */
     struct power *power;

@@ -2,7 +2,7 @@
 #ifndef PEER_DISKS_DISKS_H
 #define PEER_DISKS_DISKS_H
 
-#include "peer/provision/provision.h"
+#include "peer/guests/guests.h"
 
 /* ---- methods of the control socket ---- */
 /* rpc.c */

@@ -46,7 +46,7 @@ void handover_guests(struct daemon *d)
     tell_targets(d);
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
-        const struct owned_guest *o = host_owner_find(d, &g->uuid);
+        const struct guest_owner *o = host_owner_find(d, &g->uuid);
         const struct vi_id *giver;
         if (g->state != HV_RUNNING)
             continue;
@@ -55,12 +55,12 @@ void handover_guests(struct daemon *d)
             daemon_warn(d, WARN_GIVEN,
                         "%s was run here before %s gave it to this host: this copy is paused",
                         g->name, net_member_name(d, giver));
-        else if (!o || vi_id_equal(&o->owner, &d->me.id) || host_copy(d, &g->uuid) ||
-                 handover_has_guest(d->handovers, &g->uuid) || handover_copy_given(d, g, &o->owner))
+        else if (!o || vi_id_equal(&o->host, &d->me.id) || host_copy(d, &g->uuid) ||
+                 handover_has_guest(d->handovers, &g->uuid) || handover_copy_given(d, g, &o->host))
             continue;
         else /* there are too many copies already */
             daemon_warn(d, WARN_GIVEN, "%s runs here, but it migrated to %s: this copy is paused",
-                        g->name, net_member_name(d, &o->owner));
+                        g->name, net_member_name(d, &o->host));
         d->streams->warned_at = daemon_now();
         host_pause(d, g);
     }

@@ -378,8 +378,8 @@ static void end_stream(struct daemon *d, const struct vi_id *id)
  * The owner must change before the guest resumes: otherwise it would be taken for a second copy. */
 static void taken_back(struct daemon *d, const struct handover_effect *fx)
 {
-    const struct owned_guest *o = host_owner_find(d, &fx->guest->uuid);
-    if (o && vi_id_equal(&o->owner, &fx->peer) && o->epoch == fx->epoch)
+    const struct guest_owner *o = host_owner_find(d, &fx->guest->uuid);
+    if (o && vi_id_equal(&o->host, &fx->peer) && o->epoch == fx->epoch)
         host_owner_set(d, &fx->guest->uuid, &d->me.id, fx->epoch + 1);
     d->streams->hooks->kept(d, fx->guest);
 }

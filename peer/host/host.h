@@ -9,6 +9,7 @@
 #include "xen/disks/disks.h"
 #include "xen/hypervisor.h"
 #include "peer/daemon/daemon.h"
+#include "peer/keeper/keeper.h"
 
 /* The hypervisor's latest list of guests. */
 struct host_guests {
@@ -30,14 +31,6 @@ struct host_disks {
     uint64_t room;
     unsigned n;
     struct disk_info disk[DISKS_MAX];
-};
-
-/* Who owns a guest, as this host knows it. Only the owner may run the guest. */
-struct owned_guest {
-    bool used;
-    struct vi_id guest, owner;
-    uint64_t epoch; /* grows whenever the guest changes its owner */
-    vi_time at;     /* when this was written down, by the wall clock */
 };
 
 /* Who promises room to guests that aren't here yet, as a mask. */
@@ -159,15 +152,12 @@ bool host_owns(const struct daemon *d, const struct vi_id *guest);
 /* 1 for a guest that never migrated. */
 uint64_t host_guest_epoch(const struct daemon *d, const struct vi_id *guest);
 /* NULL if no owner was ever written down. */
-struct owned_guest *host_owner_find(const struct daemon *d, const struct vi_id *guest);
-/* Begin with *pos = 0. NULL: there are no more. */
-const struct owned_guest *host_owner_next(const struct daemon *d, unsigned *pos);
+const struct guest_owner *host_owner_find(const struct daemon *d, const struct vi_id *guest);
 void host_owner_set(struct daemon *d, const struct vi_id *guest, const struct vi_id *owner,
                     uint64_t epoch);
 /* The same, for a guest that this host took for its own: its store was restored from a backup. */
 void host_owner_learn(struct daemon *d, const struct vi_id *guest, const struct vi_id *owner,
                       uint64_t epoch);
-void host_owner_load(struct daemon *d);
 
 /* ---- copies.c: guests that are paused because another host has them ---- */
 #define HOST_COPIES    64

@@ -5,8 +5,6 @@
 #include "peer/host/ages_record.h"
 #include "peer/host/host.h"
 
-#define OWNED_MAX 1024 /* guests whose owner is remembered */
-
 struct host {
     const struct host_hooks *hooks;
     struct agent_client *agent;
@@ -23,8 +21,6 @@ struct host {
     vi_time look, guests_of, machine_of;
     unsigned machine_asked; /* answers that are on their way */
     struct host_disks *disks;
-    struct owned_guest owned[OWNED_MAX]; /* guests that ever migrated from or to this host */
-    unsigned owned_places;               /* no later place of `owned` was ever used */
     struct host_copy copies[HOST_COPIES];
     bool recovered;       /* the journal was read, and its migrations are resumed */
     vi_time paused_until; /* by the wall clock; 0: not paused */

@@ -6,11 +6,12 @@
 #include "peer/power/internal.h"
 
 #include <stdio.h>
-#include <string.h>
+#include <stdlib.h>
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 
+#define EVERY    (1 * VI_SEC)
 #define WITHIN_S 300
 #define MOST_S   86400
 /* The load of other hosts that we know is some seconds old, and a host takes only a few guests at a
@@ -26,7 +27,7 @@ static bool is_off(const struct hv_guest *g)
 
 static bool is_leaving(const struct daemon *d, const struct hv_guest *g)
 {
-    return !is_off(g) && !g->incoming && power_is_ours(d, &g->uuid);
+    return !is_off(g) && !g->incoming && guests_is_ours(d, &g->uuid);
 }
 
 static bool any_migrates(const struct daemon *d)
@@ -105,11 +106,9 @@ static void on_done(void *arg, int err, const char *detail)
 /* Starts again when the peer does, even if the host doesn't shut down after all. */
 static void start_later(struct daemon *d, const struct vi_id *guest)
 {
-    struct power_guest *g = power_find(d, guest);
-    if (!g)
-        return;
-    memset(&g->m.boot, 0, sizeof g->m.boot);
-    power_keep(d, g);
+    struct kept_guest *g = keeper_kept(d->keeper, guest, ORIGIN_MIGRATED);
+    if (g)
+        (void)keeper_start_later(d->keeper, g);
 }
 
 static void power_off(struct daemon *d, vi_time now, const struct hv_guest *g)
@@ -147,11 +146,14 @@ static void give_up_migrations(struct daemon *d)
             handover_drop_peer(d, &v.peer);
 }
 
-void power_leave_turn(struct daemon *d, vi_time now)
+void power_turn(struct daemon *d, vi_time now)
 {
     struct hypervisor *h = host_hypervisor(d);
-    if (now >= d->power->time.until)
+    if (!d->power->leaving || now < d->power->next || now >= d->power->time.until ||
+        !host_hypervisor_there(d) || !host_recovered(d) || !host_guests(d)->known)
         return;
+
+    d->power->next = now + EVERY;
     if (now >= leaving_half(&d->power->time)) {
         d->power->cut = true;
         give_up_migrations(d); /* also those that have only now begun to copy */
@@ -174,7 +176,7 @@ void power_leave_turn(struct daemon *d, vi_time now)
 void power_pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
     for (unsigned i = 0; d->power->leaving && i < n; i++) {
-        bool ours = power_is_ours(d, &guests[i].uuid);
+        bool ours = guests_is_ours(d, &guests[i].uuid);
         if (!guests[i].movable || (ours && !d->power->cut))
             continue;
         guests[i].movable = false;
@@ -189,6 +191,7 @@ void power_pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 static void begin(struct daemon *d, vi_time now, uint64_t within_s)
 {
     d->power->leaving = true;
+    guests_host_shuts_down(d);
     d->power->time = (struct leaving_time){now, now + (vi_time)within_s * VI_SEC};
     d->power->next = 0;
     host_set_draining(d, true);
@@ -260,4 +263,14 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
         vi_close(w);
     }
     rpc_end(call);
+}
+
+struct power *power_new(void)
+{
+    return calloc(1, sizeof(struct power));
+}
+
+void power_free(struct daemon *d)
+{
+    free(d->power);
 }

@@ -89,7 +89,7 @@ static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
 static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *r)
 {
     struct hv_description *desc = &r->description;
-    provision_describe_kept(d, &g->uuid, desc);
+    guests_describe(d, &g->uuid, desc);
     if (desc->boot_kb) /* its present memory may be too little to boot with */
         desc->target_kb = desc->boot_kb;
     desc->boot_kb = desc->wanted_kb = 0;

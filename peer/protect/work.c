@@ -92,11 +92,10 @@ static void keep(struct ward *w)
                                .n_disks = w->recipe.n_disks};
     int len = hv_description_encode(desc, g.description, sizeof g.description);
     if (len < 0)
-        return; /* power/ describes it by itself in a moment */
+        return; /* guests/ describes it by itself in a moment */
     g.description_len = (size_t)len;
     memcpy(g.disks, w->recipe.disk, sizeof g.disks);
-    provision_guest_arrived(w->d, &g);
-    power_guest_arrived(w->d, &g);
+    guests_arrived(w->d, &g);
 }
 
 static void on_runs(void *arg, int err, const char *detail)
@@ -215,7 +214,7 @@ static void evict(struct ward *w)
         event_word(ev, "from", d->me.name);
         event_word(ev, "to", net_member_name(d, &w->peer));
         daemon_history(d, ev);
-        power_guest_given(d, &w->guest);
+        guests_given(d, &w->guest);
         host_owner_learn(d, &w->guest, &w->peer, w->epoch);
     }
     w->said_holds = w->ends = false;
@@ -235,18 +234,24 @@ static void discard(struct ward *w)
 
 /* ---- the queue ---- */
 
-static void begin_work(struct ward *w)
+static void start_if_it_may(struct ward *w)
 {
     struct survive_view v;
+    struct run_facts facts = {.takeover = true,
+                              .leased = survive_find(w->d->survive, &w->guest, &v) &&
+                                        (v.free || v.until > w->work_began)};
+    if (may_run_here(&facts) == RUN_YES)
+        start(w);
+    else
+        on_work_done(w, VI_EAGAIN, "its witnesses don't answer any more");
+}
+
+static void begin_work(struct ward *w)
+{
     w->ticket = 0;
     w->work_began = daemon_now();
     switch (w->work) {
-    case SURVIVE_FX_START:
-        if (survive_find(w->d->survive, &w->guest, &v) && (v.free || v.until > w->work_began))
-            start(w);
-        else
-            on_work_done(w, VI_EAGAIN, "its witnesses don't answer any more");
-        break;
+    case SURVIVE_FX_START: start_if_it_may(w); break;
     case SURVIVE_FX_EVICT: evict(w); break;
     case SURVIVE_FX_UNMIRROR: with_disks(w, standby_unmirror, on_work_done); break;
     default: discard(w); break;

@@ -31,22 +31,6 @@ void provision_fault(struct provision *m, const char *name)
         m->cfg.hooks.fault(m->cfg.hooks.arg, name);
 }
 
-#define LOOK_AGAIN (100 * VI_MSEC)
-
-bool provision_elsewhere(struct provision *m, vi_time now, struct provision_guest *g)
-{
-    char why[PROVISION_WHY] = "";
-    int err = m->cfg.hooks.elsewhere
-                  ? m->cfg.hooks.elsewhere(m->cfg.hooks.arg, &g->uuid, why, sizeof why)
-                  : 0;
-    if (!err)
-        return false;
-    provision_say(g->why, why);
-    g->again = now + LOOK_AGAIN;
-    g->starting = err == VI_EAGAIN; /* else an operator must order it again */
-    return true;
-}
-
 struct provision_effect *provision_push(struct provision *m, enum provision_effect_kind kind)
 {
     struct provision_effect *fx = queue_push(&m->effects, "provision");
@@ -115,22 +99,18 @@ void provision_answered(struct provision *m, vi_time now, uint64_t token, int er
     provision_job_answered(m, now, token, err, &a);
 }
 
-#define BUSY_EVERY  (250 * VI_MSEC)
-#define QUIET_EVERY (5 * VI_SEC)
+#define BUSY_EVERY (250 * VI_MSEC)
 
 /* While something is under way, only the hypervisor's list shows how far it is: looks often. */
 static vi_time next_tick(const struct provision *m, vi_time now)
 {
-    vi_time t = VI_NEVER;
     for (unsigned i = 0; i < PROVISION_JOBS; i++)
         if (m->job[i].used && (m->job[i].phase != JOB_OVER || m->job[i].written))
             return now + BUSY_EVERY;
     for (unsigned i = 0; i < PROVISION_HERE; i++)
-        if (m->guest[i].used && !provision_guest_quiet(&m->guest[i]))
+        if (m->guest[i].used)
             return now + BUSY_EVERY;
-        else if (m->guest[i].used)
-            t = now + QUIET_EVERY;
-    return t;
+    return VI_NEVER;
 }
 
 void provision_tick(struct provision *m, vi_time now)
@@ -150,22 +130,34 @@ vi_time provision_deadline(const struct provision *m)
 
 /* ---- records ---- */
 
+/* The keeper has the rows of guests that are made, and tells of those that can't be read. */
+static int load_guest(struct provision *m, vi_time now, const struct vi_id *key,
+                      const uint8_t *data, size_t len)
+{
+    struct provision_guest *g;
+    struct guest_record r;
+    if (guest_row_decode(ROW_MADE, key, &r, data, len) || r.want != WANT_NOTHING)
+        return 0;
+    if (!(g = provision_guest_place(m)))
+        return VI_EFULL;
+
+    g->is = r;
+    g->used = provision_guest_measure(g);
+    g->phase = PHASE_MAKING;
+    g->heard = now; /* gives the job time to ask */
+    /* The agent may still be making what it was asked for before the restart. */
+    g->until = now + PROVISION_TERM;
+    return 0;
+}
+
 int provision_load(struct provision *m, vi_time now, enum provision_record kind,
                    const struct vi_id *key, const uint8_t *data, size_t len)
 {
-    struct provision_guest *g;
     struct provision_job *j;
     int err;
-    if (kind == PROVISION_RECORD_GUEST) {
-        if (!(g = provision_guest_place(m)))
-            return VI_EFULL;
-        err = provision_guest_decode(g, data, len);
-        g->used = !err && vi_id_equal(&g->uuid, key);
-        g->heard = now; /* gives the job time to ask */
-        /* The agent may still be making what it was asked for before the restart. */
-        g->until = now + PROVISION_TERM;
-        return g->used ? 0 : VI_EPROTO;
-    }
+    if (kind == PROVISION_RECORD_GUEST)
+        return load_guest(m, now, key, data, len);
+
     for (j = m->job; j < m->job + PROVISION_JOBS && j->used; j++)
         ;
     if (j == m->job + PROVISION_JOBS)
@@ -179,18 +171,10 @@ int provision_load(struct provision *m, vi_time now, enum provision_record kind,
     return j->used ? 0 : VI_EPROTO;
 }
 
-void provision_loaded(struct provision *m, vi_time now, const struct vi_id *boot)
+void provision_loaded(struct provision *m, vi_time now)
 {
     m->due = now;
-    m->boot = *boot;
     m->loaded = true;
-    for (unsigned i = 0; i < PROVISION_HERE; i++) {
-        struct provision_guest *g = &m->guest[i];
-        /* A guest that ran in an earlier boot of this host ended with it. */
-        if (g->used && g->phase == PHASE_KEPT && g->want == PROVISION_WANT_RUN &&
-            !vi_id_equal(&g->boot, boot))
-            g->starting = m->cfg.start || vi_id_is_zero(&g->boot);
-    }
 }
 
 const char *provision_state_word(enum provision_state s)

@@ -1,11 +1,10 @@
-/* Makes guests of environments from images, and starts, stops and removes them: a pure core,
- * without I/O or a clock. Every host has one, which plays two parts:
+/* Makes guests of environments from images, and orders them started, stopped and removed: a pure
+ * core, without I/O or a clock. Every host has one, which plays two parts:
  *
- *   job    at the host where somebody asked: chooses a host for each guest, and repeats its
- * question to that host until the answer is the wanted one guest  at the host that gets the guest:
- * promises room (a lease), makes the guest, and keeps it. To keep a guest is to know what it is
- * made of and whether it should run, so that it is started again after a reboot. A guest is kept
- * until it migrates away or is removed.
+ *   job    At the host where somebody asked. It chooses a host for each guest, and repeats its
+ *          question to that host until the answer is the wanted one.
+ *   guest  At the host that gets the guest. It promises room (a lease), makes the guest, and hands
+ *          it to the keeper (peer/keeper/), to which it passes later orders.
  *
  * All guests of an order are made or none, by a two-phase commit with presumed abort (Gray and
  * Reuter, "Transaction Processing", 1993, §10.3; Mohan, Lindsay, Obermarck, "Transaction Management
@@ -13,9 +12,10 @@
  *
  *   LEASE  The job writes that it has begun. Each host says whether it has room and the images.
  *   MAKE   The job writes PLANNED, with the guests' hosts. Each host writes its guest down, makes
- * it, and leaves it paused. RUN    All guests are made, and the job writes COMMITTED. Each host
- * writes that it keeps its guest, and starts it. DROP   Something failed before COMMITTED. Each
- * host destroys its guest and forgets it.
+ *          it, and leaves it paused.
+ *   RUN    All guests are made, and the job writes COMMITTED. Each host writes that it keeps its
+ *          guest, and starts it.
+ *   DROP   Something failed before COMMITTED. Each host destroys its guest and forgets it.
  *
  * After a restart of its host, a job that is PLANNED is dropped, and one that is COMMITTED
  * completed. A host that doesn't hear from a job any more asks it (WHAT); if the job is unknown, it
@@ -26,26 +26,28 @@
 #define PEER_ENVMAKE_H
 
 #include "peer/base/clock.h"
+#include "peer/keeper/keeper.h"
 #include "policy/policy.h"
 #include "xen/disks/disk.h"
 #include "xen/hypervisor.h"
 
 /* Guests of one environment have the numbers 1 to 64. It may also have a head, with the number 0: a
  * guest with a second network card that is outside of the environment. */
-#define PROVISION_GUESTS  64
-#define PROVISION_JOBS    8   /* at one host, with those that have just ended; then VI_EFULL */
-#define PROVISION_HERE    128 /* guests kept, made or promised on one host; more are refused */
+#define PROVISION_GUESTS 64
+#define PROVISION_JOBS   8 /* at one host, with those that have just ended; then VI_EFULL */
+#define PROVISION_HERE                                                                             \
+    KEEPER_MADE               /* guests kept, made or promised on one host; more are refused       \
+                               */
 #define PROVISION_HOSTS   64  /* that one job looks at: those with the most room */
-#define PROVISION_DISKS   4   /* of a guest: images and writable disks */
 #define PROVISION_CMDLINE 192 /* with NUL, before %n, %N, %a and %p are replaced */
 #define PROVISION_NAME    32  /* of an environment, with NUL */
 
 /* Bytes. A question with a guest's description must fit into a datagram. */
-#define PROVISION_DESCRIPTION  760
+#define PROVISION_DESCRIPTION  GUEST_MADE_DESCRIPTION
 #define PROVISION_QUESTION_MAX 1000 /* with four writable disks; 833 without */
 #define PROVISION_ANSWER_MAX   900
 #define PROVISION_RECORD_MAX   3072
-#define PROVISION_WHY          160
+#define PROVISION_WHY          GUEST_WHY
 #define PROVISION_LISTED       14 /* guests in one answer; the others are asked for next */
 
 /* At the guest's host. */
@@ -71,23 +73,16 @@ struct provision_spec {
     uint8_t kernel[HV_HASH_SIZE], ramdisk[HV_HASH_SIZE];
     unsigned n_disks; /* xvda, xvdb, … */
     /* The image of each disk; zero: none. */
-    uint8_t disk[PROVISION_DISKS][HV_HASH_SIZE];
+    uint8_t disk[GUEST_DISKS][HV_HASH_SIZE];
     /* 0: the disk is the image itself, read-only. Else each guest gets a writable disk of that
      * size, which begins with a copy of the image and goes on with zeros. */
-    uint64_t sectors[PROVISION_DISKS];
+    uint64_t sectors[GUEST_DISKS];
     /* Printable. %n is the guest's number, %N its name, %a its address, %p the prefix, %% a %. */
     char cmdline[PROVISION_CMDLINE];
     bool net;        /* guests have addresses: net4 + 10 + number, and the head net4 + 1 */
     uint8_t net4[4]; /* the network's address */
     unsigned prefix; /* 8 to 25 */
     enum hv_action on_poweroff, on_reboot, on_crash;
-};
-
-/* The writable disks that are made with a guest, by place (0 is xvda). */
-struct provision_disks {
-    uint64_t sectors[PROVISION_DISKS]; /* 0: there is no such disk */
-    /* The image that the disk begins with; zero: none. Not known if the guest has migrated here. */
-    uint8_t image[PROVISION_DISKS][HV_HASH_SIZE];
 };
 
 /* Returns 0, or VI_EINVAL with a sentence in why. */
@@ -105,16 +100,9 @@ void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAM
 /* A hash of what a guest is made of, to find out whether it differs from a spec. It leaves out the
  * UUID, the present memory, the weight, the content of writable disks, and disks that were attached
  * later. */
-uint64_t provision_print(const struct hv_description *d, const struct provision_disks *disks);
+uint64_t provision_print(const struct hv_description *d, const struct guest_disks *disks);
 
 /* ---- what the core asks of its owner ---- */
-
-/* A guest in the hypervisor's list. */
-struct provision_view {
-    bool known; /* the list is up to date; else the other fields say nothing */
-    bool here, running, paused, incoming;
-    uint32_t domid;
-};
 
 /* A host that might get guests, by its summary. */
 struct provision_host {
@@ -132,15 +120,8 @@ struct provision_hooks {
     int (*save)(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,
                 size_t len);
     int (*forget)(void *arg, enum provision_record kind, const struct vi_id *key);
-    void (*view)(void *arg, const struct vi_id *guest, struct provision_view *out);
     /* Is the environment known here, with its bridge? */
     bool (*env_open)(void *arg, const struct vi_id *env);
-    /* Has its home domain removed it? Then no guest of it is started any more. */
-    bool (*env_gone)(void *arg, const struct vi_id *env);
-    /* Does the guest belong to this host, as far as it knows? */
-    bool (*owned)(void *arg, const struct vi_id *guest);
-    /* Is the guest in a migration that isn't over, or is undecided? */
-    bool (*moving)(void *arg, const struct vi_id *guest);
     /* Is there room for a guest beside the promised_* that the core has given away already? Returns
      * 0 or an error with its reason. */
     int (*can_take)(void *arg, uint64_t kb, double pct, uint64_t promised_kb, double promised_pct,
@@ -155,34 +136,15 @@ struct provision_hooks {
     /* The environment's rules, and where its guests are; NULL: it has none. The pointer is valid
      * until the next call. The hook may be NULL. */
     const struct policy_rules *(*rules)(void *arg, const struct vi_id *env);
-    /* A guest that was kept here belongs to another host now, and may have left old copies of these
-     * disks here. May be NULL. */
-    void (*left)(void *arg, const struct vi_id *env, const struct vi_id *guest,
-                 const struct provision_disks *disks);
-    /* Before a guest that is kept here is made again: does another host have it? Returns 0 if not,
-     * VI_EAGAIN while that isn't known yet, or VI_EEXIST, with a sentence in why. May be NULL. */
-    int (*elsewhere)(void *arg, const struct vi_id *guest, char *why, size_t cap);
 };
 
 struct provision_config {
     struct vi_id self;
-    bool start; /* start guests after a reboot of the host if they ran before */
+    struct keeper *keeper;
     struct provision_hooks hooks;
 };
 
 /* ---- what the core wants done ---- */
-
-enum provision_op {
-    PROVISION_OP_CHECK, /* could the guest be made here? */
-    PROVISION_OP_CREATE,
-    PROVISION_OP_RUN,
-    PROVISION_OP_SHUTDOWN,
-    PROVISION_OP_DESTROY,
-    /* Makes those of the guest's disks that aren't here. VI_EAGAIN: one is being made since an
-     * earlier request. */
-    PROVISION_OP_DISKS,
-    PROVISION_OP_WIPE /* removes those that are here */
-};
 
 enum provision_effect_kind {
     PROVISION_FX_ASK, /* send data to peer; answer with provision_answered() and the token */
@@ -191,8 +153,7 @@ enum provision_effect_kind {
      * CHECK may answer VI_EAGAIN with a sentence: images are being fetched. It comes again after a
      * second then. */
     PROVISION_FX_HV,
-    PROVISION_FX_NOTE, /* tell people text, about env */
-    PROVISION_FX_OVER  /* a job has ended: id, err, text */
+    PROVISION_FX_OVER /* a job has ended: id, err, text */
 };
 
 enum provision_kind {
@@ -206,13 +167,13 @@ enum provision_kind {
 struct provision_effect {
     enum provision_effect_kind kind;
     struct vi_id peer, guest, env, id;
-    enum provision_op op;
+    enum keeper_op op;
     enum provision_kind job; /* OVER */
     bool fresh;              /* OVER of a MAKE: the environment was created for this job */
     uint32_t domid;
     uint64_t token;
     int err;
-    struct provision_disks disks;
+    struct guest_disks disks;
     char text[PROVISION_WHY];
     size_t len;
     uint8_t data[PROVISION_QUESTION_MAX];
@@ -224,12 +185,11 @@ struct provision;
 struct provision *provision_new(const struct provision_config *cfg); /* NULL: out of memory */
 void provision_free(struct provision *m);
 
-/* Before anything else, each saved record is handed in, and then provision_loaded() is called once,
- * with the id of the host's present boot. provision_load() returns VI_EPROTO or VI_EFULL for a
- * record that it can't use. */
+/* Before anything else, each saved record is handed in, and then provision_loaded() is called once.
+ * provision_load() returns VI_EPROTO or VI_EFULL for a record that it can't use. */
 int provision_load(struct provision *m, vi_time now, enum provision_record kind,
                    const struct vi_id *key, const uint8_t *data, size_t len);
-void provision_loaded(struct provision *m, vi_time now, const struct vi_id *boot);
+void provision_loaded(struct provision *m, vi_time now);
 
 void provision_tick(struct provision *m, vi_time now);
 vi_time provision_deadline(const struct provision *m);
@@ -239,9 +199,9 @@ vi_time provision_deadline(const struct provision *m);
 const struct provision_effect *provision_effect(struct provision *m);
 void provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
                         const uint8_t *data, size_t len);
-void provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
-                    enum provision_op op, int err, const char *why);
-/* How far PROVISION_OP_DISKS is. */
+void provision_done(struct provision *m, vi_time now, const struct vi_id *guest, enum keeper_op op,
+                    int err, const char *why);
+/* How far KEEPER_OP_DISKS is. */
 void provision_copied(struct provision *m, const struct vi_id *guest, unsigned percent);
 
 /* Answers a question of another member, whose right to ask the caller has checked. Returns the
@@ -295,18 +255,11 @@ bool provision_find_job(const struct provision *m, const struct vi_id *id,
                         struct provision_job_view *out);
 bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out);
 
-/* ---- guests that are kept here ---- */
+/* ---- guests that are made or kept here ---- */
 
-/* A guest has migrated here, or stays because its migration was given up. It is kept from now on,
- * if its description says so. disks: the sizes of those that were made with it. */
-void provision_arrived(struct provision *m, vi_time now, const struct vi_id *env,
-                       const struct hv_description *d, const struct provision_disks *disks);
-/* A guest belongs to another host now, and is forgotten here. */
-void provision_given(struct provision *m, const struct vi_id *guest);
-/* Gets what a guest is made from, for its next host. False: it isn't kept here. */
-bool provision_kept(const struct provision *m, const struct vi_id *guest,
-                    struct hv_description *out);
-/* How many guests of the environment are kept here, running or not. */
+/* The name of a guest that is being made here, or NULL. */
+const char *provision_making(const struct provision *m, const struct vi_id *guest);
+/* How many guests of the environment are made or kept here, running or not. */
 unsigned provision_kept_of(const struct provision *m, const struct vi_id *env);
 
 /* An operator has attached a disk to a guest, or detached one: the guest is started like that from

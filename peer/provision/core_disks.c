@@ -18,15 +18,7 @@ void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAM
     snprintf(out, HV_NAME_MAX, "%.*s-xvd%c", HV_NAME_MAX - 8, guest_name, (char)('a' + place % 26));
 }
 
-bool provision_has_disks(const struct provision_disks *k)
-{
-    for (unsigned i = 0; i < PROVISION_DISKS; i++)
-        if (k->sectors[i])
-            return true;
-    return false;
-}
-
-void provision_disks_of_spec(const struct provision_spec *s, struct provision_disks *out)
+void provision_disks_of_spec(const struct provision_spec *s, struct guest_disks *out)
 {
     memset(out, 0, sizeof *out);
     for (unsigned i = 0; i < s->n_disks; i++) {
@@ -36,12 +28,12 @@ void provision_disks_of_spec(const struct provision_spec *s, struct provision_di
     }
 }
 
-/* Returns the place of a disk that was made with its guest, or PROVISION_DISKS for another one. */
+/* Returns the place of a disk that was made with its guest, or GUEST_DISKS for another one. */
 static unsigned place_of(const struct vi_id *guest, const struct vi_id *disk)
 {
     struct vi_id id;
     unsigned i = 0;
-    for (; i < PROVISION_DISKS; i++) {
+    for (; i < GUEST_DISKS; i++) {
         provision_disk_id(guest, i, &id);
         if (vi_id_equal(&id, disk))
             break;
@@ -49,24 +41,24 @@ static unsigned place_of(const struct vi_id *guest, const struct vi_id *disk)
     return i;
 }
 
-bool provision_disks_fit(const struct provision_disks *k, const struct hv_description *d)
+bool provision_disks_fit(const struct guest_disks *k, const struct hv_description *d)
 {
-    bool there[PROVISION_DISKS] = {false};
+    bool there[GUEST_DISKS] = {false};
     for (unsigned i = 0; i < d->n_disks; i++) {
         unsigned p = place_of(&d->uuid, &d->disks[i].id);
         if (d->disks[i].kind != HV_DISK_MOVABLE)
             continue;
-        if (p == PROVISION_DISKS || there[p])
+        if (p == GUEST_DISKS || there[p])
             return false;
         there[p] = true;
     }
-    for (unsigned i = 0; i < PROVISION_DISKS; i++)
+    for (unsigned i = 0; i < GUEST_DISKS; i++)
         if (there[i] != (k->sectors[i] > 0) || k->sectors[i] > DISK_SECTORS_MAX)
             return false;
     return true;
 }
 
-uint64_t provision_print(const struct hv_description *d, const struct provision_disks *k)
+uint64_t provision_print(const struct hv_description *d, const struct guest_disks *k)
 {
     struct hv_description c = *d;
     uint8_t b[HV_DESCRIPTION_MAX];
@@ -84,7 +76,7 @@ uint64_t provision_print(const struct hv_description *d, const struct provision_
     for (unsigned i = 0; i < d->n_disks; i++) {
         unsigned p = place_of(&d->uuid, &d->disks[i].id);
         bool movable = d->disks[i].kind == HV_DISK_MOVABLE;
-        if (movable && p == PROVISION_DISKS)
+        if (movable && p == GUEST_DISKS)
             continue; /* an operator has attached it later */
         c.disks[c.n_disks] = d->disks[i];
         if (movable)
@@ -105,12 +97,12 @@ uint64_t provision_disks_promised(const struct provision *m, const struct vi_id 
     bool before = true;
     for (unsigned i = 0; i < PROVISION_HERE; i++) {
         const struct provision_guest *g = &m->guest[i];
-        if (guest && g->used && vi_id_equal(&g->uuid, guest))
+        if (guest && g->used && vi_id_equal(&g->is.uuid, guest))
             before = false;
         else if (g->used && ((g->phase == PHASE_CHECKING && before) || g->phase == PHASE_LEASED ||
                              (g->phase == PHASE_MAKING && !g->disks_there)))
-            for (unsigned k = 0; k < PROVISION_DISKS; k++)
-                sectors += g->disks.sectors[k];
+            for (unsigned k = 0; k < GUEST_DISKS; k++)
+                sectors += g->is.disks.sectors[k];
     }
     return sectors;
 }
@@ -124,33 +116,18 @@ void provision_copied(struct provision *m, const struct vi_id *guest, unsigned p
 
 /* ---- disks that an operator attaches or detaches ---- */
 
-static int rewrite(struct provision *m, struct provision_guest *g, const struct hv_description *d)
+static struct kept_guest *kept(struct provision *m, const struct vi_id *guest,
+                               struct hv_description *d)
 {
-    struct provision_guest before = *g;
-    int n = hv_description_encode(d, g->description, sizeof g->description),
-        err = n < 0 ? VI_EFULL : 0;
-    if (!err) {
-        g->len = (size_t)n;
-        err = provision_guest_write(m, g);
-    }
-    if (err)
-        *g = before;
-    return err;
-}
-
-static struct provision_guest *kept(struct provision *m, const struct vi_id *guest,
-                                    struct hv_description *d)
-{
-    struct provision_guest *g = provision_guest_find(m, guest);
-    return g && g->phase == PHASE_KEPT && !hv_description_decode(d, g->description, g->len) ? g
-                                                                                            : NULL;
+    struct kept_guest *g = keeper_kept(m->cfg.keeper, guest, ORIGIN_MADE);
+    return g && guest_described(&g->is, d) ? g : NULL;
 }
 
 int provision_attached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
                        const char *vdev)
 {
     struct hv_description d;
-    struct provision_guest *g = kept(m, guest, &d);
+    struct kept_guest *g = kept(m, guest, &d);
     struct hv_disk *k;
     if (!g)
         return VI_ENOTFOUND;
@@ -164,15 +141,14 @@ int provision_attached(struct provision *m, const struct vi_id *guest, const str
     k->kind = HV_DISK_MOVABLE;
     k->id = *disk;
     snprintf(k->vdev, sizeof k->vdev, "%s", vdev);
-    return rewrite(m, g, &d);
+    return keeper_describe(m->cfg.keeper, g, &d);
 }
 
 int provision_detached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk)
 {
     struct hv_description d;
-    struct provision_guest *g = kept(m, guest, &d);
+    struct kept_guest *g = kept(m, guest, &d);
     unsigned n = 0, p = place_of(guest, disk);
-    int err;
     if (!g)
         return VI_ENOTFOUND;
     for (unsigned i = 0; i < d.n_disks; i++)
@@ -181,8 +157,7 @@ int provision_detached(struct provision *m, const struct vi_id *guest, const str
     if (n == d.n_disks)
         return 0;
     d.n_disks = n;
-    if (p < PROVISION_DISKS)
-        g->disks.sectors[p] = 0; /* it stays when the guest is removed */
-    err = rewrite(m, g, &d);
-    return err;
+    if (p < GUEST_DISKS)
+        g->is.disks.sectors[p] = 0; /* it stays when the guest is removed */
+    return keeper_describe(m->cfg.keeper, g, &d);
 }

@@ -19,12 +19,6 @@ enum provision_ask {
     PROVISION_ASK_SET,
     PROVISION_ASK_WHAT
 };
-enum provision_want {
-    PROVISION_WANT_RUN = 1,
-    PROVISION_WANT_STOP,
-    PROVISION_WANT_KILL,
-    PROVISION_WANT_REMOVE
-};
 
 /* The state of a guest, as its host tells it. The numbers are sent to other hosts. */
 enum provision_state {
@@ -56,10 +50,10 @@ struct provision_question {
     unsigned number; /* LIST: tell of guests from this number on */
     bool head;
     bool committed; /* MAKE: the job is committed, so no lease is needed */
-    enum provision_want want;
+    enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;
-    struct provision_disks disks; /* LEASE, MAKE */
+    struct guest_disks disks; /* LEASE, MAKE */
 };
 
 struct provision_listed {
@@ -86,18 +80,13 @@ enum provision_phase {
     PHASE_MAKING,
     PHASE_MADE,
     PHASE_FAILED,
-    PHASE_DROPPING,
-    PHASE_KEPT
+    PHASE_DROPPING
 };
 
 struct provision_guest {
     bool used;
     enum provision_phase phase;
-    struct vi_id uuid, env, job, maker;
-    unsigned number;
-    bool head;
-    size_t len;
-    uint8_t description[PROVISION_DESCRIPTION];
+    struct guest_record is;
     uint64_t kb;
     double pct;
     vi_time until; /* when a lease ends, or why it was refused or failed is forgotten */
@@ -107,18 +96,12 @@ struct provision_guest {
     uint64_t token;
     bool fetching; /* its images are being fetched */
 
-    /* PHASE_KEPT */
-    enum provision_want want;
-    struct vi_id boot; /* the boot of this host in which the guest was last seen running */
-    bool starting;
-
     /* Operations of the hypervisor and on disks. */
     bool busy;     /* one is under way */
     vi_time again; /* the next one may begin */
     unsigned tries;
-    struct provision_disks disks;
     bool disks_there; /* they were made since this process began */
-    bool copying;     /* its disks are being filled from images: PROVISION_OP_DISKS */
+    bool copying;     /* its disks are being filled from images: KEEPER_OP_DISKS */
     unsigned percent; /* of that, as far as it has come */
     bool wiped;       /* the disks are removed */
     bool failed;      /* it is being dropped because it could not be made */
@@ -189,7 +172,6 @@ struct provision {
     struct provision_config cfg;
     bool loaded;
     vi_time due; /* of the next tick */
-    struct vi_id boot;
     uint64_t next_token;
     struct provision_guest guest[PROVISION_HERE];
     struct provision_job job[PROVISION_JOBS];
@@ -211,15 +193,17 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
 void provision_guest_answered(struct provision *m, vi_time now, struct provision_guest *g, int err,
                               const struct provision_answer *a);
 void provision_guest_tick(struct provision *m, vi_time now);
-int provision_guest_write(struct provision *m, const struct provision_guest *g);
 struct provision_guest *provision_guest_find(struct provision *m, const struct vi_id *uuid);
 struct provision_guest *provision_guest_place(struct provision *m);
-/* core.c: must a guest that is kept here not be made now, because another host has it, or because
- * that isn't known yet? */
-bool provision_elsewhere(struct provision *m, vi_time now, struct provision_guest *g);
-/* Is there nothing to be done for the guest at the moment? */
-bool provision_guest_quiet(const struct provision_guest *g);
+/* Takes the room that it needs from its description. False: that can't be read. */
+bool provision_guest_measure(struct provision_guest *g);
 const char *provision_state_word(enum provision_state s);
+
+/* core_shown.c */
+enum provision_state provision_making_state(const struct provision_guest *g);
+enum provision_state provision_kept_state(const struct provision *m, const struct kept_guest *g);
+void provision_list(const struct provision *m, const struct provision_question *q,
+                    struct provision_answer *a);
 
 /* core_job.c, core_order.c */
 void provision_job_what(struct provision *m, const struct provision_question *q,
@@ -240,18 +224,15 @@ struct provision_job *provision_job_place(struct provision *m, const struct vi_i
                                           char *why, size_t cap, int *err);
 
 /* core_disks.c */
-bool provision_has_disks(const struct provision_disks *k);
-void provision_disks_of_spec(const struct provision_spec *s, struct provision_disks *out);
+void provision_disks_of_spec(const struct provision_spec *s, struct guest_disks *out);
 /* Are these exactly the disks that the description names? */
-bool provision_disks_fit(const struct provision_disks *k, const struct hv_description *d);
+bool provision_disks_fit(const struct guest_disks *k, const struct hv_description *d);
 
 /* core_wire.c: encoders return the length or an error, decoders 0 or an error. */
 int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap);
 int provision_question_decode(struct provision_question *q, const uint8_t *data, size_t len);
 int provision_answer_encode(const struct provision_answer *a, uint8_t *out, size_t cap);
 int provision_answer_decode(struct provision_answer *a, const uint8_t *data, size_t len);
-int provision_guest_encode(const struct provision_guest *g, uint8_t *out, size_t cap);
-int provision_guest_decode(struct provision_guest *g, const uint8_t *data, size_t len);
 int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap);
 int provision_job_decode(struct provision_job *j, const uint8_t *data, size_t len);
 

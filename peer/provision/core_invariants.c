@@ -7,19 +7,9 @@
 
 /* ---- guests ---- */
 
-static bool kept_without_making(const struct provision_guest *g)
+static bool made_of_nothing(const struct provision_guest *g)
 {
-    return g->phase >= PHASE_MAKING && g->phase != PHASE_FAILED && g->len == 0;
-}
-
-static bool starts_unwanted(const struct provision_guest *g)
-{
-    return g->starting && (g->phase != PHASE_KEPT || g->want != PROVISION_WANT_RUN);
-}
-
-static bool kept_for_nothing(const struct provision_guest *g)
-{
-    return g->phase == PHASE_KEPT && g->want == 0;
+    return g->phase >= PHASE_MAKING && g->phase != PHASE_FAILED && g->is.len == 0;
 }
 
 /* A guest without a record must end by itself, as its job may be forgotten. */
@@ -49,9 +39,7 @@ static const struct {
     bool (*broken)(const struct provision_guest *g);
     const char *says;
 } of_guest[] = {
-    {kept_without_making, "a guest is kept here, and nobody knows what it is made of"},
-    {starts_unwanted, "a guest is started that shall not run"},
-    {kept_for_nothing, "a guest is kept here, and nothing is wanted of it"},
+    {made_of_nothing, "a guest is being made, and nobody knows of what"},
     {promised_for_ever, "a guest is promised room for ever"},
     {copies_idly, "a guest's disks are copied, and nobody does it"},
     {made_of_wiped_disks, "a guest is made of disks that were removed"},
@@ -67,13 +55,13 @@ static const char *guests_broken(const struct provision *m, bool *any)
             used[n++] = &m->guest[i];
     *any = n > 0;
     for (unsigned i = 0; i < n; i++) {
-        if (used[i]->phase < PHASE_CHECKING || used[i]->phase > PHASE_KEPT)
+        if (used[i]->phase < PHASE_CHECKING || used[i]->phase > PHASE_DROPPING)
             return "a guest has a place, and nothing is done with it";
         for (unsigned k = 0; k < ARRAY_SIZE(of_guest); k++)
             if (of_guest[k].broken(used[i]))
                 return of_guest[k].says;
         for (unsigned k = 0; k < i; k++)
-            if (vi_id_equal(&used[i]->uuid, &used[k]->uuid))
+            if (vi_id_equal(&used[i]->is.uuid, &used[k]->is.uuid))
                 return "a guest is known twice";
     }
     return NULL;

@@ -95,7 +95,7 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
                  const struct provision_listed *l, vi_time now)
 {
     struct hv_description d;
-    struct provision_disks disks;
+    struct guest_disks disks;
     struct provision_item *t;
     if (l->number < j->least || item_of(j, &l->uuid) || j->n == PROVISION_GUESTS + 1)
         return;
@@ -266,10 +266,10 @@ static void set(struct provision *m, vi_time now, struct provision_job *j, struc
                                    .guest = t->uuid,
                                    .env = j->env,
                                    .number = t->number};
-    q.want = j->kind == PROVISION_START    ? PROVISION_WANT_RUN
-             : j->kind == PROVISION_REMOVE ? PROVISION_WANT_REMOVE
-             : j->killing                  ? PROVISION_WANT_KILL
-                                           : PROVISION_WANT_STOP;
+    q.want = j->kind == PROVISION_START    ? WANT_RUN
+             : j->kind == PROVISION_REMOVE ? WANT_REMOVE
+             : j->killing                  ? WANT_KILL
+                                           : WANT_STOP;
     provision_job_put(m, now, j, t, &q);
 }
 

@@ -57,7 +57,7 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
         bad = "memory must be from 16 MiB to max-memory, and max-memory at most 4 TiB";
     else if (s->weight < 1 || s->weight > 65535)
         bad = "weight must be from 1 to 65535";
-    else if (s->n_disks > PROVISION_DISKS)
+    else if (s->n_disks > GUEST_DISKS)
         bad = "a guest can have at most 4 images and disks";
     else if (!sizes_ok(s))
         bad = "a disk can have at most 2 TiB";

@@ -9,22 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 
-enum { KIND_QUESTION = 1, KIND_ANSWER, KIND_GUEST, KIND_JOB };
-
-/* A guest's writable disks travel as a list of those that it has. */
-struct disk_list {
-    unsigned n;
-    struct {
-        unsigned place;
-        uint64_t sectors;
-        uint8_t image[HV_HASH_SIZE];
-    } disk[PROVISION_DISKS];
-};
-
-struct stored_guest {
-    struct provision_guest is;
-    bool kept;
-};
+enum { KIND_QUESTION = 1, KIND_ANSWER, KIND_JOB = 4 }; /* 3: peer/keeper/record.c */
 
 struct stored_job {
     struct provision_job is;
@@ -32,16 +17,7 @@ struct stored_job {
     unsigned n_sizes;
 };
 
-static void write_disks(struct vi_writer *w, const void *disks);
-static void read_disks(struct vi_reader *r, void *disks);
-
 /* clang-format off */
-static const struct codec disks_codec = CODEC(disk_list, CODEC_UNBOUNDED,
-    F_LIST(disk_list, disk, n, F_TUPLE(
-        F_UINT(disk_list, disk[0].place, PROVISION_DISKS - 1),
-        F_RANGE(disk_list, disk[0].sectors, 1, DISK_SECTORS_MAX),
-        F_NIL_IF_ZERO(disk_list, disk[0].image, F_BYTES(disk_list, disk[0].image)))));
-
 static const struct codec question_codec = CODEC(provision_question, PROVISION_QUESTION_MAX,
     F_TUPLE(
         F_CONST(KIND_QUESTION),
@@ -52,9 +28,9 @@ static const struct codec question_codec = CODEC(provision_question, PROVISION_Q
         F_UINT(provision_question, number, PROVISION_GUESTS + 1),
         F_BOOL(provision_question, head),
         F_BOOL(provision_question, committed),
-        F_UINT(provision_question, want, PROVISION_WANT_REMOVE),
+        F_UINT(provision_question, want, WANT_REMOVE),
         F_VIEW(provision_question, description, len, PROVISION_DESCRIPTION),
-        F_OPTIONAL(F_CUSTOM(provision_question, disks, write_disks, read_disks))));
+        F_OPTIONAL(F_CUSTOM(provision_question, disks, guest_disks_write, guest_disks_read))));
 
 static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
     F_CONST(KIND_ANSWER),
@@ -67,20 +43,6 @@ static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWE
         F_BOOL(provision_answer, listed[0].head),
         F_UINT(provision_answer, listed[0].state, GUEST_COPYING),
         F_ANY(provision_answer, listed[0].print)))));
-
-static const struct codec guest_codec = CODEC(stored_guest, PROVISION_RECORD_MAX, F_TUPLE(
-    F_CONST(KIND_GUEST),
-    F_BOOL(stored_guest, kept),
-    F_BYTES(stored_guest, is.uuid),
-    F_BYTES(stored_guest, is.env),
-    F_BYTES(stored_guest, is.job),
-    F_BYTES(stored_guest, is.maker),
-    F_UINT(stored_guest, is.number, UINT8_MAX),
-    F_BOOL(stored_guest, is.head),
-    F_UINT(stored_guest, is.want, PROVISION_WANT_REMOVE),
-    F_BYTES(stored_guest, is.boot),
-    F_BIN(stored_guest, is.description, is.len),
-    F_OPTIONAL(F_CUSTOM(stored_guest, is.disks, write_disks, read_disks))));
 
 static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_TUPLE(
     F_CONST(KIND_JOB),
@@ -114,34 +76,6 @@ static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_
         F_BYTES(stored_job, is.item[0].host)))));
 /* clang-format on */
 
-static void write_disks(struct vi_writer *w, const void *disks)
-{
-    const struct provision_disks *k = disks;
-    struct disk_list list = {0};
-    for (unsigned i = 0; i < PROVISION_DISKS; i++) {
-        if (!k->sectors[i])
-            continue;
-        list.disk[list.n].place = i;
-        list.disk[list.n].sectors = k->sectors[i];
-        memcpy(list.disk[list.n++].image, k->image[i], HV_HASH_SIZE);
-    }
-    codec_write(w, &disks_codec, &list);
-}
-
-static void read_disks(struct vi_reader *r, void *disks)
-{
-    struct provision_disks *k = disks;
-    struct disk_list list;
-    codec_read(r, &disks_codec, &list);
-    for (unsigned i = 0; i < list.n; i++) {
-        unsigned place = list.disk[i].place;
-        if (k->sectors[place])
-            r->err = VI_EPROTO;
-        k->sectors[place] = list.disk[i].sectors;
-        memcpy(k->image[place], list.disk[i].image, HV_HASH_SIZE);
-    }
-}
-
 int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap)
 {
     return q->len > PROVISION_DESCRIPTION ? VI_EFULL : codec_encode(&question_codec, q, out, cap);
@@ -171,30 +105,6 @@ int provision_answer_encode(const struct provision_answer *a, uint8_t *out, size
 int provision_answer_decode(struct provision_answer *a, const uint8_t *data, size_t len)
 {
     return codec_decode(&answer_codec, a, data, len);
-}
-
-int provision_guest_encode(const struct provision_guest *g, uint8_t *out, size_t cap)
-{
-    struct stored_guest s = {*g, .kept = g->phase == PHASE_KEPT};
-    if (g->want == PROVISION_WANT_KILL)
-        s.is.want = PROVISION_WANT_STOP;
-    return codec_encode(&guest_codec, &s, out, cap);
-}
-
-int provision_guest_decode(struct provision_guest *g, const uint8_t *data, size_t len)
-{
-    struct stored_guest s;
-    struct hv_description d;
-    memset(g, 0, sizeof *g);
-    if (codec_decode(&guest_codec, &s, data, len) || (s.kept && s.is.want == 0) ||
-        hv_description_decode(&d, s.is.description, s.is.len) || !vi_id_equal(&d.uuid, &s.is.uuid))
-        return VI_EPROTO;
-
-    *g = s.is;
-    g->phase = s.kept ? PHASE_KEPT : PHASE_MAKING;
-    g->kb = d.target_kb;
-    g->pct = PROVISION_PCT_VCPU * d.vcpus;
-    return 0;
 }
 
 int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap)
@@ -240,9 +150,7 @@ int provision_wire_check(const uint8_t *data, size_t len)
     static struct provision_job j;
     struct provision_question q;
     struct provision_answer a;
-    struct provision_guest g;
-    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len) ||
-        !provision_guest_decode(&g, data, len))
+    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len))
         return 0;
     return provision_job_decode(&j, data, len);
 }

@@ -22,7 +22,7 @@ struct envdisks {
     struct daemon *d;
     enum task task;
     struct hv_description desc;
-    struct provision_disks disks;
+    struct guest_disks disks;
     unsigned steps; /* MAKE: disks made so far; WIPE: the place of the next one */
     hv_done *done;
     void *arg;
@@ -52,7 +52,7 @@ static void on_step(void *arg, int err, const char *detail)
         err = VI_EAGAIN; /* an earlier request is making it, though the list doesn't show it yet */
     if (t->task == WIPE && err == VI_ENOTFOUND)
         err = 0;
-    if (err || ++t->steps > PROVISION_DISKS)
+    if (err || ++t->steps > GUEST_DISKS)
         end(t, err ? err : VI_EAGAIN, detail);
     else
         look(t);
@@ -87,7 +87,7 @@ static void make(struct envdisks *t, const struct disk_info *all, unsigned n)
     static const uint8_t none[HV_HASH_SIZE];
     const struct disks_ops *ops = host_disks(t->d)->ops->ops;
     char name[HV_NAME_MAX], why[PROVISION_WHY];
-    for (unsigned i = 0; i < PROVISION_DISKS; i++) {
+    for (unsigned i = 0; i < GUEST_DISKS; i++) {
         const struct disk_info *k;
         struct vi_id id;
         int err;
@@ -125,9 +125,9 @@ static void wipe(struct envdisks *t)
     struct vi_id id;
     unsigned i = t->steps; /* without the list, as that doesn't show disks that are being made */
     int err;
-    while (i < PROVISION_DISKS && !t->disks.sectors[i])
+    while (i < GUEST_DISKS && !t->disks.sectors[i])
         i++;
-    if (i == PROVISION_DISKS) {
+    if (i == GUEST_DISKS) {
         end(t, 0, "");
         return;
     }
@@ -142,7 +142,7 @@ static void room(struct envdisks *t, uint64_t sectors)
 {
     uint64_t promised = host_disk_room_promised(t->d, &t->desc.uuid), wanted = 0;
     char why[PROVISION_WHY];
-    for (unsigned i = 0; i < PROVISION_DISKS; i++)
+    for (unsigned i = 0; i < GUEST_DISKS; i++)
         wanted += t->disks.sectors[i];
     if (wanted + promised <= sectors) {
         end(t, 0, "");
@@ -213,7 +213,7 @@ static void look(struct envdisks *t)
 }
 
 static int begin(struct daemon *d, enum task task, const struct hv_description *desc,
-                 const struct provision_disks *disks, hv_done *done, void *arg)
+                 const struct guest_disks *disks, hv_done *done, void *arg)
 {
     struct disks *k = host_disks(d)->ops;
     struct envdisks *t;
@@ -237,19 +237,19 @@ static int begin(struct daemon *d, enum task task, const struct hv_description *
 }
 
 int provision_disk_make(struct daemon *d, const struct hv_description *desc,
-                        const struct provision_disks *disks, hv_done *done, void *arg)
+                        const struct guest_disks *disks, hv_done *done, void *arg)
 {
     return begin(d, MAKE, desc, disks, done, arg);
 }
 
 int provision_disk_wipe(struct daemon *d, const struct hv_description *desc,
-                        const struct provision_disks *disks, hv_done *done, void *arg)
+                        const struct guest_disks *disks, hv_done *done, void *arg)
 {
     return begin(d, WIPE, desc, disks, done, arg);
 }
 
 int provision_disk_room(struct daemon *d, const struct hv_description *desc,
-                        const struct provision_disks *disks, hv_done *done, void *arg)
+                        const struct guest_disks *disks, hv_done *done, void *arg)
 {
     return begin(d, ROOM, desc, disks, done, arg);
 }
@@ -268,7 +268,7 @@ bool provision_disk_has(const struct hv_description *desc)
     return false;
 }
 
-void provision_disk_as_images(struct hv_description *desc, const struct provision_disks *disks)
+void provision_disk_as_images(struct hv_description *desc, const struct guest_disks *disks)
 {
     static const uint8_t none[HV_HASH_SIZE];
     unsigned n = 0;
@@ -276,13 +276,13 @@ void provision_disk_as_images(struct hv_description *desc, const struct provisio
         struct hv_disk k = desc->disks[i];
         struct vi_id id;
         unsigned p = 0;
-        for (; k.kind == HV_DISK_MOVABLE && p < PROVISION_DISKS; p++) {
+        for (; k.kind == HV_DISK_MOVABLE && p < GUEST_DISKS; p++) {
             provision_disk_id(&desc->uuid, p, &id);
             if (vi_id_equal(&id, &k.id))
                 break;
         }
         if (k.kind == HV_DISK_MOVABLE) {
-            if (p == PROVISION_DISKS || !memcmp(disks->image[p], none, HV_HASH_SIZE))
+            if (p == GUEST_DISKS || !memcmp(disks->image[p], none, HV_HASH_SIZE))
                 continue;
             k.kind = HV_DISK_IMAGE;
             k.readonly = true;
@@ -327,11 +327,10 @@ void provision_disk_load(struct daemon *d)
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 
-void provision_disk_left(void *arg, const struct vi_id *env, const struct vi_id *guest,
-                         const struct provision_disks *disks)
+void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+                         const struct guest_disks *disks)
 {
-    struct daemon *d = arg;
-    for (unsigned i = 0; i < PROVISION_DISKS; i++) {
+    for (unsigned i = 0; i < GUEST_DISKS; i++) {
         struct left_disk *l;
         struct vi_id id;
         if (!disks->sectors[i])
@@ -357,7 +356,7 @@ static void forget_left(struct daemon *d, struct left_disk *l)
 
 void provision_disk_back(struct daemon *d, const struct vi_id *guest)
 {
-    for (unsigned i = 0; i < PROVISION_DISKS; i++) {
+    for (unsigned i = 0; i < GUEST_DISKS; i++) {
         struct left_disk *l;
         struct vi_id id;
         provision_disk_id(guest, i, &id);

@@ -23,27 +23,6 @@ struct left_disk {
     struct vi_id disk, env;
 };
 
-/* The question to all members whether they have guests that are to be started here: whose.c. */
-struct whose_wanted {
-    bool used, known;
-    bool same;                /* it has this guest itself, not only one of its name */
-    bool old;                 /* the host last looked at its guests before the question began */
-    struct vi_id guest, host; /* host: that has it; zero: none has */
-    struct vi_id named;       /* whose_question */
-    enum whose_state state;
-    vi_time since, asked; /* asked: when somebody wanted to know it last */
-    unsigned
-        proofs; /* how often this host still asks for its own word that it gave the guest away */
-    vi_time next;
-};
-struct whose_round {
-    bool unsure; /* a host doesn't know yet which guests it has */
-    unsigned n_guests, n_peers;
-    unsigned open; /* gatherings: its own, and one for each host of the previous release */
-    struct vi_id guest[WHOSE_GUESTS], peer[POLICY_PEERS];
-    vi_time asked_at[POLICY_PEERS];
-};
-
 struct provision_daemon {
     struct provision *core;
     /* Each operation on a guest outdates the hypervisor's list. `changes` counts the operations;
@@ -53,31 +32,24 @@ struct provision_daemon {
     unsigned next_closing;
     struct env_closing closing[PROVISION_JOBS];
     struct left_disk left[DISKS_MAX];
-    struct whose_wanted wanted[PROVISION_HERE];
-    unsigned wanted_places; /* no later place of `wanted` was ever used */
-    struct whose_round round;
-    unsigned known_peers;    /* members of earlier runs */
-    vi_time met, next_round; /* met: when this host reached another one for the first time */
-    unsigned sweeping;       /* of `left`, disks that are being removed just now */
+    unsigned sweeping; /* of `left`, disks that are being removed just now */
     vi_time next_sweep;
 };
 
 /* provision.c */
-/* Has the environment's home domain removed it? */
-bool provision_env_gone(struct daemon *d, const struct vi_id *id);
 /* Returns the closing that a job has begun, or NULL. */
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job);
 
 /* disks.c: writable disks of guests that Violin makes */
 /* Each of the next four calls done once, perhaps before it returns; not at all if it returns an
- * error. make and wipe are PROVISION_OP_DISKS and PROVISION_OP_WIPE. */
+ * error. make and wipe are KEEPER_OP_DISKS and KEEPER_OP_WIPE. */
 int provision_disk_make(struct daemon *d, const struct hv_description *desc,
-                        const struct provision_disks *disks, hv_done *done, void *arg);
+                        const struct guest_disks *disks, hv_done *done, void *arg);
 int provision_disk_wipe(struct daemon *d, const struct hv_description *desc,
-                        const struct provision_disks *disks, hv_done *done, void *arg);
+                        const struct guest_disks *disks, hv_done *done, void *arg);
 /* Is there room for these disks beside what is promised already? Else VI_EFULL. */
 int provision_disk_room(struct daemon *d, const struct hv_description *desc,
-                        const struct provision_disks *disks, hv_done *done, void *arg);
+                        const struct guest_disks *disks, hv_done *done, void *arg);
 /* Is the true copy of each writable disk in the description on this host? Else VI_ESTATE. */
 int provision_disk_there(struct daemon *d, const struct hv_description *desc, hv_done *done,
                          void *arg);
@@ -85,22 +57,11 @@ int provision_disk_there(struct daemon *d, const struct hv_description *desc, hv
 bool provision_disk_has(const struct hv_description *desc);
 /* Replaces the guest's own disks, which don't exist yet, by the images that they begin with: then
  * the hypervisor can say whether the guest could be made. */
-void provision_disk_as_images(struct hv_description *desc, const struct provision_disks *disks);
+void provision_disk_as_images(struct hv_description *desc, const struct guest_disks *disks);
 
-/* Old copies that guests leave here: reads the list from the store, adds a guest's disks to it when
- * the guest migrates away, takes them off when it comes back, and removes those whose environment
- * is gone. */
+/* Old copies that guests have left here: reads the list from the store, and removes those whose
+ * environment is gone. */
 void provision_disk_load(struct daemon *d);
-void provision_disk_left(void *arg, const struct vi_id *env, const struct vi_id *guest,
-                         const struct provision_disks *disks);
-void provision_disk_back(struct daemon *d, const struct vi_id *guest);
 void provision_disk_turn(struct daemon *d, vi_time now);
-
-/* whose.c */
-/* provision_hooks.elsewhere */
-int provision_ask_elsewhere(void *arg, const struct vi_id *guest, char *why, size_t cap);
-/* Counts the members of earlier runs. */
-void provision_whose_load(struct daemon *d);
-void provision_whose_turn(struct daemon *d, vi_time now);
 
 #endif

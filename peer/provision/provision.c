@@ -43,9 +43,10 @@ static int forget(void *arg, enum provision_record kind, const struct vi_id *key
     return err;
 }
 
-static void view(void *arg, const struct vi_id *guest, struct provision_view *out)
+void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *out)
 {
-    struct daemon *d = arg;
+    struct daemon *d = daemon;
+    out->migrating = host_is_moving(d, guest);
     out->known = host_hypervisor_there(d) && host_recovered(d) && host_guests(d)->known &&
                  d->provision->listed == d->provision->changes;
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
@@ -73,22 +74,6 @@ bool provision_env_gone(struct daemon *d, const struct vi_id *id)
     struct gossip_record r;
     return gossip_record_get(d->gossip, ENV_RECORD_DEFINITION, id, &r) &&
            !env_definition_decode(&def, r.bytes, r.len) && def.removed;
-}
-
-static bool env_gone(void *arg, const struct vi_id *id)
-{
-    return provision_env_gone(arg, id);
-}
-
-static bool owned(void *arg, const struct vi_id *guest)
-{
-    return host_owns(arg, guest);
-}
-
-static bool moving(void *arg, const struct vi_id *guest)
-{
-    struct daemon *d = arg;
-    return host_is_moving(d, guest);
 }
 
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t made_kb, double made_pct,
@@ -168,18 +153,12 @@ static unsigned hosts(void *arg, const struct vi_id *id, struct vi_id *out, unsi
 
 int provision_open(struct daemon *d, char *why, size_t cap)
 {
-    struct provision_config c = {.self = d->me.id, .start = !strcmp(d->cfg.start_guests, "yes")};
+    struct provision_config c = {.self = d->me.id, .keeper = d->keeper};
     c.hooks = (struct provision_hooks){.arg = d,
                                        .save = save,
                                        .forget = forget,
-                                       .view = view,
                                        .env_open = env_open,
-                                       .env_gone = env_gone,
-                                       .owned = owned,
-                                       .elsewhere = provision_ask_elsewhere,
-                                       .moving = moving,
                                        .can_take = can_take,
-                                       .left = provision_disk_left,
                                        .candidates = candidates,
                                        .rules = places_rules_of,
                                        .hosts = hosts,
@@ -228,8 +207,7 @@ void provision_resume(struct daemon *d)
         return;
     }
     provision_disk_load(d);
-    provision_whose_load(d);
-    provision_loaded(d->provision->core, daemon_now(), &host_machine(d)->boot_id);
+    provision_loaded(d->provision->core, daemon_now());
 }
 
 /* ---- effects ---- */
@@ -261,9 +239,11 @@ static void ask(struct daemon *d, const struct provision_effect *fx)
 struct operation {
     struct daemon *d;
     struct vi_id guest, maker;
-    enum provision_op op;
+    bool kept; /* the keeper has asked for it */
+    enum keeper_op op;
+    uint32_t domid;
     struct hv_description desc; /* CREATE, CHECK, DISKS, WIPE */
-    struct provision_disks disks;
+    struct guest_disks disks;
 };
 
 /* Fetches the images that the guest lacks here. Returns false if one of them can't be fetched; why
@@ -280,27 +260,26 @@ static bool images_come(struct operation *o, char *why, size_t cap)
     return true;
 }
 
+static void answer(const struct operation *o, int err, const char *why)
+{
+    if (o->kept)
+        keeper_done(o->d->keeper, daemon_now(), &o->guest, o->op, err, why);
+    else
+        provision_done(o->d->provision->core, daemon_now(), &o->guest, o->op, err, why);
+}
+
 static void ended(struct operation *o, int err, const char *detail)
 {
     o->d->provision->changes +=
-        o->op != PROVISION_OP_CHECK && o->op != PROVISION_OP_DISKS && o->op != PROVISION_OP_WIPE;
+        o->op != KEEPER_OP_CHECK && o->op != KEEPER_OP_DISKS && o->op != KEEPER_OP_WIPE;
     host_look_again(o->d);
-    provision_done(o->d->provision->core, daemon_now(), &o->guest, o->op, err,
-                   err && !detail[0] ? vi_strerror(err) : detail);
+    answer(o, err, err && !detail[0] ? vi_strerror(err) : detail);
     free(o);
 }
 
 static void on_done(void *arg, int err, const char *detail)
 {
     ended(arg, err, detail);
-}
-
-static bool has_disks(const struct operation *o)
-{
-    for (unsigned i = 0; i < PROVISION_DISKS; i++)
-        if (o->disks.sectors[i])
-            return true;
-    return false;
 }
 
 /* If only images are missing, they are fetched, and the core asks again. */
@@ -311,7 +290,7 @@ static void on_checked(void *arg, int err, const char *detail)
     snprintf(why, sizeof why, "%s", detail);
     if (err == VI_ENOTFOUND && images_come(o, why, sizeof why))
         err = VI_EAGAIN;
-    if (err || !has_disks(o))
+    if (err || !guest_has_disks(&o->disks))
         ended(arg, err, why);
     else if ((err = provision_disk_room(o->d, &o->desc, &o->disks, on_done, o)) != 0)
         ended(arg, err, "this host has no disks of its own");
@@ -319,7 +298,7 @@ static void on_checked(void *arg, int err, const char *detail)
 
 static int check(struct operation *o)
 {
-    if (has_disks(o))
+    if (guest_has_disks(&o->disks))
         provision_disk_as_images(&o->desc, &o->disks);
     return host_hypervisor(o->d)->ops->can_create(host_hypervisor(o->d), &o->desc, on_checked, o);
 }
@@ -350,41 +329,56 @@ static int create(struct operation *o)
     return host_hypervisor(o->d)->ops->create(host_hypervisor(o->d), &o->desc, on_created, o);
 }
 
-static void operate(struct daemon *d, const struct provision_effect *fx)
+static int begin(struct operation *o)
 {
-    const struct hypervisor_ops *ops = host_hypervisor(d)->ops;
+    struct hypervisor *h = host_hypervisor(o->d);
+    switch (o->op) {
+    case KEEPER_OP_CHECK: return check(o);
+    case KEEPER_OP_CREATE: return create(o);
+    case KEEPER_OP_RUN: return h->ops->unpause(h, o->domid, &o->guest, on_done, o);
+    case KEEPER_OP_SHUTDOWN: return h->ops->shutdown(h, o->domid, &o->guest, on_done, o);
+    case KEEPER_OP_DESTROY: return h->ops->destroy(h, o->domid, &o->guest, on_done, o);
+    case KEEPER_OP_DISKS: return provision_disk_make(o->d, &o->desc, &o->disks, on_done, o);
+    case KEEPER_OP_WIPE: return provision_disk_wipe(o->d, &o->desc, &o->disks, on_done, o);
+    }
+    return VI_EINVAL;
+}
+
+static void operate(const struct operation *asked, const uint8_t *description, size_t len)
+{
     struct operation *o = malloc(sizeof *o);
     int err = o ? 0 : VI_ENOMEM;
     if (o)
-        *o = (struct operation){
-            .d = d, .guest = fx->guest, .maker = fx->peer, .op = fx->op, .disks = fx->disks};
-    if (!err && fx->len)
-        err = hv_description_decode(&o->desc, fx->data, fx->len);
+        *o = *asked;
+    if (!err && len)
+        err = hv_description_decode(&o->desc, description, len);
     if (!err)
-        switch (fx->op) {
-        case PROVISION_OP_CHECK: err = check(o); break;
-        case PROVISION_OP_CREATE: err = create(o); break;
-        case PROVISION_OP_RUN:
-            err = ops->unpause(host_hypervisor(d), fx->domid, &fx->guest, on_done, o);
-            break;
-        case PROVISION_OP_SHUTDOWN:
-            err = ops->shutdown(host_hypervisor(d), fx->domid, &fx->guest, on_done, o);
-            break;
-        case PROVISION_OP_DESTROY:
-            err = ops->destroy(host_hypervisor(d), fx->domid, &fx->guest, on_done, o);
-            break;
-        case PROVISION_OP_DISKS:
-            err = provision_disk_make(d, &o->desc, &o->disks, on_done, o);
-            break;
-        case PROVISION_OP_WIPE:
-            err = provision_disk_wipe(d, &o->desc, &o->disks, on_done, o);
-            break;
-        }
+        err = begin(o);
     if (!err)
         return;
+
     free(o);
-    provision_done(d->provision->core, daemon_now(), &fx->guest, fx->op, err,
-                   "this host's hypervisor can't be reached");
+    answer(asked, err, "this host's hypervisor can't be reached");
+}
+
+static void operate_made(struct daemon *d, const struct provision_effect *fx)
+{
+    struct operation o = {
+        d, fx->guest, fx->peer, .op = fx->op, .domid = fx->domid, .disks = fx->disks};
+    operate(&o, fx->data, fx->len);
+}
+
+void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, &fx->guest);
+    struct operation o = {d, fx->guest, .kept = true, .op = fx->op, .domid = fx->domid};
+    if (!g || g->is.want == WANT_NOTHING) {
+        answer(&o, VI_ECANCELED, "");
+        return;
+    }
+
+    o.disks = g->is.disks;
+    operate(&o, g->is.description, g->is.len);
 }
 
 /* The environment's guests are gone or were never made, so its definition is removed, too. */
@@ -430,15 +424,10 @@ static void over(struct daemon *d, const struct provision_effect *fx)
 
 static void perform(struct daemon *d, const struct provision_effect *fx)
 {
-    const struct env *e;
     switch (fx->kind) {
     case PROVISION_FX_ASK: ask(d, fx); break;
-    case PROVISION_FX_HV: operate(d, fx); break;
+    case PROVISION_FX_HV: operate_made(d, fx); break;
     case PROVISION_FX_OVER: over(d, fx); break;
-    case PROVISION_FX_NOTE:
-        e = envs_by_id(d, &fx->env);
-        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, e ? e->def.name : NULL, "%s", fx->text));
-        break;
     }
 }
 
@@ -485,6 +474,12 @@ static void warn(struct daemon *d)
     daemon_warn(d, WARN_ENVMAKE, NULL);
 }
 
+void provision_guests_changed(struct daemon *d)
+{
+    warn(d);
+    count_kept(d);
+}
+
 void provision_turn(struct daemon *d, vi_time now)
 {
     static struct provision_effect copy;
@@ -493,8 +488,7 @@ void provision_turn(struct daemon *d, vi_time now)
         return;
     if (provision_deadline(d->provision->core) <= now) {
         provision_tick(d->provision->core, now);
-        warn(d);
-        count_kept(d);
+        provision_guests_changed(d);
     }
     while ((fx = provision_effect(d->provision->core))) {
         copy = *fx;
@@ -502,7 +496,6 @@ void provision_turn(struct daemon *d, vi_time now)
     }
     close_some(d, now);
     provision_disk_turn(d, now);
-    provision_whose_turn(d, now);
 }
 
 vi_time provision_next_turn(const struct daemon *d)
@@ -556,13 +549,12 @@ const struct hv_description *provision_next_description(const struct daemon *d, 
     return provision_guest_next(d->provision->core, pos, &v) ? &v.description : NULL;
 }
 
-/* Those of a guest's disks that were made with it. */
-static struct provision_disks made_with(const struct vi_id *guest,
-                                        const struct handover_disk *disks, unsigned n)
+struct guest_disks provision_made_with(const struct vi_id *guest, const struct handover_disk *disks,
+                                       unsigned n)
 {
-    struct provision_disks own = {.sectors = {0}};
+    struct guest_disks own = {.sectors = {0}};
     struct vi_id id;
-    for (unsigned p = 0; p < PROVISION_DISKS; p++) {
+    for (unsigned p = 0; p < GUEST_DISKS; p++) {
         provision_disk_id(guest, p, &id);
         for (unsigned i = 0; i < n; i++)
             if (vi_id_equal(&disks[i].id, &id))
@@ -574,55 +566,8 @@ static struct provision_disks made_with(const struct vi_id *guest,
 void provision_copies_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
                            const struct handover_disk *disks, unsigned n)
 {
-    struct provision_disks own = made_with(guest, disks, n);
+    struct guest_disks own = provision_made_with(guest, disks, n);
     provision_disk_left(d, env, guest, &own);
-}
-
-void provision_guest_arrived(struct daemon *d, const struct handover_guest *g)
-{
-    struct provision_disks own = made_with(&g->uuid, g->disks, g->n_disks);
-    struct hv_description desc;
-    if (hv_description_decode(&desc, g->description, g->description_len))
-        return;
-    /* Its present memory target may be too small to boot with after a reboot of this host. */
-    desc.target_kb = handover_boot_kb(&desc, g);
-    provision_disk_back(d, &g->uuid);
-    provision_arrived(d->provision->core, daemon_now(), &g->env, &desc, &own);
-}
-
-void provision_guest_given(struct daemon *d, const struct vi_id *guest)
-{
-    provision_given(d->provision->core, guest);
-}
-
-static bool has_vdev(const struct hv_description *d, const char *vdev)
-{
-    for (unsigned i = 0; i < d->n_disks; i++)
-        if (!strcmp(d->disks[i].vdev, vdev))
-            return true;
-    return false;
-}
-
-void provision_describe_kept(const struct daemon *d, const struct vi_id *guest,
-                             struct hv_description *out)
-{
-    struct hv_description made;
-    if (!provision_kept(d->provision->core, guest, &made))
-        return;
-    out->kept = true;
-    if (!out->boot_kb)
-        out->boot_kb = made.target_kb;
-    /* These are taken from the record, since the simulated hypervisor forgets some of them. */
-    out->has_kernel = made.has_kernel;
-    out->has_ramdisk = made.has_ramdisk;
-    memcpy(out->kernel, made.kernel, sizeof out->kernel);
-    memcpy(out->ramdisk, made.ramdisk, sizeof out->ramdisk);
-    memcpy(out->cmdline, made.cmdline, sizeof out->cmdline);
-    /* Disks that migrate may have been attached or detached since: for them the hypervisor is
-     * right. */
-    for (unsigned i = 0; i < made.n_disks && out->n_disks < HV_DISKS_MAX; i++)
-        if (made.disks[i].kind != HV_DISK_MOVABLE && !has_vdev(out, made.disks[i].vdev))
-            out->disks[out->n_disks++] = made.disks[i];
 }
 
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job)

@@ -31,18 +31,26 @@ unsigned provision_room_promised(const struct daemon *d, uint64_t *kb, double *p
  * of all guests). */
 uint64_t provision_sectors_promised(const struct daemon *d, const struct vi_id *but);
 
-/* Guests that Violin made are kept by the host that has them: it knows what they are made from, and
- * starts them again after a reboot. So their record migrates with them.
- *
- * Goes through the descriptions of the guests kept here: *pos begins at 0, and NULL is the end. The
- * pointer is valid until the next call. */
+/* Goes through the descriptions of the guests that Violin made or makes here: *pos begins at 0, and
+ * NULL is the end. The pointer is valid until the next call. */
 const struct hv_description *provision_next_description(const struct daemon *d, unsigned *pos);
-/* Completes a guest's description for its next host, if the guest is kept here. */
-void provision_describe_kept(const struct daemon *d, const struct vi_id *guest,
-                             struct hv_description *out);
-/* A guest has come by a migration, or stays because its migration was given up. */
-void provision_guest_arrived(struct daemon *d, const struct handover_guest *g);
-void provision_guest_given(struct daemon *d, const struct vi_id *guest);
+/* Has the environment's home domain removed it? */
+bool provision_env_gone(struct daemon *d, const struct vi_id *id);
+
+/* For keeper_hooks.view. */
+void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *out);
+/* Updates the warnings, and which environments have guests here, after a tick of the keeper. */
+void provision_guests_changed(struct daemon *d);
+/* Does what the keeper asks for, and tells it of the end. */
+void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx);
+
+/* Those of a guest's disks that were made with it. */
+struct guest_disks provision_made_with(const struct vi_id *guest, const struct handover_disk *disks,
+                                       unsigned n);
+/* The guest has gone, and their old copies are removed with its environment; or it is back. */
+void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+                         const struct guest_disks *disks);
+void provision_disk_back(struct daemon *d, const struct vi_id *guest);
 /* Old copies of these disks of another host's guest stay here. Those that were made with the guest
  * are removed with its environment. */
 void provision_copies_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
@@ -62,20 +70,5 @@ void provision_do_env_job(void *arg, struct rpc_call *call, struct vi_reader *pa
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force);
 void provision_write_env(struct daemon *d, struct vi_writer *w,
                          const struct env *e); /* `kept` in env.show */
-
-/* ---- whose.c ---- */
-/* Answers CALL_WHOSE: which of some guests are on this host, or kept here. starts: returns the name
- * of a guest that isn't there, but which this host starts after a reboot without having made it;
- * else NULL. */
-int provision_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
-                    const char *(*starts)(const struct daemon *d, const struct vi_id *guest),
-                    uint8_t *out);
-/* Before a guest is started again that ran on this host: does another one have it? `named`
- * (whose_named()): a running guest of this name counts, too; zero: only the UUID counts. Returns 0
- * if none has it, VI_EAGAIN while that isn't known yet: call it again every second at least, or
- * VI_EEXIST, with the host that has it. *same: it has the guest itself, not only one of its name.
- */
-int provision_who_has(struct daemon *d, const struct vi_id *guest, const struct vi_id *named,
-                      struct vi_id *host, bool *same);
 
 #endif

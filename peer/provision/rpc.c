@@ -10,7 +10,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
 
-#define FILES       (2 + PROVISION_DISKS) /* kernel, ramdisk, images */
+#define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
 #define FILE_TEXT   80
 #define SECTORS_MIB 2048
 
@@ -28,7 +28,7 @@ struct making {
     struct provision_spec spec;
     char file[FILES][FILE_TEXT]; /* names or hashes of the images; "": none */
     /* Disk i is a writable copy of file[2 + i]. If its size is 0, it is as large as the image. */
-    bool copy[PROVISION_DISKS];
+    bool copy[GUEST_DISKS];
     unsigned at; /* the file that is being looked up */
 };
 
@@ -93,7 +93,7 @@ static bool read_disks(struct making *m, char *text)
     char *save = NULL;
     unsigned n = 0;
     for (char *w = strtok_r(text, ",", &save); w; w = strtok_r(NULL, ",", &save))
-        if (n == PROVISION_DISKS || !read_disk(m, n++, w))
+        if (n == GUEST_DISKS || !read_disk(m, n++, w))
             return false;
     m->spec.n_disks = n;
     return true;
@@ -166,8 +166,7 @@ static bool read_sizes(struct rpc_call *call, struct vi_reader *p, struct provis
 
 static bool read_files(struct rpc_call *call, struct vi_reader *p, struct making *m)
 {
-    char images[PROVISION_DISKS * FILE_TEXT], disks[PROVISION_DISKS * (FILE_TEXT + 16)], net[40],
-        type[8];
+    char images[GUEST_DISKS * FILE_TEXT], disks[GUEST_DISKS * (FILE_TEXT + 16)], net[40], type[8];
     if (!rpc_param_text(call, *p, "type", false, type, sizeof type))
         return false;
     m->spec.hvm = !strcmp(type, "hvm");
@@ -187,14 +186,14 @@ static bool read_files(struct rpc_call *call, struct vi_reader *p, struct making
     if (!split_images(m, images)) {
         rpc_error(call, VI_EINVAL,
                   "`images` must be at most %d names or hashes of images, separated by commas",
-                  PROVISION_DISKS);
+                  GUEST_DISKS);
         return false;
     }
     if (disks[0] && (images[0] || !read_disks(m, disks))) {
         rpc_error(call, VI_EINVAL,
                   "`disks` must be at most %d of image=NAME, copy=NAME, copy=NAME:MIB and "
                   "disk=MIB, separated by commas, and can't be used together with `images`",
-                  PROVISION_DISKS);
+                  GUEST_DISKS);
         return false;
     }
     if (net[0] && !read_network(&m->spec, net)) {

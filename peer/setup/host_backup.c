@@ -3,7 +3,7 @@
  *
  * What the backup doesn't know is found out when the restored host starts: if the original still
  * runs, the restored one stays silent (peer/net/twins.c), and guests that have migrated away since
- * aren't started (peer/provision/whose.c). */
+ * aren't started (peer/guests/whose.c). */
 #include <errno.h>
 #include <sodium.h>
 #include <stdio.h>

@@ -25,7 +25,7 @@ static int forget(void *arg, enum provision_record kind, const struct vi_id *key
     return 0;
 }
 
-static void view(void *arg, const struct vi_id *guest, struct provision_view *out)
+static void view(void *arg, const struct vi_id *guest, struct guest_view *out)
 {
     (void)arg;
     out->known = true;
@@ -46,6 +46,38 @@ static bool no(void *arg, const struct vi_id *id)
     (void)arg;
     (void)id;
     return false;
+}
+
+static int save_row(void *arg, enum guest_row row, const struct vi_id *key, const uint8_t *data,
+                    size_t len)
+{
+    (void)row;
+    return save(arg, PROVISION_RECORD_GUEST, key, data, len);
+}
+
+static int forget_row(void *arg, enum guest_row row, const struct vi_id *key)
+{
+    (void)arg, (void)row, (void)key;
+    return 0;
+}
+
+static void facts(void *arg, const struct guest_record *g, struct run_facts *out)
+{
+    (void)arg, (void)g;
+    out->leased = out->network = true;
+}
+
+static enum run_elsewhere elsewhere(void *arg, const struct guest_record *g,
+                                    struct guest_found *out)
+{
+    (void)arg, (void)out;
+    return g->uuid.b[1] % 3;
+}
+
+static bool restarts(void *arg)
+{
+    (void)arg;
+    return true;
 }
 
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t promised_kb, double promised_pct,
@@ -79,7 +111,7 @@ static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, uns
 }
 
 /* Pieces with their length before them, each to what its first byte says. */
-static void feed(struct provision *m, const uint8_t *data, size_t size)
+static void feed(struct provision *m, struct keeper *k, const uint8_t *data, size_t size)
 {
     static const struct vi_id from = {.b = {2}}, boot = {.b = {9}}, env = {.b = {5}},
                               job = {.b = {6}};
@@ -93,21 +125,28 @@ static void feed(struct provision *m, const uint8_t *data, size_t size)
         memcpy(key.b, data + 6, 16); /* where a guest's record has its own */
     (void)provision_load(m, now, PROVISION_RECORD_GUEST, &key, data, size);
     (void)provision_load(m, now, PROVISION_RECORD_JOB, &key, data, size);
-    provision_loaded(m, now, &boot);
+    (void)keeper_load(k, ROW_MADE, &key, data, size);
+    (void)keeper_load(k, ROW_MIGRATED, &key, data, size);
+    keeper_booted(k, &boot);
+    provision_loaded(m, now);
     (void)provision_order(m, now, &job, &env, "e", PROVISION_LOOK, false, 0, NULL, why, sizeof why);
     for (unsigned turn = 0; turn < 8; turn++) {
         const struct provision_effect *fx;
+        const struct keeper_effect *kept;
         (void)provision_asked(m, now, &from, data, size, out);
         provision_tick(m, now);
         while ((fx = provision_effect(m))) {
             uint64_t token = fx->token;
             struct vi_id guest = fx->guest;
-            enum provision_op op = fx->op;
+            enum keeper_op op = fx->op;
             if (fx->kind == PROVISION_FX_ASK)
                 provision_answered(m, now, token, 0, data, size);
             else if (fx->kind == PROVISION_FX_HV)
                 provision_done(m, now, &guest, op, turn & 1 ? -1 : 0, "");
         }
+        keeper_tick(k, now, now);
+        while ((kept = keeper_effect(k)))
+            keeper_done(k, now, &kept->guest, kept->op, turn & 1 ? -1 : 0, "");
         now += 20 * VI_SEC;
     }
 }
@@ -115,17 +154,21 @@ static void feed(struct provision *m, const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    static const struct vi_id self = {.b = {1}};
+    static const struct keeper_hooks hooks = {NULL,      save_row, forget_row, view, facts,
+                                              elsewhere, restarts, no,         NULL, NULL};
     struct provision_config c = {
-        .self = {.b = {1}},
-        .start = true,
-        .hooks = {NULL, save, forget, view, yes, no, yes, no, can_take, candidates, hosts, NULL}};
+        .self = self,
+        .keeper = keeper_new(&self, &hooks),
+        .hooks = {NULL, save, forget, yes, can_take, candidates, hosts, NULL, NULL}};
     struct provision *m = provision_new(&c);
     uint8_t *exact = malloc(size ? size : 1);
-    if (m && exact) {
+    if (m && c.keeper && exact) {
         memcpy(exact, data, size);
-        feed(m, exact, size);
+        feed(m, c.keeper, exact, size);
     }
     free(exact);
     provision_free(m);
+    keeper_free(c.keeper);
     return 0;
 }

@@ -2,11 +2,11 @@
 import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
-PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/doctor", "peer/supervisor", "peer/agent", "peer/setup",
+PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/keeper", "peer/doctor", "peer/supervisor", "peer/agent", "peer/setup",
         "peer/cli", "peer/watch", "peer/web", "peer/commands",
         "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
-        "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/disks", "peer/policy", "peer/power",
-        "peer/protect", "peer/sleep", "peer/answers", "peer/service"]
+        "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/guests", "peer/disks",
+        "peer/policy", "peer/power", "peer/protect", "peer/sleep", "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
@@ -35,7 +35,7 @@ PUBLIC = {
     "peer/daemon": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
     "peer/net": {"net.h"}, "peer/authority": {"authority.h"}, "peer/host": {"host.h", "witness.h"}, "peer/envs": {"envs.h", "named.h", "record.h"},
     "peer/ethernet": {"ethernet.h"}, "peer/places": {"places.h"}, "peer/images": {"images.h"}, "peer/handover": {"handover.h", "old_copies.h", "disk_line.h"},
-    "peer/standby": {"standby.h"},
+    "peer/standby": {"standby.h"}, "peer/keeper": {"keeper.h", "record.h"}, "peer/guests": {"guests.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h"}, "peer/provision": {"provision.h"},
     "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
     "peer/protect": {"protect.h"}, "peer/sleep": {"sleep.h"}, "policy/sleep": set(),

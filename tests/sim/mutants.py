@@ -79,7 +79,7 @@ HOSTILE = [
 ]
 WEEKS = [
     ("a copy of a host speaks on", "peer/net/twin.c", "    if (a->copy != b->copy)\n        return a->copy ? 1 : -1;", "    if (a != b)\n        return -1;"),
-    ("nobody is asked before a guest is started again", "peer/provision/whose.c", "    if (net_is_copy(d) || !w->known)\n        return VI_EAGAIN;", ""),
+    ("nobody is asked before a guest is started again", "peer/guests/whose.c", "    if (!w->known)\n        return ELSEWHERE_UNKNOWN;", ""),
     ("warnings of a wrong clock stay", "peer/net/mesh.c", "daemon_now() - d->net->refused_at > REFUSED_FOR", "d->net->refused_at < 0"),
 ]
 SURVIVE = [

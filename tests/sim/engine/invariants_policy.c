@@ -22,9 +22,9 @@ void __real_provision_answered(struct provision *m, vi_time now, uint64_t token,
 void __wrap_provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
                                const uint8_t *data, size_t len);
 void __real_provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
-                           enum provision_op op, int err, const char *why);
+                           enum keeper_op op, int err, const char *why);
 void __wrap_provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
-                           enum provision_op op, int err, const char *why);
+                           enum keeper_op op, int err, const char *why);
 void __real_provision_tick(struct provision *m, vi_time now);
 void __wrap_provision_tick(struct provision *m, vi_time now);
 
@@ -73,7 +73,7 @@ void __wrap_provision_answered(struct provision *m, vi_time now, uint64_t token,
 }
 
 void __wrap_provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
-                           enum provision_op op, int err, const char *why)
+                           enum keeper_op op, int err, const char *why)
 {
     __real_provision_done(m, now, guest, op, err, why);
     check(provision_broken(m));
@@ -83,4 +83,12 @@ void __wrap_provision_tick(struct provision *m, vi_time now)
 {
     __real_provision_tick(m, now);
     check(provision_broken(m));
+}
+
+void __real_keeper_tick(struct keeper *k, vi_time now, vi_time wall);
+void __wrap_keeper_tick(struct keeper *k, vi_time now, vi_time wall);
+void __wrap_keeper_tick(struct keeper *k, vi_time now, vi_time wall)
+{
+    __real_keeper_tick(k, now, wall);
+    check(keeper_broken(k));
 }

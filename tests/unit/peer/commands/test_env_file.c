@@ -297,7 +297,8 @@ static void test_version_before(void **state)
 {
     static struct provision_job j;
     struct provision_question q;
-    struct provision_guest g;
+    struct guest_record g;
+    struct vi_id key;
     uint8_t was[PROVISION_RECORD_MAX], is[PROVISION_RECORD_MAX];
     static const char *const questions[] = {"lease", "make", "run", "set", "what", "list"};
     size_t n;
@@ -309,8 +310,9 @@ static void test_version_before(void **state)
         assert_memory_equal(was, is, n);
     }
     n = read_file("guest", was, sizeof was);
-    assert_int_equal(provision_guest_decode(&g, was, n), 0);
-    assert_int_equal(provision_guest_encode(&g, is, sizeof is), n);
+    memcpy(key.b, was + 5, sizeof key.b); /* its UUID */
+    assert_int_equal(guest_row_decode(ROW_MADE, &key, &g, was, n), 0);
+    assert_int_equal(guest_row_encode(ROW_MADE, &g, is, sizeof is), n);
     assert_memory_equal(was, is, n);
     n = read_file("job", was, sizeof was);
     assert_int_equal(provision_job_decode(&j, was, n), 0);
@@ -337,11 +339,11 @@ static void test_questions_with_disks(void **state)
     n = provision_question_encode(&q, b, sizeof b);
     assert_true(n > 0);
     assert_int_equal(provision_question_decode(&got, b, (size_t)n), VI_EINVAL);
-    for (unsigned i = 0; i < PROVISION_DISKS; i++) {
+    for (unsigned i = 0; i < GUEST_DISKS; i++) {
         q.disks.sectors[i] = DISK_SECTORS_MAX;
         q.disks.image[i][0] = 1;
     }
-    q.len = PROVISION_DESCRIPTION - 4 * PROVISION_DISKS;
+    q.len = PROVISION_DESCRIPTION - 4 * GUEST_DISKS;
     q.description = was_long;
     n = provision_question_encode(&q, b, sizeof b);
     assert_in_range(n, 1, PROVISION_QUESTION_MAX);
@@ -350,16 +352,11 @@ static void test_questions_with_disks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_whole),
-        cmocka_unit_test(test_least),
-        cmocka_unit_test(test_typed),
-        cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_example),
-        cmocka_unit_test(test_description),
-        cmocka_unit_test(test_writable),
-        cmocka_unit_test(test_hvm),
-        cmocka_unit_test(test_version_before),
-        cmocka_unit_test(test_questions_with_disks),
+        cmocka_unit_test(test_whole),          cmocka_unit_test(test_least),
+        cmocka_unit_test(test_typed),          cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_example),        cmocka_unit_test(test_description),
+        cmocka_unit_test(test_writable),       cmocka_unit_test(test_hvm),
+        cmocka_unit_test(test_version_before), cmocka_unit_test(test_questions_with_disks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

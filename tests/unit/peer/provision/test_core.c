@@ -114,17 +114,17 @@ static void test_elsewhere(void **state)
     begin(8, false);
     assert_true(run_until_over(120 * VI_SEC));
     w.fault = F_REBOOT;
-    w.host[3].elsewhere = VI_EAGAIN;
+    w.host[3].elsewhere = ELSEWHERE_UNKNOWN;
     strike(&w.host[3]);
     run_for(60 * VI_SEC);
     assert_int_equal(domains(false), 6);
-    w.host[3].elsewhere = 0;
+    w.host[3].elsewhere = ELSEWHERE_NO;
     run_for(VI_SEC + 900 * VI_MSEC);
     assert_int_equal(domains(false), 8);
-    w.host[3].elsewhere = VI_EEXIST;
+    w.host[3].elsewhere = ELSEWHERE_YES;
     strike(&w.host[3]);
     run_for(30 * VI_SEC);
-    w.host[3].elsewhere = 0; /* it has ended there: only an order starts it here */
+    w.host[3].elsewhere = ELSEWHERE_NO; /* it has ended there: only an order starts it here */
     run_for(30 * VI_SEC);
     assert_int_equal(domains(false), 6);
     order(PROVISION_START, false);
@@ -132,12 +132,24 @@ static void test_elsewhere(void **state)
     world_free();
 }
 
+static bool is_kept(const struct host *h, const struct vi_id *guest, struct hv_description *made)
+{
+    const struct kept_guest *g = keeper_kept(h->keeper, guest, ORIGIN_MADE);
+    return g && guest_described(&g->is, made);
+}
+
+static void disown(struct host *h, const struct vi_id *guest)
+{
+    struct vi_id other = an_id(88);
+    assert_int_equal(keeper_set_owner(h->keeper, w.now, guest, &other, 2), 0);
+}
+
 static struct vi_id a_guest_of(const struct host *h, struct hv_description *made)
 {
     struct provision_guest_view v;
     unsigned pos = 0;
     assert_true(provision_guest_next(h->core, &pos, &v));
-    assert_true(provision_kept(h->core, &v.uuid, made));
+    assert_true(is_kept(h, &v.uuid, made));
     return v.uuid;
 }
 
@@ -152,7 +164,8 @@ static const char *why_of(const struct host *h, const struct vi_id *guest)
 
 static void handed_over(struct host *a, struct host *b, const struct hv_description *made)
 {
-    struct provision_disks own = {.sectors = {0}};
+    struct guest_record come = {
+        .uuid = made->uuid, .origin = ORIGIN_MADE, .number = made->vifs[0].mac[5]};
     struct vi_id id;
     domain_of(a, &made->uuid)->used = false;
     b->domain[40] = (struct domain){true, true, made->uuid, 77};
@@ -160,10 +173,11 @@ static void handed_over(struct host *a, struct host *b, const struct hv_descript
         provision_disk_id(&made->uuid, 1, &id);
         disk_of(a, &id)->old = true;
         b->disk[40] = (struct own_disk){true, false, id};
-        own.sectors[1] = with_disks.sectors[1];
+        come.disks.sectors[1] = with_disks.sectors[1];
     }
-    provision_given(a->core, &made->uuid);
-    provision_arrived(b->core, w.now, &w.env, made, &own);
+    assert_int_equal(guest_describe(&come, made), 0);
+    assert_int_equal(keeper_given(a->keeper, w.now, &made->uuid, NULL), 0);
+    assert_int_equal(keeper_arrived(b->keeper, w.now, &come, true), 0);
 }
 
 /* After a reboot somebody restores a guest from a file: a domain that is there and paused. */
@@ -205,7 +219,6 @@ static void test_restored_by_others(void **state)
  * by a reboot. */
 static void test_moved(void **state)
 {
-    static const struct provision_disks no_disks;
     struct hv_description made;
     struct host *a = &w.host[1], *b = &w.host[2];
     struct vi_id guest;
@@ -236,8 +249,8 @@ static void test_moved(void **state)
     assert_int_equal(domains(false), 0);
     order(PROVISION_START, false);
     assert_int_equal(domains(true), 4);
-    b->not_ours =
-        guest; /* it was given away, and the record was not forgotten when it should have been */
+    /* It was given away, and the record was not forgotten when it should have been. */
+    disown(b, &guest);
     strike(b);
     run_for(60 * VI_SEC);
     assert_null(domain_of(b, &guest));
@@ -248,9 +261,6 @@ static void test_moved(void **state)
     w.env_known = false;
     run_for(60 * VI_SEC);
     assert_null(domain_of(a, &guest));
-    assert_null(why_of(a, &guest));
-    made.kept = false; /* one that nobody keeps isn't */
-    provision_arrived(a->core, w.now, &w.env, &made, &no_disks);
     assert_null(why_of(a, &guest));
     world_free();
 }
@@ -270,7 +280,8 @@ static void test_moved_before_the_job_knows(void **state)
     w.host[0].back = w.now + 60 * VI_SEC;
     run_for(30 * VI_SEC);
     assert_int_equal(w.over, 0);
-    w.host[1].not_ours = a_guest_of(&w.host[1], &made);
+    a_guest_of(&w.host[1], &made);
+    disown(&w.host[1], &made.uuid);
     handed_over(&w.host[1], &w.host[2], &made);
     assert_true(run_until_over(120 * VI_SEC)); /* never_twice() looks on */
     assert_int_equal(w.over_err, 0);
@@ -290,7 +301,7 @@ static void test_moved_before_it_is_told(void **state)
     w.host[2].moving = a_guest_of(&w.host[2], &made);
     order_begins(PROVISION_STOP, false);
     run_for(2 * VI_SEC);
-    w.host[2].not_ours = w.host[2].moving;
+    disown(&w.host[2], &made.uuid);
     handed_over(&w.host[2], &w.host[3], &made);
     assert_true(run_until_over(300 * VI_SEC));
     assert_int_equal(w.over_err, VI_EAGAIN);
@@ -415,16 +426,16 @@ static void test_disks_move_and_change(void **state)
     assert_int_equal(made.n_disks, 2);
     assert_int_equal(provision_attached(a->core, &guest, &data, "xvdd"), 0);
     assert_int_equal(provision_attached(a->core, &guest, &data, "xvdd"), 0);
-    assert_true(provision_kept(a->core, &guest, &now) && now.n_disks == 3 &&
+    assert_true(is_kept(a, &guest, &now) && now.n_disks == 3 &&
                 vi_id_equal(&now.disks[2].id, &data));
-    print = provision_print(&made, &(struct provision_disks){.sectors = {0, 2048}});
-    assert_true(provision_print(&now, &(struct provision_disks){.sectors = {0, 2048}}) == print);
-    assert_true(provision_print(&now, &(struct provision_disks){.sectors = {0, 4096}}) != print);
+    print = provision_print(&made, &(struct guest_disks){.sectors = {0, 2048}});
+    assert_true(provision_print(&now, &(struct guest_disks){.sectors = {0, 2048}}) == print);
+    assert_true(provision_print(&now, &(struct guest_disks){.sectors = {0, 4096}}) != print);
     assert_int_equal(provision_detached(a->core, &guest, &data), 0);
-    assert_true(provision_kept(a->core, &guest, &now) && now.n_disks == 2);
+    assert_true(is_kept(a, &guest, &now) && now.n_disks == 2);
     assert_int_equal(provision_attached(a->core, &data, &data, "xvdd"), VI_ENOTFOUND);
     handed_over(a, b, &made);
-    a->not_ours = guest;
+    disown(a, &guest);
     run_for(10 * VI_SEC);
     assert_int_equal(a->left, 1);
     assert_int_equal(disks(true), 1);

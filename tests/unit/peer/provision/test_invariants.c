@@ -12,7 +12,7 @@ static struct provision *m;
 static struct provision_guest *g;
 static struct provision_job *j;
 
-/* A guest that is kept here, and a job that makes one on another host. */
+/* A guest that is made here, and a job that makes one on another host. */
 static void set_up(void)
 {
     static const struct provision_config c;
@@ -20,8 +20,7 @@ static void set_up(void)
     assert_non_null(m);
     m->loaded = true;
     g = &m->guest[0];
-    *g = (struct provision_guest){
-        .used = true, .phase = PHASE_KEPT, .want = PROVISION_WANT_RUN, .len = 1};
+    *g = (struct provision_guest){.used = true, .phase = PHASE_MADE, .is.len = 1};
     j = &m->job[0];
     *j = (struct provision_job){.used = true,
                                 .kind = PROVISION_MAKE,
@@ -39,16 +38,7 @@ static void no_phase(void)
 }
 static void no_description(void)
 {
-    g->len = 0;
-}
-static void starts_stopped(void)
-{
-    g->starting = true;
-    g->want = PROVISION_WANT_STOP;
-}
-static void unwanted(void)
-{
-    g->want = 0;
+    g->is.len = 0;
 }
 static void no_term(void)
 {
@@ -106,9 +96,7 @@ static const struct {
     const char *says;
 } broken[] = {
     {no_phase, "a guest has a place, and nothing is done with it"},
-    {no_description, "a guest is kept here, and nobody knows what it is made of"},
-    {starts_stopped, "a guest is started that shall not run"},
-    {unwanted, "a guest is kept here, and nothing is wanted of it"},
+    {no_description, "a guest is being made, and nobody knows of what"},
     {no_term, "a guest is promised room for ever"},
     {copies, "a guest's disks are copied, and nobody does it"},
     {wiped, "a guest is made of disks that were removed"},

@@ -79,7 +79,7 @@ static int set_up(void **state)
     t.rules = (struct policy_rules){.rule = &t.rule, .place = &t.place};
     t.core = provision_new(&c);
     if (t.core)
-        provision_loaded(t.core, t.now, &t.job);
+        provision_loaded(t.core, t.now);
     return t.core ? 0 : -1;
 }
 

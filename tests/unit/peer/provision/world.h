@@ -1,5 +1,6 @@
-/* Hosts with disks, hypervisors and a network, on virtual time, and a provisioning core on each:
- * the world of test_core.c. A fault strikes at a named point or at a message, of any kind. */
+/* Hosts with disks, hypervisors and a network, on virtual time, and a provisioning core and a
+ * keeper on each: the world of test_core.c and test_migrated.c. A fault strikes at a named point or
+ * at a message, of any kind. */
 #ifndef TESTS_UNIT_ENVMAKE_WORLD_H
 #define TESTS_UNIT_ENVMAKE_WORLD_H
 
@@ -23,12 +24,12 @@
 #define STEP    (50 * VI_MSEC)
 
 enum fault { F_NONE, F_KILL, F_REBOOT, F_CUT, F_CUT_LONG, F_DISK, F_CREATE, F_KINDS };
-static const char *const fault_names[] = {"none",         "kill",      "reboot",      "cut",
-                                          "cut for long", "disk full", "create fails"};
+__attribute__((unused)) static const char *const fault_names[] = {
+    "none", "kill", "reboot", "cut", "cut for long", "disk full", "create fails"};
 
 struct record {
     bool used;
-    enum provision_record kind;
+    unsigned kind; /* enum provision_record, or row_kind() */
     struct vi_id key;
     size_t len;
     uint8_t data[PROVISION_RECORD_MAX];
@@ -49,17 +50,21 @@ struct host {
     unsigned index;
     struct vi_id id, boot;
     struct provision *core;
+    struct keeper *keeper;
     bool dying, slow_create;
     vi_time images_at; /* until then they are being fetched */
     vi_time back, cut_until, disk_until, create_until;
     bool reboot, no_image, ignores_shutdown;
-    struct vi_id moving, not_ours; /* guests: of an undecided handover; of another host */
+    struct vi_id moving; /* the guest of an undecided handover */
+    bool no_restarts, shuts_down;
+    char told[400]; /* by the keeper, last */
     struct record record[RECORDS];
     struct domain domain[64];
     struct own_disk disk[64];
-    uint64_t room; /* sectors of disks that fit here */
-    int elsewhere; /* what the others say of a guest that is to be started again */
-    unsigned left; /* guests with disks that were told to be another host's */
+    uint64_t room;                /* sectors of disks that fit here */
+    enum run_elsewhere elsewhere; /* what the others say of a guest that is to be started again */
+    bool namesake;                /* they have only a guest of its name */
+    unsigned left;                /* guests with disks that were told to be another host's */
     uint32_t next_domid;
 };
 
@@ -72,9 +77,10 @@ struct waiting {
     unsigned from, to;
     uint64_t token;
     int err;
-    enum provision_op op;
+    enum keeper_op op;
+    bool kept; /* the keeper has asked for it */
     struct vi_id guest;
-    struct provision_disks disks;
+    struct guest_disks disks;
     size_t len;
     uint8_t data[PROVISION_QUESTION_MAX];
     struct provision *to_core; /* a peer that was started again knows nothing of it */
@@ -195,10 +201,11 @@ static struct domain *domain_of(struct host *h, const struct vi_id *uuid)
     return NULL;
 }
 
-static void view(void *arg, const struct vi_id *guest, struct provision_view *out)
+static void view(void *arg, const struct vi_id *guest, struct guest_view *out)
 {
     const struct domain *d = domain_of(arg, guest);
     out->known = true;
+    out->migrating = vi_id_equal(guest, &((const struct host *)arg)->moving);
     out->here = d != NULL;
     out->running = d && d->running;
     out->paused = d && !d->running;
@@ -216,21 +223,41 @@ static bool env_gone(void *arg, const struct vi_id *env)
     return !env_open(arg, env);
 }
 
-static bool owned(void *arg, const struct vi_id *guest)
+static enum run_elsewhere elsewhere(void *arg, const struct guest_record *g,
+                                    struct guest_found *out)
 {
-    return !vi_id_equal(guest, &((const struct host *)arg)->not_ours);
+    const struct host *h = arg;
+    (void)g;
+    *out = (struct guest_found){!h->namesake, "south"};
+    return h->elsewhere;
 }
 
-static int elsewhere(void *arg, const struct vi_id *guest, char *why, size_t cap)
+static void facts(void *arg, const struct guest_record *g, struct run_facts *out)
 {
-    (void)guest;
-    snprintf(why, cap, "asked");
-    return ((const struct host *)arg)->elsewhere;
+    out->leased = true;
+    out->network = env_open(arg, &g->env);
+    out->host_shuts_down = ((const struct host *)arg)->shuts_down;
 }
 
-static bool moving(void *arg, const struct vi_id *guest)
+static bool restarts(void *arg)
 {
-    return vi_id_equal(guest, &((const struct host *)arg)->moving);
+    return !((const struct host *)arg)->no_restarts;
+}
+
+static unsigned row_kind(enum guest_row row)
+{
+    return row == ROW_MADE ? PROVISION_RECORD_GUEST : 10 + row;
+}
+
+static int save_row(void *arg, enum guest_row row, const struct vi_id *key, const uint8_t *data,
+                    size_t len)
+{
+    return save(arg, row_kind(row), key, data, len);
+}
+
+static int forget_row(void *arg, enum guest_row row, const struct vi_id *key)
+{
+    return forget(arg, row_kind(row), key);
 }
 
 static uint64_t free_kb(const struct host *h)
@@ -269,14 +296,13 @@ static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, uns
     return HOSTS;
 }
 
-static void left(void *arg, const struct vi_id *env, const struct vi_id *guest,
-                 const struct provision_disks *disks)
+static void left(void *arg, const struct guest_record *g)
 {
     struct host *h = arg;
     struct vi_id id;
-    assert_true(vi_id_equal(env, &w.env));
-    assert_int_equal(disks->sectors[1], with_disks.sectors[1]);
-    provision_disk_id(guest, 1, &id);
+    assert_true(vi_id_equal(&g->env, &w.env));
+    assert_int_equal(g->disks.sectors[1], with_disks.sectors[1]);
+    provision_disk_id(&g->uuid, 1, &id);
     for (unsigned i = 0; i < 64; i++)
         assert_false(h->disk[i].used && !h->disk[i].old && vi_id_equal(&h->disk[i].id, &id));
     h->left++;
@@ -286,19 +312,32 @@ static void left(void *arg, const struct vi_id *env, const struct vi_id *guest,
 
 static void open_core(struct host *h)
 {
-    struct provision_config c = {.self = h->id,
-                                 .start = true,
-                                 .hooks = {h, save, forget, view, env_open, env_gone, owned, moving,
-                                           can_take, candidates, hosts, fault, NULL, left,
-                                           elsewhere}};
+    const struct keeper_hooks hooks = {h,         save_row, forget_row, view, facts,
+                                       elsewhere, restarts, env_gone,   left, fault};
+    struct provision_config c = {
+        .self = h->id,
+        .keeper = keeper_new(&h->id, &hooks),
+        .hooks = {h, save, forget, env_open, can_take, candidates, hosts, fault}};
+    h->keeper = c.keeper;
     h->core = provision_new(&c);
-    assert_non_null(h->core);
-    for (unsigned i = 0; i < RECORDS; i++)
-        if (h->record[i].used)
-            assert_int_equal(provision_load(h->core, w.now, h->record[i].kind, &h->record[i].key,
-                                            h->record[i].data, h->record[i].len),
-                             0);
-    provision_loaded(h->core, w.now, &h->boot);
+    assert_true(h->core && h->keeper);
+    for (const struct record *r = h->record; r < h->record + RECORDS; r++) {
+        for (unsigned row = 0; r->used && row < GUEST_ROWS; row++)
+            if (r->kind == row_kind(row))
+                assert_int_equal(keeper_load(h->keeper, row, &r->key, r->data, r->len), 0);
+        if (r->used && r->kind <= PROVISION_RECORD_JOB)
+            assert_int_equal(provision_load(h->core, w.now, r->kind, &r->key, r->data, r->len), 0);
+    }
+    keeper_booted(h->keeper, &h->boot);
+    provision_loaded(h->core, w.now);
+}
+
+static void close_core(struct host *h)
+{
+    provision_free(h->core);
+    keeper_free(h->keeper);
+    h->core = NULL;
+    h->keeper = NULL;
 }
 
 static void world_new(void)
@@ -314,6 +353,7 @@ static void world_new(void)
         w.host[i].id = an_id(i + 1);
         w.host[i].boot = an_id(100 + i);
         w.host[i].next_domid = 1;
+        w.host[i].elsewhere = ELSEWHERE_NO;
         w.host[i].room = 64 * 2048;
         open_core(&w.host[i]);
     }
@@ -322,7 +362,7 @@ static void world_new(void)
 static void world_free(void)
 {
     for (unsigned i = 0; i < HOSTS; i++)
-        provision_free(w.host[i].core);
+        close_core(&w.host[i]);
 }
 
 static struct waiting *later(vi_time delay)
@@ -353,6 +393,28 @@ static bool reaches(const struct host *a, const struct host *b)
            w.now >= b->cut_until;
 }
 
+static struct waiting *operation(struct host *h, enum keeper_op op, const struct vi_id *guest,
+                                 const struct guest_disks *disks)
+{
+    struct waiting *x =
+        later(op == KEEPER_OP_CREATE || op == KEEPER_OP_DISKS ? 900 * VI_MSEC : 100 * VI_MSEC);
+    *x = (struct waiting){
+        true,           x->at, W_HV, .to = h->index, .op = op, .guest = *guest, .to_core = h->core,
+        .disks = *disks};
+    return x;
+}
+
+static void take_keepers_effects(struct host *h)
+{
+    const struct keeper_effect *fx;
+    while (h->core && !h->dying && (fx = keeper_effect(h->keeper)))
+        if (fx->kind == KEEPER_FX_TELL)
+            snprintf(h->told, sizeof h->told, "%s", fx->text);
+        else
+            operation(h, fx->op, &fx->guest, &keeper_find(h->keeper, &fx->guest)->is.disks)->kept =
+                true;
+}
+
 static void take_effects(struct host *h)
 {
     const struct provision_effect *fx;
@@ -374,18 +436,8 @@ static void take_effects(struct host *h)
                 strike(w.victim < 0 ? &w.host[x->to] : h);
             break;
         case PROVISION_FX_HV:
-            x = later(fx->op == PROVISION_OP_CREATE || fx->op == PROVISION_OP_DISKS
-                          ? 900 * VI_MSEC
-                          : 100 * VI_MSEC);
-            *x = (struct waiting){true,
-                                  x->at,
-                                  W_HV,
-                                  .to = h->index,
-                                  .op = fx->op,
-                                  .guest = fx->guest,
-                                  .to_core = h->core,
-                                  .disks = fx->disks};
-            if (fx->op == PROVISION_OP_DISKS)
+            operation(h, fx->op, &fx->guest, &fx->disks);
+            if (fx->op == KEEPER_OP_DISKS)
                 provision_copied(h->core, &fx->guest, 41);
             break;
         case PROVISION_FX_OVER:
@@ -393,7 +445,6 @@ static void take_effects(struct host *h)
             w.over_err = fx->err;
             snprintf(w.over_text, sizeof w.over_text, "%s", fx->text);
             break;
-        case PROVISION_FX_NOTE: break;
         }
 }
 
@@ -450,9 +501,9 @@ static int hv(struct host *h, const struct waiting *x)
 {
     struct domain *d = domain_of(h, &x->guest);
     switch (x->op) {
-    case PROVISION_OP_CHECK:
+    case KEEPER_OP_CHECK:
         return h->no_image ? VI_EUNSUPPORTED : d ? VI_EEXIST : w.now < h->images_at ? VI_EAGAIN : 0;
-    case PROVISION_OP_CREATE:
+    case KEEPER_OP_CREATE:
         if (d)
             return VI_EEXIST;
         if (w.now < h->create_until || h->no_image || !disks_here(h, x))
@@ -461,20 +512,20 @@ static int hv(struct host *h, const struct waiting *x)
             ;
         *d = (struct domain){true, false, x->guest, h->next_domid++};
         return 0;
-    case PROVISION_OP_RUN:
+    case KEEPER_OP_RUN:
         if (d)
             d->running = true;
         return d ? 0 : VI_ENOTFOUND;
-    case PROVISION_OP_SHUTDOWN:
+    case KEEPER_OP_SHUTDOWN:
         if (d && !h->ignores_shutdown)
             d->used = false;
         return d ? 0 : VI_ENOTFOUND;
-    case PROVISION_OP_DESTROY:
+    case KEEPER_OP_DESTROY:
         if (d)
             d->used = false;
         return d ? 0 : VI_ENOTFOUND;
-    case PROVISION_OP_DISKS: return make_disk(h, x);
-    case PROVISION_OP_WIPE: return wipe_disk(h, x);
+    case KEEPER_OP_DISKS: return make_disk(h, x);
+    case KEEPER_OP_WIPE: return wipe_disk(h, x);
     }
     return VI_EUNSUPPORTED;
 }
@@ -489,7 +540,9 @@ static void deliver(struct waiting *x)
     switch (y.what) {
     case W_HV: /* the agent goes on with it whatever becomes of the peer; not over a reboot */
         n = y.err ? y.err : hv(to, &y);
-        if (to->core == y.to_core && !to->dying)
+        if (to->core == y.to_core && !to->dying && y.kept)
+            keeper_done(to->keeper, w.now, &y.guest, y.op, n, n ? "as the test says" : "");
+        else if (to->core == y.to_core && !to->dying)
             provision_done(to->core, w.now, &y.guest, y.op, n, n ? "as the test says" : "");
         break;
     case W_QUESTION:
@@ -519,8 +572,7 @@ static void deliver(struct waiting *x)
 static void die_and_come_back(struct host *h)
 {
     if (h->dying) {
-        provision_free(h->core);
-        h->core = NULL;
+        close_core(h);
         h->dying = false;
         if (h->reboot) {
             memset(h->domain, 0, sizeof h->domain);
@@ -560,6 +612,9 @@ static void turn(void)
         if (h->core && !h->dying && provision_deadline(h->core) <= w.now)
             provision_tick(h->core, w.now);
         take_effects(h);
+        if (h->core && !h->dying && keeper_deadline(h->keeper) <= w.now)
+            keeper_tick(h->keeper, w.now, w.now);
+        take_keepers_effects(h);
     }
     never_twice();
 }
@@ -570,7 +625,7 @@ static void run_for(vi_time t)
         turn();
 }
 
-static bool run_until_over(vi_time most)
+static inline bool run_until_over(vi_time most)
 {
     unsigned before = w.over;
     for (vi_time end = w.now + most; w.now < end && w.over == before;)
@@ -587,7 +642,7 @@ static unsigned domains(bool running)
     return n;
 }
 
-static unsigned disks(bool old)
+static inline unsigned disks(bool old)
 {
     unsigned n = 0;
     for (unsigned a = 0; a < HOSTS; a++)
@@ -596,7 +651,7 @@ static unsigned disks(bool old)
     return n;
 }
 
-static unsigned records(enum provision_record kind)
+static inline unsigned records(enum provision_record kind)
 {
     unsigned n = 0;
     for (unsigned a = 0; a < HOSTS; a++)
@@ -605,7 +660,7 @@ static unsigned records(enum provision_record kind)
     return n;
 }
 
-static void nothing_promised(void)
+static inline void nothing_promised(void)
 {
     uint64_t kb;
     double pct;
@@ -615,7 +670,7 @@ static void nothing_promised(void)
     }
 }
 
-static void begin(unsigned guests, bool head)
+static inline void begin(unsigned guests, bool head)
 {
     struct vi_id job = an_id(1000);
     char why[PROVISION_WHY] = "";
@@ -624,7 +679,7 @@ static void begin(unsigned guests, bool head)
                      0);
 }
 
-static void order_begins(enum provision_kind kind, bool force)
+static inline void order_begins(enum provision_kind kind, bool force)
 {
     static unsigned n = 2000;
     struct vi_id job = an_id(n++);
@@ -634,7 +689,7 @@ static void order_begins(enum provision_kind kind, bool force)
                      0);
 }
 
-static void order(enum provision_kind kind, bool force)
+static inline void order(enum provision_kind kind, bool force)
 {
     order_begins(kind, force);
     assert_true(run_until_over(300 * VI_SEC));

@@ -5,15 +5,15 @@
  * migrated away since, and while a host is off, somebody may start its guests elsewhere. Two would
  * run with one disk's history. So before a guest is started again that ran on this host, all
  * members are asked whether they have it. */
-#include "peer/provision/internal.h"
+#include "peer/guests/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/handover/handover.h"
-#include "policy/survive/survive.h"
 
 /* ---- answering ---- */
 
@@ -44,24 +44,15 @@ static const struct hv_guest *guest_named(struct daemon *d, const struct vi_id *
     return NULL;
 }
 
-typedef const char *starts_fn(const struct daemon *d, const struct vi_id *guest);
-
-static bool is_kept(const struct daemon *d, const struct vi_id *guest, starts_fn *starts,
-                    struct whose_found *out)
+static bool is_kept(const struct daemon *d, const struct vi_id *guest, struct whose_found *out)
 {
-    const char *name = starts(d, guest);
-    struct provision_guest_view v;
-    unsigned pos = 0;
-    if (name) {
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    const char *name = g && keeper_means_to_run(d->keeper, g)
+                           ? g->is.name
+                           : provision_making(provision_core(d), guest);
+    if (name)
         snprintf(out->name, sizeof out->name, "%.*s", WHOSE_NAME - 1, name);
-        return true;
-    }
-    while (provision_guest_next(d->provision->core, &pos, &v))
-        if (v.run && vi_id_equal(&v.uuid, guest)) {
-            snprintf(out->name, sizeof out->name, "%.*s", WHOSE_NAME - 1, v.description.name);
-            return true;
-        }
-    return false;
+    return name != NULL;
 }
 
 /* Is it the guest itself, and not a copy that is paused because another host has the guest? */
@@ -71,10 +62,10 @@ static bool is_original(const struct daemon *d, const struct hv_guest *g)
 }
 
 static void find(struct daemon *d, const struct vi_id *from, const struct whose_question *q,
-                 unsigned i, starts_fn *starts, struct whose_found *out)
+                 unsigned i, struct whose_found *out)
 {
     const struct hv_guest *g = host_guest(d, &q->guest[i].uuid);
-    const struct owned_guest *o = host_owner_find(d, &q->guest[i].uuid);
+    const struct guest_owner *o = host_owner_find(d, &q->guest[i].uuid);
     if (!g)
         g = guest_with(d, q->guest[i].mac);
     if (!g)
@@ -90,18 +81,18 @@ static void find(struct daemon *d, const struct vi_id *from, const struct whose_
         snprintf(out->name, sizeof out->name, "%.*s", WHOSE_NAME - 1, g->name);
         if (q->here != WHOSE_NOT_HERE)
             handover_copy_told(d, from, g, q->here == WHOSE_PAUSED_HERE);
-    } else if (o && !vi_id_equal(&o->owner, &d->me.id)) {
+    } else if (o && !vi_id_equal(&o->host, &d->me.id)) {
         out->state = WHOSE_GIVEN;
-        out->to = o->owner;
-    } else if (!g && is_kept(d, &q->guest[i].uuid, starts, out))
+        out->to = o->host;
+    } else if (!g && is_kept(d, &q->guest[i].uuid, out))
         out->state = WHOSE_KEPT;
 }
 
 /* After a power cut all hosts ask at once, and the agent has more to do than to list guests. */
 #define LIST_OLD (200 * VI_MSEC)
 
-int provision_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
-                    starts_fn *starts, uint8_t *out)
+int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                 uint8_t *out)
 {
     struct whose_question q;
     struct whose_answer a = {0};
@@ -112,7 +103,7 @@ int provision_whose(struct daemon *d, const struct vi_id *from, const uint8_t *b
         return VI_EAGAIN; /* this host doesn't know its guests yet */
     a.age_ms = (uint32_t)(age / VI_MSEC < UINT32_MAX ? age / VI_MSEC + 1 : UINT32_MAX);
     for (a.n = 0; a.n < q.n; a.n++)
-        find(d, from, &q, a.n, starts, &a.guest[a.n]);
+        find(d, from, &q, a.n, &a.guest[a.n]);
     if (age > LIST_OLD) /* the asker may want to know it of a later time */
         host_look_again(d);
     return whose_answer_encode(&a, out, CALL_BODY_MAX);
@@ -140,68 +131,54 @@ static bool count_peer(void *arg, const struct vi_id *key, const void *value, si
     return true;
 }
 
-void provision_whose_load(struct daemon *d)
+void guests_whose_load(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_PEER, count_peer, &d->provision->known_peers);
+    (void)store_each(d->store, STORE_PEER, count_peer, &d->guests->known_peers);
 }
 
 static struct whose_wanted *wanted_of(struct daemon *d, const struct vi_id *guest, bool make)
 {
     struct whose_wanted *unused = NULL;
-    for (unsigned i = 0; i < d->provision->wanted_places; i++) {
-        struct whose_wanted *w = &d->provision->wanted[i];
+    for (unsigned i = 0; i < d->guests->wanted_places; i++) {
+        struct whose_wanted *w = &d->guests->wanted[i];
         if (w->used && vi_id_equal(&w->guest, guest))
             return w;
         if (!w->used)
             unused = w;
     }
-    if (make && !unused && d->provision->wanted_places < PROVISION_HERE)
-        unused = &d->provision->wanted[d->provision->wanted_places++];
+    if (make && !unused && d->guests->wanted_places < ARRAY_SIZE(d->guests->wanted))
+        unused = &d->guests->wanted[d->guests->wanted_places++];
     if (!make || !unused)
         return NULL;
     *unused = (struct whose_wanted){.used = true, .guest = *guest, .since = daemon_now()};
     return unused;
 }
 
-int provision_who_has(struct daemon *d, const struct vi_id *guest, const struct vi_id *named,
-                      struct vi_id *host, bool *same)
+enum run_elsewhere guests_ask_elsewhere(void *arg, const struct guest_record *g,
+                                        struct guest_found *out)
 {
-    bool may = survive_may_start(d->survive, daemon_now(), guest);
-    struct whose_wanted *w = may ? wanted_of(d, guest, true) : NULL;
-    if (w && w->proofs) /* the guest is to be started once more */
-        *w = (struct whose_wanted){.used = true, .guest = *guest, .since = daemon_now()};
+    struct daemon *d = arg;
+    struct whose_wanted *w = wanted_of(d, &g->uuid, true);
     if (!w)
-        return VI_EAGAIN;
-    w->named = *named;
+        return ELSEWHERE_UNKNOWN;
+
+    if (w->proofs) /* the guest is to be started once more */
+        *w = (struct whose_wanted){.used = true, .guest = g->uuid, .since = daemon_now()};
+    if (g->origin == ORIGIN_MIGRATED)
+        w->named = whose_named(&g->env, g->name);
     w->asked = daemon_now();
-    if (net_is_copy(d) || !w->known)
-        return VI_EAGAIN;
+    if (!w->known)
+        return ELSEWHERE_UNKNOWN;
+
     if (w->state == WHOSE_NONE) {
         w->used = false; /* the next start asks again */
-        return 0;
+        return ELSEWHERE_NO;
     }
-    w->proofs = PROOFS;
-    *host = w->host;
-    *same = w->same;
-    return VI_EEXIST;
-}
 
-int provision_ask_elsewhere(void *arg, const struct vi_id *guest, char *why, size_t cap)
-{
-    static const struct vi_id any_name;
-    struct daemon *d = arg;
-    struct vi_id host;
-    bool same;
-    int err = provision_who_has(d, guest, &any_name, &host, &same);
-    if (err == VI_EEXIST)
-        snprintf(why, cap,
-                 "it is on %s already. `violin env start` starts it here if it ends there",
-                 net_member_name(d, &host));
-    else if (err)
-        snprintf(why, cap, "%s",
-                 net_is_copy(d) ? "this host is a copy, and the guest belongs to the original"
-                                : "the other hosts are asked whether they have it");
-    return err;
+    w->proofs = PROOFS;
+    out->same = w->same;
+    snprintf(out->host, sizeof out->host, "%s", net_member_name(d, &w->host));
+    return ELSEWHERE_YES;
 }
 
 /* If two hosts keep the same guest, the one to which it migrated last starts it. */
@@ -217,11 +194,13 @@ static bool has_it(const struct daemon *d, const struct vi_id *peer, const struc
  * other host may not know yet that this one takes part in the environment, and is asked again. */
 static void ask_for_proof(struct daemon *d, struct whose_wanted *w, vi_time now)
 {
+    const struct kept_guest *g;
     struct hv_description desc;
     if (!w->used || !w->proofs || now < w->next)
         return;
     w->next = now + PROOF_AGAIN;
-    w->used = --w->proofs && provision_kept(d->provision->core, &w->guest, &desc);
+    g = keeper_kept(d->keeper, &w->guest, ORIGIN_MADE);
+    w->used = --w->proofs && g && guest_described(&g->is, &desc);
     for (unsigned i = 0; w->used && i < desc.n_vifs; i++)
         ethernet_ask_transfer(d, &desc.vifs[i].environment, desc.vifs[i].mac, &w->host);
 }
@@ -234,7 +213,7 @@ struct asked {
 /* Ends the round if that was its last gathering. */
 static void end_gathering(struct daemon *d)
 {
-    struct whose_round *r = &d->provision->round;
+    struct whose_round *r = &d->guests->round;
     bool again = r->unsure;
     if (--r->open)
         return;
@@ -247,7 +226,7 @@ static void end_gathering(struct daemon *d)
             !(w->state == WHOSE_NONE ? r->unsure : w->old) || daemon_now() - w->since > WAIT_MOST;
         again |= !w->known;
     }
-    d->provision->next_round = again ? daemon_now() + ROUND_AGAIN : 0;
+    d->guests->next_round = again ? daemon_now() + ROUND_AGAIN : 0;
     memset(r, 0, sizeof *r);
 }
 
@@ -273,7 +252,7 @@ static void on_older_host(struct places_hosts *v)
 {
     const struct places_host *x = &v->view[0];
     struct daemon *d = v->d;
-    struct whose_round *r = &d->provision->round;
+    struct whose_round *r = &d->guests->round;
     r->unsure |= !x->known;
     for (unsigned i = 0; i < r->n_guests; i++) {
         struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
@@ -297,14 +276,14 @@ static bool ask_older_host(struct daemon *d, const struct asked *q)
     }
 
     *kept = *q;
-    d->provision->round.open++;
+    d->guests->round.open++;
     return true;
 }
 
 static bool take_answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
     struct daemon *d = *(struct daemon **)state;
-    struct whose_round *r = &d->provision->round;
+    struct whose_round *r = &d->guests->round;
     struct asked q = {r->peer[host], r->asked_at[host]};
     struct whose_answer a = {0};
     if (err == VI_EUNSUPPORTED && ask_older_host(d, &q))
@@ -323,7 +302,7 @@ static bool take_answer(void *state, unsigned host, int err, const uint8_t *body
 static int ask_whose(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
     struct daemon *d = *(struct daemon **)state;
-    struct whose_round *r = &d->provision->round;
+    struct whose_round *r = &d->guests->round;
     struct whose_question q = {.here = WHOSE_NOT_HERE, .n = r->n_guests};
     int len;
     for (unsigned i = 0; i < q.n; i++) {
@@ -375,13 +354,13 @@ static bool can_ask(struct daemon *d, vi_time now)
 {
     unsigned others = gossip_alive(d->gossip) - 1;
     if (!others)
-        return !d->provision->known_peers ||
+        return !d->guests->known_peers ||
                now - d->started > (net_clock_doubted(d) ? CLOCK_MOST : WAIT_MOST);
-    if (!d->provision->met)
-        d->provision->met = now;
-    if (now - d->provision->met <= WAIT_MOST && meets_more(d))
+    if (!d->guests->met)
+        d->guests->met = now;
+    if (now - d->guests->met <= WAIT_MOST && meets_more(d))
         return false;
-    return others >= d->provision->known_peers || now - d->provision->met > MEET_MOST;
+    return others >= d->guests->known_peers || now - d->guests->met > MEET_MOST;
 }
 
 /* This host is a copy, and so are the guests that it began before it knew. */
@@ -435,23 +414,23 @@ static void begin_round(struct daemon *d, struct whose_round *r)
     gather_begin(state, r->n_peers);
 }
 
-void provision_whose_turn(struct daemon *d, vi_time now)
+void guests_whose_turn(struct daemon *d, vi_time now)
 {
-    struct whose_round *r = &d->provision->round;
-    for (unsigned i = 0; i < d->provision->wanted_places; i++) {
-        struct whose_wanted *w = &d->provision->wanted[i];
+    struct whose_round *r = &d->guests->round;
+    for (unsigned i = 0; i < d->guests->wanted_places; i++) {
+        struct whose_wanted *w = &d->guests->wanted[i];
         ask_for_proof(d, w, now);
         w->used &= w->proofs || now - w->asked < UNWANTED;
     }
-    if (r->n_guests || now < d->provision->next_round)
+    if (r->n_guests || now < d->guests->next_round)
         return;
     if (net_is_copy(d)) {
-        d->provision->next_round = now + VI_SEC;
+        d->guests->next_round = now + VI_SEC;
         pause_guests(d);
         return;
     }
-    for (unsigned i = 0; i < d->provision->wanted_places && r->n_guests < WHOSE_GUESTS; i++) {
-        struct whose_wanted *w = &d->provision->wanted[i];
+    for (unsigned i = 0; i < d->guests->wanted_places && r->n_guests < WHOSE_GUESTS; i++) {
+        struct whose_wanted *w = &d->guests->wanted[i];
         if (!w->used || w->known)
             continue;
         w->state = WHOSE_NONE;

@@ -4,7 +4,7 @@
  * These are Violin's guests on this host, running or not, and guests that went from here to other
  * hosts. Of those that did so before this file existed only the UUID is known: their name is "-".
  */
-#include "peer/power/internal.h"
+#include "peer/guests/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,32 +20,30 @@ static size_t line(char *out, size_t cap, const struct vi_id *uuid, const char *
     return (size_t)snprintf(out, cap, "%s %s\n", vi_uuid_format(uuid, id), name);
 }
 
-void power_tell(struct daemon *d)
+void guests_tell(struct daemon *d)
 {
-    char *text = d->power->text;
+    char *text = d->guests->text;
     struct provision_guest_view v;
-    const struct owned_guest *o;
+    const struct kept_guest *g;
     char path[CONFIG_TEXT + 16];
     unsigned pos = 0;
     size_t n = 0;
     uint64_t sum;
     while (provision_guest_next(provision_core(d), &pos, &v))
-        n += line(text + n, sizeof d->power->text - n, &v.uuid, v.description.name);
-    for (unsigned i = 0; i < d->power->places; i++)
-        if (d->power->guest[i].m.used)
-            n += line(text + n, sizeof d->power->text - n, &d->power->guest[i].m.uuid,
-                      d->power->guest[i].m.name);
+        n += line(text + n, sizeof d->guests->text - n, &v.uuid, v.description.name);
     pos = 0;
-    while ((o = host_owner_next(d, &pos)))
-        if (!vi_id_equal(&o->owner, &d->me.id) && !power_find(d, &o->guest) &&
-            n + VI_UUID_TEXT + 2 < sizeof d->power->text)
-            n += line(text + n, sizeof d->power->text - n, &o->guest, "-");
+    while ((g = keeper_next(d->keeper, &pos)))
+        if (g->is.origin == ORIGIN_MIGRATED ||
+            (g->is.origin == ORIGIN_UNKNOWN && !host_owns(d, &g->is.uuid)))
+            n += line(text + n, sizeof d->guests->text - n, &g->is.uuid,
+                      g->is.origin == ORIGIN_MIGRATED ? g->is.name : "-");
+
     sum = vi_bucket(text, n) | 1;
-    if (sum == d->power->told)
+    if (sum == d->guests->told)
         return;
     snprintf(path, sizeof path, "%s/guests", d->cfg.state_dir);
     if (!file_replace(path, text, n, FILE_DURABLE))
-        d->power->told = sum;
+        d->guests->told = sum;
     else
         daemon_warn(d, WARN_STORE, "%s: %s; xendomains may save or start guests of Violin", path,
                     strerror(errno));

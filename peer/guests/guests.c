@@ -1,0 +1,202 @@
+/* Answers the keeper's questions, and carries out what it decides. */
+#include "peer/guests/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "policy/survive/survive.h"
+
+#define LOOK_EVERY (1 * VI_SEC)
+
+static const enum store_kind kind_of[GUEST_ROWS] = {
+    [ROW_OWNER] = STORE_OWNER, [ROW_MADE] = STORE_KEPT, [ROW_MIGRATED] = STORE_MOVED};
+
+/* ---- the keeper's questions ---- */
+
+static int save(void *arg, enum guest_row row, const struct vi_id *key, const uint8_t *data,
+                size_t len)
+{
+    struct daemon *d = arg;
+    int err = store_put(d->store, kind_of[row], key, data, len);
+    if (err || row == ROW_MADE)
+        daemon_warn(d, WARN_STORE, err ? "%s" : NULL, store_error(d->store));
+    return err;
+}
+
+static int forget(void *arg, enum guest_row row, const struct vi_id *key)
+{
+    struct daemon *d = arg;
+    int err = store_delete(d->store, kind_of[row], key);
+    if (!err || err == VI_ENOTFOUND)
+        return 0;
+
+    daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    return err;
+}
+
+static void facts(void *arg, const struct guest_record *g, struct run_facts *out)
+{
+    struct daemon *d = arg;
+    const struct env *e = envs_by_id(d, &g->env);
+    out->leased = survive_may_start(d->survive, daemon_now(), &g->uuid);
+    out->network = e && e->open;
+    out->host_shuts_down = d->guests->host_shuts_down;
+    out->host_is_copy = net_is_copy(d);
+}
+
+static bool restarts(void *arg)
+{
+    const struct daemon *d = arg;
+    return !strcmp(d->cfg.start_guests, "yes");
+}
+
+static bool env_gone(void *arg, const struct vi_id *env)
+{
+    return provision_env_gone(arg, env);
+}
+
+static void left(void *arg, const struct guest_record *g)
+{
+    provision_disk_left(arg, &g->env, &g->uuid, &g->disks);
+}
+
+/* ---- the daemon's life ---- */
+
+int guests_open(struct daemon *d, char *why, size_t cap)
+{
+    const struct keeper_hooks hooks = {.arg = d,
+                                       .save = save,
+                                       .forget = forget,
+                                       .view = provision_view,
+                                       .facts = facts,
+                                       .elsewhere = guests_ask_elsewhere,
+                                       .restarts = restarts,
+                                       .env_gone = env_gone,
+                                       .left = left,
+                                       .fault = daemon_fault};
+    d->guests = calloc(1, sizeof *d->guests);
+    d->keeper = keeper_new(&d->me.id, &hooks);
+    if (d->guests && d->keeper)
+        return 0;
+
+    snprintf(why, cap, "out of memory");
+    return VI_ENOMEM;
+}
+
+void guests_free(struct daemon *d)
+{
+    keeper_free(d->keeper);
+    free(d->guests);
+}
+
+struct loading {
+    struct daemon *d;
+    enum guest_row row;
+};
+
+static bool load_row(void *arg, const struct vi_id *key, const void *value, size_t len)
+{
+    const struct loading *l = arg;
+    char id[VI_ID_TEXT];
+    int err = keeper_load(l->d->keeper, l->row, key, value, len);
+    if (err)
+        daemon_warn(
+            l->d, WARN_GUEST,
+            "record %s of a guest that this host keeps can't be used: %s; the guest isn't started",
+            vi_id_format(key, id), vi_strerror(err));
+    return true;
+}
+
+void guests_load(struct daemon *d)
+{
+    /* If there were too many, this host's own guests have their places first. */
+    static const enum guest_row order[GUEST_ROWS] = {ROW_MADE, ROW_MIGRATED, ROW_OWNER};
+    for (unsigned i = 0; i < GUEST_ROWS; i++)
+        if (store_each(d->store, kind_of[order[i]], load_row, &(struct loading){d, order[i]}))
+            daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+}
+
+void guests_boot(struct daemon *d)
+{
+    guests_whose_load(d);
+    keeper_booted(d->keeper, &host_machine(d)->boot_id);
+}
+
+bool guests_is_ours(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    return g && (g->is.want != WANT_NOTHING || (g->is.owner.known && host_owns(d, guest)));
+}
+
+void guests_host_shuts_down(struct daemon *d)
+{
+    d->guests->host_shuts_down = true;
+}
+
+/* ---- the turn ---- */
+
+/* Of migrated guests. Of namesakes only the latest one is named. */
+static void warn(struct daemon *d)
+{
+    const struct kept_guest *g, *failed = NULL, *last = NULL;
+    vi_time wall = vi_clock_wall();
+    unsigned pos = 0;
+    while ((g = keeper_next(d->keeper, &pos))) {
+        if (guest_has_namesake(&g->is, wall) && (!last || g->is.moved_at > last->is.moved_at))
+            last = g;
+        if (!failed && g->is.origin == ORIGIN_MIGRATED && g->why[0])
+            failed = g;
+    }
+
+    if (last)
+        daemon_warn(d, WARN_NAMESAKE,
+                    "%s wasn't started again after the reboot of this host, because %s has a guest "
+                    "of this name: if that is another one, start this one with `xl create`",
+                    last->is.name, last->is.namesake_on);
+    else
+        daemon_warn(d, WARN_NAMESAKE, NULL);
+
+    if (failed)
+        daemon_warn(d, WARN_START,
+                    "%s ran here before this host was rebooted, and can't be started: %s",
+                    failed->is.name, failed->why);
+    else
+        daemon_warn(d, WARN_START, NULL);
+}
+
+static void perform(struct daemon *d, struct keeper_effect fx)
+{
+    if (fx.kind == KEEPER_FX_OPERATE)
+        provision_operate_kept(d, &fx);
+    else
+        daemon_history(d, daemon_event(d, EVENT_OF_GUEST, fx.name, "%s", fx.text));
+}
+
+void guests_turn(struct daemon *d, vi_time now)
+{
+    const struct keeper_effect *fx;
+    if (!host_recovered(d))
+        return;
+
+    if (keeper_deadline(d->keeper) <= now) {
+        keeper_tick(d->keeper, now, vi_clock_wall());
+        provision_guests_changed(d);
+    }
+    while ((fx = keeper_effect(d->keeper)))
+        perform(d, *fx);
+    guests_whose_turn(d, now);
+
+    if (now < d->guests->next_look || !host_hypervisor_there(d) || !host_guests(d)->known)
+        return;
+    d->guests->next_look = now + LOOK_EVERY;
+    guests_look(d, now);
+    warn(d);
+    guests_tell(d);
+}
+
+vi_time guests_deadline(const struct daemon *d)
+{
+    return host_recovered(d) ? keeper_deadline(d->keeper) : VI_NEVER;
+}

@@ -1,0 +1,45 @@
+/* The guests that are Violin's on this host: those that it made, and those that it has migrated,
+ * since `xl` has lost sight of them. All others belong to whoever made them, usually Debian's
+ * xendomains. Nobody may start a guest for which somebody else is responsible.
+ *
+ * This folder feeds the keeper (peer/keeper/keeper.h), and carries out what that decides. */
+#ifndef PEER_GUESTS_GUESTS_H
+#define PEER_GUESTS_GUESTS_H
+
+#include "peer/provision/provision.h"
+
+/* ---- guests.c: the daemon's life ---- */
+
+int guests_open(struct daemon *d, char *why, size_t cap);
+void guests_load(struct daemon *d);
+/* The host's boot id is known. */
+void guests_boot(struct daemon *d);
+void guests_turn(struct daemon *d, vi_time now);
+vi_time guests_deadline(const struct daemon *d);
+void guests_free(struct daemon *d);
+
+bool guests_is_ours(const struct daemon *d, const struct vi_id *guest);
+/* From now on no guest is started, and none that ends is forgotten. */
+void guests_host_shuts_down(struct daemon *d);
+
+/* ---- moves.c: a guest's record goes with it ---- */
+
+/* Completes a guest's description for its next host, if Violin made it. */
+void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
+/* It has come by a migration, or a takeover. */
+void guests_arrived(struct daemon *d, const struct handover_guest *offered);
+/* Its migration was given up. */
+void guests_stayed(struct daemon *d, const struct handover_guest *offered);
+/* It is on another host now. If it wasn't Violin's before, call this while the hypervisor's list
+ * still has the guest, which tells its name. */
+void guests_given(struct daemon *d, const struct vi_id *guest);
+/* This host took it for its own, and has learnt better. */
+void guests_disowned(struct daemon *d, const struct vi_id *guest);
+
+/* ---- whose.c ---- */
+
+/* Answers CALL_WHOSE: which of some guests are on this host, or kept here. */
+int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                 uint8_t *out);
+
+#endif

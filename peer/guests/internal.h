@@ -1,0 +1,62 @@
+/* The state of guests/, and what its files share. */
+#ifndef PEER_GUESTS_INTERNAL_H
+#define PEER_GUESTS_INTERNAL_H
+
+#include "peer/guests/guests.h"
+
+/* The file for xendomains: a line with UUID and name for each guest. */
+#define TOLD_MOST ((KEEPER_GUESTS + PROVISION_HERE) * (VI_UUID_TEXT + HV_NAME_MAX + 1) + 1)
+
+/* The question to all members whether they have guests that are to be started here: whose.c. */
+struct whose_wanted {
+    bool used, known;
+    bool same;                /* it has this guest itself, not only one of its name */
+    bool old;                 /* the host last looked at its guests before the question began */
+    struct vi_id guest, host; /* host: that has it; zero: none has */
+    struct vi_id named;       /* whose_question */
+    enum whose_state state;
+    vi_time since, asked; /* asked: when somebody wanted to know it last */
+    unsigned
+        proofs; /* how often this host still asks for its own word that it gave the guest away */
+    vi_time next;
+};
+struct whose_round {
+    bool unsure; /* a host doesn't know yet which guests it has */
+    unsigned n_guests, n_peers;
+    unsigned open; /* gatherings: its own, and one for each host of the previous release */
+    struct vi_id guest[WHOSE_GUESTS], peer[POLICY_PEERS];
+    vi_time asked_at[POLICY_PEERS];
+};
+
+struct guests {
+    bool host_shuts_down;
+    vi_time next_look;
+
+    /* whose.c */
+    struct whose_wanted wanted[KEEPER_MADE + HV_GUESTS_MAX];
+    unsigned wanted_places; /* no later place of `wanted` was ever used */
+    struct whose_round round;
+    unsigned known_peers;    /* members of earlier runs */
+    vi_time met, next_round; /* met: when this host reached another one for the first time */
+
+    /* told.c */
+    uint64_t told;        /* a hash of what is in the file; 0: it was not written yet */
+    char text[TOLD_MOST]; /* of that file, while it is put together */
+};
+
+/* migrated.c: compares the records of migrated guests with the hypervisor's list. */
+void guests_look(struct daemon *d, vi_time now);
+
+/* told.c: writes the file from which xendomains learns which guests aren't its own. */
+void guests_tell(struct daemon *d);
+
+/* whose.c */
+/* For keeper_hooks.elsewhere. A migrated guest's name counts, too: `xl` may have started it
+ * elsewhere, with a new UUID. */
+enum run_elsewhere guests_ask_elsewhere(void *arg, const struct guest_record *g,
+                                        struct guest_found *out);
+/* Counts the members of earlier runs. */
+void guests_whose_load(struct daemon *d);
+void guests_whose_turn(struct daemon *d, vi_time now);
+
+#endif

@@ -1,0 +1,167 @@
+/* Follows the guests that an operator made and Violin has migrated, which he may still change or
+ * end with `xl`.
+ *
+ * A guest that is here is described, so that it can be started again after a reboot of this host.
+ * If somebody else ends it for good, it is forgotten. */
+#include "peer/guests/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/log.h"
+
+#define DESCRIBE_AGAIN (5 * VI_MIN) /* after a failure */
+/* Its owner has ended it, or saved it to a file, and must not find it started again after a reboot
+ * of the host. If it only takes long to reboot, it is added again when it is there. */
+#define GONE_FOR_GOOD (10 * VI_SEC)
+
+/* ---- what a guest is started from ---- */
+
+/* A hash of what an operator may change about a guest while it runs. */
+static uint64_t devices_of(const struct hv_guest *g)
+{
+    struct vi_id all;
+    vi_id_hash(&all, g->name, g->disks, g->n_disks * sizeof *g->disks, g->vifs,
+               g->n_vifs * sizeof *g->vifs);
+    return vi_bucket(&all, sizeof all);
+}
+
+struct describing {
+    struct daemon *d;
+    struct vi_id guest;
+};
+
+/* After an error, what was known before still counts. */
+static int take(struct daemon *d, struct kept_guest *g, const struct hv_description *desc,
+                const char **why)
+{
+    struct hv_description full = *desc;
+    uint8_t b[HV_DESCRIPTION_MAX];
+    int n;
+    /* Its present memory may be too little to boot with. */
+    if (desc->boot_kb)
+        full.target_kb = desc->boot_kb;
+    n = handover_describe(d, &g->is.uuid, &full, b, sizeof b, why);
+    if (n < 0)
+        return n;
+
+    *why = "its record can't be written";
+    return hv_description_decode(&full, b, (size_t)n) ? VI_EPROTO
+                                                      : keeper_describe(d->keeper, g, &full);
+}
+
+static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
+{
+    struct describing q = *(struct describing *)arg;
+    struct kept_guest *g = keeper_find(q.d->keeper, &q.guest);
+    free(arg);
+    if (g)
+        g->watch.describing = false;
+    if (!(g = keeper_kept(q.d->keeper, &q.guest, ORIGIN_MIGRATED)))
+        return;
+
+    if (err || take(q.d, g, desc, &detail)) {
+        g->watch.devices = 0;
+        g->watch.describe_again = daemon_now() + DESCRIBE_AGAIN;
+        vi_log(VI_LOG_INFO, "power", "%s isn't started again after a reboot as it is now: %s",
+               g->is.name, detail);
+    }
+}
+
+static void describe(struct daemon *d, vi_time now, struct kept_guest *g,
+                     const struct hv_guest *have)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct describing *q;
+    if (g->watch.describing || now < g->watch.describe_again || !(q = malloc(sizeof *q)))
+        return;
+
+    *q = (struct describing){d, g->is.uuid};
+    if (h->ops->describe(h, have->domid, &have->uuid, on_described, q)) {
+        free(q);
+        g->watch.describe_again = now + DESCRIBE_AGAIN;
+        return;
+    }
+    g->watch.describing = true;
+    g->watch.devices = devices_of(have);
+}
+
+/* ---- a new list ---- */
+
+/* The operator has started the guest here again, so it is his. */
+static void forget_named(struct daemon *d, const struct hv_guest *have)
+{
+    struct kept_guest *g;
+    unsigned pos = 0;
+    while ((g = keeper_next(d->keeper, &pos)))
+        if (g->is.origin == ORIGIN_MIGRATED && !g->busy && !strcmp(g->is.name, have->name) &&
+            !vi_id_equal(&g->is.uuid, &have->uuid) && !host_guest(d, &g->is.uuid))
+            (void)keeper_forget(d->keeper, g);
+}
+
+/* Its record; a new one if this host only knew that it owns the guest. */
+static struct kept_guest *record_of(struct daemon *d, const struct hv_guest *have)
+{
+    struct guest_record r = {.uuid = have->uuid, .origin = ORIGIN_MIGRATED};
+    memcpy(r.name, have->name, sizeof r.name);
+    if (!keeper_kept(d->keeper, &have->uuid, ORIGIN_MIGRATED))
+        (void)keeper_arrived(d->keeper, vi_clock_wall(), &r, true);
+    return keeper_kept(d->keeper, &have->uuid, ORIGIN_MIGRATED);
+}
+
+static void seen(struct daemon *d, vi_time now, const struct hv_guest *have)
+{
+    struct kept_guest *g;
+    if (!host_owns(d, &have->uuid) || host_is_moving(d, &have->uuid) ||
+        keeper_kept(d->keeper, &have->uuid, ORIGIN_MADE))
+        return;
+    if (!guests_is_ours(d, &have->uuid)) {
+        forget_named(d, have);
+        return;
+    }
+
+    g = record_of(d, have);
+    if (!g)
+        return;
+    g->watch.missing = 0;
+    if (d->guests->host_shuts_down && g->is.len)
+        return; /* it may have been asked to power off, and shall start again */
+
+    if (!g->starting)
+        (void)keeper_seen_running(d->keeper, g);
+    if (g->watch.devices != devices_of(have))
+        describe(d, now, g, have);
+}
+
+/* Did it run in this boot of the host, and is gone? */
+static bool has_ended(struct daemon *d, const struct kept_guest *g)
+{
+    return g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_RUN &&
+           vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) && !host_guest(d, &g->is.uuid) &&
+           !host_is_moving(d, &g->is.uuid);
+}
+
+void guests_look(struct daemon *d, vi_time now)
+{
+    struct kept_guest *g;
+    unsigned pos = 0;
+    for (unsigned i = 0; i < host_guests(d)->n; i++) {
+        const struct hv_guest *have = &host_guests(d)->guest[i];
+        if (have->state != HV_RUNNING || have->incoming)
+            continue;
+        if (envs_of_guest(d, have))
+            seen(d, now, have);
+        else
+            forget_named(d, have);
+    }
+
+    while (!d->guests->host_shuts_down && (g = keeper_next(d->keeper, &pos))) {
+        if (!has_ended(d, g))
+            continue;
+        if (!g->watch.missing)
+            g->watch.missing = now;
+        else if (now - g->watch.missing > GONE_FOR_GOOD)
+            (void)keeper_forget(d->keeper, g);
+    }
+}

@@ -1,0 +1,117 @@
+/* A guest's record goes with it: the host that gets the guest keeps it, and the one that gives it
+ * away remembers only its name. */
+#include "peer/guests/internal.h"
+
+#include <string.h>
+
+#include "peer/base/err.h"
+
+static bool has_vdev(const struct hv_description *d, const char *vdev)
+{
+    for (unsigned i = 0; i < d->n_disks; i++)
+        if (!strcmp(d->disks[i].vdev, vdev))
+            return true;
+    return false;
+}
+
+void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
+{
+    const struct kept_guest *g = keeper_kept(d->keeper, guest, ORIGIN_MADE);
+    struct hv_description made;
+    if (!g || !guest_described(&g->is, &made))
+        return;
+
+    out->kept = true;
+    if (!out->boot_kb)
+        out->boot_kb = made.target_kb;
+    /* These are taken from the record, since the simulated hypervisor forgets some of them. */
+    out->has_kernel = made.has_kernel;
+    out->has_ramdisk = made.has_ramdisk;
+    memcpy(out->kernel, made.kernel, sizeof out->kernel);
+    memcpy(out->ramdisk, made.ramdisk, sizeof out->ramdisk);
+    memcpy(out->cmdline, made.cmdline, sizeof out->cmdline);
+    /* Disks that migrate may have been attached or detached since: for them the hypervisor is
+     * right. */
+    for (unsigned i = 0; i < made.n_disks && out->n_disks < HV_DISKS_MAX; i++)
+        if (made.disks[i].kind != HV_DISK_MOVABLE && !has_vdev(out, made.disks[i].vdev))
+            out->disks[out->n_disks++] = made.disks[i];
+}
+
+static int keep_made(struct daemon *d, const struct handover_guest *offered,
+                     const struct hv_description *desc, bool runs)
+{
+    struct guest_record r = {
+        .uuid = offered->uuid,
+        .origin = ORIGIN_MADE,
+        .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
+        .head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment), /* by a takeover */
+        .disks = provision_made_with(&offered->uuid, offered->disks, offered->n_disks)};
+    int err = guest_describe(&r, desc);
+    r.env = offered->env;
+    if (!err)
+        err = keeper_arrived(d->keeper, vi_clock_wall(), &r, runs);
+
+    if (err) {
+        const struct env *e = envs_by_id(d, &offered->env);
+        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, e ? e->def.name : NULL,
+                                          "%.64s has arrived, but its record can't be written: it "
+                                          "won't be started after a reboot of this host",
+                                          desc->name));
+    }
+    return err;
+}
+
+/* It is described anew once it is in the list, but the host may go off before. */
+static void keep_migrated(struct daemon *d, const struct handover_guest *offered,
+                          struct hv_description *desc, bool runs)
+{
+    struct guest_record r = {.uuid = offered->uuid, .origin = ORIGIN_MIGRATED};
+    memcpy(r.name, desc->name, sizeof r.name);
+    (void)hv_options_add(desc->options, offered->options);
+    if (guest_describe(&r, desc)) { /* it shall rather start without these than not at all */
+        hv_options_split(desc->options, NULL, 0);
+        (void)guest_describe(&r, desc);
+    }
+    (void)keeper_arrived(d->keeper, vi_clock_wall(), &r, runs);
+}
+
+static void keep(struct daemon *d, const struct handover_guest *offered, bool runs)
+{
+    struct hv_description desc;
+    provision_disk_back(d, &offered->uuid);
+    if (keeper_kept(d->keeper, &offered->uuid, ORIGIN_MADE) ||
+        hv_description_decode(&desc, offered->description, offered->description_len))
+        return;
+
+    /* Its present memory target may be too small to boot with. */
+    desc.target_kb = handover_boot_kb(&desc, offered);
+    if (!desc.kept || keep_made(d, offered, &desc, runs) == VI_EFULL)
+        keep_migrated(d, offered, &desc, runs);
+    guests_tell(d);
+}
+
+void guests_arrived(struct daemon *d, const struct handover_guest *offered)
+{
+    keep(d, offered, true);
+}
+
+void guests_stayed(struct daemon *d, const struct handover_guest *offered)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
+    /* Was it the other host's for a moment? Perhaps this host was rebooted since. */
+    if (g && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_NOTHING)
+        keep(d, offered, false);
+}
+
+void guests_given(struct daemon *d, const struct vi_id *guest)
+{
+    const struct hv_guest *have = host_guest(d, guest);
+    (void)keeper_given(d->keeper, vi_clock_wall(), guest, have ? have->name : NULL);
+    guests_tell(d); /* before the next boot, in which xendomains reads it */
+}
+
+void guests_disowned(struct daemon *d, const struct vi_id *guest)
+{
+    if (keeper_kept(d->keeper, guest, ORIGIN_MADE))
+        guests_given(d, guest);
+}

@@ -1,0 +1,103 @@
+/* All that a host remembers of one guest: what it is made of, where it came from, whose it is, and
+ * whether it should run. Pure.
+ *
+ * The store has a record in up to two rows, whose key is the UUID: one for the owner, and one for
+ * the rest, in the format of the guest's origin. */
+#ifndef PEER_KEEPER_RECORD_H
+#define PEER_KEEPER_RECORD_H
+
+#include "peer/base/clock.h"
+#include "peer/base/wire.h"
+#include "xen/hypervisor.h"
+
+#define GUEST_DISKS   4 /* that Violin makes a guest with: images and writable disks */
+#define GUEST_WHY     160
+#define GUEST_ROW_MAX (HV_DESCRIPTION_MAX + 512)
+/* Bytes of the description of a guest that Violin made: it must fit into a datagram. */
+#define GUEST_MADE_DESCRIPTION 760
+
+enum guest_origin {
+    ORIGIN_UNKNOWN, /* only its owner is known */
+    ORIGIN_MADE,    /* Violin made it, here or on another host */
+    /* An operator made it with `xl create`, and `xl` has lost sight of it by a migration. Also any
+     * guest that went from here to another host: a file in /etc/xen/auto may still name it. */
+    ORIGIN_MIGRATED
+};
+
+/* The numbers are stored, and sent to other hosts. */
+enum guest_want {
+    WANT_NOTHING, /* this host doesn't keep it */
+    WANT_RUN,
+    WANT_STOP,
+    WANT_KILL,
+    WANT_REMOVE
+};
+
+/* Only the owner may run the guest. */
+struct guest_owner {
+    bool known; /* else it is this host's, and has never migrated */
+    struct vi_id host;
+    uint64_t epoch; /* grows whenever the guest changes its owner */
+    vi_time at;     /* when this was written down, by the wall clock */
+};
+
+/* The writable disks that are made with a guest, by place (0 is xvda). */
+struct guest_disks {
+    uint64_t sectors[GUEST_DISKS]; /* 0: there is no such disk */
+    /* The image that the disk begins with; zero: none. Not known if the guest has migrated here. */
+    uint8_t image[GUEST_DISKS][HV_HASH_SIZE];
+};
+
+struct guest_record {
+    struct vi_id uuid, env;
+    char name[HV_NAME_MAX];
+    enum guest_origin origin;
+    struct guest_owner owner;
+
+    enum guest_want want;
+    struct vi_id boot; /* the latest boot of this host in which it was seen running */
+    /* This host has begun to start it. So a paused domain of it is ours, and nobody else's who is
+     * just restoring it from a file. */
+    bool begun;
+
+    /* ORIGIN_MADE. job and maker are zero if it has migrated here. */
+    struct vi_id job, maker;
+    unsigned number;
+    bool head;
+    struct guest_disks disks;
+
+    /* ORIGIN_MIGRATED */
+    vi_time moved_at; /* when it came or went, by the wall clock */
+    /* It wasn't started after a reboot, because the host of this name had a guest of the same name.
+     * "": that isn't so, or not any more. */
+    char namesake_on[HV_NAME_MAX];
+
+    /* An encoded hv_description, with the memory that it boots with. Empty if that isn't known yet,
+     * and for a guest that is elsewhere. */
+    size_t len;
+    uint8_t description[HV_DESCRIPTION_MAX];
+};
+
+enum guest_row { ROW_OWNER, ROW_MADE, ROW_MIGRATED, GUEST_ROWS };
+
+/* Returns the length or a vi_err. A guest that is still being made has WANT_NOTHING. */
+int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *out, size_t cap);
+/* Fills in what that row has, and zeroes the rest. Returns 0 or VI_EPROTO. */
+int guest_row_decode(enum guest_row row, const struct vi_id *key, struct guest_record *g,
+                     const uint8_t *data, size_t len);
+
+/* Sets the description, and from it the name and the environment. After VI_EFULL nothing has
+ * changed. */
+int guest_describe(struct guest_record *g, const struct hv_description *d);
+/* False: it has none from which it could be started. */
+bool guest_described(const struct guest_record *g, struct hv_description *out);
+
+/* Should an operator still be told that it wasn't started, because there is one of its name? */
+bool guest_has_namesake(const struct guest_record *g, vi_time wall);
+
+bool guest_has_disks(const struct guest_disks *k);
+/* For F_CUSTOM: a struct guest_disks, as a list of those that there are. */
+void guest_disks_write(struct vi_writer *w, const void *disks);
+void guest_disks_read(struct vi_reader *r, void *disks);
+
+#endif
