@@ -81,6 +81,12 @@ bool images_any_added(const struct daemon *d)
     return false;
 }
 
+/* A host may have one image in several files. */
+static bool differ(const struct image_file *a, const struct image_file *b)
+{
+    return memcmp(a->hash, b->hash, IMAGE_HASH) != 0;
+}
+
 struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap)
 {
     struct images_daemon *im = d->images;
@@ -90,7 +96,7 @@ struct image_file *image_by_text(struct daemon *d, const char *text, char *why, 
     for (unsigned i = 0; i < im->n && im->scanned; i++) {
         if (!image_has_name(&im->files[i], text))
             continue;
-        if (found) {
+        if (found && differ(found, &im->files[i])) {
             snprintf(
                 why, cap,
                 "two images on this host are called `%.64s`: use the hash, which `violin image "
@@ -98,20 +104,20 @@ struct image_file *image_by_text(struct daemon *d, const char *text, char *why, 
                 text);
             return NULL;
         }
-        found = &im->files[i];
+        found = found && found->cached ? found : &im->files[i];
     }
     if (found)
         return found;
     for (unsigned i = 0; i < im->n && im->scanned && len >= DIGITS_LEAST; i++) {
         if (strncasecmp(image_hash_format(im->files[i].hash, hex), text, len))
             continue;
-        if (found) {
+        if (found && differ(found, &im->files[i])) {
             snprintf(why, cap,
                      "more than one image has a hash that begins with `%.64s`: use more digits",
                      text);
             return NULL;
         }
-        found = &im->files[i];
+        found = found && found->cached ? found : &im->files[i];
     }
     if (!found)
         snprintf(

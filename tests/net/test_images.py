@@ -203,5 +203,22 @@ def an_environment_is_made_from_it():
     there.violin("image", "remove", "small")
 
 
+@test
+def one_image_in_two_files():
+    """neither its name nor its hash is ambiguous"""
+    folders = [os.path.join(h4.dir, name) for name in ("boot", "spare")]
+    for folder in folders:
+        os.mkdir(folder)
+        with open(os.path.join(folder, "twice"), "wb") as f:
+            f.write(b"twice" * 1000)
+    h4.stop()
+    with open(h4.conf, "a") as f:
+        f.write('image-dirs = { "%s", "%s" }\n' % tuple(folders))
+    h4.start()
+    rows = wait_for("both are read", lambda: [i for i in h4.json("image", "list") if i["name"] == "twice"], 30)
+    for text in ("twice", rows[0]["hash"]):
+        assert show(h4, text)["hash"] == rows[0]["hash"]
+
+
 with lab:
     main()
