@@ -206,7 +206,7 @@ struct reading {
         const char *value;
     } given[OPTIONS_MAX];
     unsigned n_given;
-    bool help;
+    bool help, usage;
 };
 
 static void add_option(struct reading *r, const struct cli_option *o)
@@ -244,6 +244,19 @@ static const struct cli_option *returned(const struct reading *r, int key)
     return NULL;
 }
 
+/* It isn't one of getopt's, so that `--us` still means `--uses` where a command has that. */
+static bool asks_for_usage(const struct reading *r, const char *word)
+{
+    size_t n = strlen(word);
+    if (n <= strlen("--") || strncmp(word, "--usage", n) != 0)
+        return false;
+
+    for (unsigned i = 0; i < r->n; i++)
+        if (!strncmp(r->option[i]->name, word + 2, n - 2))
+            return false;
+    return true;
+}
+
 /* 0, or CLI_USAGE. The arguments are from argv[optind] on. */
 static int read_options(struct reading *r, const struct cli_command *meant, int argc, char **argv)
 {
@@ -254,6 +267,10 @@ static int read_options(struct reading *r, const struct cli_command *meant, int 
         const struct cli_option *o = returned(r, key == ':' || key == '?' ? optopt : key);
         if (key == 'h' || (key == '?' && !strcmp(argv[optind - 1], "-?"))) {
             r->help = true;
+            return 0;
+        }
+        if (key == '?' && asks_for_usage(r, argv[optind - 1])) {
+            r->usage = true;
             return 0;
         }
         if (key == ':')
@@ -394,8 +411,8 @@ static int run_line(const struct cli_context *x, int argc, char **argv)
     err = read_options(&r, a.command, argc, argv);
     if (err)
         return err;
-    if (r.help) {
-        cli_print_help(a.command, stdout);
+    if (r.help || r.usage) {
+        (r.help ? cli_print_help : cli_print_usage)(a.command, stdout);
         return CLI_OK;
     }
     a.command = find(argv[0], argv[optind], &used);

@@ -93,6 +93,8 @@ const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i);
 
 /* help.c */
 void cli_print_help(const struct cli_command *c, FILE *out);
+/* A line for it and for each command of its family, with their options. */
+void cli_print_usage(const struct cli_command *c, FILE *out);
 
 /* manual.c, completion.c: violin(8), violin.conf(5) and the shell's completion, from the tables */
 void cli_manual(FILE *out);

@@ -1,6 +1,7 @@
 /* `violin help`, and `--help` of each command: the table of commands as text for a terminal. */
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/cli/command.h"
 
 #define WIDTH  80
@@ -104,6 +105,32 @@ void cli_print_help(const struct cli_command *c, FILE *out)
         snprintf(text, sizeof text, "\nIt ends with 1 if %s.", c->fails);
         cli_print_text(out, text, 0);
     }
+}
+
+static void print_form(const char *lead, const struct cli_command *c, FILE *out)
+{
+    const struct cli_option *o;
+    char words[2000] = "";
+    vi_text_add(words, sizeof words, "violin %s %s", c->name, c->args);
+    for (unsigned i = 0; (o = cli_option_at(c, i)); i++) {
+        bool optional = o->value && o->value[0] == '[';
+        vi_text_add(words, sizeof words, " [--%s%s%s]", o->name,
+                    !o->value  ? ""
+                    : optional ? "[="
+                               : "=",
+                    o->value ? o->value + optional : "");
+    }
+
+    int at = fprintf(out, "%s ", lead);
+    print_words(out, words, words + strlen(words), at, at);
+}
+
+void cli_print_usage(const struct cli_command *c, FILE *out)
+{
+    print_form("Usage:", c, out);
+    for (const struct cli_command *d = cli_next(NULL); d; d = cli_next(d))
+        if (cli_in_family(d, c->name))
+            print_form("  or: ", d, out);
 }
 
 void cli_help(FILE *out)

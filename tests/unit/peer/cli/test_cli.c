@@ -436,6 +436,12 @@ static void test_help(void **unused)
         assert_true(c->what && c->what[strlen(c->what) - 1] == '.');
         assert_true(strlen(c->args) == 0 || c->args[0] != ' ');
         assert_false(c->ask && c->here);
+        snprintf(words, sizeof words, "%s --usage", c->name);
+        assert_int_equal(run(words, empty), CLI_OK);
+        says(out, "Usage: violin ");
+        for (unsigned i = 0; (o = cli_option_at(c, i)); i++)
+            says(out, o->name);
+
         snprintf(words, sizeof words, "help %s", c->name);
         assert_int_equal(run(words, empty), CLI_OK);
         says(out, c->name);
