@@ -176,6 +176,7 @@ static void guests_listed(struct daemon *d)
 {
     provision_guests_listed(d);
     envs_count_guests(d);
+    envs_measure_unmanaged(d);
     ethernet_guests(d);
     handover_guests(d);
 }

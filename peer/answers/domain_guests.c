@@ -10,6 +10,7 @@
 
 struct question {
     struct rpc_call *call;
+    bool unmanaged;
 };
 
 static void write_guest(struct daemon *d, struct vi_writer *w, const struct hostview_guest *g)
@@ -38,7 +39,8 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct host
     vi_close(w);
 }
 
-static void write_host(struct daemon *d, struct vi_writer *w, const struct places_host *x)
+static void write_host(struct daemon *d, struct vi_writer *w, const struct places_host *x,
+                       unsigned n)
 {
     const struct hostview *h = &x->host;
     char id[VI_ID_TEXT];
@@ -53,8 +55,8 @@ static void write_host(struct daemon *d, struct vi_writer *w, const struct place
     put_number(w, "memory_free_mib", MIB(h->free_kb));
     put_uint(w, "arriving", h->arrivals);
     vi_write_str(w, "guests");
-    vi_write_array(w, x->n);
-    for (unsigned i = 0; i < x->n; i++)
+    vi_write_array(w, n);
+    for (unsigned i = 0; i < n; i++)
         write_guest(d, w, &x->guest[i]);
     vi_close(w);
 }
@@ -70,7 +72,8 @@ static void done(struct places_hosts *v)
     vi_open_array(w);
     for (unsigned i = 0; i < v->n; i++)
         if (v->view[i].known)
-            write_host(v->d, w, &v->view[i]);
+            write_host(v->d, w, &v->view[i],
+                       v->view[i].n + (q->unmanaged ? v->view[i].n_unmanaged : 0));
     vi_close(w);
     places_write_missing(w, v);
     rpc_end(q->call);
@@ -84,16 +87,19 @@ static bool has_guests(void *arg, struct daemon *d, const struct vi_id *id, cons
     (void)arg;
     (void)name;
     return gossip_summary_get(d->gossip, daemon_now(), id, &s) &&
-           !policy_summary_decode(&l, s.bytes, s.len) && l.guests > 0;
+           !policy_summary_decode(&l, s.bytes, s.len) && (l.guests > 0 || l.demand_pct > 0);
 }
 
 void answers_do_domain_guests(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
-    struct question *q = malloc(sizeof *q);
+    struct question *q;
+    uint64_t unmanaged = 0;
     int err = VI_ENOMEM;
-    (void)params;
-    if (q) {
-        q->call = call;
+    if (!rpc_param_uint(call, *params, "unmanaged", 1, &unmanaged))
+        return;
+
+    if ((q = malloc(sizeof *q))) {
+        *q = (struct question){call, unmanaged};
         err = places_hosts_ask(arg, has_guests, done, q);
     }
     if (!err)

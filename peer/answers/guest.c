@@ -15,6 +15,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     bool known = policy_view(d->policy, daemon_now(), &g->uuid, &v);
     const struct env *e = envs_of_guest(d, g);
     uint64_t disk_kb = host_disk_kb(d, g);
+    double pct;
     vi_write_str(w, "numbers");
     vi_open_map(w);
     put_number(w, "memory_mib", MIB(g->current_kb));
@@ -25,6 +26,8 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     put_uint(w, "vcpus", g->vcpus);
     if (e)
         put_uint(w, "shares_of_environment", e->def.shares);
+    if (envs_unmanaged_cpu(d, g, &pct))
+        put_number(w, "cpu_used_pct", pct);
     if (known && v.measured) {
         put_number(w, "cpu_used_pct", v.used_pct);
         put_number(w, "cpu_demand_pct", v.demand_pct);
@@ -75,11 +78,19 @@ static bool stays_behind(const struct hv_disk *k)
 }
 
 /* Says how to let the guest migrate: one text for each disk that only this host has. */
-static void write_advice(struct vi_writer *w, const struct hv_guest *g)
+static void write_advice(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
 {
     char line[400];
     vi_write_str(w, "advice");
     vi_open_array(w);
+    if (envs_is_unmanaged(d, g)) {
+        char why[HOSTVIEW_WHY];
+        snprintf(line, sizeof line,
+                 "Violin neither changes nor migrates the guest, because %s. To change that, start "
+                 "it on the bridge that `violin env show NAME` names",
+                 envs_why_unmanaged(g, why, sizeof why));
+        vi_write_str(w, line);
+    }
     for (unsigned i = 0; i < g->n_disks; i++) {
         if (!stays_behind(&g->disks[i]))
             continue;
@@ -107,11 +118,12 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     vi_open_map(w);
     put_text(w, "guest", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
-    put_text(w, "environment", e->def.name);
+    if (e)
+        put_text(w, "environment", e->def.name);
     put_text(w, "state", hv_state_name(g->state));
     write_numbers(d, w, g);
     write_decisions(d, w, &g->uuid);
-    write_advice(w, g);
+    write_advice(d, w, g);
     protection_write_own(d, w, &g->uuid);
     vi_write_str(w, "hosts");
     vi_open_array(w);
@@ -143,8 +155,6 @@ static bool one_guest(struct daemon *d, struct rpc_call *call, const char *name,
         return false;
     }
     *g = host_guest_named(d, name);
-    if (*g && !envs_of_guest(d, *g))
-        *g = NULL;
     return true;
 }
 
@@ -176,7 +186,7 @@ void answers_do_explain(void *arg, struct rpc_call *call, struct vi_reader *para
         return;
     else if (!g)
         answers_explain_elsewhere(d, call, name);
-    else if (on[0])
+    else if (on[0] && !envs_is_unmanaged(d, g))
         answers_whynot(d, call, g, on);
     else
         explain_guest(d, call, g);

@@ -70,7 +70,8 @@ static void write_guest(struct vi_writer *w, const struct hostview_guest *g, con
 {
     vi_open_map(w);
     put_text(w, "name", g->name);
-    put_text(w, "environment", env);
+    if (env)
+        put_text(w, "environment", env);
     put_number(w, "memory_mib", MIB(g->size_kb));
     put_number(w, "wants_mib", MIB(g->kb));
     put_number(w, "wants_pct", g->pct);
@@ -84,6 +85,14 @@ static void write_guest(struct vi_writer *w, const struct hostview_guest *g, con
     if (g->why_not[0])
         put_text(w, "why_not", g->why_not);
     vi_close(w);
+}
+
+static void write_unmanaged(struct vi_writer *w, const struct places_host *x)
+{
+    vi_write_str(w, "unmanaged_guests");
+    vi_write_array(w, x->n_unmanaged);
+    for (unsigned i = 0; i < x->n_unmanaged; i++)
+        write_guest(w, &x->guest[x->n + i], NULL);
 }
 
 /* Returns the policy's latest decision on whether a guest of this host migrates, or NULL. */
@@ -197,6 +206,7 @@ static void explain_host(struct places_hosts *v)
     put_uint(w, "arriving_most", x->host.arrivals_most);
     policy_io_write(w, &load);
     write_takes(w, &x->host, &load);
+    write_unmanaged(w, x);
     vi_write_str(w, "why");
     vi_write_array(w, n);
     for (unsigned i = 0; i < n; i++)

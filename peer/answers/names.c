@@ -30,6 +30,7 @@ static bool is_host(struct daemon *d, const char *name)
 unsigned answers_name_means(struct daemon *d, const char *text, const char **name)
 {
     const struct hv_guest *g;
+    unsigned means;
     *name = text;
     for (unsigned i = 0; i < 3; i++)
         if (!strncmp(text, kinds[i].prefix, strlen(kinds[i].prefix))) {
@@ -37,8 +38,9 @@ unsigned answers_name_means(struct daemon *d, const char *text, const char **nam
             return kinds[i].means;
         }
     g = host_guest_named(d, text);
-    return (g && envs_of_guest(d, g) ? DAEMON_IS_GUEST : 0U) |
-           (envs_by_name(d, text) ? DAEMON_IS_ENV : 0U) | (is_host(d, text) ? DAEMON_IS_HOST : 0U);
+    means = (g && envs_of_guest(d, g) ? DAEMON_IS_GUEST : 0U) |
+            (envs_by_name(d, text) ? DAEMON_IS_ENV : 0U) | (is_host(d, text) ? DAEMON_IS_HOST : 0U);
+    return means || !g ? means : DAEMON_IS_GUEST; /* an unmanaged one makes no name ambiguous */
 }
 
 void answers_name_ambiguous(struct rpc_call *call, const char *name, unsigned means)

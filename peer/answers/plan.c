@@ -246,18 +246,28 @@ static void write_moves(struct vi_writer *w, const struct places_hosts *v, const
     }
 }
 
+static void write_one_stuck(struct vi_writer *w, const char *guest, const char *host,
+                            const char *why)
+{
+    vi_open_map(w);
+    put_text(w, "guest", guest);
+    put_text(w, "host", host);
+    put_text(w, "why", why);
+    vi_close(w);
+}
+
 static void write_stuck(struct vi_writer *w, const struct places_hosts *v, const struct planning *p)
 {
     vi_write_str(w, "stuck");
     vi_open_array(w);
-    for (unsigned i = 0; i < p->plan.n_guests; i++) {
-        if (!p->plan.guest[i].stuck)
-            continue;
-        vi_open_map(w);
-        put_text(w, "guest", p->guest[i]->name);
-        put_text(w, "host", name_at(v, p->from[i]));
-        put_text(w, "why", p->plan.guest[i].why);
-        vi_close(w);
+    for (unsigned i = 0; i < p->plan.n_guests; i++)
+        if (p->plan.guest[i].stuck)
+            write_one_stuck(w, p->guest[i]->name, name_at(v, p->from[i]), p->plan.guest[i].why);
+
+    for (unsigned i = 0; i < v->n; i++) {
+        const struct places_host *x = &v->view[i];
+        for (unsigned k = 0; p->plan.host[i].without && k < x->n_unmanaged; k++)
+            write_one_stuck(w, x->guest[x->n + k].name, x->name, x->guest[x->n + k].why_not);
     }
     vi_close(w);
 }

@@ -92,6 +92,8 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
     net_write_standing(d, w);
     if (host_machine(d)->kind[0])
         put_uint(w, "guests", n_guests);
+    if (n_guests < host_guests(d)->n)
+        put_uint(w, "unmanaged_guests", host_guests(d)->n - n_guests);
     policy_write_load(d, w);
     handover_counts(d, w);
     envmove_counts(d, w);
@@ -112,13 +114,15 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
 void answers_do_guests(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
-    (void)params;
-    if (!w)
+    struct vi_writer *w;
+    uint64_t unmanaged = 0;
+    if (!rpc_param_uint(call, *params, "unmanaged", 1, &unmanaged) ||
+        !(w = rpc_begin(call, RPC_RESULT_MAX)))
         return;
+
     vi_open_array(w);
     for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (envs_of_guest(d, &host_guests(d)->guest[i]))
+        if (unmanaged || envs_of_guest(d, &host_guests(d)->guest[i]))
             policy_write_guest(d, w, &host_guests(d)->guest[i]);
     vi_close(w);
     rpc_end(call);

@@ -23,6 +23,9 @@ static const struct cli_option drain_options[] = {
         "Wait until the host is empty, and show how far it is. If no guest could leave for two "
         "minutes, the command ends with the commands that would make room. However it ends, "
         "also by Ctrl-C, the draining goes on."),
+    CLI_FLAG("empty", 0, empty,
+             "As `--wait`, but also fail if anything is left that a drain doesn't take: a guest "
+             "that Violin doesn't manage or that is off, or the true copy of a disk."),
     {0}};
 static const struct cli_option leave_options[] = {
     CLI_VALUE("within", 't', "TIME", deadline,
@@ -42,6 +45,23 @@ static uint32_t guests_of(const msgpack_object *r)
                                     g && g->type == MSGPACK_OBJECT_ARRAY ? g->via.array.size : 0);
 }
 
+static void show_left(const msgpack_object *r)
+{
+    static const struct cli_field fields[] = {
+        {"name", "NAME", CLI_TEXT}, {"why_here", "WHAT IT IS", CLI_TEXT}, {NULL, NULL, CLI_TEXT}};
+    uint32_t n = (uint32_t)cli_get_number(r, "left_here", 0),
+             named = cli_length(cli_get(r, "left"));
+    if (!cli_get(r, "left_here"))
+        printf("It doesn't tell what else it has: see `xl list` and `violin disk list` there.\n");
+    if (!n)
+        return;
+
+    printf("These are still on it, and out of reach while it is off:\n");
+    cli_table(cli_get(r, "left"), fields, "");
+    if (n > named)
+        printf("and %u more: `violin drain` on that host shows all\n", n - named);
+}
+
 static void show(const msgpack_object *r)
 {
     static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
@@ -55,6 +75,7 @@ static void show(const msgpack_object *r)
     }
     if (cli_is_true(r, "drained")) {
         printf("%s is drained: no guest of an environment is here\n", host);
+        show_left(r);
         return;
     }
     printf("%s is being drained%s: ", host, cli_is_true(r, "within") ? " within its domain" : "");
@@ -134,6 +155,16 @@ static void say_stuck(struct cli_client *c, const msgpack_object *r)
     fprintf(stderr, "The draining goes on until `violin undrain`.\n");
 }
 
+static int is_empty(const msgpack_object *r)
+{
+    if (cli_get(r, "left_here") && cli_get_number(r, "left_here", 0) < 1)
+        return CLI_OK;
+
+    fprintf(stderr, "violin: the host is drained, but %s\n",
+            cli_get(r, "left_here") ? "not empty" : "doesn't tell whether it is empty");
+    return CLI_FAILED;
+}
+
 static int wait_for_it(struct cli_client *c, const struct args *a)
 {
     uint32_t before = UINT32_MAX;
@@ -164,7 +195,7 @@ static int wait_for_it(struct cli_client *c, const struct args *a)
             fflush(stdout);
         }
         if (cli_is_true(&r, "drained"))
-            return 0;
+            return a->empty ? is_empty(&r) : CLI_OK;
         if (!cli_is_true(&r, "draining")) {
             fprintf(stderr, "violin: `violin undrain` ended the draining\n");
             return 1;
@@ -198,7 +229,7 @@ static int do_drain(struct cli_client *c, struct args *a)
     err = cli_call(c, "drain", &p, &r);
     if (err)
         return err;
-    if (a->wait)
+    if (a->wait || a->empty)
         return wait_for_it(c, a);
     if (a->json)
         cli_json(&r, true);
@@ -314,7 +345,7 @@ const struct cli_command cli_drain_commands[] = {
      .options = drain_options,
      .fails =
          "the host refused; or with `--wait`: no guest could leave for two minutes, or `violin "
-         "undrain` ended the draining",
+         "undrain` ended the draining; or with `--empty`: something is left on the host",
      .ask = do_drain},
     {.name = "undrain",
      .args = "[HOST]",

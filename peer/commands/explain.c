@@ -56,7 +56,8 @@ static void print_guest(const msgpack_object *r)
     const msgpack_object *list = cli_get(r, "numbers");
     char text[512], when[32];
     printf("%s", cli_format_value(cli_get(r, "guest"), CLI_TEXT, text, sizeof text));
-    printf(" of %s", cli_format_value(cli_get(r, "environment"), CLI_TEXT, text, sizeof text));
+    if (cli_get(r, "environment"))
+        printf(" of %s", cli_format_value(cli_get(r, "environment"), CLI_TEXT, text, sizeof text));
     printf(", %s\n", cli_format_value(cli_get(r, "state"), CLI_TEXT, text, sizeof text));
     for (uint32_t i = 0; list && list->type == MSGPACK_OBJECT_MAP && i < list->via.map.size; i++) {
         const msgpack_object_kv *kv = &list->via.map.ptr[i];
@@ -166,6 +167,10 @@ static void print_host(const msgpack_object *r)
     printf("\n");
     if (guests)
         cli_table(guests, fields, "no guest of an environment is on it");
+    if (cli_length(cli_get(r, "unmanaged_guests"))) {
+        printf("\nGuests that Violin doesn't manage\n");
+        cli_table(cli_get(r, "unmanaged_guests"), fields, "");
+    }
     printf("\n");
     lines(cli_get(r, "why"), "");
     guests = cli_get(r, "latest");

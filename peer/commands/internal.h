@@ -22,6 +22,8 @@ int cli_do_import(const struct cli_context *x, struct args *a);
 /* status.c: asks whether the hypervisor is gone, so that this host may have guests which the peer
  * doesn't know. */
 bool cli_guests_unknown(struct cli_client *c);
+/* unmanaged: also those that are in no environment. */
+int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result);
 #define CLI_NO_HYPERVISOR "the hypervisor cannot be reached, so this host's guests aren't known"
 
 /* env/env.c: calls a method that answers with an environment, and shows that. */

@@ -25,6 +25,7 @@ static const struct cli_field status_fields[] = {
     {"members.dead", "  dead", CLI_COUNT},
     {"sleep.asleep", "  asleep", CLI_COUNT},
     {"guests", "guests", CLI_COUNT},
+    {"unmanaged_guests", "  and unmanaged ones", CLI_COUNT},
     {"load.cpu_demand_pct", "CPU demand", CLI_PERCENT},
     {"load.cpu_entitled_pct", "  entitled", CLI_PERCENT},
     {"load.cpu_capacity_pct", "  of", CLI_PERCENT},
@@ -127,10 +128,18 @@ bool cli_guests_unknown(struct cli_client *c)
            cli_get_text(&r, "hypervisor.state", state, sizeof state) && strcmp(state, "there");
 }
 
+int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result)
+{
+    struct cli_params p;
+    cli_params_init(&p);
+    cli_put_number(&p, "unmanaged", 1);
+    return cli_call(c, "guests", unmanaged ? &p : NULL, result);
+}
+
 static int do_guests(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err = cli_call(c, "guests", NULL, &r);
+    int err = cli_ask_guests(c, !a->json || a->unmanaged, &r);
     if (err)
         return err;
     if (a->json)
@@ -141,6 +150,12 @@ static int do_guests(struct cli_client *c, struct args *a)
         printf("%s\n", cli_guests_unknown(c) ? CLI_NO_HYPERVISOR : "no guests on this host");
     return CLI_OK;
 }
+
+static const struct cli_option guests_options[] = {
+    CLI_FLAG("unmanaged", 0, unmanaged,
+             "With `--json`, also list the guests that are in no environment. The table always has "
+             "them."),
+    {0}};
 
 static const struct cli_option status_options[] = {
     CLI_FLAG("check", 'c', check,
@@ -164,5 +179,6 @@ const struct cli_command cli_status_commands[] = {
              "itself reports. DEMAND is the CPU that it would use "
              "if it had all of it, and ENTITLED the part that the policy gives it. A guest that "
              "can't migrate has the reason in the last column.",
+     .options = guests_options,
      .ask = do_guests},
     {.name = NULL}};

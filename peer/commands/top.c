@@ -257,7 +257,7 @@ static int top_ask(struct cli_client *c, struct top_picture *p)
     }
     if (!err) {
         hosts(&new, &r);
-        err = cli_call(c, "guests", NULL, &r);
+        err = cli_ask_guests(c, true, &r);
     }
     if (!err)
         guests(c, &new, &r);

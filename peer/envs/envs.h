@@ -148,4 +148,14 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
 bool envs_good_rules(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
                      uint64_t version, const uint8_t *bytes, size_t len);
 
+/* ---- unmanaged.c: guests that are in no environment ---- */
+
+bool envs_is_unmanaged(struct daemon *d, const struct hv_guest *g);
+/* After each new list of guests. */
+void envs_measure_unmanaged(struct daemon *d);
+/* What it used lately, in percent of one CPU. False, and 0: that isn't known yet. */
+bool envs_unmanaged_cpu(const struct daemon *d, const struct hv_guest *g, double *pct);
+/* Returns out. */
+const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap);
+
 #endif

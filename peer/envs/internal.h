@@ -4,6 +4,14 @@
 
 #include "peer/envs/envs.h"
 
+struct unmanaged_guest {
+    uint32_t domid;
+    uint64_t cpu_time_ns;
+    vi_time at; /* when that was read */
+    bool measured;
+    double pct;
+};
+
 struct envs {
     const struct envs_hooks *hooks;
     struct env *env[ENV_MAX]; /* NULL: this place has never been used */
@@ -15,6 +23,8 @@ struct envs {
     } published[ENV_LISTS];
     vi_time participants_due; /* 0: they are up to date */
     char warned[300];         /* by envs_warn() last; "": nothing */
+    unsigned n_unmanaged;
+    struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
 };
 
 /* envs.c: may this host sign records about environments? 0, or VI_EAUTH with why. */

@@ -11,14 +11,11 @@
 #define MOST_MIB ((uint64_t)1 << 30)     /* 1 PiB */
 #define MOST_PCT ((uint64_t)100 * 65536) /* 65,536 CPUs */
 
-struct question {
-    unsigned first;
-};
-
 /* clang-format off */
-static const struct codec question_codec = CODEC(question, CODEC_UNBOUNDED, F_TUPLE(
+static const struct codec question_codec = CODEC(hostview_question, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
-    F_UINT(question, first, HOSTVIEW_GUESTS)));
+    F_UINT(hostview_question, first, HOSTVIEW_GUESTS),
+    F_OPTIONAL(F_BOOL(hostview_question, unmanaged))));
 
 static const struct codec guest_codec = CODEC(hostview_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(hostview_guest, uuid),
@@ -51,17 +48,14 @@ static const struct codec page_codec = CODEC(hostview_page, CODEC_UNBOUNDED, F_T
     F_LIST(hostview_page, guest, n, F_STRUCT(hostview_page, guest[0], guest_codec))));
 /* clang-format on */
 
-int hostview_question_encode(unsigned first, uint8_t *out, size_t cap)
+int hostview_question_encode(const struct hostview_question *q, uint8_t *out, size_t cap)
 {
-    return codec_encode(&question_codec, &(struct question){first}, out, cap);
+    return codec_encode(&question_codec, q, out, cap);
 }
 
-int hostview_question_decode(unsigned *first, const uint8_t *data, size_t len)
+int hostview_question_decode(struct hostview_question *q, const uint8_t *data, size_t len)
 {
-    struct question q;
-    int err = codec_decode(&question_codec, &q, data, len);
-    *first = q.first;
-    return err;
+    return codec_decode(&question_codec, q, data, len);
 }
 
 int hostview_encode(const struct hostview *h, const struct hostview_guest *guests, unsigned first,

@@ -49,8 +49,15 @@ int hostview_encode(const struct hostview *h, const struct hostview_guest *guest
                     uint8_t *out, size_t cap);
 /* Returns 0, VI_EPROTO, VI_EVERSION, or VI_EINVAL if the figures contradict each other. */
 int hostview_decode(struct hostview_page *p, const uint8_t *data, size_t len);
-int hostview_question_encode(unsigned first, uint8_t *out, size_t cap);
-int hostview_question_decode(unsigned *first, const uint8_t *data, size_t len);
+
+struct hostview_question {
+    unsigned first;
+    /* Guests that are in no environment are wanted, too. They come last, with an `env` of zero.
+     * Release 0.2 refuses the question then. */
+    bool unmanaged;
+};
+int hostview_question_encode(const struct hostview_question *q, uint8_t *out, size_t cap);
+int hostview_question_decode(struct hostview_question *q, const uint8_t *data, size_t len);
 
 /* Reads an amount as people write it for `violin plan`: "x2", "+50%", "-25%", "+512M", or a number.
  * Memory is in MiB, or has the unit M or G. CPU (percent) is in percent of one CPU, without a unit.

@@ -39,8 +39,20 @@ static void own_guest(struct daemon *d, struct hostview_guest *out, const struct
     }
 }
 
+static void unmanaged_guest(struct daemon *d, struct hostview_guest *out, const struct hv_guest *g)
+{
+    *out = (struct hostview_guest){.uuid = g->uuid,
+                                   .kb = g->current_kb,
+                                   .size_kb = g->current_kb,
+                                   .max_kb = g->max_kb,
+                                   .running = g->state == HV_RUNNING};
+    snprintf(out->name, sizeof out->name, "%s", g->name);
+    envs_why_unmanaged(g, out->why_not, sizeof out->why_not);
+    (void)envs_unmanaged_cpu(d, g, &out->pct);
+}
+
 static void places_host_own(struct daemon *d, struct hostview *h,
-                            struct hostview_guest guests[HOSTVIEW_GUESTS])
+                            struct hostview_guest guests[HOSTVIEW_GUESTS], bool unmanaged)
 {
     const struct policy_load *l = policy_own_load(d->policy);
     uint64_t promised_kb, newly_kb;
@@ -67,19 +79,23 @@ static void places_host_own(struct daemon *d, struct hostview *h,
             host_guests(d)->guest[i].state != HV_SHUTDOWN)
             own_guest(d, &guests[h->guests++], &host_guests(d)->guest[i], e);
     }
+
+    for (unsigned i = 0; unmanaged && i < host_guests(d)->n && h->guests < HOSTVIEW_GUESTS; i++)
+        if (envs_is_unmanaged(d, &host_guests(d)->guest[i]))
+            unmanaged_guest(d, &guests[h->guests++], &host_guests(d)->guest[i]);
 }
 
 int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
     static struct hostview_guest guests[HOSTVIEW_GUESTS];
     struct hostview h;
-    unsigned first;
-    if (hostview_question_decode(&first, body, len))
+    struct hostview_question q;
+    if (hostview_question_decode(&q, body, len))
         return VI_EPROTO;
     if (!host_hypervisor_there(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
-    places_host_own(d, &h, guests);
-    return hostview_encode(&h, guests, first, out, CALL_BODY_MAX);
+    places_host_own(d, &h, guests, q.unmanaged);
+    return hostview_encode(&h, guests, q.first, out, CALL_BODY_MAX);
 }
 
 /* ---- the others ---- */
@@ -96,6 +112,10 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *body, 
 {
     struct places_host *x = &((struct places_hosts *)state)->view[host];
     struct hostview_page p;
+    if (err == VI_EPROTO && !x->older && !x->n) {
+        x->older = true;
+        return true;
+    }
     if (err || hostview_decode(&p, body, len) || p.first != x->n ||
         (p.n == 0 && p.host.guests > p.first))
         return false;
@@ -116,19 +136,38 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
 
     *to = x->id;
     if (!vi_id_equal(to, &v->d->me.id))
-        return hostview_question_encode(x->n, out, CALL_BODY_MAX);
+        return hostview_question_encode(&(struct hostview_question){x->n, !x->older}, out,
+                                        CALL_BODY_MAX);
 
     x->known = host_hypervisor_there(v->d) && host_recovered(v->d);
     if (x->known) {
-        places_host_own(v->d, &x->host, x->guest);
+        places_host_own(v->d, &x->host, x->guest, true);
         x->n = x->host.guests;
     }
     return GATHER_SKIP;
 }
 
+/* They aren't always last: the host's list may have changed between two pages. */
+static void set_unmanaged_apart(struct places_host *x)
+{
+    unsigned managed = 0;
+    for (unsigned i = 0; i < x->n; i++) {
+        struct hostview_guest g = x->guest[i];
+        if (vi_id_is_zero(&g.env))
+            continue;
+        x->guest[i] = x->guest[managed];
+        x->guest[managed++] = g;
+    }
+
+    x->n_unmanaged = x->n - managed;
+    x->n = x->host.guests = managed;
+}
+
 static void hand_over_views(void *state)
 {
     struct places_hosts *v = state;
+    for (unsigned i = 0; i < v->n; i++)
+        set_unmanaged_apart(&v->view[i]);
     v->done(v);
 }
 

@@ -71,7 +71,9 @@ struct places_host {
     char name[CERT_NAME_MAX + 1];
     bool known; /* it has answered, and `host` and all its guests are here */
     struct hostview host;
-    unsigned n;                   /* guests that have come */
+    bool older;                   /* its release doesn't tell of unmanaged guests */
+    unsigned n;                   /* guests of environments */
+    unsigned n_unmanaged;         /* they stand after those */
     struct hostview_guest *guest; /* [HOSTVIEW_GUESTS] */
 };
 

@@ -22,6 +22,7 @@
 /* If no guest has left for so long, people must make room. Until then a migration that failed was
  * tried again, and another domain was asked to take the environment. */
 #define STUCK_FOR (2 * VI_MIN)
+#define NAMED     3 /* in an event */
 
 void policy_drain_open(struct daemon *d)
 {
@@ -136,6 +137,21 @@ static void warn(struct daemon *d, unsigned here)
                     here, list);
 }
 
+static void tell_drained(struct daemon *d)
+{
+    struct drainword left;
+    char names[100] = "";
+    policy_drain_left(d, &left);
+    for (unsigned i = 0; i < left.n && i < NAMED; i++)
+        vi_text_item(names, sizeof names, ", ", "%.24s", left.guest[i].name);
+    if (left.guests > NAMED)
+        vi_text_add(names, sizeof names, " and %u more", left.guests - NAMED);
+
+    daemon_history(d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
+                                   "this host is drained: no guest of an environment is here%s%s",
+                                   names[0] ? ", but still " : "", names));
+}
+
 void policy_drain_turn(struct daemon *d, vi_time now)
 {
     unsigned here = host_env_guests(d);
@@ -147,8 +163,7 @@ void policy_drain_turn(struct daemon *d, vi_time now)
         return;
     note_leaving(d, now, here);
     if (host_drained(d) && !d->orders->drain_told)
-        daemon_history(d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
-                                       "this host is drained: no guest of an environment is here"));
+        tell_drained(d);
     d->orders->drain_told = host_drained(d);
     warn(d, here);
     if (here && !d->orders->drain_within)
@@ -165,7 +180,21 @@ void policy_drain_write(struct daemon *d, struct vi_writer *w)
         put_number(w, "paused_for_s", host_paused_for_s(d));
 }
 
-static void answer(struct rpc_call *call, const char *host, const struct drainword *x)
+static void write_list(struct vi_writer *w, const char *key, const struct drainword *x)
+{
+    vi_write_str(w, key);
+    vi_write_array(w, x->n);
+    for (unsigned i = 0; i < x->n; i++) {
+        vi_open_map(w);
+        put_text(w, "name", x->guest[i].name);
+        put_text(w, "why_here", x->guest[i].why);
+        vi_close(w);
+    }
+}
+
+/* left: NULL if the host doesn't tell. */
+static void answer(struct rpc_call *call, const char *host, const struct drainword *x,
+                   const struct drainword *left)
 {
     struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
     if (!w)
@@ -180,13 +209,10 @@ static void answer(struct rpc_call *call, const char *host, const struct drainwo
     if (x->stuck)
         put_bool(w, "stuck", true);
     put_uint(w, "guests_here", x->guests);
-    vi_write_str(w, "guests");
-    vi_write_array(w, x->n);
-    for (unsigned i = 0; i < x->n; i++) {
-        vi_open_map(w);
-        put_text(w, "name", x->guest[i].name);
-        put_text(w, "why_here", x->guest[i].why);
-        vi_close(w);
+    write_list(w, "guests", x);
+    if (x->drained && left) {
+        put_uint(w, "left_here", left->guests);
+        write_list(w, "left", left);
     }
     rpc_end(call);
 }
@@ -252,27 +278,48 @@ int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t
     struct drainword_order o;
     if (drainword_order_decode(&o, body, len))
         return VI_EPROTO;
-    if (o.what != DRAIN_SHOW && !(net_caps_of(d, from) & (CERT_ADMIT | CERT_REVOKE)))
+    if ((o.what == DRAIN_BEGIN || o.what == DRAIN_END) &&
+        !(net_caps_of(d, from) & (CERT_ADMIT | CERT_REVOKE)))
         return VI_EAUTH;
     obey(d, &o, net_member_name(d, from));
-    fill(d, &w);
+    (o.what == DRAIN_LEFT ? policy_drain_left : fill)(d, &w);
     return drainword_encode(&w, out, CALL_BODY_MAX);
 }
 
 struct asking {
     struct daemon *d;
     struct rpc_call *call;
+    struct vi_id id;
     char host[CERT_NAME_MAX + 1];
+    struct drainword said;
 };
+
+static void on_left(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct drainword left;
+    struct asking *q = arg;
+    answer(q->call, q->host, &q->said, err || drainword_decode(&left, body, len) ? NULL : &left);
+    free(q);
+}
+
+static int ask(struct asking *q, const struct drainword_order *o, call_done *done)
+{
+    uint8_t b[32];
+    int n = drainword_order_encode(o, b, sizeof b);
+    return n < 0 ? n
+                 : calls_ask(q->d->calls, daemon_now(), &q->id, CALL_DRAIN, b, (size_t)n, done, q);
+}
 
 static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
 {
-    static struct drainword w;
     struct asking *q = arg;
     if (!err)
-        err = drainword_decode(&w, body, len);
+        err = drainword_decode(&q->said, body, len);
+    if (!err && q->said.drained && !ask(q, &(struct drainword_order){.what = DRAIN_LEFT}, on_left))
+        return;
+
     if (!err)
-        answer(q->call, q->host, &w);
+        answer(q->call, q->host, &q->said, NULL);
     else if (err == VI_EAUTH)
         rpc_error(q->call, err,
                   "%s does not take this order from %s, which may neither admit nor revoke hosts: "
@@ -290,12 +337,12 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
                     const struct drainword_order *o)
 {
     struct asking *q = calloc(1, sizeof *q);
-    uint8_t b[32];
-    int n = drainword_order_encode(o, b, sizeof b);
-    if (q && n > 0) {
-        *q = (struct asking){.d = d, .call = call};
+    if (q) {
+        q->d = d;
+        q->call = call;
+        q->id = *to;
         snprintf(q->host, sizeof q->host, "%s", net_member_name(d, to));
-        if (!calls_ask(d->calls, daemon_now(), to, CALL_DRAIN, b, (size_t)n, on_answered, q))
+        if (!ask(q, o, on_answered))
             return;
     }
     free(q);
@@ -306,7 +353,7 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
 static void ordered(struct daemon *d, struct rpc_call *call, struct vi_reader params,
                     const struct drainword_order *o)
 {
-    static struct drainword w;
+    static struct drainword w, left;
     char host[DAEMON_NAME];
     struct vi_id id;
     const char *name;
@@ -323,7 +370,8 @@ static void ordered(struct daemon *d, struct rpc_call *call, struct vi_reader pa
     }
     obey(d, o, NULL);
     fill(d, &w);
-    answer(call, d->me.name, &w);
+    policy_drain_left(d, &left);
+    answer(call, d->me.name, &w, &left);
 }
 
 void policy_do_drain(void *arg, struct rpc_call *call, struct vi_reader *params)

@@ -9,7 +9,7 @@
 /* clang-format off */
 static const struct codec order_codec = CODEC(drainword_order, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
-    F_RANGE(drainword_order, what, DRAIN_SHOW, DRAIN_END),
+    F_RANGE(drainword_order, what, DRAIN_SHOW, DRAIN_LEFT),
     F_UINT(drainword_order, deadline_s, DRAINWORD_MOST_S),
     F_BOOL(drainword_order, within)));
 

@@ -12,7 +12,13 @@
 #define DRAINWORD_WHY    200
 #define DRAINWORD_MOST_S (366 * 86400) /* seconds until a deadline, at most */
 
-enum drainword_what { DRAIN_SHOW = 1, DRAIN_BEGIN = 2, DRAIN_END = 3 };
+enum drainword_what {
+    DRAIN_SHOW = 1,
+    DRAIN_BEGIN,
+    DRAIN_END,
+    /* The answer only lists what a drain leaves on the host. Release 0.2 refuses this. */
+    DRAIN_LEFT
+};
 
 struct drainword_order {
     enum drainword_what what;

@@ -71,4 +71,7 @@ bool policy_packs(const struct daemon *d);
 /* After each evaluation of the policy. */
 void policy_placement_evaluated(struct daemon *d, vi_time now);
 
+/* drain_left.c */
+void policy_drain_left(struct daemon *d, struct drainword *w);
+
 #endif

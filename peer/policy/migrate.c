@@ -216,8 +216,14 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
         rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
         return;
     }
-    if (!g || !envs_of_guest(d, g)) {
+    if (!g) {
         not_here(d, call, name, host);
+        return;
+    }
+    if (envs_is_unmanaged(d, g)) {
+        char why[HOSTVIEW_WHY];
+        rpc_error(call, VI_ENOTFOUND, "Violin doesn't manage %s: %s", g->name,
+                  envs_why_unmanaged(g, why, sizeof why));
         return;
     }
     if (envmove_is_moving(d, &g->uuid)) {

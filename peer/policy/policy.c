@@ -8,6 +8,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/handover/old_copies.h"
 #include "peer/host/witness.h"
@@ -186,12 +187,15 @@ static void evaluate(struct daemon *d, vi_time now)
     host_snapshot_taken(d, s->reserved_kb);
     d->orders->figures_of = host_figures_of(d);
     for (unsigned i = 0; i < host_guests(d)->n && s->n_guests < POLICY_GUESTS; i++) {
-        const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
-        if (e && !host_guests(d)->guest[i].incoming &&
-            host_guests(d)->guest[i].state != HV_SHUTDOWN)
-            one_guest(d, &guests[s->n_guests++], &host_guests(d)->guest[i], e);
+        const struct hv_guest *g = &host_guests(d)->guest[i];
+        const struct env *e = envs_of_guest(d, g);
+        double pct;
+        if (e && !g->incoming && g->state != HV_SHUTDOWN)
+            one_guest(d, &guests[s->n_guests++], g, e);
         else
-            s->dom0_kb += host_guests(d)->guest[i].current_kb; /* as the host's own memory */
+            s->dom0_kb += g->current_kb; /* as the host's own memory */
+        if (envs_unmanaged_cpu(d, g, &pct))
+            s->unmanaged_pct += pct;
     }
     for (unsigned i = 0; i < envs_places(d) && s->n_envs < POLICY_ENVS; i++)
         if (envs_at(d, i)->used && envs_at(d, i)->local_guests) {
@@ -528,6 +532,21 @@ void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi
         vi_write_str(w, "paused");
 }
 
+static void write_unmanaged(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
+{
+    char why[HOSTVIEW_WHY + sizeof g->why_not + 2];
+    double pct;
+    envs_why_unmanaged(g, why, sizeof why);
+    if (!g->movable)
+        vi_text_item(why, sizeof why, "; ", "%s", g->why_not);
+    put_text(w, "why_not", why);
+
+    if (envs_unmanaged_cpu(d, g, &pct)) {
+        put_number(w, "cpu_pct", pct);
+        put_number(w, "demand_pct", pct);
+    }
+}
+
 void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
 {
     const struct env *e = envs_of_guest(d, g);
@@ -539,7 +558,8 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     vi_open_map(w);
     put_text(w, "name", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
-    put_text(w, "environment", e->def.name);
+    if (e)
+        put_text(w, "environment", e->def.name);
     put_text(w, "state", g->incoming ? "incoming" : hv_state_name(g->state));
     put_uint(w, "vcpus", g->vcpus);
     put_number(w, "memory_mib", MIB(g->current_kb));
@@ -547,8 +567,10 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     put_number(w, "max_mib", MIB(g->max_kb));
     put_uint(w, "weight", g->weight);
     put_uint(w, "cap", g->cap);
-    put_bool(w, "movable", g->movable);
-    if (!g->movable)
+    put_bool(w, "movable", e && g->movable);
+    if (!e)
+        write_unmanaged(d, w, g);
+    else if (!g->movable)
         put_text(w, "why_not", g->why_not);
     if (cpu) {
         put_number(w, "cpu_pct", v.used_pct);

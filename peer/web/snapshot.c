@@ -65,17 +65,20 @@ static const char *reason(const struct cli_client *c)
 static void ask_all(struct snapshot *s, struct round *r)
 {
     double now = seconds(CLOCK_MONOTONIC);
-    struct cli_params since;
+    struct cli_params since, every;
+    struct cli_params *params[QUESTIONS] = {[GUESTS] = &every, [NEWS] = &since};
     r->whole_day = s->day_at == 0 || now - s->day_at > WHOLE_DAY;
     cli_params_init(&since);
     cli_put_number(&since, "since_s", r->whole_day ? DAY : LATELY);
+    cli_params_init(&every);
+    cli_put_number(&every, "unmanaged", 1);
     for (unsigned i = 0; i < QUESTIONS; i++) {
         struct cli_client *c = &r->client[i];
         int err;
         cli_client_init(c, s->socket);
         c->silent = true;
         c->patience_s = GIVE_UP;
-        err = cli_call(c, methods[i], i == NEWS ? &since : NULL, &r->answer[i]);
+        err = cli_call(c, methods[i], params[i], &r->answer[i]);
         r->has[i] = !err;
         if (!err || err == CLI_FAILED)
             continue; /* a peer of an earlier version doesn't have all methods */

@@ -106,7 +106,7 @@ void policy_plan_cpu(struct policy *p, vi_time now)
     double want[POLICY_GUESTS] = {0}, shares[POLICY_GUESTS] = {0}, got[POLICY_GUESTS] = {0};
     struct guest_state *of[POLICY_GUESTS];
     unsigned n = 0;
-    double demand = 0, entitled = 0, level = 0;
+    double left[POLICY_GUESTS], demand = p->unmanaged_pct, entitled = 0, level = p->unmanaged_pct;
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
         if (!g->used || !g->in.running)
@@ -118,9 +118,13 @@ void policy_plan_cpu(struct policy *p, vi_time now)
         level += policy_level(g->demand_pct, p->cfg.range_high);
         n++;
     }
+
+    /* What unmanaged guests take makes the others short, but doesn't lower their weights: with less
+     * weight they would get still less. */
     policy_divide(policy_capacity(p), n, want, shares, got);
+    policy_divide(policy_capacity(p) - p->unmanaged_pct, n, want, shares, left);
     for (unsigned i = 0; i < n; i++) {
-        of[i]->short_cpu = of[i]->measured && got[i] < of[i]->demand_pct * 0.95;
+        of[i]->short_cpu = of[i]->measured && left[i] < of[i]->demand_pct * 0.95;
         if (fabs(got[i] - of[i]->entitlement) > 1)
             /* The earlier observations belong to another entitlement. */
             of[i]->cpu_above = of[i]->cpu_below = 0;

@@ -115,7 +115,7 @@ void policy_forecast_sum(struct policy *p)
     for (unsigned i = 0; assumed > 0 && i < p->top; i++)
         if (counts(&p->guests[i]))
             p->guests[i].lasting_var *= variance / assumed;
-    p->load.lasting_pct = mean;
+    p->load.lasting_pct = mean + p->unmanaged_pct;
     p->load.spread_pct = sqrt(fmax(0, variance));
 }
 

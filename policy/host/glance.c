@@ -71,7 +71,7 @@ static void demand_since(struct policy *p, vi_time now, const struct policy_gues
 
 void policy_sum_demand(struct policy *p)
 {
-    p->load.demand_pct = p->level_pct = 0;
+    p->load.demand_pct = p->level_pct = p->unmanaged_pct;
     for (unsigned i = 0; i < p->top; i++)
         if (p->guests[i].used && (p->guests[i].in.running || p->guests[i].awaited)) {
             p->load.demand_pct += p->guests[i].demand_pct;

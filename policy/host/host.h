@@ -115,6 +115,8 @@ struct policy_snapshot {
     uint64_t reserved_kb; /* promised to guests that are arriving */
     double reserved_pct;
     unsigned arrivals;
+    /* CPU that guests use which aren't among `guests`. Their memory is part of dom0_kb. */
+    double unmanaged_pct;
     uint64_t cpu, tsc; /* for the summary, see struct policy_load */
     struct vi_id self; /* this host's id, which rules may name */
     /* The rules of environments that have guests here, and where their guests on other hosts

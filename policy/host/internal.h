@@ -182,8 +182,9 @@ struct policy {
     unsigned glances;     /* how many glances (glance.c) are left until the next full evaluation */
     /* A bit for each look, the latest in bit 0: did guests want more CPU than the host has? */
     uint32_t cpu_short;
-    double leaving_pct; /* part of the demand that is about to leave */
-    double level_pct;   /* what all guests must be allocated so that each is in its range */
+    double leaving_pct;   /* part of the demand that is about to leave */
+    double level_pct;     /* what all guests must be allocated so that each is in its range */
+    double unmanaged_pct; /* part of that and of the demand: see struct policy_snapshot */
     struct said_yes said_yes[SAID_YES];
     unsigned next_yes;
     struct policy_load load;

@@ -132,7 +132,7 @@ static bool last_move_is_not_the_last(const struct policy *p)
 
 const char *policy_broken(const struct policy *p)
 {
-    struct sums sum = {0};
+    struct sums sum = {.demand = p->unmanaged_pct};
     const char *broken = guests_broken(p, &sum);
     double eps = ROUNDING * (1 + p->load.capacity_pct);
     if (broken)

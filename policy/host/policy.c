@@ -252,6 +252,7 @@ static void take_snapshot(struct policy *p, vi_time now, const struct policy_eve
 {
     const struct policy_snapshot *s = &ev->snapshot;
     p->cpus = s->cpus;
+    p->unmanaged_pct = s->unmanaged_pct;
     p->read_at = s->at;
     p->n_envs = s->n_envs < POLICY_ENVS ? s->n_envs : POLICY_ENVS;
     if (p->n_envs)

@@ -73,9 +73,8 @@ static void amount(const uint8_t *data, size_t size)
 {
     char text[64];
     double v;
-    unsigned first;
     size_t n = size < sizeof text - 1 ? size : sizeof text - 1;
-    (void)hostview_question_decode(&first, data, size);
+    (void)hostview_question_decode(&(struct hostview_question){0}, data, size);
     if (n)
         memcpy(text, data, n);
     text[n] = 0;

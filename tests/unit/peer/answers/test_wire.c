@@ -107,21 +107,22 @@ static void test_view_absurd(void **unused)
 
 static int decode_question(const uint8_t *b, size_t len)
 {
-    unsigned first;
-    return hostview_question_decode(&first, b, len);
+    struct hostview_question q;
+    return hostview_question_decode(&q, b, len);
 }
 
 static void test_question(void **unused)
 {
     uint8_t b[32];
-    unsigned first;
-    int len = hostview_question_encode(77, b, sizeof b);
+    struct hostview_question q;
+    int len = hostview_question_encode(&(struct hostview_question){.first = 77}, b, sizeof b);
     (void)unused;
-    assert_int_equal(hostview_question_decode(&first, b, (size_t)len), 0);
-    assert_int_equal(first, 77);
+    assert_int_equal(hostview_question_decode(&q, b, (size_t)len), 0);
+    assert_int_equal(q.first, 77);
     REFUSES_CUT(decode_question, b, len);
-    len = hostview_question_encode(HOSTVIEW_GUESTS + 1, b, sizeof b);
-    assert_true(hostview_question_decode(&first, b, (size_t)len) < 0);
+    len = hostview_question_encode(&(struct hostview_question){.first = HOSTVIEW_GUESTS + 1}, b,
+                                   sizeof b);
+    assert_true(hostview_question_decode(&q, b, (size_t)len) < 0);
 }
 
 static void amounts(const char *text, double now, bool percent, double want)

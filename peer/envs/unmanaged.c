@@ -1,0 +1,69 @@
+/* The guests of this host that are in no environment. Violin never changes them, but they take CPU
+ * and memory, and are lost if the host is switched off. The policy doesn't know them, so their CPU
+ * is measured here. */
+#include "peer/envs/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define MEASURED_OVER (2 * VI_SEC) /* at least */
+
+bool envs_is_unmanaged(struct daemon *d, const struct hv_guest *g)
+{
+    return !envs_of_guest(d, g);
+}
+
+static const struct unmanaged_guest *find(const struct envs *all, const struct hv_guest *g)
+{
+    for (unsigned i = 0; i < all->n_unmanaged; i++)
+        if (all->unmanaged[i].domid == g->domid)
+            return &all->unmanaged[i];
+    return NULL;
+}
+
+static struct unmanaged_guest measure(const struct unmanaged_guest *was, const struct hv_guest *g,
+                                      vi_time at)
+{
+    struct unmanaged_guest is = {.domid = g->domid, .cpu_time_ns = g->cpu_time_ns, .at = at};
+    double most = 100.0 * g->vcpus;
+    if (!was || g->cpu_time_ns < was->cpu_time_ns)
+        return is;
+    if (at - was->at < MEASURED_OVER)
+        return *was;
+
+    is.measured = true;
+    is.pct =
+        100.0 * (double)(g->cpu_time_ns - was->cpu_time_ns) / (1000.0 * (double)(at - was->at));
+    is.pct = is.pct < most ? is.pct : most;
+    return is;
+}
+
+void envs_measure_unmanaged(struct daemon *d)
+{
+    struct unmanaged_guest now[HV_GUESTS_MAX];
+    unsigned n = 0;
+    for (unsigned i = 0; i < host_guests(d)->n; i++) {
+        const struct hv_guest *g = &host_guests(d)->guest[i];
+        if (envs_is_unmanaged(d, g))
+            now[n++] = measure(find(d->envs, g), g, host_guests(d)->at);
+    }
+
+    memcpy(d->envs->unmanaged, now, n * sizeof *now);
+    d->envs->n_unmanaged = n;
+}
+
+bool envs_unmanaged_cpu(const struct daemon *d, const struct hv_guest *g, double *pct)
+{
+    const struct unmanaged_guest *u = find(d->envs, g);
+    *pct = u ? u->pct : 0;
+    return u && u->measured;
+}
+
+const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap)
+{
+    if (g->n_vifs)
+        snprintf(out, cap, "its bridge `%s` is no environment's", g->vifs[0].bridge);
+    else
+        snprintf(out, cap, "it has no network card, so it is in no environment");
+    return out;
+}

@@ -1,0 +1,42 @@
+/* What is still on a host that has been drained: all that doesn't leave by a drain, and is out of
+ * reach while the host is off. */
+#include "peer/policy/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void add(struct drainword *w, const char *name, const char *why)
+{
+    w->guests++;
+    if (w->n == DRAINWORD_GUESTS)
+        return;
+
+    snprintf(w->guest[w->n].name, sizeof w->guest[w->n].name, "%s", name);
+    snprintf(w->guest[w->n].why, sizeof w->guest[w->n].why, "%s", why);
+    w->n++;
+}
+
+void policy_drain_left(struct daemon *d, struct drainword *w)
+{
+    const struct host_disks *disks = host_disks(d);
+    const struct kept_guest *kept;
+    char why[DRAINWORD_WHY];
+    unsigned pos = 0;
+    memset(w, 0, sizeof *w);
+    for (unsigned i = 0; i < host_guests(d)->n; i++) {
+        const struct hv_guest *g = &host_guests(d)->guest[i];
+        char reason[HOSTVIEW_WHY];
+        snprintf(why, sizeof why, "a guest that Violin doesn't manage: %s",
+                 envs_why_unmanaged(g, reason, sizeof reason));
+        if (envs_is_unmanaged(d, g))
+            add(w, g->name, why);
+    }
+
+    while ((kept = keeper_next(d->keeper, &pos)))
+        if (kept->is.want != WANT_NOTHING && !host_guest(d, &kept->is.uuid))
+            add(w, kept->is.name, "a guest that is off, and can only be started on this host");
+
+    for (unsigned i = 0; i < disks->n; i++)
+        if (disks->disk[i].record.kind == DISK_TRUE)
+            add(w, disks->disk[i].record.name, "the true copy of a disk");
+}
