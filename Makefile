@@ -50,6 +50,7 @@ help:
 	@echo 'make            build $(BUILD)/violin'
 	@echo 'make demo       four simulated hosts adapt before your eyes (no Xen needed; KEEP=1 leaves it running)'
 	@echo 'make check      unit tests, simulator, real peers in network namespaces'
+	@echo 'make check-unit DIR=FOLDER  the unit tests of one folder'
 	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 25 minutes or more)'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
@@ -142,9 +143,12 @@ VECTORS := /usr/share/gocode/src/github.com/flynn/noise/vectors.txt
 # Side by side: the net tests mostly wait, so they begin first, and what computes without waiting is nice to them.
 check: need
 	$(Q)$(MAKE) -k -j3 check-net check-unit check-sim all
-check-unit: need $(BUILD)/violin $(UNIT) $(TOOLS)
-	$(Q)$(RUN) --jobs 3 unit $(UNIT)
-	$(Q)$(RUN) vectors "$(BUILD)/tests/noise_vectors $(VECTORS)" \
+# DIR=policy/host: only the tests of that folder.
+CHOSEN := $(filter $(BUILD)/unit/$(if $(DIR),$(DIR:/=)/)%,$(UNIT))
+check-unit: need $(BUILD)/violin $(CHOSEN) $(TOOLS)
+	$(if $(CHOSEN),,$(error there are no tests in tests/unit/$(DIR)))
+	$(Q)$(RUN) --jobs 3 unit $(CHOSEN)
+	$(Q)$(if $(DIR),true,$(RUN)) vectors "$(BUILD)/tests/noise_vectors $(VECTORS)" \
 	    "$(PYTHON) tests/unit/overlay/session/test_noise_json.py $(BUILD)/tests/noise_vectors $(VECTORS)"
 check-sim: need $(SIMS)
 	$(Q)PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs 2 sim $(SIMS)
