@@ -186,7 +186,10 @@ void answers_do_explain(void *arg, struct rpc_call *call, struct vi_reader *para
         return;
     else if (!g)
         answers_explain_elsewhere(d, call, name);
-    else if (on[0] && !envs_is_unmanaged(d, g))
+    else if (on[0] && envs_is_unmanaged(d, g))
+        rpc_error(call, VI_ENOTFOUND, "Violin doesn't manage %s: `violin explain %s` says why",
+                  g->name, g->name);
+    else if (on[0])
         answers_whynot(d, call, g, on);
     else
         explain_guest(d, call, g);

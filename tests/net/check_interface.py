@@ -257,9 +257,10 @@ def each_command_and_option_is_called():
 
 
 def ends_as_before(words, before, after):
-    """The same exit status; but a script may now repeat what makes something."""
+    """The same exit status; but a script may now repeat what makes something, and g, which is in no environment, is explained."""
     again = words[:2] in (["env", "create"], ["image", "add"], ["disk", "create"]) and "already" in before[2]
-    return before[0] == after[0] or (again and (before[0], after[0]) == (1, 0))
+    seen = words[:2] == ["explain", "g"] and "no guest" in before[2] and not {"--on", "-o"} & set(words)
+    return before[0] == after[0] or ((again or seen) and (before[0], after[0]) == (1, 0))
 
 
 @test
