@@ -64,6 +64,7 @@ federate --card
 """
 FLEETING = ("members --why", "events", "trace")  # in memory only, as before: their fields count, not what they tell of
 COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are shown
+RELAYED = ["[].members[].doubts[].end_via", "[][].words.via"]  # only there if a third host happened to bring the news
 questions = [line.split() for line in QUESTIONS.split("\n") if line]
 before, ran = {}, {}
 
@@ -236,7 +237,7 @@ def all_is_as_it_was():
         wrong.clear()
         now = {h: answers(h) for h in domain}
         for q in before[h1]:
-            wrong[q] = missing([before[h][q] for h in domain], [now[h][q] for h in domain], but=["[]" + c for c in COUNTERS])
+            wrong[q] = missing([before[h][q] for h in domain], [now[h][q] for h in domain], but=["[]" + c for c in COUNTERS] + RELAYED)
             for h in domain:
                 if q not in FLEETING:
                     wrong[q] += [f"{h.name}: {w}" for w in kept(before[h][q], now[h][q])]
