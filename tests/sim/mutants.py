@@ -9,7 +9,7 @@ import os, re, subprocess, sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("BUILD", os.path.join(ROOT, "build"))
 CC = os.environ.get("CC", "gcc").split()
-LIBS = "-lxenlight -lxenguest -lxenctrl -lxentoollog -lxenstore -lsqlite3 -luv -lsodium -lcrypto -lcmocka -lm -pthread".split()
+LIBS = "-lxenlight -lxenguest -lxenctrl -lxentoollog -lxenstore -lsqlite3 -ljansson -lmnl -luv -lsodium -lcrypto -lcmocka -lm -pthread".split()
 LIBS += subprocess.run("pkg-config --libs msgpack 2>/dev/null || pkg-config --libs msgpack-c", shell=True, stdout=subprocess.PIPE, text=True,
                        check=True).stdout.split()
 SEEDS = os.environ.get("SEEDS", "400")
@@ -79,7 +79,8 @@ HOSTILE = [
 ]
 WEEKS = [
     ("a copy of a host speaks on", "peer/net/twin.c", "    if (a->copy != b->copy)\n        return a->copy ? 1 : -1;", "    if (a != b)\n        return -1;"),
-    ("nobody is asked before a guest is started again", "peer/guests/whose.c", "    if (!w->known)\n        return ELSEWHERE_UNKNOWN;", ""),
+    ("nobody is asked before a guest is started again", "peer/guests/whose.c", "    if (!w->known)\n        return ELSEWHERE_UNKNOWN;", "",
+     "peer/keeper/may_run.c", "    if (f->host_is_copy)\n        return RUN_HOST_IS_COPY;", ""),
     ("warnings of a wrong clock stay", "peer/net/mesh.c", "daemon_now() - d->net->refused_at > REFUSED_FOR", "d->net->refused_at < 0"),
 ]
 SURVIVE = [
@@ -125,7 +126,8 @@ TESTS = {
 }
 # Where a test's main file is, if its folder has another name, and what the linker must know.
 FOLDER = {"weeks": "machines"}
-LINK = {"weeks": ["-Wl,@tests/sim/machines/wrapped"], "survive": ["-Wl,--defsym=__real_handovers_step=handovers_step"]}
+LINK = {"weeks": ["-Wl,@tests/sim/machines/wrapped", *(f"-Wl,--wrap={f}_step" for f in ("gossip", "mesh", "switch"))],
+        "survive": ["-Wl,--defsym=__real_handovers_step=handovers_step"]}
 
 
 def changed(changes):
