@@ -3,7 +3,7 @@
  *
  * Nothing in a description can become a path, a script, a device model or a back end. Kernel,
  * ramdisk and read-only disks are found by their hashes in this host's image folders, and writable
- * disks by their ids (disk.c). The bridge follows from the environment's id. All other settings are
+ * disks by their ids (disk.c). This host chooses the bridges (nic.c). All other settings are
  * options (options.h), or libxl's defaults. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -156,11 +156,7 @@ void backend_static_read(struct backend *lx, const struct backend_dom *dom, libx
     st->type = type_of(c);
     st->vcpus = vcpus_of(&c->b_info);
     st->max_kb = c->b_info.max_memkb;
-    for (int i = 0; i < c->num_nics && st->n_vifs < HV_VIFS_MAX; i++) {
-        struct hv_vif *v = &st->vifs[st->n_vifs++];
-        memcpy(v->mac, c->nics[i].mac, 6);
-        snprintf(v->bridge, sizeof v->bridge, "%s", c->nics[i].bridge ? c->nics[i].bridge : "");
-    }
+    backend_nics_read(c, st);
     for (int i = 0; i < c->num_disks && st->n_disks < HV_DISKS_MAX; i++)
         read_disk(lx, &c->disks[i], &st->disks[st->n_disks++]);
     const char *boot[HV_BOOT_MAX] = {c->b_info.kernel, c->b_info.ramdisk};
@@ -235,38 +231,6 @@ static int image_path(struct backend *lx, const char *what, const uint8_t hash[H
     }
     *out = strdup(path);
     return *out ? 0 : VI_ENOMEM;
-}
-
-static int build_nics(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
-                      enum backend_purpose purpose, char *why, size_t cap)
-{
-    for (unsigned i = 0; i < d->n_vifs; i++) {
-        libxl_device_nic *nic = &c->nics[i];
-        const uint8_t *e = d->vifs[i].environment.b;
-        char bridge[16];
-        bool outside = vi_id_is_zero(&d->vifs[i].environment);
-        if (outside && !lx->outside) {
-            snprintf(why, cap,
-                     "it wants a network card to the outside, and this host's configuration has no "
-                     "outside-bridge");
-            return VI_EUNSUPPORTED;
-        }
-        if (outside)
-            snprintf(bridge, sizeof bridge, "%s", lx->outside);
-        else
-            snprintf(bridge, sizeof bridge, "vi-%02x%02x%02x%02x", e[0], e[1], e[2], e[3]);
-        if (nic->devid < 0)
-            nic->devid = (int)i;
-        /* libxl also emulates the cards of a new HVM guest, which may lack drivers for Xen. If a
-         * guest comes from another host, its options say which ones are emulated. */
-        if (nic->nictype == LIBXL_NIC_TYPE_UNKNOWN &&
-            !(d->type == HV_HVM && purpose == BACKEND_CREATE))
-            nic->nictype = LIBXL_NIC_TYPE_VIF;
-        memcpy(nic->mac, d->vifs[i].mac, 6);
-        if (!(nic->bridge = strdup(bridge)))
-            return VI_ENOMEM;
-    }
-    return 0;
 }
 
 static int build_image(struct backend *lx, const struct hv_disk *d, libxl_device_disk *k, char *why,
@@ -407,7 +371,7 @@ int backend_build_config(struct backend_op *op, enum backend_purpose purpose, ch
     build_actions(d, c);
     err = build_boot(lx, d, &c->b_info, why, cap);
     if (!err)
-        err = build_nics(lx, d, c, purpose, why, cap);
+        err = backend_nics_build(lx, d, c, purpose, why, cap);
     if (!err)
         err = build_disks(op, purpose, why, cap);
     if (!err && d->type == HV_HVM)

@@ -282,6 +282,12 @@ int backend_build_config(struct backend_op *op, enum backend_purpose purpose, ch
                          size_t cap);
 enum hv_action backend_action(libxl_action_on_shutdown a);
 
+/* ---- nic.c: network cards */
+void backend_nics_read(const libxl_domain_config *c, struct backend_static *st);
+/* Connects the cards of c to this host's bridges. Returns 0, or an error with the reason in why. */
+int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
+                       enum backend_purpose purpose, char *why, size_t cap);
+
 /* ---- options_host.c: what a guest has that its description has no field for */
 /* Fills out with the options of the guest domid, whose configuration is c. Returns 0, or an error
  * with the reason why the guest can't migrate. */
