@@ -26,12 +26,13 @@
 
 #define HV_GUESTS_MAX  256 /* Guests on one host. Further ones are counted, but not listed. */
 #define HV_VIFS_MAX    8
-#define HV_DISKS_MAX   8
-#define HV_MOVABLE_MAX 4 /* how many of them may be HV_DISK_MOVABLE: a handover takes no more */
-#define HV_BOOT_MAX    2 /* kernel, ramdisk */
+#define HV_DISKS_MAX   24
+#define HV_MOVABLE_MAX 16 /* how many of them may be HV_DISK_MOVABLE: a handover takes no more */
+#define HV_BOOT_MAX    2  /* kernel, ramdisk */
 #define HV_NAME_MAX    64
 #define HV_HASH_SIZE   32 /* BLAKE2b-256 of a file's bytes */
-#define HV_OPTIONS_MAX 640
+#define HV_OPTIONS_MAX 2048
+#define HV_FILE_MAX    16000 /* bytes of a guest's own configuration file */
 /* the storage id of a CD-ROM drive without a disc, which every host has */
 #define HV_STORAGE_NO_DISC "no-disc"
 
@@ -71,11 +72,17 @@ struct hv_disk {
     struct vi_id id;            /* HV_DISK_MOVABLE */
 };
 
+enum hv_reporter {
+    HV_BY_VIOLIN, /* deploy/guest/ */
+    HV_BY_TOOLS /* other guest tools, which tell neither swap nor stolen time: xen/guest_tools.h */
+};
+
 /* What the guest reports about itself through xenstore (deploy/guest/). The guest may lie:
  * values are bounded, and a missing, old or absurd report never leads to less memory for the
  * guest. Cumulative counters start when the guest boots. */
 struct hv_report {
     bool present; /* there is a well-formed report */
+    enum hv_reporter by;
     /* increases with every report; the reader judges by its own clock how old the report is */
     uint64_t sequence;
     uint64_t total_kb, available_kb, swap_used_kb;
@@ -172,7 +179,7 @@ struct hv_description {
 /* A description as msgpack, at most HV_DESCRIPTION_MAX bytes. encode returns the length or a
  * vi_err. decode refuses everything that is out of its bounds (VI_EPROTO, VI_EINVAL). Both are
  * pure, in xen/description.c. */
-#define HV_DESCRIPTION_MAX 2048
+#define HV_DESCRIPTION_MAX 6144
 int hv_description_encode(const struct hv_description *d, uint8_t *out, size_t cap);
 int hv_description_decode(struct hv_description *d, const uint8_t *data, size_t len);
 /* Which part of it can't be sent, such as "its memory"; NULL if all can. */
@@ -219,6 +226,8 @@ typedef void hv_restore_done(void *arg, int err, const char *detail, uint32_t do
 /* hash: of the image's bytes, if err is 0. */
 typedef void hv_image_done(void *arg, int err, const char *detail,
                            const uint8_t hash[HV_HASH_SIZE]);
+/* text: at most HV_FILE_MAX bytes and a NUL, if err is 0. */
+typedef void hv_file_done(void *arg, int err, const char *detail, const char *text);
 typedef void hv_on_event(void *arg, const struct hv_event *ev);
 
 struct hypervisor;
@@ -289,6 +298,10 @@ struct hypervisor_ops {
                   const struct vi_id *disk, const char *vdev, hv_done *done, void *arg);
     int (*detach)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                   const struct vi_id *disk, hv_done *done, void *arg);
+    /* The file from which an operator has started the guest with `xl create`. VI_ENOTFOUND: no
+     * file is plainly this guest's. */
+    int (*file)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
+                void *arg);
     /* Ends all operations (their `done` gets VI_ECANCELED) and frees h. The guests stay. */
     void (*close)(struct hypervisor *h);
 };

@@ -12,7 +12,7 @@
 
 #include "overlay/bulk/stream.h"
 
-#define BULK_STREAMS_MAX 32
+#define BULK_STREAMS_MAX 64
 #define BULK_LASTING_MAX 192 /* further incoming streams, for those that stay open for good */
 #define BULK_SILENCE     (60 * VI_SEC) /* a stream is given up if nothing has moved for this long */
 #define BULK_HANDSHAKE   (10 * VI_SEC)
@@ -27,7 +27,7 @@
  * hello begins with the length of its first message, which is never as large as these bytes. */
 #define BULK_TOKEN       16
 #define BULK_HELLO       24
-#define BULK_SPLICES_MAX 16
+#define BULK_SPLICES_MAX 64
 /* within this time both ends must have connected to the relay */
 #define BULK_MEET (20 * VI_SEC)
 enum bulk_hello { BULK_REVERSE = 1, BULK_JOIN = 2 };

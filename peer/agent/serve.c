@@ -17,8 +17,8 @@
 #include "peer/base/log.h"
 #include "peer/link/wire.h"
 
-#define PAGE_FULL  (LINK_MESSAGE_MAX - 8192) /* a guest needs less than 2 KiB */
-#define TARGET_MIN (16 * 1024)               /* KiB */
+#define PAGE_FULL  (LINK_MESSAGE_MAX - 16384) /* the rest is room for one more guest */
+#define TARGET_MIN (16 * 1024)                /* KiB */
 
 /* ---- answering ------------------------------------------------------------------------------- */
 

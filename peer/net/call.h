@@ -44,6 +44,8 @@ enum call_method {
     CALL_DRAIN = 34,       /* begin, end or describe your draining (policy/drain_wire.h) */
     CALL_CPU = 35,         /* what do guests get of your CPU? (places/cpus.c) */
     CALL_WHOSE = 36,       /* which of these guests have you? (places/whose.h) */
+    CALL_OFFERS = 37,      /* do you take an offer in parts? (handover/start.c) */
+    CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
     CALL_NEWS = 40,        /* your warnings and migrations, by pages (answers/news_wire.h) */
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
     CALL_PROTECTION = 51   /* how are your guests protected? (answers/protection_wire.h) */

@@ -6,7 +6,7 @@
 #include "policy/policy.h"
 #include "xen/hypervisor.h"
 
-#define RECIPE_MAX      (HV_DESCRIPTION_MAX + 512)
+#define RECIPE_MAX      (HV_DESCRIPTION_MAX + 128 * HANDOVER_DISKS)
 #define RECIPE_PAGE     900 /* bytes of an answer; a shorter one is the last */
 #define RECIPE_QUESTION 32
 

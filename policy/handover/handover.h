@@ -17,15 +17,19 @@
 
 #define HANDOVERS_MAX 64 /* at the same time, as source and as destination */
 /* Most bytes of a guest's description. A guest with a longer one can't migrate. */
-#define HANDOVER_DESCRIPTION 900
+#define HANDOVER_DESCRIPTION 6144
 #define HANDOVER_MESSAGE_MAX 1200
-#define HANDOVER_RECORD_MAX  2048
+#define HANDOVER_RECORD_MAX  12288
 #define HANDOVER_NAME        64
 #define HANDOVER_WHY         160
 #define HANDOVER_OPTIONS     160
+#define HANDOVER_WISH        160
 /* most disks that migrate with a guest; a guest with more can't migrate */
-#define HANDOVER_DISKS       4
+#define HANDOVER_DISKS       16
 #define HANDOVER_SECTORS_MAX ((uint64_t)1 << 40) /* a disk's size: 512 TiB */
+/* The most that an offer in one message has. Hosts that know no offer in parts take no more. */
+#define HANDOVER_SMALL_DESCRIPTION 900
+#define HANDOVER_SMALL_DISKS       4
 
 enum handover_role { HANDOVER_SOURCE = 1, HANDOVER_DESTINATION = 2 };
 
@@ -110,6 +114,8 @@ struct handover_disk {
     /* The source knows what has changed since this handover. Zero: it knows of none. */
     struct vi_id since;
     bool base; /* both sides agreed to build on the destination's old copy from `since` */
+    /* How the source would like it to be stored at the destination. The core only carries it. */
+    char wish[HANDOVER_WISH];
 };
 
 struct handover_guest {
@@ -276,6 +282,9 @@ vi_time handovers_deadline(const struct handovers *h);
 const char *handovers_broken(const struct handovers *h);
 
 /* ---- queries ---- */
+
+/* Would its offer fit into one message, if its disks had no wishes? */
+bool handover_is_small(const struct handover_guest *g);
 
 struct handover_view {
     struct vi_id id, peer;

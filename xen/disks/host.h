@@ -6,7 +6,7 @@
 
 #include "xen/disks/disks.h"
 
-#define DISK_COPIES_MAX 16 /* migrations' mirrors and serves at once; one more gets VI_EFULL */
+#define DISK_COPIES_MAX 32 /* migrations' mirrors and serves at once; one more gets VI_EFULL */
 
 struct disk_host_config {
     const char *folder;               /* only root may use it; made if missing */

@@ -173,6 +173,9 @@ static void test_largest_fits(void **unused)
     d.n_disks = HV_DISKS_MAX;
     memset(d.name, 'n', sizeof d.name - 1);
     memset(d.cmdline, 'c', sizeof d.cmdline - 1);
+    memset(d.options, 'o', sizeof d.options - 1);
+    d.options[1] = '=';
+    d.options[sizeof d.options - 2] = '\n';
     for (unsigned i = 0; i < HV_VIFS_MAX; i++)
         memcpy(d.vifs[i].mac, (uint8_t[]){2, 0, 0, 0, 0, (uint8_t)i}, 6);
     for (unsigned i = 0; i < HV_DISKS_MAX; i++) {

@@ -203,8 +203,8 @@ static void disks_are_bounded(void **state)
     uint8_t b[HANDOVER_RECORD_MAX];
     int n;
     (void)state;
-    guest.n_disks = HANDOVER_DISKS;
-    for (unsigned i = 0; i < HANDOVER_DISKS; i++) {
+    guest.n_disks = HANDOVER_SMALL_DISKS;
+    for (unsigned i = 0; i < HANDOVER_SMALL_DISKS; i++) {
         guest.disks[i] =
             (struct handover_disk){.sectors = HANDOVER_SECTORS_MAX, .generation = 1 + i};
         memset(guest.disks[i].id.b, 0xd0 + (int)i, VI_ID_SIZE);
@@ -212,7 +212,7 @@ static void disks_are_bounded(void **state)
     guest.disks[1].since = id[2];
     strcpy(guest.disks[2].name, "db-root");
     guest.n_macs = TRANSFER_MACS;
-    guest.description_len = HANDOVER_DESCRIPTION;
+    guest.description_len = HANDOVER_SMALL_DESCRIPTION;
     assert_int_equal(begin(1), VI_EINVAL); /* both don't fit into one message */
     guest.description_len = 600;
     guest.disks[1].sectors++;
@@ -226,7 +226,7 @@ static void disks_are_bounded(void **state)
     assert_int_equal(begin(1), 0);
     offer = last[HANDOVER_FX_SEND];
     assert_int_equal(handover_message_decode(&m, offer.data, offer.len), 0);
-    assert_int_equal(m.guest.n_disks, HANDOVER_DISKS);
+    assert_int_equal(m.guest.n_disks, HANDOVER_SMALL_DISKS);
     assert_true(vi_id_equal(&m.guest.disks[1].since, &id[2]));
     assert_int_equal(m.guest.disks[3].sectors, HANDOVER_SECTORS_MAX);
     assert_string_equal(m.guest.disks[2].name, "db-root");
@@ -239,7 +239,7 @@ static void disks_are_bounded(void **state)
     memset(&r, 0, sizeof r);
     assert_int_equal(handover_record_decode(&r, b, (size_t)n), 0);
     assert_int_equal(r.recorded, HANDOVER_SOURCE_MIRRORING);
-    assert_int_equal(r.guest.n_disks, HANDOVER_DISKS);
+    assert_int_equal(r.guest.n_disks, HANDOVER_SMALL_DISKS);
     assert_true(vi_id_equal(&r.guest.disks[1].id, &guest.disks[1].id));
     assert_string_equal(r.guest.disks[2].name, "db-root");
     for (int i = 0; i < n; i++)
@@ -437,16 +437,16 @@ static void messages_are_bounded(void **state)
     struct handover_effect offer;
     struct message m;
     (void)state;
-    guest.description_len = HANDOVER_DESCRIPTION;
-    memset(guest.description, 'd', HANDOVER_DESCRIPTION);
+    guest.description_len = HANDOVER_SMALL_DESCRIPTION;
+    memset(guest.description, 'd', HANDOVER_SMALL_DESCRIPTION);
     guest.n_macs = TRANSFER_MACS;
     begin(1);
     offer = last[HANDOVER_FX_SEND];
-    assert_in_range(offer.len, HANDOVER_DESCRIPTION, HANDOVER_MESSAGE_MAX);
+    assert_in_range(offer.len, HANDOVER_SMALL_DESCRIPTION, HANDOVER_MESSAGE_MAX);
     assert_int_equal(handover_message_decode(&m, offer.data, offer.len), 0);
     assert_string_equal(m.guest.name, "web-1");
     assert_int_equal(m.guest.n_macs, TRANSFER_MACS);
-    assert_int_equal(m.guest.description_len, HANDOVER_DESCRIPTION);
+    assert_int_equal(m.guest.description_len, HANDOVER_SMALL_DESCRIPTION);
     assert_int_equal(m.epoch, 4); /* what it will have there */
     for (size_t n = 0; n < offer.len; n++)
         assert_int_not_equal(handover_message_decode(&m, offer.data, n), 0);

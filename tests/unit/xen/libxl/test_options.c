@@ -279,7 +279,7 @@ static void test_interface_names(void **unused)
 
 static void test_too_many(void **unused)
 {
-    char data[900] = ",'xsdata':{'vm-data/a':'", out[HV_OPTIONS_MAX], why[200];
+    char data[HV_OPTIONS_MAX + 64] = ",'xsdata':{'vm-data/a':'", out[HV_OPTIONS_MAX], why[200];
     size_t n = strlen(data);
     (void)unused;
     memset(data + n, 'x', HV_OPTIONS_MAX);
