@@ -112,32 +112,22 @@ static void name_process(const char *name)
 static int run_agent(const char *config_file)
 {
     struct config c;
-    const char *folders[CONFIG_LIST + 1], *adopt[CONFIG_LIST], *scripts[CONFIG_LIST];
+    struct allowed allowed;
     int err = load(config_file, &c);
     if (err)
         return err;
     name_process("violin-agent");
     if (config_image_cache(&c))
         return EXIT_CONFIGURATION; /* the peer finds the same, and logs why */
-    folders[0] = c.image_cache;
-    for (unsigned i = 0; i < c.n_image_dirs; i++)
-        folders[1 + i] = c.image_dirs[i];
-    for (unsigned i = 0; i < c.n_disk_adopt; i++)
-        adopt[i] = c.disk_adopt[i];
-    for (unsigned i = 0; i < c.n_vif_scripts; i++)
-        scripts[i] = c.vif_scripts[i];
+    config_allows(&c, c.image_cache, &allowed);
     struct agent_options o = {.run_dir = c.run_dir,
                               .hypervisor = c.hypervisor,
                               .simulated_dir = c.simulated_dir,
                               .simulated_limbo = c.simulated_limbo[0] ? c.simulated_limbo : NULL,
                               .outside_bridge = c.outside_bridge[0] ? c.outside_bridge : NULL,
-                              .vif_scripts = scripts,
-                              .n_vif_scripts = c.n_vif_scripts,
-                              .image_folders = folders,
-                              .n_image_folders = c.n_image_dirs + 1,
+                              .allowed = &allowed,
+                              .config_file = config_file,
                               .disk_folder = c.disk_folder[0] ? c.disk_folder : NULL,
-                              .adopt_folders = adopt,
-                              .n_adopt_folders = c.n_disk_adopt,
                               .user = c.user,
                               .state_dir = c.agent_dir,
                               .no_watchdog = !strcmp(c.watchdog, "no"),

@@ -23,6 +23,7 @@
 #include "peer/base/id.h"
 #include "peer/base/io.h"
 #include "xen/cpu.h"
+#include "xen/obstacles.h"
 
 #define HV_GUESTS_MAX  256 /* Guests on one host. Further ones are counted, but not listed. */
 #define HV_VIFS_MAX    8
@@ -111,7 +112,11 @@ struct hv_guest {
     uint8_t boot[HV_BOOT_MAX][HV_HASH_SIZE];
     struct hv_report report;
     bool movable;
-    char why_not[96]; /* why the guest can't migrate, for people */
+    char why_not[96]; /* the first of its obstacles, as far as it fits */
+    struct obstacles obstacles;
+    /* It can't migrate live, but stands still while all of its memory is copied: a PV guest on a
+     * Xen without shadow paging. */
+    bool pauses;
     struct hv_cpu cpu;
     uint32_t tsc_khz;  /* of its time stamp counter; 0: no host changes how fast it reads that */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
@@ -311,6 +316,9 @@ struct hypervisor {
     hv_on_event *on_event; /* set by the owner before the event loop runs; may be NULL */
     void *event_arg;
 };
+
+/* Sets movable and why_not as the guest's obstacles say. */
+void hv_guest_judge(struct hv_guest *g);
 
 const char *hv_state_name(enum hv_guest_state s); /* "running" and so on */
 const char *hv_reason_name(enum hv_reason r);     /* "poweroff" and so on; "" for none */

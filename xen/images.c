@@ -28,7 +28,7 @@ struct entry {
 };
 
 struct images {
-    char *folders[IMAGES_FOLDERS_MAX];
+    char folders[IMAGES_FOLDERS_MAX][IMAGES_PATH];
     unsigned n_folders;
     pthread_mutex_t refreshing, table;
     struct entry *entries; /* IMAGES_MAX */
@@ -44,14 +44,9 @@ struct images *images_new(const char *const *folders, unsigned n)
     pthread_mutex_init(&im->refreshing, NULL);
     pthread_mutex_init(&im->table, NULL);
     im->entries = calloc(IMAGES_MAX, sizeof *im->entries);
-    for (unsigned i = 0; i < n && im->n_folders < IMAGES_FOLDERS_MAX; i++) {
-        im->folders[im->n_folders] = strdup(folders[i]);
-        if (!im->folders[im->n_folders++])
-            goto fail;
-    }
+    images_set_folders(im, folders, n);
     if (im->entries)
         return im;
-fail:
     images_free(im);
     return NULL;
 }
@@ -60,8 +55,6 @@ void images_free(struct images *im)
 {
     if (!im)
         return;
-    for (unsigned i = 0; i < im->n_folders; i++)
-        free(im->folders[i]);
     free(im->entries);
     pthread_mutex_destroy(&im->refreshing);
     pthread_mutex_destroy(&im->table);
@@ -274,8 +267,20 @@ static int refresh_folder(struct images *im, const char *folder)
     return result;
 }
 
+/* False behind the last one. */
+static bool folder_at(struct images *im, unsigned i, char out[IMAGES_PATH])
+{
+    pthread_mutex_lock(&im->table);
+    bool there = i < im->n_folders;
+    if (there)
+        memcpy(out, im->folders[i], IMAGES_PATH);
+    pthread_mutex_unlock(&im->table);
+    return there;
+}
+
 int images_refresh(struct images *im)
 {
+    char folder[IMAGES_PATH];
     int result = 0;
 
     pthread_mutex_lock(&im->refreshing);
@@ -284,8 +289,8 @@ int images_refresh(struct images *im)
     for (unsigned i = 0; i < im->n; i++)
         im->entries[i].seen = false;
     pthread_mutex_unlock(&im->table);
-    for (unsigned i = 0; i < im->n_folders; i++) {
-        int err = refresh_folder(im, im->folders[i]);
+    for (unsigned i = 0; folder_at(im, i, folder); i++) {
+        int err = refresh_folder(im, folder);
         if (err)
             result = err;
     }
@@ -301,16 +306,26 @@ int images_refresh(struct images *im)
     return result;
 }
 
-static bool in_a_folder(const struct images *im, const char *real)
+static bool in_a_folder(struct images *im, const char *real)
 {
-    char base[PATH_MAX];
+    char folder[IMAGES_PATH], base[PATH_MAX];
     const char *slash = strrchr(real, '/');
 
-    for (unsigned i = 0; slash && i < im->n_folders; i++)
-        if (realpath(im->folders[i], base) && strlen(base) == (size_t)(slash - real) &&
+    for (unsigned i = 0; slash && folder_at(im, i, folder); i++)
+        if (realpath(folder, base) && strlen(base) == (size_t)(slash - real) &&
             strncmp(base, real, (size_t)(slash - real)) == 0)
             return true;
     return false;
+}
+
+void images_set_folders(struct images *im, const char *const *folders, unsigned n)
+{
+    pthread_mutex_lock(&im->table);
+    im->n_folders = 0;
+    for (unsigned i = 0; i < n && im->n_folders < IMAGES_FOLDERS_MAX; i++)
+        if (snprintf(im->folders[im->n_folders], IMAGES_PATH, "%s", folders[i]) < IMAGES_PATH)
+            im->n_folders++;
+    pthread_mutex_unlock(&im->table);
 }
 
 int images_hash_of(struct images *im, const char *path, uint8_t hash[IMAGES_HASH])
@@ -356,7 +371,7 @@ int images_path_of(struct images *im, const uint8_t hash[IMAGES_HASH], char path
         }
     }
     pthread_mutex_unlock(&im->table);
-    return err;
+    return err || in_a_folder(im, path) ? err : VI_ENOTFOUND;
 }
 
 int images_named(struct images *im, const char *name, uint8_t hash[IMAGES_HASH])

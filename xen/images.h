@@ -30,6 +30,8 @@ struct images;
 /* Copies the folders' paths. A folder needn't exist yet. NULL: out of memory. */
 struct images *images_new(const char *const *folders, unsigned n);
 void images_free(struct images *im);
+/* Replaces the folders. The files of new ones count after the next refresh. */
+void images_set_folders(struct images *im, const char *const *folders, unsigned n);
 
 /* Hashes new and changed files, and forgets those that are gone. Returns 0, VI_ENOMEM, or VI_EIO if
  * a folder or file couldn't be read; the others are done in that case, too. */

@@ -120,11 +120,13 @@ static void open_disks(struct agent *a)
 {
     const struct agent_options *o = a->options;
     char folder[256];
+    const char *adopt[ALLOWED_MAX], *images[ALLOWED_MAX];
     struct disk_host_config c = {.folder = folder,
-                                 .adopt_folders = o->adopt_folders,
-                                 .n_adopt_folders = o->n_adopt_folders,
-                                 .image_folders = o->image_folders,
-                                 .n_image_folders = o->n_image_folders,
+                                 .adopt_folders = adopt,
+                                 .n_adopt_folders = allowed_pointers(&a->allowed.disk_adopt, adopt),
+                                 .image_folders = images,
+                                 .n_image_folders =
+                                     allowed_pointers(&a->allowed.image_dirs, images),
                                  .files = !strcmp(o->hypervisor, "simulated")};
     snprintf(a->no_disks, sizeof a->no_disks, "there is no folder for disks; set disk-folder");
     if (disk_folder(o, c.files, folder, sizeof folder))
@@ -140,17 +142,16 @@ static struct hypervisor *open_hypervisor(struct agent *a)
     if (!strcmp(o->hypervisor, "simulated")) {
         struct hypervisor_simulated_config c = {.dir = o->simulated_dir,
                                                 .limbo = o->simulated_limbo,
-                                                .image_folders = o->image_folders,
-                                                .n_image_folders = o->n_image_folders,
                                                 .outside_bridge = o->outside_bridge,
                                                 .disks = a->disks};
-        return hypervisor_simulated_open(&a->loop, &c, a->problem, sizeof a->problem);
+        struct hypervisor *h =
+            hypervisor_simulated_open(&a->loop, &c, a->problem, sizeof a->problem);
+        if (h)
+            hypervisor_simulated_allow(h, &a->allowed);
+        return h;
     }
-    struct hypervisor_libxl_config c = {.image_folders = o->image_folders,
-                                        .n_image_folders = o->n_image_folders,
+    struct hypervisor_libxl_config c = {.allowed = &a->allowed,
                                         .outside_bridge = o->outside_bridge,
-                                        .vif_scripts = o->vif_scripts,
-                                        .n_vif_scripts = o->n_vif_scripts,
                                         .user = o->user,
                                         .state_folder = own_folder(o->state_dir),
                                         .disks = a->disks};
@@ -249,6 +250,10 @@ static void on_control_message(void *arg, const struct link_message *m, int *fd)
     if (m->kind == LINK_NOTIFICATION && !strcmp(m->method, "log-level")) {
         vi_read_cstr(&r, level, sizeof level);
         (void)vi_log_level(level);
+        return;
+    }
+    if (m->kind == LINK_NOTIFICATION && !strcmp(m->method, "reload")) {
+        agent_reload(a);
         return;
     }
     if (m->kind != LINK_NOTIFICATION || strcmp(m->method, "peer") || *fd < 0)
@@ -356,6 +361,8 @@ int agent_main(const struct agent_options *o)
         return EXIT_FAILURE;
     int status = EXIT_SUCCESS;
     a->options = o;
+    if (o->allowed)
+        a->allowed = *o->allowed;
     a->witness_only = a->hv_up = !strcmp(o->hypervisor, "none");
     if (!a->witness_only && strcmp(o->hypervisor, "libxl") && strcmp(o->hypervisor, "simulated")) {
         vi_log(VI_LOG_ERROR, "agent", "hypervisor: `%s` isn't one: use libxl, simulated or none",

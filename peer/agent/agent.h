@@ -15,6 +15,8 @@
 
 #include <stdbool.h>
 
+#include "xen/allowed.h"
+
 struct agent_options {
     const char *run_dir;       /* must exist; holds agent.lock */
     const char *hypervisor;    /* "libxl", "simulated" or "none" */
@@ -24,18 +26,11 @@ struct agent_options {
     /* The bridge for interfaces that lead out of the environment, of guests that are made here.
      * NULL: none. */
     const char *outside_bridge;
-    /* for `libxl`: scripts in /etc/xen/scripts that guests from other hosts may have for their
-     * network cards */
-    const char *const *vif_scripts;
-    unsigned n_vif_scripts;
-    const char *const *image_folders;
-    unsigned n_image_folders;
+    const struct allowed *allowed; /* at the start */
+    const char *config_file;       /* from which that is read again; NULL: it never changes */
     /* Folder of the guests' disks. NULL: `disks` in state_dir, or in simulated_dir for
      * `simulated`. */
     const char *disk_folder;
-    /* devices and files in these folders may be adopted as disks */
-    const char *const *adopt_folders;
-    unsigned n_adopt_folders;
     const char *user; /* for `libxl`: the user that the stream check runs as; NULL: `nobody` */
     /* For `libxl`: the agent's own folder, which the peer can't write. NULL: the configurations of
      * rebooting guests are not kept. */

@@ -72,6 +72,7 @@ struct agent_rate {
 struct agent {
     uv_loop_t loop;
     const struct agent_options *options;
+    struct allowed allowed;
     int lock_fd;
     struct link *control, *peer;
     uint32_t generation; /* counts the peer's links; answers for an earlier link are dropped */
@@ -149,6 +150,9 @@ void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n
 /* Asked before each operation on a guest. */
 bool agent_fence_allows(struct agent_job *j);
 void agent_fence_job_ends(const struct agent_job *j);
+
+/* allow.c: reads what root allows again. A file with a mistake changes nothing. */
+void agent_reload(struct agent *a);
 
 /* witness.c. False: the request needs no hypervisor, and is carried out as on any host. */
 bool agent_witness_serve(struct agent_job *j);

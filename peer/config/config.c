@@ -167,6 +167,18 @@ static const struct key keys[] = {
     K_LIST("disk-adopt", disk_adopt, n_disk_adopt,
            "Folders below which `violin disk adopt` may take block devices and raw files. They "
            "must belong to root alone."),
+    K_LIST("disk-shared", disk_shared, n_disk_shared,
+           "Folders with disks that other hosts have, too, such as a mount of NFS or a shared "
+           "volume group. Such disks are handed over without a copy."),
+    K_LIST("disk-scripts", disk_scripts, n_disk_scripts,
+           "Scripts in /etc/xen/scripts that may connect the disks of guests that migrate, by "
+           "their file names, such as `block-drbd`."),
+    K_LIST("boot-loaders", boot_loaders, n_boot_loaders,
+           "Boot loaders that may read the disks of guests that migrate. Only `pygrub` is known. "
+           "This host runs its own, without privileges."),
+    K_TEXT("vnc-listen", vnc_listen, "127.0.0.1",
+           "IP address at which the VNC consoles of guests from other hosts listen. A console "
+           "without a password always listens at 127.0.0.1."),
     K_PART("Policy"),
     K_WORD("mode", mode, "observe", "observe|auto",
            "Whether the policy only says what it would do, or does it."),
@@ -220,6 +232,9 @@ static const struct key keys[] = {
     K_WHOLE("payoff-horizon", payoff_horizon, 600, 10, 86400, "s",
             "Time within which a migration must gain more than it costs; "
             "sixfold for a precaution."),
+    K_WHOLE("max-pause", max_pause, 0, 0, 86400, "s",
+            "Longest pause with which the policy may migrate a guest that can't migrate live. With "
+            "0, such a guest migrates only by `violin migrate` and in a drain."),
     K_WHOLE("forecast-after", forecast_after, 600, 1, 86400, "s",
             "How long load is watched before its forecast counts. Packing waits a fifth of this."),
     K_WHOLE("report-stale", report_stale, 20, 5, 3600, "s",

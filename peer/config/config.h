@@ -48,6 +48,11 @@ struct config {
     char disk_folder[CONFIG_TEXT];
     char disk_adopt[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_disk_adopt;
+    char disk_shared[CONFIG_LIST][CONFIG_TEXT], disk_scripts[CONFIG_LIST][CONFIG_TEXT];
+    unsigned n_disk_shared, n_disk_scripts;
+    char boot_loaders[CONFIG_LIST][CONFIG_TEXT];
+    unsigned n_boot_loaders;
+    char vnc_listen[CONFIG_TEXT];
     char start_guests[CONFIG_TEXT];
     long protect_tenure; /* seconds */
     /* policy */
@@ -68,6 +73,7 @@ struct config {
     char pinned[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_pinned;
     long payoff_horizon; /* s */
+    long max_pause;      /* s */
     long forecast_after; /* s */
     long report_stale;   /* s */
     /* hosts that sleep */
@@ -115,6 +121,10 @@ unsigned config_load_rest(struct config *c, const char *path, FILE *out);
 void config_print_doubts(const struct config *c, FILE *out);
 /* Sets image_cache to its place in state_dir if it is empty. VI_EINVAL: that path is too long. */
 int config_image_cache(struct config *c);
+/* What root allows the agent. image_cache comes first among the image folders, unless it is NULL.
+ */
+struct allowed;
+void config_allows(const struct config *c, const char *image_cache, struct allowed *out);
 /* Every setting with its meaning, range, default and value, in the form of a configuration file. */
 void config_print(const struct config *c, FILE *out);
 

@@ -9,14 +9,17 @@
 static const char *const live[] = {
     "log-level", "cert-lifetime", "start-guests", "migration-bandwidth", "image-cache-size",
     "image-bandwidth", "pinned",
+    /* what root allows; the agent reads them itself */
+    "image-dirs", "disk-adopt", "disk-shared", "disk-scripts", "vif-scripts", "boot-loaders",
+    "vnc-listen",
     /* hosts that sleep */
     "sleep-after", "sleep-headroom", "sleep-exempt", "wake-timeout",
     /* the policy */
     "mode", "placement", "memory-reserve", "dom0-cpu", "evaluation-period", "evaluations-needed",
     "evaluations-of", "range-low", "range-high", "memory-floor", "shrink-window", "settle-time",
     "cooldown", "no-return", "moves-per-hour", "arrivals-max", "payoff-horizon", "forecast-after",
-    "report-stale", "saturation", "uplink-speed", "disk-speed", "env-cooldown",
-    "env-moves-at-once"};
+    "report-stale", "saturation", "uplink-speed", "disk-speed", "env-cooldown", "env-moves-at-once",
+    "max-pause"};
 
 bool config_is_live(const char *name)
 {

@@ -601,11 +601,11 @@ void envs_pin_heads(struct daemon *d, struct hv_guest *guests, unsigned n)
     for (unsigned i = 0; i < n; i++) {
         struct hv_guest *g = &guests[i];
         const struct env *e = envs_of_guest(d, g);
-        for (unsigned k = 1; e && g->movable && k < g->n_vifs; k++)
+        for (unsigned k = 1; e && k < g->n_vifs; k++)
             if (!envs_by_bridge(d, g->vifs[k].bridge)) {
-                g->movable = false;
-                snprintf(g->why_not, sizeof g->why_not,
-                         "it has a leg outside its environment: it stays on this host");
+                obstacles_add(&g->obstacles, NULL,
+                              "it has a leg outside its environment: it stays on this host");
+                hv_guest_judge(g);
             }
     }
 }

@@ -44,10 +44,10 @@ static void pin_those_with_many_disks(struct daemon *d)
         unsigned n = 0;
         for (unsigned k = 0; k < g->n_disks; k++)
             n += g->disks[k].kind == HV_DISK_MOVABLE;
-        if (g->movable && n > HANDOVER_DISKS) {
-            g->movable = false;
-            snprintf(g->why_not, sizeof g->why_not,
-                     "it has %u writable disks: at most %d can migrate", n, HANDOVER_DISKS);
+        if (n > HANDOVER_DISKS) {
+            obstacles_add(&g->obstacles, NULL, "it has %u writable disks: at most %d can migrate",
+                          n, HANDOVER_DISKS);
+            hv_guest_judge(g);
         }
     }
 }

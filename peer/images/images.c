@@ -459,7 +459,8 @@ static void on_scanned(uv_work_t *req, int status)
         merge(d, s);
         im->scanning = false;
         im->scanned = true;
-        im->next_scan = daemon_now() + IMAGE_SCAN;
+        if (im->next_scan) /* else another look was asked for meanwhile */
+            im->next_scan = daemon_now() + IMAGE_SCAN;
         if (first)
             resume(d, s);
     }
@@ -533,6 +534,11 @@ void images_turn(struct daemon *d, vi_time now)
         scan(d);
     }
     image_get_tick(d, now);
+}
+
+void images_look_again(struct daemon *d)
+{
+    d->images->next_scan = 0;
 }
 
 vi_time images_deadline(const struct daemon *d)

@@ -49,6 +49,8 @@ int images_lacks(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out
 struct images_daemon *images_state_new(const struct images_hooks *hooks);
 int images_open(struct daemon *d, char *why, size_t cap);
 void images_turn(struct daemon *d, vi_time now);
+/* Looks through the folders at once, since `image-dirs` may have changed. */
+void images_look_again(struct daemon *d);
 vi_time images_deadline(const struct daemon *d);
 void images_close(struct daemon *d);
 /* Frees everything, after the event loop's last iteration. */

@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/base/text.h"
+#include "peer/images/images.h"
 
 struct changes {
     unsigned n_applied, n_waiting, n_web;
@@ -42,6 +43,8 @@ static void take_over(struct daemon *d, const struct config *now, struct changes
     authority_configure(d);
     policy_reconfigure(d);
     envmove_configure(d);
+    images_look_again(d);
+    host_look_again(d); /* the agent has read the file, too, and judges the guests anew */
 }
 
 /* "`mode`, `pinned` and `placement`" */

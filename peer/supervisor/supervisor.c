@@ -307,6 +307,19 @@ static void hand_out_configuration(struct supervisor *s)
         close(fd);
 }
 
+/* The agent comes first, so that it has read the file when the peer next asks it something. */
+static void reload(struct supervisor *s)
+{
+    uint8_t bytes[64];
+    struct vi_writer w;
+    vi_writer_init(&w, bytes, sizeof bytes);
+    link_write_notification(&w, "reload");
+    vi_write_nil(&w);
+    if (s->control && link_send(s->control, bytes, w.len, -1))
+        vi_log(VI_LOG_WARN, "supervisor", "can't tell the agent to read the configuration again");
+    hand_out_configuration(s);
+}
+
 /* The agent logs as much as the peer does. */
 static void set_log_level(struct supervisor *s, const char *level)
 {
@@ -335,7 +348,7 @@ static void on_word(void *arg, const struct link_message *m, int *fd)
         break;
     case NOTIFY_ALIVE: systemd_tell("WATCHDOG", "1"); break;
     case NOTIFY_STATUS: systemd_tell("STATUS", text); break;
-    case NOTIFY_RELOAD: hand_out_configuration(s); break;
+    case NOTIFY_RELOAD: reload(s); break;
     case NOTIFY_LEVEL: set_log_level(s, text); break;
     case NOTIFY_NOTHING: break;
     }
@@ -440,7 +453,7 @@ static void on_signal(uv_signal_t *h, int number)
     if (number != SIGHUP)
         begin_stop(s, EXIT_SUCCESS);
     else
-        hand_out_configuration(s);
+        reload(s);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */

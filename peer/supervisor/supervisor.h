@@ -36,8 +36,8 @@ struct supervisor_options {
 };
 
 /* Makes the folders, starts the children, and runs until SIGTERM or SIGINT. Then it ends the peer
- * child first and the agent after it; each has 8 s before it is killed. At SIGHUP the peer child
- * reads its configuration again. The process for hooks lives and dies on its own.
+ * child first and the agent after it; each has 8 s before it is killed. At SIGHUP both
+ * read the configuration again. The process for hooks lives and dies on its own.
  *
  * A child that dies is started again after 0.2 s. This delay doubles up to 30 s, and is 0.2 s again
  * after the child has lived for 60 s. If the agent dies, both are started again.

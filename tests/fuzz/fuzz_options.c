@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     json = options_give(&d, 8, why, sizeof why);
     if (!json)
         return 0;
-    if (options_take(json, 8, again, why, sizeof why))
+    if (options_take(json, 8, again, &(struct obstacles){0}))
         abort();
     memcpy(d.options, again, sizeof again);
     twice = options_give(&d, 8, why, sizeof why);

@@ -593,6 +593,25 @@ static int check_folder(const char *folder, char *why, size_t cap)
     return VI_EREFUSED;
 }
 
+static void set_adopt(struct disk_host *h, const char *const *folders, unsigned n)
+{
+    pthread_mutex_lock(&h->lock);
+    h->n_adopt = 0;
+    for (unsigned i = 0; i < n && h->n_adopt < ADOPT_MAX; i++)
+        if ((size_t)snprintf(h->adopt[h->n_adopt], ADOPT_PATH, "%s", folders[i]) < ADOPT_PATH)
+            h->n_adopt++;
+    pthread_mutex_unlock(&h->lock);
+}
+
+void disk_host_allow(struct disks *s, const struct allowed *allowed)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    const char *folders[ALLOWED_MAX];
+
+    set_adopt(h, folders, allowed_pointers(&allowed->disk_adopt, folders));
+    images_set_folders(h->images, folders, allowed_pointers(&allowed->image_dirs, folders));
+}
+
 static int take_config(struct disk_host *h, const struct disk_host_config *cfg, char *why,
                        size_t cap)
 {
@@ -600,10 +619,7 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
     if ((size_t)snprintf(h->folder, sizeof h->folder, "%s", cfg->folder) >=
         sizeof h->folder - VI_ID_TEXT - 8)
         return VI_EINVAL;
-    for (unsigned i = 0; i < cfg->n_adopt_folders && h->n_adopt < ADOPT_MAX; i++)
-        if ((size_t)snprintf(h->adopt[h->n_adopt], ADOPT_PATH, "%s", cfg->adopt_folders[i]) <
-            ADOPT_PATH)
-            h->n_adopt++;
+    set_adopt(h, cfg->adopt_folders, cfg->n_adopt_folders);
     h->files = cfg->files;
     h->images = images_new(cfg->image_folders, cfg->n_image_folders);
     if (!h->images) {

@@ -102,7 +102,7 @@ struct disk_host {
     uv_timer_t tick; /* deadlines */
     unsigned handles;
     char folder[DISK_PATH];
-    char adopt[ADOPT_MAX][ADOPT_PATH];
+    char adopt[ADOPT_MAX][ADOPT_PATH]; /* a reload changes them, under `lock` */
     unsigned n_adopt;
     bool files, closing;
     struct images *images;

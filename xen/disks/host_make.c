@@ -285,6 +285,22 @@ static bool is_below(const char *folder, const char *allowed)
     return true;
 }
 
+static bool may_adopt(struct disk_host *h, char *folder)
+{
+    char adopt[ADOPT_MAX][ADOPT_PATH];
+    unsigned n;
+
+    pthread_mutex_lock(&h->lock);
+    memcpy(adopt, h->adopt, sizeof adopt);
+    n = h->n_adopt;
+    pthread_mutex_unlock(&h->lock);
+
+    for (unsigned i = 0; i < n; i++)
+        if (is_below(folder, adopt[i]))
+            return true;
+    return false;
+}
+
 /* The path under which the disk will be known: the real path of its folder, and its own name
  * unchanged. A link to a device isn't resolved, because the device may have another number after a
  * boot. */
@@ -297,11 +313,10 @@ static int resolve(struct disk_job *j, char real[PATH_MAX])
     snprintf(folder, sizeof folder, "%.*s", (int)(name == j->path ? 1 : name - j->path), j->path);
     if (!realpath(folder, path))
         return said(j, VI_ENOTFOUND, strerror(errno));
-    for (unsigned i = 0; i < j->host->n_adopt; i++)
-        if (is_below(path, j->host->adopt[i])) {
-            int n = snprintf(real, PATH_MAX, "%s%s", strcmp(path, "/") ? path : "", name);
-            return n < DISK_PATH ? 0 : said(j, VI_EINVAL, "the path is too long");
-        }
+    if (may_adopt(j->host, path)) {
+        int n = snprintf(real, PATH_MAX, "%s%s", strcmp(path, "/") ? path : "", name);
+        return n < DISK_PATH ? 0 : said(j, VI_EINVAL, "the path is too long");
+    }
     return said(j, VI_EREFUSED,
                 "it is below no folder of disk-adopt, or others than root may write to its folder");
 }

@@ -255,6 +255,7 @@ static const struct hypervisor_ops libxl_ops = {
 static int copy_config(struct backend *lx, const struct hypervisor_libxl_config *cfg)
 {
     const struct passwd *pw = cfg->user ? getpwnam(cfg->user) : NULL;
+    const char *folders[ALLOWED_MAX];
 
     if (!pw)
         pw = getpwnam("nobody");
@@ -262,9 +263,8 @@ static int copy_config(struct backend *lx, const struct hypervisor_libxl_config 
     lx->gid = pw ? pw->pw_gid : NOBODY;
     lx->self = strdup(cfg->self ? cfg->self : "/proc/self/exe");
     lx->disks = cfg->disks;
-    lx->images = images_new(cfg->image_folders, cfg->n_image_folders);
-    for (unsigned i = 0; i < cfg->n_vif_scripts && i < HYPERVISOR_SCRIPTS_MAX; i++)
-        snprintf(lx->scripts[lx->n_scripts++], sizeof lx->scripts[0], "%s", cfg->vif_scripts[i]);
+    lx->allowed = *cfg->allowed;
+    lx->images = images_new(folders, allowed_pointers(&lx->allowed.image_dirs, folders));
     if (cfg->state_folder && !(lx->state_folder = strdup(cfg->state_folder)))
         return VI_ENOMEM;
     if (cfg->outside_bridge && !(lx->outside = strdup(cfg->outside_bridge)))
@@ -321,6 +321,18 @@ void backend_look_through(struct backend *lx)
     lx->looking = true;
     lx->unread = false;
     lx->looked_at = vi_clock_boottime();
+}
+
+void hypervisor_libxl_allow(struct hypervisor *h, const struct allowed *allowed)
+{
+    struct backend *lx = (struct backend *)h;
+    const char *folders[ALLOWED_MAX];
+
+    lx->allowed = *allowed;
+    images_set_folders(lx->images, folders, allowed_pointers(&allowed->image_dirs, folders));
+    for (unsigned i = 0; i < lx->n_doms; i++)
+        lx->doms[i].st.read_at = 0;
+    backend_look_through(lx);
 }
 
 struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hypervisor_libxl_config *cfg,

@@ -7,20 +7,14 @@
 
 #include <uv.h>
 
+#include "xen/allowed.h"
 #include "xen/disks/disks.h"
 
-#define HYPERVISOR_SCRIPTS_MAX 32
-
 struct hypervisor_libxl_config {
-    const char *const *image_folders; /* where kernels, ramdisks and read-only disks are */
-    unsigned n_image_folders;         /* at most 16 (IMAGES_FOLDERS_MAX) */
+    const struct allowed *allowed;
     /* The bridge for interfaces that lead out of the environment, of guests that are made here.
      * NULL: guests can't have any. */
     const char *outside_bridge;
-    /* Names of scripts in /etc/xen/scripts that guests from other hosts may have for their network
-     * cards. At most HYPERVISOR_SCRIPTS_MAX; vif-bridge is always allowed. */
-    const char *const *vif_scripts;
-    unsigned n_vif_scripts;
     const char *self; /* has `stream-check` and `soft-reset`; NULL: /proc/self/exe */
     const char *user; /* the user that stream-check runs as; NULL or unknown: `nobody` */
     /* Folder for a guest's configuration while the guest reboots, so that the guest isn't lost if
@@ -38,6 +32,9 @@ struct hypervisor_libxl_config {
  * or exit. The guests stay as they are in both cases. */
 struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hypervisor_libxl_config *cfg,
                                          char *why, size_t why_size);
+
+/* From now on root allows this. Every guest is judged again. */
+void hypervisor_libxl_allow(struct hypervisor *h, const struct allowed *allowed);
 
 /* Was Xen started without `dom0_mem=`, and has dom0 so much memory that less than least_kb is free?
  * Any root process may ask. False if Xen doesn't answer. */

@@ -59,55 +59,37 @@ static void read_disk(struct backend *lx, const libxl_device_disk *k, struct hv_
         out->kind = HV_DISK_IMAGE;
 }
 
-/* Why a guest with this file can't migrate, or NULL if the file is an image. */
-static const char *image_problem(struct backend *lx, const char *path, uint8_t hash[HV_HASH_SIZE])
-{
-    switch (known_image(lx, path, hash)) {
-    case 0: return NULL;
-    case VI_EAGAIN: return "has not been read yet; try again soon";
-    default: return "is in none of the image-dirs";
-    }
-}
-
-static bool why_files(struct backend *lx, const libxl_domain_config *c, char *why, size_t cap)
+static void judge_files(struct backend *lx, const libxl_domain_config *c, struct obstacles *o)
 {
     const char *files[2] = {c->b_info.kernel, c->b_info.ramdisk};
     uint8_t hash[HV_HASH_SIZE];
 
-    if (!files[0] && c->c_info.type != LIBXL_DOMAIN_TYPE_HVM) {
-        snprintf(why, cap, "its kernel comes from a boot loader, not from a file");
-        return true;
-    }
+    if (!files[0] && c->c_info.type != LIBXL_DOMAIN_TYPE_HVM)
+        obstacles_add(o, NULL, "its kernel comes from a boot loader, not from a file");
     for (int i = 0; i < 2; i++) {
-        const char *problem = files[i] && files[i][0] ? image_problem(lx, files[i], hash) : NULL;
-        if (problem) {
-            const char *name = strlen(files[i]) > 48 ? strrchr(files[i], '/') : files[i];
-            snprintf(why, cap, "%.48s %s", name ? name : files[i], problem);
-            return true;
-        }
+        int err = files[i] && files[i][0] ? known_image(lx, files[i], hash) : 0;
+        if (err == VI_EAGAIN)
+            obstacles_add(o, "try again soon", "%s has not been read yet", files[i]);
+        else if (err)
+            obstacles_add(o, NULL, "%s is in none of the image-dirs", files[i]);
     }
-    return false;
 }
 
-/* Why one of its disks keeps the guest here. Its other devices are options. */
-static bool why_disks(struct backend *lx, const libxl_domain_config *c, char *why, size_t cap)
+/* Its other devices are options. */
+static void judge_disks(struct backend *lx, const libxl_domain_config *c, struct obstacles *o)
 {
     int moving = 0;
 
     for (int i = 0; i < c->num_disks; i++) {
         struct hv_disk k;
         read_disk(lx, &c->disks[i], &k);
-        if (k.kind == HV_DISK_LOCAL) {
-            backend_disk_why_local(lx, &c->disks[i], why, cap);
-            return true;
-        }
+        if (k.kind == HV_DISK_LOCAL)
+            backend_disk_why_local(lx, &c->disks[i], o);
         moving += k.kind == HV_DISK_MOVABLE;
     }
-    if (moving > HV_MOVABLE_MAX) {
-        snprintf(why, cap, "it has more than %d disks that would migrate with it", HV_MOVABLE_MAX);
-        return true;
-    }
-    return false;
+    if (moving > HV_MOVABLE_MAX)
+        obstacles_add(o, NULL, "it has more than %d disks that would migrate with it",
+                      HV_MOVABLE_MAX);
 }
 
 static bool by_libvirt(const char *name)
@@ -117,28 +99,30 @@ static bool by_libvirt(const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* Fills why with the reason why the guest can't migrate, or "" if it can, and options with its
- * settings. */
-static void why_not(struct backend *lx, uint32_t domid, libxl_domain_config *c,
-                    char options[HV_OPTIONS_MAX], char *why, size_t cap)
+void backend_judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
+                   char options[HV_OPTIONS_MAX], struct obstacles *o)
 {
     const libxl_domain_build_info *b = &c->b_info;
+    char why[OBSTACLE_PART];
 
-    why[0] = '\0';
     (void)backend_dm_unchoose(lx, domid, c);
-    if (c->c_info.type == LIBXL_DOMAIN_TYPE_HVM && backend_dm_stays(c, why, cap))
-        return;
+    if (c->c_info.type == LIBXL_DOMAIN_TYPE_HVM && backend_dm_stays(c, why, sizeof why))
+        obstacles_add(o, NULL, "%s", why);
     if (c->c_info.type == LIBXL_DOMAIN_TYPE_PV && !lx->shadow)
-        snprintf(why, cap,
-                 "it is a PV guest, and this Xen has no shadow paging: use type = \"pvh\"");
-    else if (by_libvirt(c->c_info.name ? c->c_info.name : ""))
-        snprintf(why, cap, "it is managed by libvirt");
-    else if (b->cmdline && strlen(b->cmdline) >= sizeof((struct hv_description *)0)->cmdline)
-        snprintf(why, cap, "its kernel command line is longer than 511 characters");
-    else if (c->num_nics > HV_VIFS_MAX || c->num_disks > HV_DISKS_MAX)
-        snprintf(why, cap, "it has more than %d network cards or disks", HV_VIFS_MAX);
-    else if (!backend_options(lx, domid, c, options, why, cap) && !why_disks(lx, c, why, cap))
-        why_files(lx, c, why, cap);
+        obstacles_add(o, "use type = \"pvh\"",
+                      "it is a PV guest, and this Xen has no shadow paging");
+    if (by_libvirt(c->c_info.name ? c->c_info.name : ""))
+        obstacles_add(o, NULL, "it is managed by libvirt");
+    if (b->cmdline && strlen(b->cmdline) >= sizeof((struct hv_description *)0)->cmdline)
+        obstacles_add(o, NULL, "its kernel command line is longer than 511 characters");
+    if (c->num_nics > HV_VIFS_MAX)
+        obstacles_add(o, NULL, "it has more than %d network cards", HV_VIFS_MAX);
+    if (c->num_disks > HV_DISKS_MAX)
+        obstacles_add(o, NULL, "it has more than %d disks", HV_DISKS_MAX);
+
+    backend_options(lx, domid, c, options, o);
+    judge_disks(lx, c, o);
+    judge_files(lx, c, o);
 }
 
 /* libxl leaves it out if nobody has said how many. */
@@ -163,18 +147,20 @@ void backend_static_read(struct backend *lx, const struct backend_dom *dom, libx
     for (int i = 0; i < HV_BOOT_MAX; i++)
         if (boot[i] && boot[i][0] && images_hash_of(lx->images, boot[i], st->boot[st->n_boot]) == 0)
             st->n_boot++;
-    why_not(lx, dom->domid, c, options, st->why_not, sizeof st->why_not);
+    backend_judge(lx, dom->domid, c, options, &st->obstacles);
 }
 
 int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_config *c,
                             struct hv_description *d, char *why, size_t cap)
 {
     const libxl_domain_build_info *b = &c->b_info;
+    struct obstacles obstacles = {0};
     const char *fault;
 
     memset(d, 0, sizeof *d);
-    why_not(lx, domid, c, d->options, why, cap);
-    if (why[0])
+    backend_judge(lx, domid, c, d->options, &obstacles);
+    obstacles_first(&obstacles, why, cap);
+    if (obstacles_any(&obstacles))
         return VI_EUNSUPPORTED;
     memcpy(d->uuid.b, libxl_uuid_bytearray_const(&c->c_info.uuid), VI_ID_SIZE);
     backend_own_name(c->c_info.name ? c->c_info.name : "", d->name, sizeof d->name);

@@ -22,41 +22,28 @@ bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct v
            disk_host_device(lx->disks, id, true, path, why, sizeof why) == 0;
 }
 
-void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, char *why, size_t cap)
+void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, struct obstacles *o)
 {
     const char *vdev = k->vdev ? k->vdev : "", *path = k->pdev_path ? k->pdev_path : "";
-    char there[DISK_PATH], problem[80];
-    struct vi_id id;
-    int n = 0;
-
-    if (lx->disks && disk_host_find(lx->disks, path, &id) &&
-        disk_host_device(lx->disks, &id, true, there, problem, sizeof problem)) {
-        snprintf(why, cap, "%s: %s", vdev, problem);
-        return;
-    }
-    if (k->script) {
-        snprintf(why, cap, "disk %s can't migrate: a script of this host connects it", vdev);
-        return;
-    }
     bool writable = k->readwrite && !k->is_cdrom && !k->backend_domid;
     const char *shared = writable ? storage_shared("", path) : NULL;
-    if (shared) {
-        snprintf(why, cap,
-                 "disk %s can't migrate: it is on shared storage (%s); see violin-disks(7)", vdev,
-                 shared);
-        return;
-    }
-    if (writable)
-        n = snprintf(why, cap,
-                     "disk %s can't migrate; unless hosts share it, `violin disk adopt NAME %s` "
-                     "changes that",
-                     vdev, path);
-    if (n <= 0)
-        snprintf(why, cap, "disk %s can't migrate: it isn't a raw image in image-dirs", vdev);
-    else if ((size_t)n >= cap)
-        snprintf(why, cap,
-                 "disk %s can't migrate; unless hosts share it, `violin disk adopt` changes that",
-                 vdev);
+    char there[DISK_PATH], problem[80], remedy[OBSTACLE_PART];
+    struct vi_id id;
+
+    snprintf(remedy, sizeof remedy,
+             "unless hosts share it, `violin disk adopt NAME %s` changes that", path);
+    if (lx->disks && disk_host_find(lx->disks, path, &id) &&
+        disk_host_device(lx->disks, &id, true, there, problem, sizeof problem))
+        obstacles_add(o, NULL, "%s: %s", vdev, problem);
+    else if (k->script)
+        obstacles_add(o, NULL, "disk %s can't migrate: a script of this host connects it", vdev);
+    else if (shared)
+        obstacles_add(o, "see violin-disks(7)",
+                      "disk %s can't migrate: it is on shared storage (%s)", vdev, shared);
+    else if (writable)
+        obstacles_add(o, remedy, "disk %s can't migrate", vdev);
+    else
+        obstacles_add(o, NULL, "disk %s can't migrate: it isn't a raw image in image-dirs", vdev);
 }
 
 /* ---- who has a disk */

@@ -138,8 +138,7 @@ struct backend_static *backend_static_of(struct backend *lx, struct backend_dom 
         dom->st.good_until = dom->st.read_at + vi_rest((dom->st.read_at - now) * lx->n_doms,
                                                        STATIC_PARTS, STATIC_AGE, STATIC_AGE_MOST);
     } else if (!dom->st.read_at) {
-        snprintf(dom->st.why_not, sizeof dom->st.why_not,
-                 "libxl doesn't know its configuration yet");
+        obstacles_add(&dom->st.obstacles, NULL, "libxl doesn't know its configuration yet");
     }
     libxl_domain_config_dispose(&c);
     return &dom->st;
@@ -273,8 +272,8 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     memcpy(g->vifs, st->vifs, sizeof g->vifs);
     memcpy(g->disks, st->disks, sizeof g->disks);
     read_report(lx, info->domid, &g->report);
-    g->movable = st->why_not[0] == '\0';
-    memcpy(g->why_not, st->why_not, sizeof g->why_not);
+    g->obstacles = st->obstacles;
+    hv_guest_judge(g);
     g->cpu = st->cpu;
     g->tsc_khz = st->tsc_khz;
     g->extra_kb = st->extra_kb;

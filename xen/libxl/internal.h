@@ -48,7 +48,7 @@ struct backend_static {
     struct hv_disk disks[HV_DISKS_MAX];
     unsigned n_boot;
     uint8_t boot[HV_BOOT_MAX][HV_HASH_SIZE];
-    char why_not[96]; /* "" if it can migrate */
+    struct obstacles obstacles;
     struct hv_cpu cpu;
     uint32_t tsc_khz;
     uint64_t extra_kb; /* memory that its host needs for it in addition to its own */
@@ -186,8 +186,7 @@ struct backend {
     vi_time looked_at;
     /* outside: bridge for interfaces that lead out of the environment, or NULL */
     char *self, *state_folder, *outside;
-    unsigned n_scripts; /* of network cards, that guests from other hosts may have */
-    char scripts[HYPERVISOR_SCRIPTS_MAX][64];
+    struct allowed allowed;
     uv_uid_t uid;
     uv_gid_t gid;
     bool shadow; /* the hypervisor has shadow paging, which PV guests need to migrate */
@@ -274,7 +273,10 @@ void backend_cpu_close(struct backend *lx);
 /* ---- config.c: between libxl configurations and descriptions */
 void backend_static_read(struct backend *lx, const struct backend_dom *dom, libxl_domain_config *c,
                          struct backend_static *st);
-/* Returns 0, or VI_EUNSUPPORTED with the reason in why. */
+/* Adds all that keeps a guest on this host to o, and fills options with its settings. */
+void backend_judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
+                   char options[HV_OPTIONS_MAX], struct obstacles *o);
+/* Returns 0, or VI_EUNSUPPORTED with the first obstacle in why. */
 int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_config *c,
                             struct hv_description *d, char *why, size_t cap);
 /* Builds op->config from op->d. */
@@ -289,10 +291,10 @@ int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl
                        enum backend_purpose purpose, char *why, size_t cap);
 
 /* ---- options_host.c: what a guest has that its description has no field for */
-/* Fills out with the options of the guest domid, whose configuration is c. Returns 0, or an error
- * with the reason why the guest can't migrate. */
-int backend_options(struct backend *lx, uint32_t domid, libxl_domain_config *c,
-                    char out[HV_OPTIONS_MAX], char *why, size_t cap);
+/* Fills out with the options of the guest domid, whose configuration is c. Each setting that can't
+ * migrate is an obstacle. */
+void backend_options(struct backend *lx, uint32_t domid, libxl_domain_config *c,
+                     char out[HV_OPTIONS_MAX], struct obstacles *o);
 /* Begins c, which is initialised, with the type and the options of a guest that comes. It then has
  * as many network cards and disks as d. */
 int backend_give_options(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
@@ -353,7 +355,7 @@ void backend_destroy_unfinished(struct backend *lx);
 /* Is it one of this host's disks, and not an old copy? *id tells which one. */
 bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct vi_id *id);
 /* Says why any other disk prevents its guest from migrating, and what to do about it. */
-void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, char *why, size_t cap);
+void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, struct obstacles *o);
 /* Fills k with this disk as `vdev` for op's guest. Fails if another guest has the disk. `create`
  * needs a true copy. */
 int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, const char *vdev,

@@ -10,6 +10,7 @@
 #include "xen/libxl/options.h"
 
 #define PATH_MAX_HERE 160
+#define UNKNOWN       "Violin doesn't know this setting"
 #define SCRIPTS       "/etc/xen/scripts/"
 
 /* Network cards and disks. */
@@ -27,8 +28,10 @@ struct leaving {
     bool pool_named, placed;     /* its configuration has `pool_name`, `nodemap` */
     const struct device *device; /* NULL: the guest itself */
     unsigned number;             /* of the device */
-    char *out, *why;
-    size_t at, cap;
+    char *out;
+    size_t at;
+    struct obstacles *obstacles;
+    bool refused;
 };
 
 static void say_name(const struct leaving *l, const char *name, char *out, size_t cap)
@@ -39,15 +42,16 @@ static void say_name(const struct leaving *l, const char *name, char *out, size_
         snprintf(out, cap, "%s", name);
 }
 
-static bool refuse(const struct leaving *l, const char *name, const char *reason)
+static void refuse(struct leaving *l, const char *name, const char *reason)
 {
-    char full[64];
+    char full[PATH_MAX_HERE];
     say_name(l, name, full, sizeof full);
-    snprintf(l->why, l->cap, "`%s`: %s", full, reason ? reason : "its value can't be sent");
-    return false;
+    obstacles_add(l->obstacles, "start the guest again without this setting", "`%s`: %s", full,
+                  reason ? reason : "its value can't be sent");
+    l->refused = true;
 }
 
-static bool append(struct leaving *l, const struct option *o, const char *name, const char *value)
+static void append(struct leaving *l, const struct option *o, const char *name, const char *value)
 {
     char full[160];
     say_name(l, name, full, sizeof full);
@@ -55,10 +59,10 @@ static bool append(struct leaving *l, const struct option *o, const char *name, 
                      value);
     if (n < 0 || (size_t)n >= HV_OPTIONS_MAX - l->at) {
         l->out[l->at] = '\0';
-        return refuse(l, o->name, "its settings are more than an offer can hold");
+        refuse(l, o->name, "its settings are more than an offer can hold");
+        return;
     }
     l->at += (size_t)n;
-    return true;
 }
 
 static bool printable(const char *text)
@@ -69,19 +73,18 @@ static bool printable(const char *text)
     return true;
 }
 
-static bool take_store(struct leaving *l, const struct option *o, json_t *v)
+static void take_store(struct leaving *l, const struct option *o, json_t *v)
 {
     const char *key;
     json_t *e;
     json_object_foreach(v, key, e)
     {
         const char *text = json_string_value(e);
-        if (!text || !printable(text) || !o->ok(key))
-            return refuse(l, o->name, o->why);
-        if (!append(l, o, key, text))
-            return false;
+        if (text && printable(text) && o->ok(key))
+            append(l, o, key, text);
+        else
+            refuse(l, o->name, o->why);
     }
-    return true;
 }
 
 /* Is this what libxl chooses for this guest by itself? When it has computed how much memory a guest
@@ -107,26 +110,36 @@ static bool chosen(const struct leaving *l, const struct option *o, const char *
     return strcmp(o->name, "device_model_version") == 0 && !l->hvm;
 }
 
-static bool take(struct leaving *l, const struct option *o, json_t *v)
+static void take_value(struct leaving *l, const struct option *o, const char *text)
 {
-    char value[HV_OPTIONS_MAX];
-    const char *text = value;
     json_t *back;
 
-    if (o->fate == OPTION_TOLD || o->fate == OPTION_HARMLESS)
-        return true;
-    if (o->form == OPTION_STORE && o->fate == OPTION_CARRIED)
-        return take_store(l, o, v);
-    if (!option_text(o, v, l->cpus, value, sizeof value))
-        return refuse(l, o->name, o->why);
     if (strcmp(o->name, "script") == 0 && strncmp(text, SCRIPTS, strlen(SCRIPTS)) == 0)
         text += strlen(SCRIPTS);
     if (!text[0] || chosen(l, o, text) ||
         (option_usual(o, text, l->number) && !(l->hvm && o->open_for_hvm)))
-        return true;
+        return;
+
     back = o->fate == OPTION_CARRIED ? option_json(o, text, l->cpus) : NULL;
+    if (back)
+        append(l, o, o->name, text);
+    else
+        refuse(l, o->name, o->why);
     json_decref(back);
-    return back ? append(l, o, o->name, text) : refuse(l, o->name, o->why);
+}
+
+static void take(struct leaving *l, const struct option *o, json_t *v)
+{
+    char text[HV_OPTIONS_MAX];
+
+    if (o->fate == OPTION_TOLD || o->fate == OPTION_HARMLESS)
+        return;
+    if (o->form == OPTION_STORE && o->fate == OPTION_CARRIED)
+        take_store(l, o, v);
+    else if (option_text(o, v, l->cpus, text, sizeof text))
+        take_value(l, o, text);
+    else
+        refuse(l, o->name, o->why);
 }
 
 static bool empty(const json_t *v)
@@ -135,68 +148,84 @@ static bool empty(const json_t *v)
            (json_is_object(v) && json_object_size(v) == 0);
 }
 
-static bool walk(struct leaving *l, json_t *v, const char *path);
+static void walk(struct leaving *l, json_t *v, const char *path);
 
-static bool walk_devices(struct leaving *l, json_t *v, const struct device *d)
+static void walk_devices(struct leaving *l, json_t *v, const struct device *d)
 {
     char below[16];
     size_t i;
     json_t *e;
-    bool good = true;
     snprintf(below, sizeof below, "%s/#", d->list);
     l->device = d;
     json_array_foreach(v, i, e)
     {
         l->number = (unsigned)i;
-        good = good && walk(l, e, below);
+        walk(l, e, below);
     }
     l->device = NULL;
     l->number = 0;
-    return good;
 }
 
-static bool walk(struct leaving *l, json_t *v, const char *path)
+static const struct device *device_at(const char *path)
 {
-    const struct option *o = option_at(path);
+    for (size_t i = 0; i < DEVICES; i++)
+        if (strcmp(path, devices[i].list) == 0)
+            return &devices[i];
+    return NULL;
+}
+
+static void walk_keys(struct leaving *l, json_t *v, const char *path)
+{
     char below[PATH_MAX_HERE];
     const char *key;
     json_t *e;
 
+    json_object_foreach(v, key, e)
+    {
+        if (snprintf(below, sizeof below, "%s%s%s", path, path[0] ? "/" : "", key) <
+            (int)sizeof below)
+            walk(l, e, below);
+        else
+            refuse(l, path, UNKNOWN);
+    }
+}
+
+static void walk(struct leaving *l, json_t *v, const char *path)
+{
+    const struct option *o = option_at(path);
+
     if (empty(v))
-        return true;
+        return;
     if (o)
-        return take(l, o, v);
-    for (size_t i = 0; i < DEVICES; i++)
-        if (strcmp(path, devices[i].list) == 0 && json_is_array(v))
-            return walk_devices(l, v, &devices[i]);
-    if (!json_is_object(v))
-        return refuse(l, path, "Violin doesn't know this setting");
-    json_object_foreach(v, key, e) if (snprintf(below, sizeof below, "%s%s%s", path,
-                                                path[0] ? "/" : "", key) >= (int)sizeof below ||
-                                       !walk(l, e, below)) return false;
-    return true;
+        take(l, o, v);
+    else if (device_at(path) && json_is_array(v))
+        walk_devices(l, v, device_at(path));
+    else if (json_is_object(v))
+        walk_keys(l, v, path);
+    else
+        refuse(l, path, UNKNOWN);
 }
 
 /* libxl leaves out `destroy`, which isn't what a destination takes by itself: after a watchdog it
  * does what `on_crash` says, and a soft reset for `on_soft_reset`. */
-static bool take_destroy(struct leaving *l, const json_t *root)
+static void take_destroy(struct leaving *l, const json_t *root)
 {
     const char *crash = json_string_value(json_object_get(root, "on_crash"));
     bool watchdog = !json_object_get(root, "on_watchdog") && crash && strcmp(crash, "destroy") != 0;
 
-    return (!watchdog || append(l, option_at("on_watchdog"), "on_watchdog", "destroy")) &&
-           (json_object_get(root, "on_soft_reset") ||
-            append(l, option_at("on_soft_reset"), "on_soft_reset", "destroy"));
+    if (watchdog)
+        append(l, option_at("on_watchdog"), "on_watchdog", "destroy");
+    if (!json_object_get(root, "on_soft_reset"))
+        append(l, option_at("on_soft_reset"), "on_soft_reset", "destroy");
 }
 
-int options_take(const char *json, unsigned cpus, char out[HV_OPTIONS_MAX], char *why, size_t cap)
+int options_take(const char *json, unsigned cpus, char out[HV_OPTIONS_MAX], struct obstacles *o)
 {
-    struct leaving l = {.cpus = cpus, .out = out, .why = why, .cap = cap};
+    struct leaving l = {.cpus = cpus, .out = out, .obstacles = o};
     json_t *root = json_loads(json, JSON_REJECT_DUPLICATES, NULL);
     json_t *b_info = json_object_get(root, "b_info");
     json_int_t vcpus = json_integer_value(json_object_get(b_info, "max_vcpus"));
     json_int_t max_kb = json_integer_value(json_object_get(b_info, "max_memkb"));
-    bool good;
 
     out[0] = '\0';
     l.vcpus = vcpus > 0 && vcpus < UINT16_MAX ? (unsigned)vcpus : 1;
@@ -205,12 +234,13 @@ int options_take(const char *json, unsigned cpus, char out[HV_OPTIONS_MAX], char
     l.pool_named = json_object_get(json_object_get(root, "c_info"), "pool_name");
     l.placed = json_object_get(b_info, "nodemap");
     if (!root) {
-        snprintf(why, cap, "its configuration can't be read");
+        obstacles_add(o, NULL, "its configuration can't be read");
         return VI_EUNSUPPORTED;
     }
-    good = walk(&l, root, "") && take_destroy(&l, root);
+    walk(&l, root, "");
+    take_destroy(&l, root);
     json_decref(root);
-    return good ? 0 : VI_EUNSUPPORTED;
+    return l.refused ? VI_EUNSUPPORTED : 0;
 }
 
 /* ---- a guest that comes */

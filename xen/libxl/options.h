@@ -71,8 +71,8 @@ json_t *option_json(const struct option *o, const char *text, unsigned cpus);
 
 /* options.c */
 /* Fills out with the options of a guest whose configuration is `json`. Returns 0, or
- * VI_EUNSUPPORTED with the reason in why. */
-int options_take(const char *json, unsigned cpus, char out[HV_OPTIONS_MAX], char *why, size_t cap);
+ * VI_EUNSUPPORTED with an obstacle in o for each key that is refused. */
+int options_take(const char *json, unsigned cpus, char out[HV_OPTIONS_MAX], struct obstacles *o);
 /* The configuration that libxl shall read for a guest with this description: its type, its options,
  * and as many network cards and disks as it has. To be freed. NULL: why has the reason. */
 char *options_give(const struct hv_description *d, unsigned cpus, char *why, size_t cap);

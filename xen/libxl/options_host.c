@@ -82,28 +82,23 @@ static int add_data(struct backend *lx, uint32_t domid, libxl_domain_config *c)
     return 0;
 }
 
-int backend_options(struct backend *lx, uint32_t domid, libxl_domain_config *c,
-                    char out[HV_OPTIONS_MAX], char *why, size_t cap)
+void backend_options(struct backend *lx, uint32_t domid, libxl_domain_config *c,
+                     char out[HV_OPTIONS_MAX], struct obstacles *o)
 {
-    int err = add_data(lx, domid, c);
-    char *json = err ? NULL : libxl_domain_config_to_json(lx->ctx, c);
+    char *json = add_data(lx, domid, c) ? NULL : libxl_domain_config_to_json(lx->ctx, c);
 
-    snprintf(why, cap, "its configuration can't be read");
-    err = json ? options_take(json, host_cpus(lx), out, why, cap) : VI_EIO;
-    if (!err)
-        why[0] = '\0';
+    if (json)
+        (void)options_take(json, host_cpus(lx), out, o);
+    else
+        obstacles_add(o, NULL, "its configuration can't be read");
     free(json);
-    return err;
 }
 
 /* ---- a guest that comes */
 
 static bool script_allowed(const struct backend *lx, const char *script)
 {
-    for (unsigned i = 0; i < lx->n_scripts; i++)
-        if (strcmp(lx->scripts[i], script) == 0)
-            return true;
-    return strcmp(script, "vif-bridge") == 0;
+    return allowed_has(&lx->allowed.vif_scripts, script) || strcmp(script, "vif-bridge") == 0;
 }
 
 static const char *why_not_nics(const struct backend *lx, const libxl_domain_config *c)

@@ -79,6 +79,7 @@ struct sim {
     uint64_t stream_max_kb;
     struct sim_net net;
     struct images *images;
+    struct allowed allowed;
     struct disks *disks; /* NULL: none */
     struct sim_disk *open_disks;
     struct vi_rng rng; /* chooses the blocks that guests write to */

@@ -17,11 +17,10 @@ static void answer_list(struct sim_job *j)
         n = sim_model_list(j->sim->model, list, HV_GUESTS_MAX);
         for (unsigned i = 0; i < n; i++) {
             const struct sim_guest *g = sim_model_at(j->sim->model, i);
-            if (g->cfg.movable && g->cfg.netns[0] && !j->sim->net.limbo[0]) {
-                list[i].movable = false;
-                snprintf(list[i].why_not, sizeof list[i].why_not,
-                         "it has a network namespace, and simulated-limbo isn't configured");
-            }
+            if (g->cfg.netns[0] && !j->sim->net.limbo[0])
+                obstacles_add(&list[i].obstacles, NULL,
+                              "it has a network namespace, and simulated-limbo isn't configured");
+            hv_guest_judge(&list[i]);
         }
     }
     j->cb.list(j->arg, j->err, list, n);

@@ -295,9 +295,9 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     if (g->cfg.has_ramdisk)
         memcpy(out->boot[out->n_boot++], g->cfg.ramdisk, HV_HASH_SIZE);
     out->report = g->report;
-    out->movable = g->cfg.movable;
     if (!g->cfg.movable)
-        snprintf(out->why_not, sizeof out->why_not, "it was made with movable=no");
+        obstacles_add(&out->obstacles, NULL, "it was made with movable=no");
+    hv_guest_judge(out);
     out->tsc_khz = g->cfg.tsc_khz;
 }
 

@@ -595,3 +595,12 @@ fail:
     free(s);
     return NULL;
 }
+
+void hypervisor_simulated_allow(struct hypervisor *h, const struct allowed *allowed)
+{
+    struct sim *s = (struct sim *)h;
+    const char *folders[ALLOWED_MAX];
+
+    s->allowed = *allowed;
+    images_set_folders(s->images, folders, allowed_pointers(&allowed->image_dirs, folders));
+}

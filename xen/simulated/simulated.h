@@ -54,6 +54,7 @@
 
 #include <uv.h>
 
+#include "xen/allowed.h"
 #include "xen/disks/disks.h"
 
 struct hypervisor_simulated_config {
@@ -76,5 +77,7 @@ struct hypervisor_simulated_config {
 struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
                                              const struct hypervisor_simulated_config *cfg,
                                              char *why, size_t why_size);
+/* From now on root allows this, in the place of the configuration's image_folders. */
+void hypervisor_simulated_allow(struct hypervisor *h, const struct allowed *allowed);
 
 #endif

@@ -288,8 +288,8 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    const char *images[IMAGES_FOLDERS_MAX];
-    struct hypervisor_libxl_config cfg = {.image_folders = images, .state_folder = "/tmp"};
+    struct allowed allowed = {0};
+    struct hypervisor_libxl_config cfg = {.allowed = &allowed, .state_folder = "/tmp"};
     char why[256];
     int status;
 
@@ -298,8 +298,7 @@ int main(int argc, char **argv)
     if (argc == 3 && !strcmp(argv[1], "soft-reset"))
         return hypervisor_libxl_soft_reset_main(argv[2]);
     for (argc--, argv++; argc >= 2 && !strcmp(argv[0], "-i"); argc -= 2, argv += 2)
-        if (cfg.n_image_folders < IMAGES_FOLDERS_MAX)
-            images[cfg.n_image_folders++] = argv[1];
+        (void)allowed_add(&allowed.image_dirs, argv[1]);
     uv_loop_init(&loop);
     started = vi_clock_boottime();
     hv = hypervisor_libxl_open(&loop, &cfg, why, sizeof why);

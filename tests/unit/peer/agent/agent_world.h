@@ -32,7 +32,7 @@ struct host {
     char dir[128], sim[160];
     pid_t pid;
     const char *power_off, *power_on; /* the agent's commands; a test sets them before setup() */
-    int control; /* the supervisor's end */
+    int control;                      /* the supervisor's end */
     struct agent_client *client;
     struct hypervisor *hv;
     unsigned lost, events[HV_EV_NO_SOFT_RESET + 1];
@@ -159,12 +159,12 @@ static inline void start_agent(struct host *h, int *netns)
     assert_int_equal(link_pair(fds), 0);
     h->pid = fork();
     if (h->pid == 0) {
-        const char *folders[] = {h->dir};
+        struct allowed allowed = {0};
+        allowed_add(&allowed.image_dirs, h->dir);
         struct agent_options o = {.run_dir = h->dir,
                                   .hypervisor = "simulated",
                                   .simulated_dir = h->sim,
-                                  .image_folders = folders,
-                                  .n_image_folders = 1,
+                                  .allowed = &allowed,
                                   .outside_bridge = h == &hosts[1] ? "out0" : NULL,
                                   .power_off = h->power_off,
                                   .power_on = h->power_on,

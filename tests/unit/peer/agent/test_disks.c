@@ -104,15 +104,14 @@ static void start_agent(struct host *h)
     assert_int_equal(link_pair(fds), 0);
     h->pid = fork();
     if (h->pid == 0) {
-        const char *folders[] = {h->dir}, *adopt[] = {h->dir};
+        struct allowed allowed = {0};
         struct agent_options o = {.run_dir = h->dir,
                                   .hypervisor = "simulated",
                                   .simulated_dir = h->sim,
-                                  .image_folders = folders,
-                                  .n_image_folders = 1,
-                                  .adopt_folders = adopt,
-                                  .n_adopt_folders = 1,
+                                  .allowed = &allowed,
                                   .control_fd = fds[1]};
+        allowed_add(&allowed.image_dirs, h->dir);
+        allowed_add(&allowed.disk_adopt, h->dir);
         close(fds[0]);
         _exit(agent_main(&o));
     }

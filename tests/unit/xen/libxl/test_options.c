@@ -37,6 +37,16 @@ static void quoted(char *text)
             *text = '"';
 }
 
+static int take_json(const char *json, char out[HV_OPTIONS_MAX], char why[200])
+{
+    struct obstacles o = {0};
+    struct obstacle first = {0};
+    int err = options_take(json, CPUS, out, &o);
+    (void)obstacles_at(&o, 0, &first);
+    snprintf(why, 200, "%.199s", first.what);
+    return err;
+}
+
 /* The guest above, with more in each part. */
 static int take(const char *c, const char *b, const char *n, const char *rest,
                 char out[HV_OPTIONS_MAX], char why[200])
@@ -45,8 +55,7 @@ static int take(const char *c, const char *b, const char *n, const char *rest,
     char json[8192];
     snprintf(json, sizeof json, form, c, b, n, rest);
     quoted(json);
-    why[0] = '\0';
-    return options_take(json, CPUS, out, why, 200);
+    return take_json(json, out, why);
 }
 
 static void test_usual(void **unused)
@@ -137,7 +146,7 @@ static void there_and_back(enum hv_type type, const char *options)
     if (!options_read(json, again, why, sizeof why))
         fail_msg("%s: %s", options, why);
     c.b_info.max_vcpus = 2;
-    if (options_take(again, CPUS, out, why, sizeof why))
+    if (take_json(again, out, why))
         fail_msg("%s: %s", options, why);
     assert_string_equal(out, options);
     free(json);

@@ -1,0 +1,49 @@
+/* See allowed.h. */
+#include "xen/allowed.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+
+bool allowed_has(const struct allowed_list *l, const char *value)
+{
+    for (unsigned i = 0; i < l->n; i++)
+        if (strcmp(l->at[i], value) == 0)
+            return true;
+    return false;
+}
+
+bool allowed_add(struct allowed_list *l, const char *value)
+{
+    if (allowed_has(l, value))
+        return true;
+    if (l->n == ALLOWED_MAX || strlen(value) >= ALLOWED_TEXT)
+        return false;
+    snprintf(l->at[l->n++], ALLOWED_TEXT, "%s", value);
+    return true;
+}
+
+unsigned allowed_pointers(const struct allowed_list *l, const char *out[ALLOWED_MAX])
+{
+    for (unsigned i = 0; i < l->n; i++)
+        out[i] = l->at[i];
+    return l->n;
+}
+
+struct allowed_list *allowed_list_named(struct allowed *a, const char *setting)
+{
+    const struct {
+        const char *setting;
+        struct allowed_list *list;
+    } lists[] = {
+        {"image-dirs", &a->image_dirs},   {"disk-adopt", &a->disk_adopt},
+        {"disk-shared", &a->disk_shared}, {"disk-scripts", &a->disk_scripts},
+        {"vif-scripts", &a->vif_scripts}, {"boot-loaders", &a->boot_loaders},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        if (strcmp(lists[i].setting, setting) == 0)
+            return lists[i].list;
+    return NULL;
+}

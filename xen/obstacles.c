@@ -1,0 +1,133 @@
+/* See obstacles.h. */
+#include "xen/obstacles.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/text.h"
+#include "xen/hypervisor.h"
+
+#define LINE_MOST (4 * OBSTACLE_PART)
+
+/* Paths and names come from guests' configurations, and may have any character. */
+static void add_part(char line[LINE_MOST], const char *text, char end)
+{
+    char part[OBSTACLE_PART] = "";
+
+    vi_text_add(part, sizeof part, "%s", text ? text : "");
+    for (char *c = part; *c; c++)
+        if ((unsigned char)*c < ' ' || *c == 0x7f)
+            *c = '?';
+    vi_text_add(line, LINE_MOST, "%s%c", part, end);
+}
+
+static const char *next_line(const char *line)
+{
+    line += strcspn(line, "\n");
+    return *line ? line + 1 : line;
+}
+
+static void add(struct obstacles *o, const char *what, const char *remedy, const char *setting,
+                const char *value)
+{
+    char line[LINE_MOST] = "";
+
+    add_part(line, what, '\t');
+    add_part(line, remedy, '\t');
+    add_part(line, setting, '\t');
+    add_part(line, value, '\n');
+
+    for (const char *old = o->text; *old; old = next_line(old))
+        if (strncmp(old, line, strlen(line)) == 0)
+            return;
+    if (strlen(o->text) + strlen(line) < sizeof o->text)
+        vi_text_add(o->text, sizeof o->text, "%s", line);
+    else
+        o->left_out++;
+}
+
+void obstacles_add(struct obstacles *o, const char *remedy, const char *fmt, ...)
+{
+    char what[LINE_MOST];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(what, sizeof what, fmt, ap);
+    va_end(ap);
+    add(o, what, remedy, NULL, NULL);
+}
+
+/* Is it read again as it is, between double quotes in violin.conf? */
+static bool can_be_written(const char *value)
+{
+    for (const char *c = value; *c; c++)
+        if ((unsigned char)*c < ' ' || *c == 0x7f || *c == '"' || *c == '\\')
+            return false;
+    return value[0] && value[0] != ' ' && value[strlen(value) - 1] != ' ' &&
+           strlen(value) < OBSTACLE_PART && !strstr(value, "${");
+}
+
+void obstacles_allow(struct obstacles *o, const char *setting, const char *value, const char *fmt,
+                     ...)
+{
+    char what[LINE_MOST];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(what, sizeof what, fmt, ap);
+    va_end(ap);
+    if (can_be_written(value))
+        add(o, what, NULL, setting, value);
+    else
+        add(o, what, "give it a name that violin.conf can hold", NULL, NULL);
+}
+
+bool obstacles_any(const struct obstacles *o)
+{
+    return o->text[0] || o->left_out;
+}
+
+static const char *read_part(const char *from, char *out, size_t cap)
+{
+    size_t n = strcspn(from, "\t\n");
+
+    snprintf(out, cap, "%.*s", (int)n, from);
+    return from + n + (from[n] == '\t');
+}
+
+bool obstacles_at(const struct obstacles *o, unsigned i, struct obstacle *out)
+{
+    const char *line = o->text;
+
+    while (*line && i--)
+        line = next_line(line);
+    if (!*line)
+        return false;
+
+    line = read_part(line, out->what, sizeof out->what);
+    line = read_part(line, out->remedy, sizeof out->remedy);
+    line = read_part(line, out->setting, sizeof out->setting);
+    (void)read_part(line, out->value, sizeof out->value);
+    if (out->setting[0])
+        vi_text_add(out->remedy, sizeof out->remedy, "add %s to `%s`", out->value, out->setting);
+    return true;
+}
+
+void obstacles_first(const struct obstacles *o, char *out, size_t cap)
+{
+    struct obstacle first;
+
+    out[0] = '\0';
+    if (!obstacles_at(o, 0, &first))
+        return;
+    vi_text_add(out, cap, "%s", first.what);
+    if (first.remedy[0] && strlen(first.what) + strlen("; ") + strlen(first.remedy) < cap)
+        vi_text_add(out, cap, "; %s", first.remedy);
+}
+
+void hv_guest_judge(struct hv_guest *g)
+{
+    g->movable = !obstacles_any(&g->obstacles);
+    obstacles_first(&g->obstacles, g->why_not, sizeof g->why_not);
+}
