@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "xen/disks/ring.h"
 #include "xen/libxl/internal.h"
 
 #define NOBODY 65534
@@ -377,6 +378,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
         goto fail;
     }
     lx->swept_at = vi_clock_boottime();
+    ring_unpause_leftovers();
     backend_scan(lx, true);
     backend_destroy_unfinished(lx);
     backend_reboot_leftovers(lx);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/base/log.h"
+#include "xen/disks/ring.h"
 #include "xen/libxl/internal.h"
 
 /* The daemon asks every second, but the policy looks at traffic only every five by default. */
@@ -47,7 +48,7 @@ void backend_state(const libxl_dominfo *info, enum hv_guest_state *state, enum h
 {
     *reason = HV_REASON_NONE;
     if (!info->shutdown) {
-        *state = info->paused ? HV_PAUSED : HV_RUNNING;
+        *state = info->paused && !ring_pauses(info->domid) ? HV_PAUSED : HV_RUNNING;
         return;
     }
     *state = HV_SHUTDOWN;
