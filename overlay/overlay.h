@@ -13,6 +13,7 @@
 #include "overlay/session/noise.h"
 #include "overlay/session/token.h"
 #include "overlay/switch/attachment.h"
+#include "overlay/switch/carry.h"
 #include "overlay/switch/switch.h"
 
 #endif

@@ -228,6 +228,7 @@ static bool is_moving(const struct daemon *d, const struct vi_id *guest)
 
 static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
+    envs_pin_apart(d, guests, n);
     protect_guests_listed(d, guests, n);
     envs_pin_heads(d, guests, n);
     power_pin(d, guests, n);

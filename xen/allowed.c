@@ -1,6 +1,7 @@
 /* See allowed.h. */
 #include "xen/allowed.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,6 +13,14 @@ bool allowed_has(const struct allowed_list *l, const char *value)
         if (strcmp(l->at[i], value) == 0)
             return true;
     return false;
+}
+
+bool allowed_bridge(const char patterns[][ALLOWED_TEXT], unsigned n, const char *bridge)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (fnmatch(patterns[i], bridge, 0) == 0)
+            return true;
+    return n == 0;
 }
 
 bool allowed_add(struct allowed_list *l, const char *value)
@@ -40,6 +49,7 @@ struct allowed_list *allowed_list_named(struct allowed *a, const char *setting)
         {"image-dirs", &a->image_dirs},   {"disk-adopt", &a->disk_adopt},
         {"disk-shared", &a->disk_shared}, {"disk-scripts", &a->disk_scripts},
         {"vif-scripts", &a->vif_scripts}, {"boot-loaders", &a->boot_loaders},
+        {"lan-bridges", &a->lan_bridges},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)

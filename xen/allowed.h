@@ -18,12 +18,15 @@ struct allowed_list {
 struct allowed {
     struct allowed_list image_dirs; /* the image cache comes first */
     struct allowed_list disk_adopt, disk_shared, disk_scripts;
-    struct allowed_list vif_scripts;
+    struct allowed_list vif_scripts, lan_bridges;
     struct allowed_list boot_loaders;
     char vnc_listen[ALLOWED_TEXT];
 };
 
 bool allowed_has(const struct allowed_list *l, const char *value);
+/* May this bridge be declared for an environment, by the n patterns of `lan-bridges`? Without any,
+ * each one may. */
+bool allowed_bridge(const char patterns[][ALLOWED_TEXT], unsigned n, const char *bridge);
 /* False: the list is full, or the value too long. */
 bool allowed_add(struct allowed_list *l, const char *value);
 /* Fills out with pointers into the list, and returns how many there are. */

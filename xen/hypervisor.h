@@ -61,7 +61,8 @@ enum hv_disk_kind {
 
 struct hv_vif {
     uint8_t mac[6];
-    char bridge[16]; /* the bridge on this host; "vi-xxxxxxxx" belongs to an environment */
+    /* The bridge on this host; "vi-xxxxxxxx" is an environment's own. "": the card is routed. */
+    char bridge[16];
 };
 
 struct hv_disk {
@@ -158,6 +159,10 @@ struct hv_description {
          * the interface leads outside, to the bridge that the host's `outside-bridge` setting
          * names. */
         struct vi_id environment;
+        /* Never encoded: this host's agent names an existing bridge for it, instead of the
+         * environment's own, and says whether that is one of Open vSwitch. */
+        char bridge[16];
+        bool ovs;
     } vifs[HV_VIFS_MAX];
     struct hv_disk disks[HV_DISKS_MAX];
     enum hv_action on_poweroff, on_reboot, on_crash;

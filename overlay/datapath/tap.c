@@ -146,15 +146,10 @@ void datapath_add_queue(struct datapath *d, const struct vi_id *env, int fd)
 
 void datapath_show(struct datapath *d, const struct vi_id *env, const uint8_t mac[6])
 {
-    static const uint8_t rarp[10] = {0x80, 0x35, 0, 1, 8, 0, 6, 4, 0, 3};
-    uint8_t b[DATAPATH_VNET_HDR + 60] = {0}, *f = b + DATAPATH_VNET_HDR;
+    uint8_t b[DATAPATH_VNET_HDR + FRAME_ANNOUNCEMENT] = {0};
     const struct taps *t;
     unsigned slot;
-    memset(f, 0xff, 6);
-    memcpy(f + 6, mac, 6);
-    memcpy(f + 12, rarp, sizeof rarp);
-    memcpy(f + 22, mac, 6); /* sender and target hardware address; no IP addresses */
-    memcpy(f + 32, mac, 6);
+    frame_announce(b + DATAPATH_VNET_HDR, mac);
     pthread_mutex_lock(&d->owner);
     t = atomic_load(&d->taps);
     slot = t ? slot_of(t, env, false) : SWITCH_ENVS;
@@ -207,7 +202,8 @@ static void frame_out(struct worker *w, unsigned env, uint8_t *frame, size_t len
         return;
     }
     for (unsigned i = 0; i < t->n_peers; i++)
-        tx_frame(w, t, i, flags, frame, len, v->gso ? v : NULL);
+        if (!t->shut[i])
+            tx_frame(w, t, i, flags, frame, len, v->gso ? v : NULL);
 }
 
 /* Returns the environment's index in the switch's table, or SWITCH_ENVS if it isn't there (yet). */

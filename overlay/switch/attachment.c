@@ -48,7 +48,7 @@ void attach_beacon_encode(const struct attach_beacon *b, const uint8_t sk[64],
     p[13] = ATTACH_TYPE & 255;
     memcpy(p + 14, FORWARD_BEACON_TEXT, FORWARD_BEACON_MAGIC);
     p += 14 + FORWARD_BEACON_MAGIC;
-    *p++ = VERSION;
+    *p++ = (uint8_t)(VERSION + b->kind);
     memcpy(p, b->env.b, 16);
     memcpy(p + 16, b->host.b, 16);
     put64(p + 32, b->rank);
@@ -61,8 +61,10 @@ bool attach_beacon_decode(struct attach_beacon *b, const uint8_t *frame, size_t 
 {
     const uint8_t *p = frame + 14 + FORWARD_BEACON_MAGIC;
     if (len != ATTACH_FRAME || frame[12] != ATTACH_TYPE >> 8 || frame[13] != (ATTACH_TYPE & 255) ||
-        memcmp(frame + 14, FORWARD_BEACON_TEXT, FORWARD_BEACON_MAGIC) != 0 || p[0] != VERSION)
+        memcmp(frame + 14, FORWARD_BEACON_TEXT, FORWARD_BEACON_MAGIC) != 0 || p[0] < VERSION ||
+        p[0] > VERSION + ATTACH_ANSWER)
         return false;
+    b->kind = (enum attach_kind)(p[0] - VERSION);
     memcpy(b->env.b, p + 1, 16);
     memcpy(b->host.b, p + 17, 16);
     b->rank = get64(p + 33);

@@ -26,12 +26,17 @@
 #define ATTACH_EVERY  VI_SEC
 #define ATTACH_HOLD   (10 * VI_SEC)
 
+/* The same frame also proves that two hosts have one LAN (peer/ethernet/proof.c). Hosts of earlier
+ * releases read only the first kind. */
+enum attach_kind { ATTACH_BEACON, ATTACH_QUESTION, ATTACH_ANSWER };
+
 struct attach_beacon {
     struct vi_id env, host;
     /* When the LAN was attached, in µs since 1970. The lower rank wins, and of equal ones the lower
      * id. */
     uint64_t rank;
     uint64_t count; /* grows with each beacon */
+    enum attach_kind kind;
 };
 
 /* Writes a whole frame, signed with the host's Ed25519 secret key (64 bytes). */

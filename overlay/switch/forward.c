@@ -165,7 +165,8 @@ static enum forward_why sender(const struct switch_env_table *t, const uint8_t *
 {
     const struct switch_mac *src = switch_table_find(t, frame + 6);
     d->src_known = src && !src->learned;
-    d->learn = !d->src_known && !t->strict;
+    /* A LAN's stations needn't be learned: far hosts send all that is unknown to their carrier. */
+    d->learn = !d->src_known && !t->strict && t->lan != SWITCH_LAN_NEAR;
     d->learn_again = !src ? LEARN_NEW : !src->local || src->doubt ? LEARN_MOVED : LEARN_KNOWN;
     if (d->src_known ? !src->local : t->strict)
         return FORWARD_SPOOFED;
@@ -185,6 +186,8 @@ struct forward_decision forward_from_tap(const struct switch_env_table *t,
         return drop(FORWARD_AWAY);
     if (is_beacon(frame, len))
         return drop(FORWARD_BEACON);
+    if (t->lan == SWITCH_LAN_NEAR && t->n_shut == t->n_peers)
+        return drop(FORWARD_STAYS);
     d.why = sender(t, frame, len, &d);
     if (d.why != FORWARD_OK)
         return drop(d.why);
@@ -193,13 +196,11 @@ struct forward_decision forward_from_tap(const struct switch_env_table *t,
         d.dst_known = dst && !dst->learned;
         if (dst && dst->local)
             return stays(&d);
-        if (dst && within_bandwidth(rates, t, limits, now, len)) {
+        if (dst || t->has_carrier) {
             d.to = FORWARD_PEER;
-            d.peer = dst->peer;
-            return d;
+            d.peer = dst ? dst->peer : t->carrier;
+            return within_bandwidth(rates, t, limits, now, len) ? d : drop(FORWARD_ENV_RATE);
         }
-        if (dst)
-            return drop(FORWARD_ENV_RATE);
     } else if (answerer(t, rates, now, frame, len, &d)) {
         return d.to == FORWARD_PEER && !within_bandwidth(rates, t, limits, now, len)
                    ? drop(FORWARD_ENV_RATE)
@@ -225,9 +226,10 @@ struct forward_decision forward_from_peer(const struct switch_env_table *t,
 {
     struct forward_decision d = {.to = FORWARD_LOCAL, .why = FORWARD_OK};
     const struct switch_mac *dst, *src;
+    int from = index_of(t, peer);
     if (len < 14)
         return drop(FORWARD_SHORT);
-    if (index_of(t, peer) < 0)
+    if (from < 0 || t->shut[from])
         return drop(FORWARD_NOT_MEMBER);
     if (is_beacon(frame, len))
         return drop(FORWARD_BEACON);
@@ -240,6 +242,9 @@ struct forward_decision forward_from_peer(const struct switch_env_table *t,
      * guest for one behind the TAP, and no longer reach it. */
     if (src && !again && (src->local || (t->strict && !vi_id_equal(&t->peers[src->peer], peer))))
         return drop(FORWARD_SPOOFED);
+    /* A far host with another carrier has sent it here, too, and this copy came over the LAN. */
+    if (src && to_many(frame) && t->has_carrier && from == t->carrier && src->peer != from)
+        return drop(FORWARD_AGAIN);
     dst = to_many(frame) ? NULL : switch_table_find(t, frame);
     d.dst_known = dst && !dst->learned;
     if (!dst || dst->local || dst->learned)

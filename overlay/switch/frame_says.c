@@ -114,3 +114,14 @@ void frame_says(struct frame_says *out, const uint8_t *frame, size_t len)
         out->source = any_set(out->ip, IP_BYTES);
     }
 }
+
+void frame_announce(uint8_t out[FRAME_ANNOUNCEMENT], const uint8_t mac[6])
+{
+    static const uint8_t rarp[10] = {0x80, 0x35, 0, 1, 8, 0, 6, 4, 0, 3};
+    memset(out, 0, FRAME_ANNOUNCEMENT);
+    memset(out, 0xff, 6);
+    memcpy(out + 6, mac, 6);
+    memcpy(out + 12, rarp, sizeof rarp);
+    memcpy(out + 22, mac, 6); /* sender and target hardware address; no IP addresses */
+    memcpy(out + 32, mac, 6);
+}

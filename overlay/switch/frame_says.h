@@ -28,4 +28,9 @@ void frame_says(struct frame_says *out, const uint8_t *frame, size_t len);
  * frame. */
 bool frame_resolves(const uint8_t *frame, size_t len);
 
+/* Writes the frame by which switches learn where a MAC address is, as QEMU and Xen send it for a
+ * guest that has migrated: a reverse ARP request (RFC 903). */
+#define FRAME_ANNOUNCEMENT 60
+void frame_announce(uint8_t out[FRAME_ANNOUNCEMENT], const uint8_t mac[6]);
+
 #endif

@@ -118,6 +118,9 @@ struct senv {
     struct learned own[SWITCH_LEARNED_OWN], learned[SWITCH_LEARNED];
     struct kept kept[SWITCH_TRANSFERS];
     struct dispute disputes[SWITCH_CONFLICTS];
+    enum switch_lan lan; /* the next three are as in SWITCH_EV_LAN */
+    struct vi_id carrier, partners[SWITCH_PEERS];
+    unsigned n_partners;
     unsigned n_local, n_others;
     struct local_mac local[SWITCH_LOCAL_MACS];
     struct other others[SWITCH_PEERS];

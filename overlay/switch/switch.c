@@ -162,6 +162,11 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         s->envs[at]->strict = ev->strict;
         s->envs[at]->takeovers = ev->takeovers;
         s->envs[at]->bandwidth = ev->bandwidth;
+        if (ev->lan != (s->envs[at]->lan != SWITCH_NO_LAN)) {
+            s->envs[at]->lan = ev->lan ? SWITCH_LAN_NEAR : SWITCH_NO_LAN;
+            s->envs[at]->n_partners = 0;
+            switch_changed(s, s->envs[at]);
+        }
         return;
     }
     for (unsigned i = 0; i < SWITCH_ENVS; i++) {
@@ -175,6 +180,7 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         s->envs[i]->strict = ev->strict;
         s->envs[i]->takeovers = ev->takeovers;
         s->envs[i]->bandwidth = ev->bandwidth;
+        s->envs[i]->lan = ev->lan ? SWITCH_LAN_NEAR : SWITCH_NO_LAN;
         s->envs[i]->counter = s->envs[i]->serial = ++s->counter;
         s->changed = true;
         return;
@@ -467,6 +473,19 @@ static void set_away(struct vswitch *s, vi_time now, const struct switch_event *
 }
 
 /* Takes a transfer from our own store. It was believed once, so it isn't checked again. */
+static void set_lan(struct vswitch *s, const struct switch_event *ev)
+{
+    struct senv *e = switch_env(s, &ev->env);
+    if (!e || e->lan == SWITCH_NO_LAN || ev->n > SWITCH_PEERS)
+        return;
+
+    e->lan = ev->on ? SWITCH_LAN_NEAR : SWITCH_LAN_FAR;
+    e->carrier = ev->peer;
+    e->n_partners = ev->n;
+    memcpy(e->partners, ev->peers, ev->n * sizeof *ev->peers);
+    switch_changed(s, e);
+}
+
 static void put_back(struct vswitch *s, const struct switch_event *ev)
 {
     struct transfer t;
@@ -561,6 +580,7 @@ void switch_step(struct vswitch *s, vi_time now, const struct switch_event *ev)
     case SWITCH_EV_ADDRESS: switch_address(s, now, ev); break;
     case SWITCH_EV_LEARNED: switch_learned(s, now, ev); break;
     case SWITCH_EV_UNPLUGGED: switch_unplugged(s, now, ev); break;
+    case SWITCH_EV_LAN: set_lan(s, ev); break;
     case SWITCH_EV_AWAY: set_away(s, now, ev); break;
     case SWITCH_EV_KEPT: put_back(s, ev); break;
     case SWITCH_EV_PROVE:

@@ -68,6 +68,9 @@ struct switch_ip {
     uint16_t peer;          /* index into switch_env_table.peers; not used for a local one */
 };
 
+/* Where this host is, if the environment is an existing bridge (carry.h). */
+enum switch_lan { SWITCH_NO_LAN, SWITCH_LAN_NEAR, SWITCH_LAN_FAR };
+
 struct switch_env_table {
     struct vi_id env;
     bool used, strict;
@@ -84,6 +87,11 @@ struct switch_env_table {
     struct vi_id peers[SWITCH_PEERS];
     /* The number by which each peer knows this environment; 0: it hasn't told yet. */
     uint16_t number[SWITCH_PEERS];
+    bool shut[SWITCH_PEERS]; /* no frame goes to this peer, or is taken from it */
+    unsigned n_shut;
+    enum switch_lan lan;
+    bool has_carrier;
+    uint16_t carrier; /* index of the peer that brings the LAN here */
     /* open addressing, by the address's hash; the numbers of slots are powers of two */
     unsigned mac_slots, ip_slots;
     struct switch_mac *macs;
@@ -211,6 +219,9 @@ enum switch_event_kind {
     SWITCH_EV_ADDRESS,      /* a guest of ours, with this `mac`, claims this IP address */
     SWITCH_EV_LEARNED,      /* a MAC address that nobody states was heard behind our TAP */
     SWITCH_EV_UNPLUGGED,    /* a LAN left env's bridge: its stations aren't behind our TAP now */
+    /* Env is an existing bridge, whose LAN this host has (on) or gets from `peer`. Frames are
+     * exchanged only with `peers`. */
+    SWITCH_EV_LAN,
     /* this host takes part in env again (on = false), or no longer (on = true) */
     SWITCH_EV_AWAY,
     /* at start: a transfer from the store, which SWITCH_FX_KEEP put there */
@@ -235,6 +246,7 @@ struct switch_event {
     struct vi_id env, peer, guest;
     bool on;          /* ENV, LOCAL: it exists */
     bool strict;      /* ENV: guests may only use their own MAC and IP addresses */
+    bool lan;         /* ENV: it is an existing bridge; no frame passes before SWITCH_EV_LAN */
     bool takeovers;   /* ENV: it is protected, and our domain is its home */
     double bandwidth; /* ENV: bytes per second that one thread may send; 0: no limit of its own */
     bool pinned;      /* LOCAL: the guest can't migrate */

@@ -126,12 +126,38 @@ static void put_one(struct switch_env_table *t, const uint8_t mac[6], bool local
     m->doubt = doubt;
 }
 
+/* With an existing bridge, frames are exchanged only with some of the hosts that take part. */
+static void put_lan(struct switch_env_table *t, const struct senv *e)
+{
+    t->lan = e->lan;
+    for (unsigned i = 0; e->lan != SWITCH_NO_LAN && i < e->n_others; i++) {
+        t->shut[i] = true;
+        for (unsigned k = 0; k < e->n_partners; k++)
+            t->shut[i] &= !vi_id_equal(&e->partners[k], &e->others[i].peer);
+        t->n_shut += t->shut[i];
+        if (!t->shut[i] && vi_id_equal(&e->others[i].peer, &e->carrier)) {
+            t->has_carrier = true;
+            t->carrier = (uint16_t)i;
+        }
+    }
+}
+
+/* The index of the peer that gets frames for a host's guests. The guests of a shut peer are reached
+ * over the LAN. -1: there is no such peer, or the LAN is behind our own TAP. */
+static int way_to(const struct switch_env_table *t, const struct senv *e, const struct vi_id *host)
+{
+    int at = switch_other(e, host);
+    if (at < 0 || !t->shut[at])
+        return at;
+    return t->has_carrier ? t->carrier : -1;
+}
+
 static void put_learned(struct switch_env_table *t, const struct senv *e)
 {
     for (unsigned i = 0; i < e->n_own; i++)
         put_one(t, e->own[i].mac, true, 0, e->own[i].doubt != 0);
     for (unsigned i = 0; i < e->n_learned; i++) {
-        int at = switch_other(e, &e->learned[i].peer);
+        int at = way_to(t, e, &e->learned[i].peer);
         if (at >= 0)
             put_one(t, e->learned[i].mac, false, (unsigned)at, false);
     }
@@ -160,6 +186,7 @@ struct switch_env_table *switch_env_table_make(const struct senv *e)
         t->peers[i] = e->others[i].peer;
         t->number[i] = e->others[i].number;
     }
+    put_lan(t, e);
     for (unsigned i = 0; i < e->n_local; i++) {
         const struct local_mac *l = &e->local[i];
         switch_table_add(t, l->mac, true, 0);
@@ -168,7 +195,7 @@ struct switch_env_table *switch_env_table_make(const struct senv *e)
     }
     for (unsigned i = 0; i < e->n_stated; i++) {
         const struct stated *s = &e->stated[i];
-        int at = s->used && !s->gone ? switch_other(e, &s->peer) : -1;
+        int at = s->used && !s->gone ? way_to(t, e, &s->peer) : -1;
         if (at < 0 || switch_table_find(t, s->mac))
             continue;
         switch_table_add(t, s->mac, false, (unsigned)at);

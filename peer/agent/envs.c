@@ -124,6 +124,8 @@ int agent_env_end(struct agent *a, const struct vi_id *id, bool remove_bridge, c
     struct agent_env *e = agent_env_find(a, id);
     if (!e && !slot_for(a, id, &err) && err == VI_EEXIST)
         return 0; /* the bridge of this name belongs to another environment */
+    if (remove_bridge)
+        agent_declared_end(a, id, e);
     if (e) {
         if (remove_bridge && e->lan[0])
             (void)agent_iface_part(e->lan, e->bridge, why,
@@ -155,8 +157,12 @@ static int may_attach(struct agent *a, const struct agent_request *q, struct age
 
 int agent_lan_listen(struct agent *a, const struct agent_request *q, char *why, size_t why_size)
 {
-    struct agent_env *e;
-    int err = may_attach(a, q, &e, why, why_size);
+    char port[AGENT_IFNAME], end[AGENT_IFNAME];
+    struct agent_env *e = agent_env_find(a, &q->uuid);
+    int err = 0;
+    iface_pair_names(&q->uuid, port, end);
+    if (!e || !e->declared.name[0] || strcmp(q->iface, end) != 0)
+        err = may_attach(a, q, &e, why, why_size);
     return err ? err : agent_iface_listen(q->iface, why, why_size);
 }
 

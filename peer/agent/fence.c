@@ -72,6 +72,12 @@ static vi_time now(void *arg)
     return vi_clock_boottime();
 }
 
+static bool declared(void *arg, const struct hv_guest *g)
+{
+    const struct fence *f = arg;
+    return agent_guest_declared(f->a, g);
+}
+
 /* Has a change logged, and returns the time until the next turn, or VI_NEVER. It is a second at
  * most, because timers stand still while the machine sleeps. */
 static vi_time after_turn(struct fence *f)
@@ -242,6 +248,7 @@ void agent_fence_open(struct agent *a)
     f->a = a;
     f->tenures.now = now;
     f->tenures.save = save;
+    f->tenures.declared = declared;
     f->tenures.use_watchdog = !a->options->no_watchdog;
     f->tenures.arg = f->timer.data = f->report.data = f;
     snprintf(f->path, sizeof f->path, "%s/" FENCE_FILE, a->options->run_dir);

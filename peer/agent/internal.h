@@ -20,6 +20,14 @@
 #define AGENT_UDP_BUFFER  (4 << 20) /* bytes, for each direction */
 #define AGENT_UDP_SOCKETS 16        /* sockets with such buffers that the peer may have */
 
+/* An existing bridge that is declared for an environment: declared.c. */
+struct agent_declared {
+    char name[AGENT_IFNAME];  /* "": none */
+    bool direct;              /* guests that arrive or start are put on it */
+    bool ovs;                 /* it is one of Open vSwitch */
+    int ovs_bridge, ovs_port; /* indexes of the interfaces that ovs-vsctl has connected */
+};
+
 struct agent_env {
     bool used;
     struct vi_id id;
@@ -30,6 +38,7 @@ struct agent_env {
     bool unguarded;
     char lan[AGENT_IFNAME]; /* the host's interface in the bridge; "": none */
     int lan_index;
+    struct agent_declared declared;
     bool queues; /* the TAP may have several */
     /* What others did to its devices (repair.c): the latest such thing, how often something was put
      * right without a quiet minute in between, and when that was last. 0: never. */
@@ -39,7 +48,7 @@ struct agent_env {
     struct agent_probe probe;
 };
 
-/* A guest that was seen on a vi- bridge. The peer may touch no others. */
+/* A guest that was seen on an environment's bridge. The peer may touch no others. */
 struct agent_guest {
     uint32_t domid;
     struct vi_id uuid;
@@ -179,6 +188,17 @@ struct agent_env *agent_env_find(struct agent *a, const struct vi_id *id);
 /* Checks that the host's protection from its guests (firewall.h) is still there, and puts it back
  * if not. */
 void agent_env_guard_all(struct agent *a);
+/* declared.c */
+void agent_declare(struct agent_job *j); /* carries out AGENT_ENV_BRIDGE */
+/* Is the guest on a declared bridge? */
+bool agent_guest_declared(const struct agent *a, const struct hv_guest *g);
+/* Names the declared bridges that the cards of a guest are put on. */
+void agent_declared_choose(struct agent *a, struct hv_description *d);
+/* A guest has come: the bridges forget where they saw it. */
+void agent_declared_forget(struct agent *a, const struct agent_env *e);
+/* Removes the pair of interfaces. e may be NULL, if the environment isn't open. */
+void agent_declared_end(struct agent *a, const struct vi_id *id, struct agent_env *e);
+
 /* repair.c: looks at the environments' bridges, TAPs, LANs and vifs, and puts back what others have
  * changed. */
 void agent_repair_all(struct agent *a);

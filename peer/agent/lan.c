@@ -69,8 +69,7 @@ static int judge(int fd, const char *iface, char *why, size_t why_size)
 {
     char address[INET6_ADDRSTRLEN];
     struct ifreq r;
-    if (!strncmp(iface, "vi-", 3) || !strncmp(iface, "vt-", 3) || !strncmp(iface, "vp-", 3) ||
-        !strncmp(iface, "vif", 3)) {
+    if (!iface_may_be_declared(iface) || !strncmp(iface, "vif", 3)) {
         snprintf(why, why_size,
                  "%s is an environment's or a guest's own: name an interface of the host", iface);
         return VI_EINVAL;

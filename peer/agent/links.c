@@ -5,6 +5,7 @@
 #include <libmnl/libmnl.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
+#include <linux/veth.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,6 +33,14 @@ static struct mnl_socket *open_socket(void)
     return s;
 }
 
+static int on_info(const struct nlattr *a, void *arg)
+{
+    struct agent_link *k = arg;
+    if (mnl_attr_get_type(a) == IFLA_INFO_KIND && mnl_attr_validate(a, MNL_TYPE_NUL_STRING) >= 0)
+        snprintf(k->kind, sizeof k->kind, "%s", mnl_attr_get_str(a));
+    return MNL_CB_OK;
+}
+
 static int on_attribute(const struct nlattr *a, void *arg)
 {
     struct agent_link *k = arg;
@@ -41,6 +50,8 @@ static int on_attribute(const struct nlattr *a, void *arg)
         k->master = (int)mnl_attr_get_u32(a);
     else if (mnl_attr_get_type(a) == IFLA_MTU && mnl_attr_validate(a, MNL_TYPE_U32) >= 0)
         k->mtu = mnl_attr_get_u32(a);
+    else if (mnl_attr_get_type(a) == IFLA_LINKINFO)
+        (void)mnl_attr_parse_nested(a, on_info, k);
     return MNL_CB_OK;
 }
 
@@ -135,19 +146,52 @@ int agent_links_watch(void)
     return fd;
 }
 
-static int set_number(int index, uint16_t attribute, uint32_t value)
+static struct nlmsghdr *change(char *buffer, uint16_t type, int index)
 {
-    _Alignas(struct nlmsghdr) char buffer[128];
     struct nlmsghdr *h = mnl_nlmsg_put_header(buffer);
     struct ifinfomsg *i;
-    h->nlmsg_type = RTM_NEWLINK;
+    h->nlmsg_type = type;
     h->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
     h->nlmsg_seq = SEQ;
     i = mnl_nlmsg_put_extra_header(h, sizeof *i);
     i->ifi_family = AF_UNSPEC;
     i->ifi_index = index;
+    return h;
+}
+
+static int set_number(int index, uint16_t attribute, uint32_t value)
+{
+    _Alignas(struct nlmsghdr) char buffer[128];
+    struct nlmsghdr *h = change(buffer, RTM_NEWLINK, index);
     mnl_attr_put_u32(h, attribute, value);
     return ask(h, NULL, NULL);
+}
+
+int agent_link_pair(const char *first, const uint8_t mac[6], const char *second)
+{
+    _Alignas(struct nlmsghdr) char buffer[256] = {0};
+    struct nlmsghdr *h = change(buffer, RTM_NEWLINK, 0);
+    struct nlattr *info, *data, *peer;
+    h->nlmsg_flags |= NLM_F_CREATE | NLM_F_EXCL;
+    mnl_attr_put_strz(h, IFLA_IFNAME, first);
+    mnl_attr_put(h, IFLA_ADDRESS, 6, mac);
+
+    info = mnl_attr_nest_start(h, IFLA_LINKINFO);
+    mnl_attr_put_strz(h, IFLA_INFO_KIND, "veth");
+    data = mnl_attr_nest_start(h, IFLA_INFO_DATA);
+    peer = mnl_attr_nest_start(h, VETH_INFO_PEER);
+    (void)mnl_nlmsg_put_extra_header(h, sizeof(struct ifinfomsg));
+    mnl_attr_put_strz(h, IFLA_IFNAME, second);
+    mnl_attr_nest_end(h, peer);
+    mnl_attr_nest_end(h, data);
+    mnl_attr_nest_end(h, info);
+    return ask(h, NULL, NULL);
+}
+
+int agent_link_remove(int index)
+{
+    _Alignas(struct nlmsghdr) char buffer[128];
+    return ask(change(buffer, RTM_DELLINK, index), NULL, NULL);
 }
 
 int agent_link_join(int port, int bridge)

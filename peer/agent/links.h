@@ -9,7 +9,8 @@ struct agent_link {
     char name[AGENT_IFNAME];
     int index, master; /* master: index of the bridge that it is in; 0: none */
     unsigned mtu;
-    bool up; /* somebody wants it up; it may lack a carrier */
+    char kind[16]; /* "bridge", "veth" and so on; "" for hardware */
+    bool up;       /* somebody wants it up; it may lack a carrier */
 };
 
 struct agent_links {
@@ -35,5 +36,9 @@ int agent_link_mtu(int index, unsigned mtu);
 /* Puts an interface into a bridge, and takes it out of another one before. Needs CAP_NET_ADMIN.
  * Returns 0 or an errno. */
 int agent_link_join(int port, int bridge);
+/* Makes a pair of virtual interfaces, which are down. The first one has this MAC. Both return 0 or
+ * an errno. */
+int agent_link_pair(const char *first, const uint8_t mac[6], const char *second);
+int agent_link_remove(int index);
 
 #endif

@@ -153,7 +153,7 @@ static void remember_list(struct agent *a, const struct hv_guest *g, unsigned n)
     agent_fence_seen(a, g, n);
     a->n_guests = 0;
     for (unsigned i = 0; i < n; i++) {
-        if (!agent_may_touch(&g[i]))
+        if (!agent_may_touch(&g[i]) && !agent_guest_declared(a, &g[i]))
             continue;
         remember(a, g[i].domid, &g[i].uuid, g[i].max_kb, g[i].vcpus);
         guest = known(a, g[i].domid, &g[i].uuid);
@@ -368,6 +368,7 @@ static void go_receive(struct agent_job *j)
     const struct hv_description *d = &j->q.description;
     const char *why = "";
     int fd = -1, err = check_description(j, &why);
+    agent_declared_choose(j->a, &j->q.description);
     if (!err && j->q.method == AGENT_CAN_RECEIVE)
         err = h->ops->can_receive(h, d, on_done, j);
     else if (!err && j->q.method == AGENT_CAN_CREATE)
@@ -461,6 +462,8 @@ static void go_announce(struct agent_job *j)
     char why[AGENT_WHY] = "";
     struct agent_env *e = agent_env_find(j->a, &j->q.uuid);
     int err = e ? agent_bridge_forget(e->tap, why, sizeof why) : VI_ENOTFOUND;
+    if (e)
+        agent_declared_forget(j->a, e);
     agent_answer(j, err, why);
 }
 
@@ -493,6 +496,7 @@ static void go(struct agent_job *j)
     case AGENT_ENV_LISTEN: go_env_listen(j); return;
     case AGENT_ENV_ATTACH:
     case AGENT_ENV_DETACH: go_env_attach(j); return;
+    case AGENT_ENV_BRIDGE: agent_declare(j); return;
     case AGENT_UDP_BUFFERS: go_udp_buffers(j); return;
     case AGENT_ENV_CLOSE: go_env_close(j); return;
     case AGENT_ANNOUNCE: go_announce(j); return;

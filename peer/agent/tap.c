@@ -201,6 +201,18 @@ int agent_tap_join(const char *tap, const char *bridge, unsigned mtu, char *why,
     return err;
 }
 
+int agent_port_up(const char *name, unsigned mtu, char *why, size_t why_size)
+{
+    int err = 0, fd = control_socket(why, why_size);
+    if (fd < 0)
+        return VI_EIO;
+    keep_ip_off(name);
+    if (set_mtu(fd, name, mtu) || set_up(fd, name, true))
+        err = say_errno(why, why_size, name, "set it up");
+    close(fd);
+    return err;
+}
+
 int agent_tap_open(const char *tap, const char *bridge, unsigned mtu, bool queues, char *why,
                    size_t why_size)
 {

@@ -38,6 +38,9 @@ int agent_tap_open(const char *tap, const char *bridge, unsigned mtu, bool queue
 /* Puts an existing TAP back into its bridge, and up. Returns 0, or VI_EIO with a sentence in why.
  */
 int agent_tap_join(const char *tap, const char *bridge, unsigned mtu, char *why, size_t why_size);
+/* Puts one of Violin's own interfaces up, without the host's own protocols. Returns 0, or VI_EIO
+ * with a sentence in why. */
+int agent_port_up(const char *name, unsigned mtu, char *why, size_t why_size);
 /* Opens another queue of a TAP that was made with `queues`. Returns its descriptor or VI_EIO. */
 int agent_tap_queue(const char *tap, char *why, size_t why_size);
 /* Removes the bridge. Returns 0 also if there is none. VI_ESTATE: it still has a port. */

@@ -250,7 +250,7 @@ void tenures_seen(struct tenures *t, const struct hv_guest *guests, unsigned n)
         struct tenure *e = find(t, &g->uuid);
         /* A domain that is being built is paused, and has no network cards yet. */
         bool built = g->state != HV_PAUSED || (e && e->paused == g->domid);
-        bool ours = agent_may_touch(g);
+        bool ours = agent_may_touch(g) || (t->declared && t->declared(t->arg, g));
         if (ours && e)
             e->ours = true;
         if (!ours && built)

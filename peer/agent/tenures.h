@@ -26,6 +26,7 @@ struct tenures {
     struct fencing *host;
     vi_time (*now)(void *arg);
     int (*save)(void *arg); /* keeps tenures_encode() for the next agent; 0 or a vi_err */
+    bool (*declared)(void *arg, const struct hv_guest *g); /* is its bridge? May be NULL. */
     void *arg;
     bool use_watchdog;
     bool ending; /* the agent ends, so every tenure counts as over */

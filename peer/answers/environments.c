@@ -7,6 +7,14 @@
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
 
+/* The bridge that a new guest on this host belongs on. Returns out. */
+static const char *bridge_here(const struct env *e, char out[ENV_BRIDGE_MAX])
+{
+    if (e->lan.proved && e->lan.bridge[0])
+        return memcpy(out, e->lan.bridge, ENV_BRIDGE_MAX);
+    return env_bridge_name(&e->def.id, out);
+}
+
 void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
@@ -23,7 +31,9 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
         vi_open_map(w);
         put_text(w, "name", e->def.name);
         put_text(w, "id", vi_id_format(&e->def.id, id));
-        put_text(w, "bridge", env_bridge_name(&e->def.id, bridge));
+        put_text(w, "bridge", bridge_here(e, bridge));
+        if (e->def.bridge[0])
+            put_text(w, "declared", e->def.bridge);
         put_uint(w, "shares", e->def.shares);
         put_text(w, "home", e->def.home);
         put_uint(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));
@@ -61,8 +71,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT], vif[64];
     if (!w)
         return;
-    env_bridge_name(&e->def.id, bridge);
-    snprintf(vif, sizeof vif, "vif = ['bridge=%s']", bridge);
+    snprintf(vif, sizeof vif, "vif = ['bridge=%s']", bridge_here(e, bridge));
     vi_open_map(w);
     if (e->removed)
         put_bool(w, "removed", true);
@@ -70,7 +79,9 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     put_bool(w, "strict", e->def.strict);
     put_text(w, "id", vi_id_format(&e->def.id, id));
     put_text(w, "bridge", bridge);
-    put_text(w, "vif", vif);
+    put_text(w, "vif", env_is_cardless(&e->def) ? "vif = []" : vif);
+    if (e->def.bridge[0])
+        put_text(w, "declared", e->def.bridge);
     put_uint(w, "shares", e->def.shares);
     put_text(w, "home", e->def.home);
     write_env_people(d, w, e);
@@ -113,17 +124,20 @@ void answers_do_env_show(void *arg, struct rpc_call *call, struct vi_reader *par
 void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    char name[128], why[300] = "";
+    char name[128], bridge[64] = "", why[300] = "";
     uint64_t shares = 100, strict = 0, priority = ENV_PRIORITY;
     int err;
     if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, *params, "bridge", false, bridge, sizeof bridge) ||
         !rpc_param_uint(call, *params, "shares", ENV_SHARES_MAX, &shares) ||
         !rpc_param_uint(call, *params, "strict", 1, &strict) ||
         !rpc_param_uint(call, *params, "priority", ENV_PRIORITY_MAX, &priority))
         return;
-    err = envs_create_alike(d, name, (unsigned)shares, strict == 1, why, sizeof why);
+    err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
     if (!err)
         err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
+    if (!err && bridge[0])
+        envs_count_guests(d); /* it has guests at once */
     if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
     else

@@ -19,11 +19,11 @@ struct args {
     const char *arg[CLI_ARGS_MAX]; /* without the command's own words */
     bool anew, json, follow, force, why_doubted, card, by_name, strict, spread, check, wait,
         within_domain, disks, yes, salvage, unmanaged, empty;
-    const char *after, *append, *cpu, *deadline, *domain, *duration, *env, *guest, *guests, *head,
-        *host, *interval, *kernel, *kind, *limit, *listen, *max_memory, *memory, *name, *network,
-        *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *passphrase_file, *priority, *ramdisk,
-        *remove, *shares, *since, *state, *subject, *times, *to, *ttl, *type, *uses, *vcpus,
-        *weight, *why, *without, *witnesses;
+    const char *after, *append, *bridge, *cpu, *deadline, *domain, *duration, *env, *guest, *guests,
+        *head, *host, *interval, *kernel, *kind, *limit, *listen, *max_memory, *memory, *name,
+        *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *passphrase_file, *priority,
+        *ramdisk, *remove, *shares, *since, *state, *subject, *times, *to, *ttl, *type, *uses,
+        *vcpus, *weight, *why, *without, *witnesses;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */
     } disk[CLI_DISKS_MAX];

@@ -23,6 +23,7 @@ void config_allows(const struct config *c, const char *image_cache, struct allow
     add_all(&out->disk_shared, c->disk_shared, c->n_disk_shared);
     add_all(&out->disk_scripts, c->disk_scripts, c->n_disk_scripts);
     add_all(&out->vif_scripts, c->vif_scripts, c->n_vif_scripts);
+    add_all(&out->lan_bridges, c->lan_bridges, c->n_lan_bridges);
     add_all(&out->boot_loaders, c->boot_loaders, c->n_boot_loaders);
     snprintf(out->vnc_listen, sizeof out->vnc_listen, "%s", c->vnc_listen);
 }

@@ -144,10 +144,13 @@ static const struct key keys[] = {
     K_TEXT("outside-bridge", outside_bridge, "",
            "Bridge of this host for the second network card of an environment's head. If it is "
            "empty, no head is made on this host."),
+    K_LIST("lan-bridges", lan_bridges, n_lan_bridges,
+           "Bridges of this host that `violin env create --bridge` may take, by name or by a "
+           "pattern like `xenbr*`. If the list is empty, it may take any."),
     K_LIST("vif-scripts", vif_scripts, n_vif_scripts,
            "Scripts in /etc/xen/scripts that connect network cards, by their file names. A guest "
-           "whose network card has another one than these or `vif-bridge` can't migrate to this "
-           "host."),
+           "whose network card has another one than these, `vif-bridge` or `vif-openvswitch` can't "
+           "migrate to this host."),
     K_LIST("image-dirs", image_dirs, n_image_dirs,
            "Folders with kernels, ramdisks and read-only disk images. Other hosts may fetch the "
            "files that the peer's user can read."),

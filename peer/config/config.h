@@ -43,6 +43,8 @@ struct config {
     long image_cache_size; /* MiB, 0: nothing is fetched */
     long image_bandwidth;  /* MiB/s, 0: no limit */
     char outside_bridge[CONFIG_TEXT];
+    char lan_bridges[CONFIG_LIST][CONFIG_TEXT];
+    unsigned n_lan_bridges;
     char vif_scripts[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_vif_scripts;
     char disk_folder[CONFIG_TEXT];

@@ -33,7 +33,7 @@ struct env *envs_by_bridge(struct daemon *d, const char *bridge)
 {
     uint8_t id[ENV_BRIDGE_BYTES];
     if (!env_bridge_reads(bridge, id))
-        return NULL;
+        return strcmp(bridge, IFACE_NO_BRIDGE) ? envs_by_declared(d, bridge) : NULL;
     for (unsigned i = 0; i < envs_places(d); i++)
         if (envs_at(d, i)->used && !memcmp(envs_at(d, i)->def.id.b, id, sizeof id))
             return envs_at(d, i);
@@ -101,7 +101,7 @@ static void open_env(struct daemon *d, struct env *e)
 /* Does this host have guests of it, as far as it knows? Their network must not vanish. */
 static bool has_guests(struct daemon *d, const struct env *e)
 {
-    return !host_guests(d)->known || e->local_guests;
+    return !host_guests(d)->known || e->local_guests > e->lan.guests;
 }
 
 void envs_turn(struct daemon *d, vi_time now)
@@ -168,6 +168,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         say_settings(d, &e->def, def);
         e->def = *def;
         e->removed = false;
+        envs_bridge_load(d, e);
         d->envs->hooks->changed(d, e);
         envs_participants(d); /* other domains may be allowed now, or no longer */
         return;
@@ -194,10 +195,12 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         d->envs->places += i == d->envs->places;
         e->used = true;
         e->def = *def;
+        envs_bridge_load(d, e);
         envs_protection_load(d, e);
         d->envs->hooks->known(d, e);
         daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, def->name,
-                                          "environment %s is known, bridge %s", def->name, bridge));
+                                          "environment %s is known, bridge %s", def->name,
+                                          def->bridge[0] ? def->bridge : bridge));
         open_env(d, e);
         envs_participants(d);
         return;
@@ -390,20 +393,29 @@ static int check_new(struct daemon *d, const char *name, unsigned shares, char *
         snprintf(why, cap,
                  "there is an environment `%s` already, with the bridge %s: use that one, or "
                  "another name",
-                 name, env_bridge_name(&e->def.id, bridge));
+                 name, e->def.bridge[0] ? e->def.bridge : env_bridge_name(&e->def.id, bridge));
         return VI_EEXIST;
     }
     return has_room(d, why, cap) ? 0 : VI_EFULL;
 }
 
-static int create(struct daemon *d, const char *name, unsigned shares, bool strict, bool apart,
-                  char *why, size_t cap)
+static int create(struct daemon *d, const char *name, unsigned shares, bool strict,
+                  const char *bridge, bool apart, char *why, size_t cap)
 {
     static struct env_definition def;
     int err = check_new(d, name, shares, why, cap);
+    if (!err && bridge[0] && strict) {
+        snprintf(why, cap, "an existing bridge can't be strict: Violin doesn't see its frames");
+        err = VI_EINVAL;
+    }
+    if (!err && bridge[0])
+        err = envs_may_declare(d, bridge, why, cap);
     if (err)
         return err;
     memset(&def, 0, sizeof def);
+    snprintf(def.bridge, sizeof def.bridge, "%s", bridge);
+    if (bridge[0])
+        def.origin = d->me.id;
     snprintf(def.name, sizeof def.name, "%s", name);
     snprintf(def.home, sizeof def.home, "%s", d->me.cert.domain);
     def.shares = shares;
@@ -418,16 +430,16 @@ static int create(struct daemon *d, const char *name, unsigned shares, bool stri
     return publish(d, &def, why, cap);
 }
 
-int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
-                      size_t cap)
+int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict,
+                      const char *bridge, char *why, size_t cap)
 {
-    return create(d, name, shares, strict, false, why, cap);
+    return create(d, name, shares, strict, bridge, false, why, cap);
 }
 
 int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
                 size_t cap)
 {
-    return create(d, name, shares, strict, true, why, cap);
+    return create(d, name, shares, strict, "", true, why, cap);
 }
 
 int envs_allow(struct daemon *d, const char *name, const char *domain, bool allow, char *why,
@@ -502,7 +514,10 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
                  e->def.home);
         return VI_EAUTH;
     }
-    if (e->local_guests || e->n_participants) {
+    if (e->def.bridge[0] && !e->kept) {
+        if (envs_may_undeclare(e, why, cap))
+            return VI_EREFUSED;
+    } else if (e->local_guests || e->n_participants) {
         snprintf(why, cap,
                  "%u host(s) have guests of %s, or had them a moment ago: shut these guests down, "
                  "then try again",
@@ -518,7 +533,7 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
 
 struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g)
 {
-    return g->n_vifs ? envs_by_bridge(d, g->vifs[0].bridge) : NULL;
+    return g->n_vifs ? envs_by_bridge(d, g->vifs[0].bridge) : envs_by_declared(d, IFACE_NO_BRIDGE);
 }
 
 bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest *g)
@@ -526,7 +541,7 @@ bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest
     for (unsigned i = 0; i < g->n_vifs; i++)
         if (envs_by_bridge(d, g->vifs[i].bridge) == e)
             return true;
-    return false;
+    return envs_of_guest(d, g) == e;
 }
 
 bool envs_joined_by(struct daemon *d, const struct hv_guest *g)
@@ -541,13 +556,19 @@ bool envs_joined_by(struct daemon *d, const struct hv_guest *g)
 /* A guest counts once in each environment that it has interfaces in. */
 static void count_guest(struct daemon *d, const struct hv_guest *g)
 {
-    for (unsigned i = 0; i < g->n_vifs; i++) {
-        struct env *e = envs_by_bridge(d, g->vifs[i].bridge);
-        for (unsigned k = 0; e && k < i; k++)
-            if (!strcmp(g->vifs[k].bridge, g->vifs[i].bridge))
-                e = NULL;
-        if (e)
+    for (unsigned i = 0; i < g->n_vifs || i == 0; i++) {
+        struct env *e = i ? envs_by_bridge(d, g->vifs[i].bridge) : envs_of_guest(d, g);
+        bool declared = true;
+        for (unsigned k = 0; e && k < g->n_vifs; k++) {
+            if (envs_by_bridge(d, g->vifs[k].bridge) != e)
+                continue;
+            declared &= !strcmp(g->vifs[k].bridge, e->lan.bridge);
+            e = k < i ? NULL : e;
+        }
+        if (e) {
             e->local_guests++;
+            e->lan.guests += declared;
+        }
     }
 }
 
@@ -556,7 +577,7 @@ void envs_count_guests(struct daemon *d)
     unsigned all = 0;
     for (unsigned i = 0; i < envs_places(d); i++)
         if (envs_at(d, i)->used)
-            envs_at(d, i)->local_guests = 0;
+            envs_at(d, i)->local_guests = envs_at(d, i)->lan.guests = 0;
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         all += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
         if (!host_guests(d)->guest[i].incoming)

@@ -10,6 +10,16 @@
 
 #define ENV_PARTICIPANTS 1024 /* other hosts of one environment that this host sends frames to */
 
+/* What this host has of an environment that is an existing bridge. */
+struct env_lan {
+    char bridge[ENV_BRIDGE_MAX]; /* its name here; "": none */
+    bool proved;                 /* that bridge is the environment's LAN */
+    unsigned guests;             /* of local_guests: they have no card on Violin's own bridge */
+    /* peer/ethernet/ keeps these: the bridge is proved and connected; this host carries the LAN to
+     * others; hosts that lack the LAN take part */
+    bool near, carries, others_lack;
+};
+
 /* An environment as this host knows it. */
 struct env {
     bool used;          /* this place in the table is taken */
@@ -22,6 +32,7 @@ struct env {
     unsigned kept;         /* guests that Violin made and this host keeps, running or not */
     unsigned expecting;    /* migrations that bring a guest to this host */
     bool attached;         /* a LAN is connected to it on this host */
+    struct env_lan lan;
     /* After its last guest has left, this host takes part until then, and passes on frames that
      * still arrive for the guest. */
     vi_time lingers_until;
@@ -70,10 +81,12 @@ struct env *envs_by_id(struct daemon *d, const struct vi_id *id);
 /* NAME or NAME@DOMAIN, or the name of its bridge. Without a domain, the own domain's environment
  * comes before others. If several share a name, all hosts choose the same. */
 struct env *envs_by_name(struct daemon *d, const char *name);
+/* By its own bridge, or by a declared one. */
 struct env *envs_by_bridge(struct daemon *d, const char *bridge);
 /* Another environment with the name and home of e. */
 const struct env *envs_same_name(const struct daemon *d, const struct env *e);
-/* The environment that a guest belongs to: that of its first interface's bridge. */
+/* The environment that a guest belongs to: that of its first interface's bridge, or the one for
+ * guests without any. */
 struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g);
 /* Does the guest have an interface in this environment? */
 bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest *g);
@@ -88,9 +101,10 @@ struct env *envs_at(const struct daemon *d, unsigned i);
 /* For a host that goes on to make guests: no other host creates the same environment. */
 int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
                 size_t cap);
-/* Hosts that create environments of one name at the same moment create the same environment. */
-int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
-                      size_t cap);
+/* Hosts that create environments of one name at the same moment create the same environment.
+ * bridge: the existing one that it is, or "". */
+int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict,
+                      const char *bridge, char *why, size_t cap);
 /* If several environments share the name, the last one that nobody uses is removed. */
 int envs_remove(struct daemon *d, const char *name, char *why, size_t cap);
 /* Allows or denies the environment's guests another domain. */
@@ -147,6 +161,19 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
                           size_t len);
 bool envs_good_rules(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
                      uint64_t version, const uint8_t *bytes, size_t len);
+
+/* ---- bridges.c: bridges that exist already, and are declared for an environment ---- */
+
+struct env *envs_by_declared(struct daemon *d, const char *bridge);
+/* Is the card on a declared bridge that isn't proved to be its environment's LAN? */
+bool envs_card_is_apart(struct daemon *d, const struct hv_vif *card);
+/* Marks the guests with such a card as not movable: their LAN wouldn't follow them. */
+void envs_pin_apart(struct daemon *d, struct hv_guest *guests, unsigned n);
+bool envs_bridge_allowed(const struct daemon *d, const char *bridge); /* by root's settings */
+/* Could this bridge of this host be declared? 0, or a vi_err with why. */
+int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap);
+/* Stores which bridge this host has for the environment, or "". Returns 0 or VI_EIO. */
+int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool proved);
 
 /* ---- unmanaged.c: guests that are in no environment ---- */
 

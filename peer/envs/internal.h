@@ -30,6 +30,12 @@ struct envs {
 /* envs.c: may this host sign records about environments? 0, or VI_EAUTH with why. */
 int envs_may_sign(const struct daemon *d, char *why, size_t cap);
 
+/* bridges.c */
+/* Fills in which bridge this host has for it, and whether that is proved. */
+void envs_bridge_load(struct daemon *d, struct env *e);
+/* May it be removed, with its guests left where they are? 0, or VI_EREFUSED with why. */
+int envs_may_undeclare(const struct env *e, char *why, size_t cap);
+
 /* protection.c */
 void envs_protection_came(struct daemon *d, const struct gossip_record *r);
 void envs_protection_load(struct daemon *d, struct env *e);

@@ -136,7 +136,9 @@ void envs_load_lists(struct daemon *d)
 
 bool envs_takes_part(const struct env *e)
 {
-    return e->local_guests || e->kept || e->expecting || e->attached ||
+    /* Guests on a bridge that is another LAN need no frames. */
+    unsigned guests = e->local_guests - (e->lan.proved ? 0 : e->lan.guests);
+    return guests || e->kept || e->expecting || e->attached || e->lan.near ||
            daemon_now() < e->lingers_until;
 }
 

@@ -10,6 +10,7 @@
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/envs/record_internal.h"
+#include "peer/link/iface.h"
 
 static const char label[] = "violin environment record";
 
@@ -28,7 +29,11 @@ static const struct codec definition_codec = CODEC(env_definition, ENV_BODY_MAX,
             F_NAME(env_definition, allowed[0], cert_name_ok)),
         F_OPTIONAL( /* so an older release never opens a strict environment to everybody */
             F_BOOL(env_definition, strict),
-            F_OPTIONAL(F_UINT(env_definition, bandwidth, ENV_BANDWIDTH_MAX))))));
+            F_OPTIONAL(
+                F_UINT(env_definition, bandwidth, ENV_BANDWIDTH_MAX),
+                F_OPTIONAL( /* nor takes a guest whose LAN it wouldn't connect */
+                    F_NAME(env_definition, bridge, iface_may_be_declared),
+                    F_BYTES(env_definition, origin)))))));
 
 static const struct codec takes_part_codec = CODEC(env_takes_part, ENV_BODY_MAX, F_TUPLE(
     F_VERSION(1),
@@ -122,12 +127,23 @@ bool env_allows(const struct env_definition *d, const char *domain)
     return yes;
 }
 
+bool env_is_cardless(const struct env_definition *d)
+{
+    return !strcmp(d->bridge, IFACE_NO_BRIDGE);
+}
+
+bool env_is_lan(const struct env_definition *d)
+{
+    return d->bridge[0] && !env_is_cardless(d);
+}
+
 int env_definition_decode(struct env_definition *d, const uint8_t *data, size_t len)
 {
     int err = codec_decode(&definition_codec, d, data, codec_without(len, ENV_SIG));
     if (err)
         return err;
-    if (!env_name_valid(d->name) || d->shares == 0)
+    if (!env_name_valid(d->name) || d->shares == 0 ||
+        (d->bridge[0] && (d->strict || vi_id_is_zero(&d->origin))))
         return VI_EINVAL;
 
     env_definition_identify(d);

@@ -66,8 +66,10 @@ struct env_definition {
     /* MiB/s that its guests on one host may send to other hosts, up to ENV_BANDWIDTH_MAX; 0: no
      * limit */
     uint32_t bandwidth;
-    uint64_t version;  /* grows with each change */
-    unsigned cert_len; /* the signer's certificate, encoded, shows that it may sign */
+    char bridge[ENV_BRIDGE_MAX]; /* the existing bridge that it is; "": it has only its own */
+    struct vi_id origin;         /* the host whose bridge of that name is its LAN */
+    uint64_t version;            /* grows with each change */
+    unsigned cert_len;           /* the signer's certificate, encoded, shows that it may sign */
     uint8_t cert[ENV_CERT_MAX];
 };
 
@@ -106,6 +108,9 @@ struct env_protection_record {
 
 /* Are the environment's guests allowed in this domain? */
 bool env_allows(const struct env_definition *d, const char *domain);
+/* Is it an existing bridge? Or is it for the guests that have no network card? */
+bool env_is_lan(const struct env_definition *d);
+bool env_is_cardless(const struct env_definition *d);
 bool env_name_valid(const char *name);
 bool env_witnesses_valid(uint64_t n);
 /* Fills in the id from home, name and nonce. */

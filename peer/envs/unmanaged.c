@@ -61,7 +61,9 @@ bool envs_unmanaged_cpu(const struct daemon *d, const struct hv_guest *g, double
 
 const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap)
 {
-    if (g->n_vifs)
+    if (g->n_vifs && !g->vifs[0].bridge[0])
+        snprintf(out, cap, "its network card is on no bridge");
+    else if (g->n_vifs)
         snprintf(out, cap, "its bridge `%s` is no environment's", g->vifs[0].bridge);
     else
         snprintf(out, cap, "it has no network card, so it is in no environment");

@@ -129,6 +129,8 @@ int ethernet_open(struct daemon *d, char *why, size_t cap)
 
 void ethernet_close(struct daemon *d)
 {
+    for (unsigned i = 0; d->envs && d->ethernet && i < envs_places(d); i++)
+        ethernet_declared_close(d, &envs_at(d, i)->def.id);
     datapath_stop(d->datapath);
     d->datapath = NULL;
     if (net_sockets(d)->control > 0 || net_sockets(d)->n > 0)
@@ -243,6 +245,7 @@ static struct switch_event env_event(const struct daemon *d, const struct env *e
                               .env = e->def.id,
                               .on = true,
                               .strict = e->def.strict,
+                              .lan = e->def.bridge[0] != '\0',
                               .takeovers = e->protection.on};
     unsigned threads = net_sockets(d)->n / DATAPATH_LANES;
     ev.bandwidth = (double)e->def.bandwidth * 1048576 / (threads ? threads : 1);
@@ -326,9 +329,23 @@ static void on_announced(void *arg, int err, const char *detail)
                detail);
 }
 
+/* On a LAN the guest's new host announces it, or that host's carrier. */
+static void show_elsewhere(struct daemon *d, const struct env *e, const uint8_t mac[6])
+{
+    if (e && e->open && !e->lan.near)
+        datapath_show(d->datapath, &e->def.id, mac);
+}
+
+void ethernet_announce(struct daemon *d, const struct vi_id *env, const uint8_t mac[6])
+{
+    ethernet_declared_announce(d, env, mac);
+    (void)agent_announce(host_agent(d), env, mac, on_announced, d);
+}
+
 void ethernet_turn(struct daemon *d, vi_time now)
 {
     const struct switch_effect *fx;
+    ethernet_declared_turn(d, now);
     if (switch_deadline(d->vswitch) <= now) {
         struct switch_event tick = {.kind = SWITCH_EV_TICK};
         switch_step(d->vswitch, now, &tick);
@@ -346,11 +363,12 @@ void ethernet_turn(struct daemon *d, vi_time now)
         case SWITCH_FX_SEND:
             (void)net_send(d, &copy.peer, MESH_CHANNEL_SWITCH, copy.data, copy.len);
             break;
-        case SWITCH_FX_TABLE: datapath_set_table(d->datapath, copy.table); break;
-        case SWITCH_FX_ANNOUNCE:
-            (void)agent_announce(host_agent(d), &copy.env, copy.mac, on_announced, d);
+        case SWITCH_FX_TABLE:
+            datapath_set_table(d->datapath, copy.table);
+            ethernet_declared_table(d);
             break;
-        case SWITCH_FX_YIELDED: datapath_show(d->datapath, &copy.env, copy.mac); break;
+        case SWITCH_FX_ANNOUNCE: ethernet_announce(d, &copy.env, copy.mac); break;
+        case SWITCH_FX_YIELDED: show_elsewhere(d, envs_by_id(d, &copy.env), copy.mac); break;
         case SWITCH_FX_CONFLICT: said_conflict(d, &copy); break;
         case SWITCH_FX_KEEP:
             keep_transfer(d, &copy);
@@ -363,7 +381,8 @@ void ethernet_turn(struct daemon *d, vi_time now)
 void ethernet_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len)
 {
     struct switch_event ev = {.kind = SWITCH_EV_MESSAGE, .peer = *from, .data = data, .len = len};
-    switch_step(d->vswitch, daemon_now(), &ev);
+    if (!ethernet_declared_message(d, from, data, len))
+        switch_step(d->vswitch, daemon_now(), &ev);
 }
 
 void ethernet_keys(void *arg, const struct mesh_keys *keys)
@@ -391,6 +410,7 @@ void ethernet_env_close(struct daemon *d, struct env *e)
     struct switch_event ev = {.kind = SWITCH_EV_ENV, .env = e->def.id, .on = false};
     switch_step(d->vswitch, daemon_now(), &ev);
     datapath_set_tap(d->datapath, &e->def.id, -1, false);
+    ethernet_declared_close(d, &e->def.id);
 }
 
 void ethernet_participants(struct daemon *d, struct env *e)
@@ -401,6 +421,7 @@ void ethernet_participants(struct daemon *d, struct env *e)
                               .n = e->n_participants};
     if (e->open)
         switch_step(d->vswitch, daemon_now(), &ev);
+    ethernet_declared_greet(d, e);
 }
 
 static void linger(struct daemon *d, const struct vi_id *env)
@@ -442,12 +463,12 @@ static void ethernet_guest(struct daemon *d, const struct hv_guest *g, bool pres
     uint8_t macs[HV_VIFS_MAX][6];
     for (unsigned v = 0; v < g->n_vifs; v++) {
         struct env *e = envs_by_bridge(d, g->vifs[v].bridge);
-        if (!e || !e->open)
+        if (!e || !e->open || envs_card_is_apart(d, &g->vifs[v]))
             continue;
         ev.env = e->def.id;
         ev.n = 0;
         for (unsigned k = 0; k < g->n_vifs; k++) /* all its MACs in this environment */
-            if (!strcmp(g->vifs[k].bridge, g->vifs[v].bridge))
+            if (envs_by_bridge(d, g->vifs[k].bridge) == e && !envs_card_is_apart(d, &g->vifs[k]))
                 memcpy(macs[ev.n++], g->vifs[k].mac, 6);
         ev.macs = (const uint8_t(*)[6])macs;
         switch_step(d->vswitch, daemon_now(), &ev);
@@ -481,14 +502,16 @@ void ethernet_ask_transfer(struct daemon *d, const struct vi_id *env, const uint
     switch_step(d->vswitch, daemon_now(), &ev);
 }
 
+void ethernet_withdraw(struct daemon *d, const struct hv_guest *g)
+{
+    ethernet_guest(d, g, false);
+}
+
 void ethernet_withdraw_copy(struct daemon *d, const struct hv_guest *g)
 {
     ethernet_guest(d, g, false);
-    for (unsigned v = 0; v < g->n_vifs; v++) {
-        const struct env *e = envs_by_bridge(d, g->vifs[v].bridge);
-        if (e && e->open)
-            datapath_show(d->datapath, &e->def.id, g->vifs[v].mac);
-    }
+    for (unsigned v = 0; v < g->n_vifs; v++)
+        show_elsewhere(d, envs_by_bridge(d, g->vifs[v].bridge), g->vifs[v].mac);
 }
 
 void ethernet_withdraw_gone(struct daemon *d, const struct hv_guest *guests, unsigned n)
@@ -527,6 +550,8 @@ static void state_here(struct daemon *d, enum switch_event_kind kind, const stru
 void ethernet_came(struct daemon *d, const struct transfer *t)
 {
     state_here(d, SWITCH_EV_LOCAL, t);
+    for (unsigned i = 0; i < t->n_macs; i++)
+        ethernet_announce(d, &t->env, t->macs[i]);
 }
 
 void ethernet_taken_over(struct daemon *d, const struct transfer *t)

@@ -72,6 +72,12 @@ void ethernet_lan_turn(struct daemon *d, vi_time now);
 vi_time ethernet_lan_deadline(const struct daemon *d);
 void ethernet_lan_close(struct daemon *d);
 
+/* ---- proof.c ---- */
+/* Does this host know which network a guest of e gets that `from` has offered, and is it the one
+ * that it has there? Returns 0, or VI_EAGAIN with why: a frame may still prove it, so ask again. */
+int ethernet_may_take(struct daemon *d, const struct env *e, const struct vi_id *from,
+                      vi_time offered, char *why, size_t cap);
+
 /* ---- traffic.c: which guests talk with each other ---- */
 /* Fills in s->talks and s->n_talks, which are valid until the next call. */
 void ethernet_traffic_snapshot(struct daemon *d, vi_time now, struct policy_snapshot *s);

@@ -14,11 +14,9 @@
  * opened: with step 3 if the interface is still in the bridge. */
 #include "peer/ethernet/internal.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/link/iface.h"
@@ -26,27 +24,23 @@
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/envs/named.h"
+#include "peer/ethernet/beacons.h"
 #include "peer/host/witness.h"
 
-#define TURN     32            /* frames that are read in one iteration of the loop */
-#define VERIFIES 20            /* signatures verified per second and LAN: strangers may send any */
-#define RETRY    (10 * VI_SEC) /* until an interface that failed is tried again */
+#define RETRY (10 * VI_SEC) /* until an interface that failed is tried again */
 
 struct lan {
     struct daemon *d;
     struct vi_id env;
     char iface[16];
-    uint64_t rank;  /* when it was attached: the older attachment of a LAN stays */
-    bool listening; /* the socket is there */
-    bool asked;     /* the agent hasn't answered the last request yet */
-    bool joined;    /* the agent was last asked to put it into the bridge, not to take it out */
-    int fd;
-    uv_poll_t *poll;       /* freed by the event loop */
-    struct rpc_call *call; /* `violin env attach`, until it is answered */
+    uint64_t rank; /* when it was attached: the older attachment of a LAN stays */
+    bool asked;    /* the agent hasn't answered the last request yet */
+    bool joined;   /* the agent was last asked to put it into the bridge, not to take it out */
+    struct beacons *socket; /* NULL: there is none */
+    struct rpc_call *call;  /* `violin env attach`, until it is answered */
     struct attach a;
     char problem[160];
-    vi_time retry_at, verify_at;
-    unsigned verified;
+    vi_time retry_at;
     uint64_t heard;
 };
 
@@ -66,21 +60,10 @@ static const char *env_name(struct daemon *d, const struct vi_id *id)
 
 /* ---- the end ---- */
 
-static void on_closed(uv_handle_t *h)
-{
-    free(h);
-}
-
 static void stop_listening(struct lan *l)
 {
-    if (l->listening) {
-        uv_poll_stop(l->poll);
-        uv_close((uv_handle_t *)l->poll, on_closed);
-        close(l->fd);
-    }
-    l->poll = NULL;
-    l->fd = -1;
-    l->listening = false;
+    beacons_close(l->socket);
+    l->socket = NULL;
 }
 
 static void take_part(struct daemon *d, const struct vi_id *env, bool on)
@@ -222,19 +205,6 @@ static void ask_bridge(struct lan *l, bool join)
 
 /* ---- beacons ---- */
 
-static bool authentic(struct lan *l, const struct attach_beacon *b, const uint8_t *frame)
-{
-    uint8_t pk[32];
-    vi_time now = daemon_now();
-    if (now - l->verify_at >= VI_SEC) {
-        l->verify_at = now;
-        l->verified = 0;
-    }
-    if (++l->verified > VERIFIES)
-        return false;
-    return net_key_of(l->d, &b->host, pk) && attach_beacon_verify(frame, pk);
-}
-
 static void heard(struct lan *l, const struct attach_beacon *b)
 {
     enum attach_state before = l->a.state;
@@ -258,26 +228,12 @@ static void heard(struct lan *l, const struct attach_beacon *b)
                       daemon_event(l->d, EVENT_OF_ATTACH, env_name(l->d, &l->env), "%s", text));
 }
 
-static void on_frames(uv_poll_t *p, int status, int events)
+static void on_frame(void *arg, const struct attach_beacon *b, const uint8_t *frame)
 {
-    struct lan *l = p->data;
-    uint8_t frame[ATTACH_FRAME + 1];
-    (void)status;
-    (void)events;
-    for (unsigned i = 0; i < TURN; i++) {
-        struct attach_beacon b;
-        struct daemon *d = l->d;
-        struct vi_id env = l->env;
-        ssize_t n = recv(l->fd, frame, sizeof frame, 0);
-        if (n < 0 && errno != ENETDOWN)
-            return;
-        if (n < 0 || !attach_beacon_decode(&b, frame, (size_t)n) || !vi_id_equal(&b.env, &l->env) ||
-            vi_id_equal(&b.host, &l->d->me.id) || !authentic(l, &b, frame))
-            continue;
-        heard(l, &b);
-        if (lan_of(d, &env) != l)
-            return;
-    }
+    struct lan *l = arg;
+    if (b->kind == ATTACH_BEACON && vi_id_equal(&b->env, &l->env) &&
+        beacons_authentic(l->socket, b, frame))
+        heard(l, b);
 }
 
 /* Somebody has removed the interface. A restart of the host's networking also makes it again, with
@@ -291,16 +247,9 @@ static void lost(struct lan *l)
 
 static void send_beacon(struct lan *l)
 {
-    struct attach_beacon b = {
-        .env = l->env, .host = l->d->me.id, .rank = l->rank, .count = (uint64_t)vi_clock_wall()};
-    uint8_t frame[ATTACH_FRAME];
-    attach_beacon_encode(&b, l->d->me.ed_sk, frame);
-    if (send(l->fd, frame, sizeof frame, MSG_DONTWAIT) >= 0 || errno == EAGAIN || errno == ENOBUFS)
-        return;
-    if (errno == ENXIO)
+    struct attach_beacon b = {.env = l->env, .rank = l->rank, .count = (uint64_t)vi_clock_wall()};
+    if (!beacons_send(l->socket, b))
         lost(l);
-    else
-        vi_log(VI_LOG_DEBUG, "attach", "%s: %s", l->iface, strerror(errno));
 }
 
 /* ---- the beginning ---- */
@@ -319,22 +268,14 @@ static void on_socket(void *arg, int err, const char *detail, const struct vi_id
         refuse(l, err, detail);
         return;
     }
-    l->poll = err ? NULL : calloc(1, sizeof *l->poll);
-    if (!l->poll || uv_poll_init(&d->loop, l->poll, fd)) {
-        free(l->poll);
-        l->poll = NULL;
+    l->socket = err ? NULL : beacons_open(d, fd, on_frame, l);
+    if (!l->socket) {
         snprintf(l->problem, sizeof l->problem, "%.150s",
                  err ? detail : "the socket that receives beacons can't be watched");
         l->retry_at = daemon_now() + RETRY;
-        if (!err)
-            close(fd);
         return;
     }
-    l->listening = true;
-    l->fd = fd;
-    l->poll->data = l;
     l->problem[0] = '\0';
-    uv_poll_start(l->poll, UV_READABLE, on_frames);
     env_bridge_name(&l->env, bridge);
     attach_begin(&l->a, &d->me.id, l->rank, iface_in_bridge(l->iface, bridge), daemon_now());
 }
@@ -360,7 +301,6 @@ static struct lan *begin(struct daemon *d, const struct vi_id *env, const char *
             l->d = d;
             l->env = *env;
             l->rank = rank;
-            l->fd = -1;
             snprintf(l->iface, sizeof l->iface, "%s", iface);
             d->ethernet->lans[i] = l;
             d->ethernet->lan_places += i == d->ethernet->lan_places;
@@ -390,7 +330,7 @@ void ethernet_lan_env_open(struct daemon *d, const struct env *e)
     struct lan *l = lan_of(d, &e->def.id);
     if (!l)
         (void)store_each(d->store, STORE_ATTACHED, attached, d);
-    else if (!l->listening && !l->asked)
+    else if (!l->socket && !l->asked)
         ask_socket(l);
 }
 
@@ -407,19 +347,21 @@ void ethernet_lan_turn(struct daemon *d, vi_time now)
     /* what the agent says of the bridges is the cause of most else */
     const char *trouble = agent_client_trouble(host_agent(d));
     bool agents = trouble[0] != 0;
+    char declared[400];
+    if (ethernet_declared_trouble(d, now, declared, sizeof declared) && !agents)
+        trouble = declared;
     for (unsigned i = 0; i < d->ethernet->lan_places; i++) {
         struct lan *l = d->ethernet->lans[i];
         const struct env *e = l ? envs_by_id(d, &l->env) : NULL;
         if (!e)
             continue;
-        if (!l->listening && !l->asked && e->open && now >= l->retry_at)
+        if (!l->socket && !l->asked && e->open && now >= l->retry_at)
             ask_socket(l);
-        if (l->listening && attach_tick(&l->a, now))
+        if (l->socket && attach_tick(&l->a, now))
             send_beacon(l);
-        if (l->listening && l->a.state == ATTACH_ON && !l->joined && !l->asked &&
-            now >= l->retry_at)
+        if (l->socket && l->a.state == ATTACH_ON && !l->joined && !l->asked && now >= l->retry_at)
             ask_bridge(l, true);
-        if (l->listening && l->a.state == ATTACH_HELD && l->joined && !l->asked)
+        if (l->socket && l->a.state == ATTACH_HELD && l->joined && !l->asked)
             ask_bridge(l, false); /* heard() couldn't reach the agent */
         if (l->problem[0] && !l->call && !agents)
             trouble = l->problem;
@@ -431,7 +373,7 @@ vi_time ethernet_lan_deadline(const struct daemon *d)
 {
     vi_time t = VI_NEVER;
     for (unsigned i = 0; i < d->ethernet->lan_places; i++)
-        if (d->ethernet->lans[i] && d->ethernet->lans[i]->listening &&
+        if (d->ethernet->lans[i] && d->ethernet->lans[i]->socket &&
             attach_deadline(&d->ethernet->lans[i]->a) < t)
             t = attach_deadline(&d->ethernet->lans[i]->a);
     return t;
@@ -458,7 +400,9 @@ void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *
         !(e = envs_named(d, call, params)))
         return;
     l = lan_of(d, &e->def.id);
-    if (l) {
+    if (e->def.bridge[0] && iface[0]) {
+        ethernet_declared_order(d, call, e, iface);
+    } else if (l) {
         rpc_error(call, VI_EEXIST,
                   "%s is attached to %s here already, and there can be only one LAN an environment "
                   "and host: use `violin env detach` first",
@@ -494,6 +438,10 @@ void ethernet_do_env_detach(void *arg, struct rpc_call *call, struct vi_reader *
     struct vi_writer *w;
     if (!e)
         return;
+    if (e->lan.bridge[0]) {
+        ethernet_declared_order(d, call, e, "");
+        return;
+    }
     if (!l || l->call) {
         rpc_error(call, VI_ENOTFOUND, "nothing is attached to %s on this host", e->def.name);
         return;
@@ -516,13 +464,14 @@ void ethernet_lan_write_env(struct daemon *d, struct vi_writer *w, const struct 
 {
     static const char *const state[] = {"listening", "on", "held"};
     const struct lan *l = lan_of(d, &e->def.id);
+    ethernet_declared_write_env(d, w, e);
     vi_write_str(w, "attached");
     vi_write_array(w, l ? 1 : 0);
     if (!l)
         return;
     vi_open_map(w);
     put_text(w, "interface", l->iface);
-    put_text(w, "state", l->listening ? state[l->a.state] : "absent");
+    put_text(w, "state", l->socket ? state[l->a.state] : "absent");
     put_text(w, "why", l->problem);
     put_uint(w, "beacons_heard", l->heard);
     vi_close(w);

@@ -10,6 +10,7 @@
 
 #include <uv.h>
 
+#include "peer/link/iface.h"
 #include "xen/disks/disks.h"
 
 struct agent_client;
@@ -88,6 +89,12 @@ int agent_env_listen(struct agent_client *c, const struct vi_id *env, const char
 int agent_env_attach(struct agent_client *c, const struct vi_id *env, const char *iface,
                      hv_done *done, void *arg);
 int agent_env_detach(struct agent_client *c, const struct vi_id *env, const char *iface,
+                     hv_done *done, void *arg);
+/* Makes the environment's declared bridge as `b` says; may be repeated. From then on the agent
+ * serves the guests on that bridge, and agent_env_listen() takes the pair's end. After an error the
+ * two bridges aren't joined. VI_ENOTFOUND: there is no such bridge. VI_EREFUSED: root's settings
+ * don't allow it. */
+int agent_env_bridge(struct agent_client *c, const struct vi_id *env, const struct agent_bridge *b,
                      hv_done *done, void *arg);
 /* The guest with this unicast MAC is on this host now. The bridge forgets that it saw the MAC
  * behind the TAP, so that frames for the guest reach its vif before it has sent any. On the other

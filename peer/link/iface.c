@@ -2,6 +2,7 @@
 #include "peer/link/iface.h"
 
 #include <ctype.h>
+#include <dirent.h>
 #include <linux/if_bridge.h>
 #include <linux/sockios.h>
 #include <net/if.h>
@@ -40,4 +41,72 @@ bool iface_in_bridge(const char *iface, const char *bridge)
             in = ports[i] == index;
     close(fd);
     return in;
+}
+
+bool iface_may_be_declared(const char *bridge)
+{
+    return iface_name_ok(bridge) &&
+           !(bridge[0] == 'v' && bridge[1] && strchr("itplk", bridge[1]) && bridge[2] == '-');
+}
+
+static bool has(const char *iface, size_t len, const char *file)
+{
+    char path[64];
+    snprintf(path, sizeof path, "/sys/class/net/%.*s/%s", (int)len, iface, file);
+    return access(path, F_OK) == 0;
+}
+
+/* A bridge of Open vSwitch may have a VLAN after a dot. Its interface is that of no hardware. */
+bool iface_may_be_bridge(const char *bridge)
+{
+    size_t stem = strcspn(bridge, ".");
+    bool has_ovs = if_nametoindex("ovs-system") || if_nametoindex("ovs-netdev");
+    return has(bridge, strlen(bridge), "bridge") ||
+           (has_ovs && has(bridge, stem, "") && !has(bridge, stem, "device") &&
+            !has(bridge, stem, "bridge"));
+}
+
+static bool has_link(const char *port)
+{
+    char path[64];
+    FILE *f;
+    bool link;
+    snprintf(path, sizeof path, "/sys/class/net/%.15s/carrier", port);
+    f = fopen(path, "re");
+    link = f && fgetc(f) == '1';
+    if (f)
+        fclose(f);
+    return link;
+}
+
+/* Those of guests, real or simulated, and Violin's own. A guest's file may give its port any name,
+ * but only Xen's devices have a `nodename`. */
+static bool ends_here(const char *port)
+{
+    return !iface_may_be_declared(port) || !strncmp(port, "vs-", 3) ||
+           has(port, strlen(port), "device/nodename") || has(port, strlen(port), "tun_flags");
+}
+
+bool iface_bridge_has_cable(const char *bridge)
+{
+    char path[64];
+    const struct dirent *port;
+    bool any = false, link = false;
+    DIR *ports;
+    snprintf(path, sizeof path, "/sys/class/net/%.15s/brif", bridge);
+    ports = opendir(path);
+    while (ports && !link && (port = readdir(ports)))
+        if (!ends_here(port->d_name)) {
+            any = true;
+            link = has_link(port->d_name);
+        }
+    if (ports)
+        closedir(ports);
+    return link || !any;
+}
+
+void iface_pair_names(const struct vi_id *env, char port[16], char end[16])
+{
+    snprintf(port, IFNAMSIZ, "vl-%02x%02x%02x%02x", env->b[0], env->b[1], env->b[2], env->b[3]);
+    snprintf(end, IFNAMSIZ, "vk-%.8s", port + 3);
 }

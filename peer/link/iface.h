@@ -3,12 +3,32 @@
 #ifndef PEER_LINK_IFACE_H
 #define PEER_LINK_IFACE_H
 
-#include <stdbool.h>
+#include "peer/base/id.h"
 
 /* Is it a valid name: 1 to 15 letters, digits, '.', '_', '-' or '@', beginning with a letter or
  * digit? */
 bool iface_name_ok(const char *name);
 /* Is the interface a port of this bridge? */
 bool iface_in_bridge(const char *iface, const char *bridge);
+
+/* An environment may be a bridge that exists already: it is `declared`. This name stands for the
+ * guests that have no network card. */
+#define IFACE_NO_BRIDGE "none"
+/* Is it an interface's name, and not that of one of Violin's own? */
+bool iface_may_be_declared(const char *bridge);
+/* Is there a bridge of this name, as far as can be told without privileges? */
+bool iface_may_be_bridge(const char *bridge);
+/* False if the bridge has ports that lead to other machines, and none of them has a link. */
+bool iface_bridge_has_cable(const char *bridge);
+/* The agent connects a pair of virtual interfaces to a declared bridge. The port "vl-…" is in that
+ * bridge, and the other end is "vk-…", each with the first 8 hex digits of the environment's id. */
+void iface_pair_names(const struct vi_id *env, char port[16], char end[16]);
+
+/* What the peer wants of an environment's declared bridge. */
+struct agent_bridge {
+    char name[16]; /* "": there is none on this host */
+    bool direct;   /* it is the environment's LAN, so guests that arrive or start are put on it */
+    bool joined;   /* the pair connects it to the environment's own bridge; only if `direct` */
+};
 
 #endif

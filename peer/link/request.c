@@ -44,6 +44,11 @@ static bool host_name_ok(const char *s)
     return cert_name_ok(s) && !strchr("-.", s[0]);
 }
 
+static bool bridge_name_ok(const char *s)
+{
+    return !s[0] || iface_may_be_declared(s);
+}
+
 static void write_tenures(struct vi_writer *w, const void *request)
 {
     const struct agent_request *q = request;
@@ -130,6 +135,10 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_ENV_LISTEN] = {"env.listen", 0, PARAMS(ENV, IFACE)},
     [AGENT_ENV_ATTACH] = {"env.attach", 0, PARAMS(ENV, IFACE)},
     [AGENT_ENV_DETACH] = {"env.detach", 0, PARAMS(ENV, IFACE)},
+    [AGENT_ENV_BRIDGE] = {"env.bridge", 0, PARAMS(ENV,
+        F_NAME(agent_request, bridge.name, bridge_name_ok),
+        F_BOOL(agent_request, bridge.direct),
+        F_BOOL(agent_request, bridge.joined))},
     [AGENT_ANNOUNCE] = {"announce", 0, PARAMS(ENV, F_BYTES(agent_request, mac))},
 
     [AGENT_POWER_OFF] = {"power.off", 0, NO_PARAMS},

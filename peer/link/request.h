@@ -3,6 +3,7 @@
 #define PEER_LINK_REQUEST_H
 
 #include "peer/link/fence.h"
+#include "peer/link/iface.h"
 #include "peer/link/link.h"
 #include "xen/disks/disks.h"
 
@@ -29,6 +30,7 @@ enum agent_method {
     AGENT_ENV_LISTEN,
     AGENT_ENV_ATTACH,
     AGENT_ENV_DETACH,
+    AGENT_ENV_BRIDGE,
     AGENT_POWER_OFF,
     AGENT_POWER_ON,
     AGENT_POWER_CARD,
@@ -71,6 +73,7 @@ struct agent_request {
     uint32_t weight, cap;
     unsigned mtu, queues;
     bool remove_bridge;
+    struct agent_bridge bridge;
     uint8_t mac[6];
     char iface[16];               /* ENV_LISTEN, ENV_ATTACH, ENV_DETACH, POWER_CARD */
     char host[64];                /* POWER_ON: a name that means nothing to a shell */
@@ -100,7 +103,8 @@ int agent_request_decode(struct agent_request *q, const struct link_message *m);
 bool agent_request_on_guest(const struct agent_request *q); /* do domid and uuid name a guest? */
 bool agent_request_has_stream(const struct agent_request *q);
 bool agent_request_on_disk(const struct agent_request *q); /* is it an operation of disks.h? */
-/* Is it a guest of an environment? Requests may concern no others. */
+/* Is it on an environment's own bridge? Besides such guests, requests may only concern those on
+ * declared bridges. */
 bool agent_may_touch(const struct hv_guest *g);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "peer/base/err.h"
+#include "peer/ethernet/ethernet.h"
 #include "peer/host/witness.h"
 
 /* After that the latest figures count, however old they are. The source waits for 10 s. */
@@ -12,8 +13,8 @@
 /* Are all environments of the guest's interfaces here? Another domain's guest may have interfaces
  * only in the environment for which that domain has asked. */
 static int environments_here(struct daemon *d, const struct handover_guest *g,
-                             const struct vi_id *from, const struct hv_description *desc,
-                             char why[HANDOVER_WHY])
+                             const struct vi_id *from, vi_time offered,
+                             const struct hv_description *desc, char why[HANDOVER_WHY])
 {
     struct cert c;
     bool foreign = net_foreign(d, from, &c);
@@ -28,6 +29,8 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
                      "its environment isn't ready here yet; try again in a few seconds");
             return VI_EAGAIN;
         }
+        if (ethernet_may_take(d, e, from, offered, why, HANDOVER_WHY))
+            return VI_EAGAIN;
     }
     return 0;
 }
@@ -67,8 +70,8 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         snprintf(why, HANDOVER_WHY, "this host still waits for the word of the guest's witnesses");
         return VI_EAGAIN;
     }
-    err = environments_here(d, g, from, desc, why);
-    /* A peer that has just started has its bridges in a moment. */
+    err = environments_here(d, g, from, offered, desc, why);
+    /* A peer that has just started has its bridges in a moment, and a LAN its proof. */
     if (err == VI_EAGAIN && daemon_now() - offered < LOOK_MOST)
         return HANDOVER_LOOKS;
     if (err)

@@ -64,7 +64,7 @@ static const char *by_environments(struct daemon *d)
             continue;
         if (e->kept)
             return "it keeps stopped guests of an environment";
-        if (e->attached)
+        if (e->attached || e->lan.carries)
             return "it joins a LAN to an environment";
         for (unsigned k = 0; k < e->n_rules; k++)
             if (e->rule[k].kind == POLICY_RULE_PIN && vi_id_equal(&e->rule[k].host, &d->me.id))

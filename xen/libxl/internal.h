@@ -286,6 +286,8 @@ enum hv_action backend_action(libxl_action_on_shutdown a);
 
 /* ---- nic.c: network cards */
 void backend_nics_read(const libxl_domain_config *c, struct backend_static *st);
+/* Is it one of Xen's own scripts for bridges? Each host chooses the one that fits its bridge. */
+bool backend_nic_script_is_usual(const char *script);
 /* Connects the cards of c to this host's bridges. Returns 0, or an error with the reason in why. */
 int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
                        enum backend_purpose purpose, char *why, size_t cap);

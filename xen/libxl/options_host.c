@@ -98,7 +98,7 @@ void backend_options(struct backend *lx, uint32_t domid, libxl_domain_config *c,
 
 static bool script_allowed(const struct backend *lx, const char *script)
 {
-    return allowed_has(&lx->allowed.vif_scripts, script) || strcmp(script, "vif-bridge") == 0;
+    return allowed_has(&lx->allowed.vif_scripts, script) || backend_nic_script_is_usual(script);
 }
 
 static const char *why_not_nics(const struct backend *lx, const libxl_domain_config *c)

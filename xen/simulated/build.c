@@ -23,6 +23,14 @@ void sim_take_images(struct sim_guest_config *c, const struct hv_description *d)
     memcpy(c->ramdisk, d->ramdisk, sizeof c->ramdisk);
 }
 
+void sim_card_bridge(const struct hv_description *d, unsigned card, char out[16])
+{
+    if (d->vifs[card].bridge[0])
+        memcpy(out, d->vifs[card].bridge, sizeof d->vifs[card].bridge);
+    else
+        sim_bridge_name(&d->vifs[card].environment, out);
+}
+
 static int fill(struct sim_guest_config *c, const struct hv_description *d, const char *outside,
                 const char **why)
 {
@@ -54,7 +62,7 @@ static int fill(struct sim_guest_config *c, const struct hv_description *d, cons
         if (out)
             snprintf(c->vifs[i].bridge, sizeof c->vifs[i].bridge, "%s", outside);
         else
-            sim_bridge_name(&d->vifs[i].environment, c->vifs[i].bridge);
+            sim_card_bridge(d, i, c->vifs[i].bridge);
     }
     return 0;
 }

@@ -503,7 +503,7 @@ int sim_model_receive(struct sim_model *m, const struct hv_description *d,
     c.n_vifs = d->n_vifs;
     for (unsigned i = 0; i < d->n_vifs && i < HV_VIFS_MAX; i++) {
         memcpy(c.vifs[i].mac, d->vifs[i].mac, 6);
-        sim_bridge_name(&d->vifs[i].environment, c.vifs[i].bridge);
+        sim_card_bridge(d, i, c.vifs[i].bridge);
     }
     sim_take_images(&c, d);
     c.on_poweroff = d->on_poweroff;

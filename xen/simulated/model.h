@@ -159,5 +159,7 @@ void sim_model_describe(const struct sim_model *m, const struct sim_guest *g,
                         struct hv_description *out);
 /* The name of an environment's bridge on any host: "vi-" and the first 8 hex digits of its id. */
 void sim_bridge_name(const struct vi_id *environment, char out[16]);
+/* In build.c. The bridge for a card of a guest that arrives or is made. */
+void sim_card_bridge(const struct hv_description *d, unsigned card, char out[16]);
 
 #endif

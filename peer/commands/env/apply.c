@@ -324,6 +324,13 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
     cli_one_param(&p, "name", a->arg[0]);
     if (cli_call_quietly(c, "env.show", &p, &r))
         return cli_print_error(c);
+    if (a->bridge && !cli_text_is(&r, "declared", a->bridge)) {
+        fprintf(stderr, "violin: %s%s\n", c->error,
+                cli_get(&r, "lan") ? ". If only this host's bridge has another name, use `violin "
+                                     "env attach`"
+                                   : "");
+        return CLI_FAILED;
+    }
     if (cli_get_number(&r, "shares", 0) != shares || cli_is_true(&r, "strict") != a->strict ||
         (a->priority && cli_get_number(&r, "priority", 0) != strtod(a->priority, NULL))) {
         fprintf(stderr, "violin: %s. It has %.0f shares and priority %.0f, and is %sstrict\n",

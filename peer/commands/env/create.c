@@ -145,6 +145,8 @@ static int create_empty(struct cli_client *c, const struct args *a)
     cli_put_number(&p, "shares", shares);
     if (a->strict)
         cli_put_number(&p, "strict", 1);
+    if (a->bridge)
+        cli_put(&p, "bridge", a->bridge);
     err = cli_env_show(c, a, "env.create", &p);
     return err == CLI_EXISTS ? cli_env_again(c, a, NULL) : err;
 }
@@ -154,10 +156,14 @@ static int do_create(struct cli_client *c, struct args *a)
     struct envfile f;
     struct cli_params p;
     int err;
+    if (a->bridge && !a->bridge[0])
+        return cli_usage("`--bridge` needs the name of a bridge, like xenbr0");
     if (!a->guests && !a->head && !a->type && !a->kernel && !a->ramdisk && !a->n_disks &&
         !a->memory && !a->max_memory && !a->vcpus && !a->weight && !a->append && !a->network &&
         !a->on_poweroff && !a->on_reboot && !a->on_crash && !a->spread)
         return create_empty(c, a);
+    if (a->bridge)
+        return cli_usage("`--bridge` takes guests that exist: leave out the options for new ones");
     err = from_options(&f, a);
     if (err)
         return err;
@@ -215,6 +221,9 @@ static const struct cli_option create_options[] = {
     CLI_VALUE("priority", 'p', "N", priority,
               "0 to 100; the default is 50. When a host is short, lower priorities give way."),
     CLI_FLAG("strict", 'x', strict, "Let guests send only with their own MAC and IP addresses."),
+    CLI_VALUE("bridge", 0, "BRIDGE", bridge,
+              "Take the guests on this existing bridge, like xenbr0; `none` takes those without a "
+              "network card."),
     CLI_VALUE("guests", 'G', "N", guests, "Make this many guests from images, at most 64."),
     CLI_CHOICE("type", 0, "TYPE", type,
                "pvh or hvm; the default is pvh. An hvm guest has an emulated PC around it, and can "
@@ -260,9 +269,14 @@ static const struct cli_option remove_options[] = {
 const struct cli_command cli_env_create_commands[] = {
     {.name = "env create",
      .args = "NAME",
-     .what = "Create an environment, and its guests from images.",
+     .what = "Create an environment, of an existing bridge or with new guests.",
      .text =
-         "Without `--guests` and the options after it, the environment has no guests yet. The "
+         "With `--bridge`, the guests on that bridge are the environment, on all hosts, and run on "
+         "as they are. Give the command on a host that has the bridge. Other hosts use theirs once "
+         "a frame has proved that it is the same LAN, and get that LAN over the overlay "
+         "otherwise.\n"
+         "Without it, `--guests` and the options after that, the environment has no guests yet. "
+         "The "
          "command prints the line for the configuration files of guests that `xl create` "
          "makes.\n"
          "With them, violin makes the guests on the hosts that fit best: all of them or none, "

@@ -41,6 +41,14 @@ static const struct cli_field attached_fields[] = {{"interface", "ATTACHED", CLI
                                                    {"why", "WHY", CLI_TEXT},
                                                    {NULL, NULL, CLI_TEXT}};
 
+static const struct cli_field lan_fields[] = {{"origin", "LAN of", CLI_TEXT},
+                                              {"bridge", "  its bridge here", CLI_TEXT},
+                                              {"state", "  state", CLI_TEXT},
+                                              {"why", "  why", CLI_TEXT},
+                                              {"carrier", "  carried here by", CLI_TEXT},
+                                              {"carries_for", "  carried from here to", CLI_TEXT},
+                                              {NULL, NULL, CLI_TEXT}};
+
 static const struct cli_field conflict_fields[] = {{"mac", "ANNOUNCED TWICE", CLI_TEXT},
                                                    {"stated_by", "BY", CLI_TEXT},
                                                    {"has", "AND", CLI_TEXT},
@@ -88,6 +96,10 @@ void cli_env_print(const struct args *a, const msgpack_object *env)
     }
     cli_list(env, env_show_fields);
     cli_print_numbers(cli_get(env, "limits"), "limits: ");
+    if (cli_get(env, "lan")) {
+        printf("\n");
+        cli_list(cli_get(env, "lan"), lan_fields);
+    }
     if (cli_get(env, "protection")) {
         printf("\n");
         cli_print_protection(cli_get(env, "protection"), CLI_PROTECTED_GUESTS);
@@ -155,6 +167,10 @@ static int do_attach(struct cli_client *c, struct args *a)
     cli_get_text(&r, "interface", iface, sizeof iface);
     if (a->json)
         cli_json(&r, true);
+    else if (cli_is_true(&r, "declared"))
+        printf("%s is this host's bridge for %s: `violin env show %s` says `direct` once a frame "
+               "has proved that it is the same LAN\n",
+               iface, a->arg[0], a->arg[0]);
     else
         printf("%s is in the bridge of %s: its guests and that LAN reach each other\n", iface,
                a->arg[0]);
@@ -174,6 +190,8 @@ static int do_detach(struct cli_client *c, struct args *a)
     cli_get_text(&r, "interface", iface, sizeof iface);
     if (a->json)
         cli_json(&r, true);
+    else if (cli_is_true(&r, "declared"))
+        printf("%s is no longer this host's bridge for %s\n", iface, a->arg[0]);
     else
         printf("%s is no longer in the bridge of %s\n", iface, a->arg[0]);
     return CLI_OK;

@@ -1,0 +1,165 @@
+/* Environments that are a bridge which exists already: it is `declared`.
+ *
+ * Such an environment is one LAN: that of the host on which it was created, its origin. Another
+ * host's bridge counts as this LAN once a frame has proved it (peer/ethernet/proof.c). The host
+ * remembers that, because it must know its guests' network when the origin is dead.
+ *
+ * Another domain's definition never names a bridge of this host. */
+#include "peer/envs/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/codec.h"
+#include "peer/base/err.h"
+#include "xen/allowed.h"
+
+/* What the store has, once this host knows more than the definition says. */
+struct kept_bridge {
+    char name[ENV_BRIDGE_MAX];
+    struct vi_id proved_for; /* the origin whose LAN it is; zero: not proved */
+};
+
+/* clang-format off */
+static const struct codec kept_codec = CODEC(kept_bridge, 48, F_TUPLE(
+    F_VERSION(1),
+    F_TEXT(kept_bridge, name),
+    F_BYTES(kept_bridge, proved_for)));
+/* clang-format on */
+
+void envs_bridge_load(struct daemon *d, struct env *e)
+{
+    struct kept_bridge k;
+    uint8_t b[48];
+    size_t len;
+    e->lan.bridge[0] = '\0';
+    e->lan.proved = false;
+    if (!e->def.bridge[0] || (!env_is_cardless(&e->def) && strcmp(e->def.home, d->me.cert.domain)))
+        return;
+
+    if (store_get(d->store, STORE_ATTACHED, &e->def.id, b, sizeof b, &len) ||
+        codec_decode(&kept_codec, &k, b, len)) {
+        memcpy(k.name, e->def.bridge, sizeof k.name);
+        k.proved_for = d->me.id;
+    }
+    if (!strcmp(e->def.home, d->me.cert.domain))
+        memcpy(e->lan.bridge, k.name, sizeof e->lan.bridge);
+    e->lan.proved = env_is_cardless(&e->def) || vi_id_equal(&k.proved_for, &e->def.origin);
+}
+
+int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool proved)
+{
+    struct kept_bridge k = {.name = ""};
+    uint8_t b[48];
+    size_t len;
+    snprintf(k.name, sizeof k.name, "%s", bridge);
+    if (proved)
+        k.proved_for = e->def.origin;
+    if (codec_encode_len(&kept_codec, &k, b, sizeof b, &len) ||
+        store_put(d->store, STORE_ATTACHED, &e->def.id, b, len)) {
+        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+        return VI_EIO;
+    }
+
+    envs_bridge_load(d, e);
+    host_look_again(d);
+    return 0;
+}
+
+/* Hosts that know the same environments choose the same one. */
+static bool comes_first(const struct env *a, const struct env *b)
+{
+    if (a->lan.proved != b->lan.proved)
+        return a->lan.proved;
+    return vi_id_compare(&a->def.id, &b->def.id) < 0;
+}
+
+bool envs_bridge_allowed(const struct daemon *d, const char *bridge)
+{
+    return allowed_bridge(d->cfg.lan_bridges, d->cfg.n_lan_bridges, bridge);
+}
+
+struct env *envs_by_declared(struct daemon *d, const char *bridge)
+{
+    struct env *found = NULL;
+    for (unsigned i = 0; bridge[0] && i < envs_places(d); i++) {
+        struct env *e = envs_at(d, i);
+        if (e->used && !e->removed && !strcmp(e->lan.bridge, bridge) &&
+            (!found || comes_first(e, found)))
+            found = e;
+    }
+    return found && envs_bridge_allowed(d, bridge) ? found : NULL;
+}
+
+bool envs_card_is_apart(struct daemon *d, const struct hv_vif *card)
+{
+    const struct env *e = envs_by_declared(d, card->bridge);
+    return e && !e->lan.proved;
+}
+
+void envs_pin_apart(struct daemon *d, struct hv_guest *guests, unsigned n)
+{
+    char remedy[OBSTACLE_PART];
+    for (struct hv_guest *g = guests; g < guests + n; g++)
+        for (const struct hv_vif *card = g->vifs; card < g->vifs + g->n_vifs; card++) {
+            if (!envs_card_is_apart(d, card))
+                continue;
+            snprintf(remedy, sizeof remedy,
+                     "wait some seconds for that. If it is another LAN, declare it on this host: "
+                     "`violin env create NAME --bridge %s`",
+                     card->bridge);
+            obstacles_add(&g->obstacles, remedy, "no frame has shown that %s here is the LAN of %s",
+                          card->bridge, envs_by_declared(d, card->bridge)->def.name);
+            hv_guest_judge(g);
+        }
+}
+
+int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap)
+{
+    const struct env *had = envs_by_declared(d, bridge);
+    if (!iface_may_be_declared(bridge)) {
+        snprintf(why, cap,
+                 "`%.40s` can't be declared: name a bridge as the guests' files do, but none of "
+                 "Violin's own, and no trunk of several VLANs",
+                 bridge);
+        return VI_EINVAL;
+    }
+    if (!envs_bridge_allowed(d, bridge)) {
+        snprintf(why, cap,
+                 "`%s` isn't in this host's `lan-bridges`: add it in violin.conf, and use `violin "
+                 "config reload`",
+                 bridge);
+        return VI_EREFUSED;
+    }
+    if (had && had->lan.proved) {
+        snprintf(why, cap, "the guests on `%s` are the environment %s already", bridge,
+                 had->def.name);
+        return VI_ESTATE;
+    }
+    if (strcmp(bridge, IFACE_NO_BRIDGE) != 0 && !iface_may_be_bridge(bridge)) {
+        snprintf(why, cap,
+                 "this host has no bridge `%s`: give the command on a host that has it. `violin "
+                 "guests` names the bridges of its guests",
+                 bridge);
+        return VI_ENOTFOUND;
+    }
+    return 0;
+}
+
+int envs_may_undeclare(const struct env *e, char *why, size_t cap)
+{
+    if (e->protection.on)
+        snprintf(why, cap, "%s is protected: use `violin env unprotect %s` first", e->def.name,
+                 e->def.name);
+    else if (e->lan.others_lack || e->local_guests > e->lan.guests)
+        snprintf(why, cap,
+                 "guests of %s are on Violin's own bridge, or were a moment ago, and would lose "
+                 "their LAN: migrate them to a host that has it, or shut them down",
+                 e->def.name);
+    else if (e->n_participants && !e->lan.near && !env_is_cardless(&e->def))
+        snprintf(why, cap, "this host doesn't have the LAN of %s: remove it on a host that has",
+                 e->def.name);
+    else
+        return 0;
+    return VI_EREFUSED;
+}

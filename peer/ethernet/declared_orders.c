@@ -1,0 +1,140 @@
+/* What operators see and order of an environment that is an existing bridge. `env attach` names
+ * this host's bridge for it, and `env detach` says that it has none. */
+#include "peer/ethernet/declared.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/rpc_fields.h"
+
+static const char *state_of(const struct declared *b, const struct env *e)
+{
+    if (!b || !declared_is_settled(b, e))
+        return "starting";
+    if (b->carry.place == CARRY_NEAR)
+        return "direct";
+    if (!declared_has_port(b))
+        return "overlay";
+    return proof_has_failed(b, daemon_now()) ? "apart" : "proving";
+}
+
+void ethernet_declared_write_env(struct daemon *d, struct vi_writer *w, const struct env *e)
+{
+    const struct declared *b = declared_of(d, &e->def.id);
+    if (!env_is_lan(&e->def))
+        return;
+
+    vi_write_str(w, "lan");
+    vi_open_map(w);
+    put_text(w, "bridge", e->lan.bridge);
+    put_text(w, "origin", net_member_name(d, &e->def.origin));
+    put_text(w, "state", state_of(b, e));
+    put_text(w, "why", b ? b->problem : "");
+    if (b && !vi_id_is_zero(&b->carry.carrier))
+        put_text(w, "carrier", net_member_name(d, &b->carry.carrier));
+    vi_write_str(w, "carries_for");
+    vi_open_array(w);
+    for (unsigned i = 0; b && i < b->carry.n; i++)
+        if (carry_serves(&b->carry, &b->carry.host[i]))
+            vi_write_str(w, net_member_name(d, &b->carry.host[i].id));
+    vi_close(w);
+    vi_close(w);
+}
+
+static bool trouble(struct declared *b, const struct env *e, vi_time now, char *out, size_t cap)
+{
+    const struct carry_host *carrier = carry_find(&b->carry, &b->carry.carrier);
+    bool needs = b->carry.place == CARRY_FAR && e->local_guests > e->lan.guests;
+    if (!needs || (carrier && now - carrier->heard < CARRY_SILENT))
+        b->served_at = now;
+
+    if (b->err && b->err != VI_EREFUSED && (b->err != VI_ENOTFOUND || e->lan.proved))
+        snprintf(out, cap,
+                 "the bridge %s of %s can't be used: %s. If this host no longer has it, use "
+                 "`violin env detach %s`",
+                 b->is.name, e->def.name, b->problem, e->def.name);
+    else if (now - b->served_at >= 2 * CARRY_SILENT)
+        snprintf(out, cap,
+                 "the guests of %s on this host don't reach their LAN, because no host that has it "
+                 "answers: start one",
+                 e->def.name);
+    return out[0];
+}
+
+bool ethernet_declared_trouble(struct daemon *d, vi_time now, char *out, size_t cap)
+{
+    out[0] = '\0';
+    for (unsigned i = 0; i < envs_places(d); i++)
+        if (d->ethernet->declared[i] && env_is_lan(&envs_at(d, i)->def) &&
+            trouble(d->ethernet->declared[i], envs_at(d, i), now, out, cap))
+            return true;
+    return false;
+}
+
+/* Its guests are no longer the environment's then. */
+static int leave_bridge(struct daemon *d, struct env *e, char *why, size_t cap)
+{
+    if (e->expecting || (e->protection.on && e->lan.proved && e->lan.guests)) {
+        snprintf(why, cap, "guests on %s are protected or arriving: %s", e->lan.bridge,
+                 e->expecting ? "try again later" : "use `violin env unprotect` first");
+        return VI_ESTATE;
+    }
+    for (unsigned i = 0; i < host_guests(d)->n; i++)
+        if (envs_has_guest(d, e, &host_guests(d)->guest[i]))
+            ethernet_withdraw(d, &host_guests(d)->guest[i]);
+    return 0;
+}
+
+static int name_bridge(struct daemon *d, struct env *e, const char *bridge, char *why, size_t cap)
+{
+    /* If no other host has the LAN, none can prove it. */
+    bool alone = vi_id_equal(&e->def.origin, &d->me.id);
+    const struct declared *b = declared_of(d, &e->def.id);
+    int err;
+    if (!env_is_lan(&e->def) || strcmp(e->def.home, d->me.cert.domain) != 0) {
+        snprintf(why, cap, "%s %s", e->def.name,
+                 env_is_lan(&e->def) ? "is another domain's LAN, and comes over the overlay"
+                                     : "is for guests without a network card");
+        return VI_ESTATE;
+    }
+    if (!strcmp(bridge, e->lan.bridge))
+        return 0;
+    if (!strcmp(bridge, IFACE_NO_BRIDGE)) {
+        snprintf(why, cap, "if this host has no bridge for %s, use `violin env detach`",
+                 e->def.name);
+        return VI_EINVAL;
+    }
+
+    for (unsigned i = 0; i < e->n_participants; i++) {
+        const struct carry_host *h = b ? carry_find(&b->carry, &e->participants[i]) : NULL;
+        alone &= h && h->place == CARRY_FAR;
+    }
+    err = bridge[0] ? envs_may_declare(d, bridge, why, cap) : 0;
+    if (!err)
+        err = leave_bridge(d, e, why, cap);
+    return err ? err : envs_bridge_set(d, e, bridge, bridge[0] && alone);
+}
+
+void ethernet_declared_order(struct daemon *d, struct rpc_call *call, struct env *e,
+                             const char *bridge)
+{
+    char why[300] = "", had[ENV_BRIDGE_MAX];
+    struct vi_writer *w;
+    int err;
+    memcpy(had, e->lan.bridge, sizeof had);
+    err = name_bridge(d, e, bridge, why, sizeof why);
+    if (err) {
+        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+        return;
+    }
+
+    w = rpc_begin(call, 256);
+    if (!w)
+        return;
+    vi_open_map(w);
+    put_text(w, "environment", e->def.name);
+    put_text(w, "interface", bridge[0] ? bridge : had);
+    put_bool(w, "declared", true);
+    rpc_end(call);
+}
