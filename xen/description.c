@@ -228,6 +228,20 @@ void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap)
         out[at] = '\0';
 }
 
+void hv_options_drop_passwords(char options[HV_OPTIONS_MAX])
+{
+    char *line = options;
+    while (*line) {
+        char *next = line + strcspn(line, "\n") + 1;
+        size_t device = strcspn(line, ".=\n"); /* as in vfb0.vncpasswd */
+        const char *name = line[device] == '.' ? line + device + 1 : line;
+        if (strncmp(name, "vncpasswd=", strlen("vncpasswd=")) == 0)
+            memmove(line, next, strlen(next) + 1);
+        else
+            line = next;
+    }
+}
+
 bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines)
 {
     size_t have = strlen(options), n = strlen(lines);

@@ -30,6 +30,7 @@
 #define HV_DISKS_MAX   24
 #define HV_MOVABLE_MAX 16 /* how many of them may be HV_DISK_MOVABLE: a handover takes no more */
 #define HV_BOOT_MAX    2  /* kernel, ramdisk */
+#define HV_FILES_MAX   8  /* images of a guest that are outside the image folders */
 #define HV_NAME_MAX    64
 #define HV_HASH_SIZE   32 /* BLAKE2b-256 of a file's bytes */
 #define HV_OPTIONS_MAX 2048
@@ -79,6 +80,13 @@ enum hv_reporter {
     HV_BY_TOOLS /* other guest tools, which tell neither swap nor stolen time: xen/guest_tools.h */
 };
 
+/* A guest's kernel, ramdisk or disc that is in none of the image folders. The agent only tells its
+ * hash. The peer makes an image of it, if it can read the file with its own rights. */
+struct hv_file {
+    uint8_t hash[HV_HASH_SIZE];
+    char path[256];
+};
+
 /* What the guest reports about itself through xenstore (deploy/guest/). The guest may lie:
  * values are bounded, and a missing, old or absurd report never leads to less memory for the
  * guest. Cumulative counters start when the guest boots. */
@@ -111,6 +119,8 @@ struct hv_guest {
     unsigned n_boot;
     /* hashes of the kernel and the ramdisk, if they are images */
     uint8_t boot[HV_BOOT_MAX][HV_HASH_SIZE];
+    unsigned n_files;
+    struct hv_file files[HV_FILES_MAX];
     struct hv_report report;
     bool movable;
     char why_not[96]; /* the first of its obstacles, as far as it fits */
@@ -197,6 +207,8 @@ const char *hv_description_fault(const struct hv_description *d);
 /* Moves the lines that begin with ~ from `options` to out, as many as there is room for. out may be
  * NULL if cap is 0. */
 void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap);
+/* Removes the lines with passwords of consoles. */
+void hv_options_drop_passwords(char options[HV_OPTIONS_MAX]);
 /* Adds lines to `options`. False: they aren't valid, or there is no room. */
 bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
 /* The line of a guest with interfaces in several environments. It tells the hypervisor nothing. The
@@ -262,10 +274,11 @@ struct hypervisor_ops {
                       hv_done *done, void *arg);
     int (*set_sched)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      uint32_t weight, uint32_t cap, hv_done *done, void *arg);
-    /* Migrates the running guest into fd. done(0) means that the guest is suspended and the
-     * stream complete. The guest's balloon is brought to rest before the copy begins; if its
-     * memory changes nevertheless, the operation fails. After a failure the guest may be running
-     * or suspended: `list` tells which. To cancel, close the other end of fd. */
+    /* Migrates the running guest into fd; one that `pauses` is suspended first. done(0) means that
+     * the guest is suspended and the stream complete. The guest's balloon is brought to rest before
+     * the copy begins; if its memory changes nevertheless, the operation fails. After a failure the
+     * guest may be running or suspended: `list` tells which. To cancel, close the other end of fd.
+     */
     int (*suspend)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
                    hv_done *done, void *arg);
     /* Builds the guest from d and the stream in fd, and leaves it paused and marked as incoming.

@@ -18,6 +18,8 @@
 
 #include "peer/base/err.h"
 
+#define LOOSE_MOST ((off_t)64 << 30) /* no host fetches a larger image */
+
 struct entry {
     char path[IMAGES_PATH];
     uint8_t hash[IMAGES_HASH];
@@ -27,12 +29,22 @@ struct entry {
     bool seen; /* found by the present refresh */
 };
 
+/* A file outside the folders. */
+struct loose {
+    struct entry is; /* its hash counts if err is 0 */
+    int err;         /* VI_EAGAIN: the next refresh reads it */
+    uint64_t asked;  /* the value of `questions` when somebody last asked for it */
+};
+
 struct images {
     char folders[IMAGES_FOLDERS_MAX][IMAGES_PATH];
     unsigned n_folders;
     pthread_mutex_t refreshing, table;
     struct entry *entries; /* IMAGES_MAX */
     unsigned n, left_out;
+    struct loose loose[IMAGES_MAX];
+    unsigned n_loose;
+    uint64_t questions;
 };
 
 struct images *images_new(const char *const *folders, unsigned n)
@@ -186,6 +198,14 @@ out:
     return err;
 }
 
+static void note(struct entry *e, const struct stat *st)
+{
+    e->size = st->st_size;
+    e->inode = st->st_ino;
+    e->mtime = st->st_mtim;
+    e->ctime = st->st_ctim;
+}
+
 static void keep(struct images *im, const char *path, const struct stat *st,
                  const uint8_t hash[IMAGES_HASH])
 {
@@ -199,10 +219,7 @@ static void keep(struct images *im, const char *path, const struct stat *st,
     }
     snprintf(e->path, sizeof e->path, "%s", path);
     memcpy(e->hash, hash, IMAGES_HASH);
-    e->size = st->st_size;
-    e->inode = st->st_ino;
-    e->mtime = st->st_mtim;
-    e->ctime = st->st_ctim;
+    note(e, st);
     e->seen = true;
 }
 
@@ -267,6 +284,34 @@ static int refresh_folder(struct images *im, const char *folder)
     return result;
 }
 
+static void refresh_loose(struct images *im, unsigned i)
+{
+    struct loose read;
+    struct stat st;
+    int fd;
+
+    pthread_mutex_lock(&im->table);
+    read = im->loose[i];
+    pthread_mutex_unlock(&im->table);
+    if (read.err != VI_EAGAIN)
+        return;
+
+    fd = open(read.is.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    read.err = VI_EIO;
+    if (fd >= 0 && fstat(fd, &st) == 0 && unchanged(&read.is, &st))
+        read.err = hash_file(fd, &st, read.is.hash);
+    if (fd >= 0)
+        close(fd);
+
+    /* If the file has changed meanwhile, the next question notices that. */
+    pthread_mutex_lock(&im->table);
+    if (strcmp(im->loose[i].is.path, read.is.path) == 0) {
+        im->loose[i].is = read.is;
+        im->loose[i].err = read.err;
+    }
+    pthread_mutex_unlock(&im->table);
+}
+
 /* False behind the last one. */
 static bool folder_at(struct images *im, unsigned i, char out[IMAGES_PATH])
 {
@@ -281,6 +326,7 @@ static bool folder_at(struct images *im, unsigned i, char out[IMAGES_PATH])
 int images_refresh(struct images *im)
 {
     char folder[IMAGES_PATH];
+    unsigned n_loose;
     int result = 0;
 
     pthread_mutex_lock(&im->refreshing);
@@ -301,7 +347,10 @@ int images_refresh(struct images *im)
         else
             im->entries[i] = im->entries[--im->n];
     }
+    n_loose = im->n_loose;
     pthread_mutex_unlock(&im->table);
+    for (unsigned i = 0; i < n_loose; i++)
+        refresh_loose(im, i);
     pthread_mutex_unlock(&im->refreshing);
     return result;
 }
@@ -328,24 +377,37 @@ void images_set_folders(struct images *im, const char *const *folders, unsigned 
     pthread_mutex_unlock(&im->table);
 }
 
-int images_hash_of(struct images *im, const char *path, uint8_t hash[IMAGES_HASH])
+/* Only the folder's path is resolved, because a link in an image folder is an image under its own
+ * name. */
+static bool resolve(const char *path, char real[2 * PATH_MAX])
 {
-    char folder[PATH_MAX], real[2 * PATH_MAX];
-    struct stat st;
-    int err = VI_EAGAIN;
+    char folder[PATH_MAX], base[PATH_MAX];
     const char *slash = strrchr(path, '/');
 
-    /* Only the folder's path is resolved, because a link in an image folder is an image under its
-     * own name. */
     if (path[0] != '/' || (size_t)(slash - path) >= sizeof folder)
-        return VI_ENOTFOUND;
+        return false;
     memcpy(folder, path, (size_t)(slash - path));
     folder[slash - path] = '\0';
-    char base[PATH_MAX];
     if (!realpath(folder[0] ? folder : "/", base))
-        return VI_ENOTFOUND;
-    snprintf(real, sizeof real, "%s/%s", base, slash + 1);
-    if (!in_a_folder(im, real) || !look(real, &st))
+        return false;
+    snprintf(real, 2 * PATH_MAX, "%s/%s", base, slash + 1);
+    return true;
+}
+
+bool images_in_folder(struct images *im, const char *path)
+{
+    char real[2 * PATH_MAX];
+
+    return resolve(path, real) && in_a_folder(im, real);
+}
+
+int images_hash_of(struct images *im, const char *path, uint8_t hash[IMAGES_HASH])
+{
+    char real[2 * PATH_MAX];
+    struct stat st;
+    int err = VI_EAGAIN;
+
+    if (!resolve(path, real) || !in_a_folder(im, real) || !look(real, &st))
         return VI_ENOTFOUND;
     pthread_mutex_lock(&im->table);
     struct entry *e = find(im, real);
@@ -353,6 +415,52 @@ int images_hash_of(struct images *im, const char *path, uint8_t hash[IMAGES_HASH
         memcpy(hash, e->hash, IMAGES_HASH);
         err = 0;
     }
+    pthread_mutex_unlock(&im->table);
+    return err;
+}
+
+/* If the table is full, the file that was asked for longest ago makes room. */
+static struct loose *loose_place(struct images *im, const char *path)
+{
+    struct loose *l = im->loose;
+
+    for (unsigned i = 0; i < im->n_loose; i++) {
+        if (strcmp(im->loose[i].is.path, path) == 0)
+            return &im->loose[i];
+        l = im->loose[i].asked < l->asked ? &im->loose[i] : l;
+    }
+    if (im->n_loose < IMAGES_MAX)
+        l = &im->loose[im->n_loose++];
+    memset(l, 0, sizeof *l);
+    snprintf(l->is.path, sizeof l->is.path, "%s", path);
+    return l;
+}
+
+int images_hash_of_any(struct images *im, const char *path, uint8_t hash[IMAGES_HASH])
+{
+    struct loose *l;
+    struct stat st;
+    int err;
+
+    if (images_in_folder(im, path))
+        return images_hash_of(im, path, hash);
+    if (path[0] != '/' || strlen(path) >= IMAGES_PATH || images_led_astray(path))
+        return VI_EUNSUPPORTED;
+    if (stat(path, &st))
+        return VI_ENOTFOUND;
+    if (!S_ISREG(st.st_mode) || st.st_size == 0 || st.st_size > LOOSE_MOST)
+        return VI_EUNSUPPORTED;
+
+    pthread_mutex_lock(&im->table);
+    l = loose_place(im, path);
+    l->asked = ++im->questions;
+    if (!unchanged(&l->is, &st)) {
+        note(&l->is, &st);
+        l->err = VI_EAGAIN;
+    }
+    err = l->err;
+    if (!err)
+        memcpy(hash, l->is.hash, IMAGES_HASH);
     pthread_mutex_unlock(&im->table);
     return err;
 }

@@ -41,6 +41,13 @@ int images_refresh(struct images *im);
  * in none of the folders. VI_EAGAIN: the file hasn't been hashed since it appeared or changed. */
 int images_hash_of(struct images *im, const char *path, uint8_t hash[IMAGES_HASH]);
 
+/* The same for a file that a guest has, which may be outside the folders. The next refresh hashes
+ * such a file, but it never becomes an image here: images_path_of() and images_named() don't know
+ * it, so nobody can have a guest made from it. VI_ENOTFOUND: there is no such file.
+ * VI_EUNSUPPORTED, VI_EIO: it can't be an image. */
+int images_hash_of_any(struct images *im, const char *path, uint8_t hash[IMAGES_HASH]);
+bool images_in_folder(struct images *im, const char *path);
+
 /* Gives the path of a file with these contents that hasn't changed since it was hashed. Returns 0
  * or VI_ENOTFOUND. */
 int images_path_of(struct images *im, const uint8_t hash[IMAGES_HASH], char path[IMAGES_PATH]);

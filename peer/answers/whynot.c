@@ -243,6 +243,7 @@ static void ask(struct asking *q, int err, const char *why)
     struct whynot_question x = {.kb = q->needs.kb, .pct = q->needs.pct};
     uint8_t b[CALL_BODY_MAX];
     int n = err;
+    hv_options_drop_passwords(q->description.options); /* a question needs none */
     if (!err)
         n = handover_offer_describe(q->d, &q->guest, desc, x.description, sizeof x.description,
                                     &why);

@@ -199,6 +199,8 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
         return;
     }
     b->description = *desc;
+    if (net_is_foreign(b->d, &b->peer))
+        hv_options_drop_passwords(b->description.options);
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
     if (err)
         not_begun(b, err, "too many questions to other hosts are under way; try again soon");

@@ -13,8 +13,9 @@
 #include "peer/base/thread.h"
 #include "peer/base/log.h"
 
-#define RECORD_MAX   1400 /* bytes of an image's record in the store */
-#define DIGITS_LEAST 8    /* of a hash that are enough to name an image */
+#define RECORD_MAX   1400               /* bytes of an image's record in the store */
+#define FETCHED      "is being fetched" /* every release says it so */
+#define DIGITS_LEAST 8                  /* of a hash that are enough to name an image */
 
 /* ---- the store ---- */
 
@@ -287,6 +288,35 @@ int image_make_room(struct daemon *d, uint64_t bytes, uint64_t used, uint64_t av
     return 0;
 }
 
+static uint64_t used_bytes(struct daemon *d)
+{
+    uint64_t n = 0;
+    for (unsigned i = 0; i < d->images->n; i++)
+        n += d->images->files[i].cached ? d->images->files[i].size : 0;
+    for (unsigned i = 0; i < IMAGE_FETCHES; i++) {
+        struct image_fetch_view v;
+        if (!d->images->fetch[i].used || d->images->fetch[i].over)
+            continue;
+        image_get_view(&d->images->fetch[i], &v);
+        n += v.size;
+    }
+    return n;
+}
+
+int image_free_room(struct daemon *d, uint64_t bytes, uint64_t available, uint8_t out[][IMAGE_HASH],
+                    unsigned *n, char *why, size_t cap)
+{
+    uint64_t more = image_to_come(d, NULL);
+    int err = image_make_room(d, bytes, used_bytes(d), available > more ? available - more : 0, out,
+                              n, why, cap);
+    for (unsigned i = 0; i < *n; i++) {
+        struct image_file *old = image_here(d, out[i]);
+        if (old)
+            image_forget(d, old);
+    }
+    return err;
+}
+
 /* ---- distrusted hosts ---- */
 
 bool image_is_enemy(const struct daemon *d, const struct vi_id *peer)
@@ -333,9 +363,14 @@ void images_needed(struct daemon *d, const struct hv_description *desc, const st
         }
         f = image_getting(d, of[i]);
         image_get_view(f, &v);
-        snprintf(why, cap, "its image %.12s is being fetched (%u %%): try again when it is here",
+        snprintf(why, cap, "its image %.12s " FETCHED " (%u %%): try again when it is here",
                  image_hash_format(of[i], hex), v.chunks ? 100 * v.have / v.chunks : 0);
     }
+}
+
+bool images_awaited(const char *refusal)
+{
+    return refusal && strstr(refusal, FETCHED);
 }
 
 struct hashes {
@@ -552,6 +587,7 @@ void images_close(struct daemon *d)
     if (!d->images)
         return;
     d->images->closing = true;
+    d->images->take_progress.stop = true;
     image_get_close(d);
     image_give_close(d);
 }

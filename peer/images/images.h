@@ -29,11 +29,16 @@ struct image_file *image_by_text(struct daemon *d, const char *text, char *why, 
  * filled in. */
 unsigned image_of_description(const struct hv_description *desc, uint8_t out[][IMAGE_HASH]);
 
+/* Makes images of these guests' other files, and keeps the guests here until then. (take.c) */
+void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n);
+
 /* ---- images that an arriving guest needs ---- */
 /* Begins to fetch the guest's images that aren't here, and asks the host `from` first. why gets the
  * reason to refuse the guest for now, and stays as it is if all images are here. */
 void images_needed(struct daemon *d, const struct hv_description *desc, const struct vi_id *from,
                    char *why, size_t cap);
+/* Does another host refuse a guest only until it has fetched its images? */
+bool images_awaited(const char *refusal);
 /* Is the image being fetched? (download.c) */
 bool image_is_coming(struct daemon *d, const uint8_t hash[IMAGE_HASH]);
 /* The download of this image, also one that has ended; NULL if there is none. (download.c) */

@@ -93,6 +93,18 @@ struct fetching {
     vi_time ended;
 };
 
+enum image_trouble { IMAGE_NO_TROUBLE, IMAGE_UNREADABLE, IMAGE_NOT_COPIED };
+
+/* A file of a guest that isn't an image yet (take.c). */
+struct image_wanted {
+    struct vi_id key; /* of its path and its hash */
+    vi_time seen;     /* when a guest last had it */
+    vi_time again;    /* when it is tried next */
+    bool copies;      /* a guest waits for nothing else */
+    enum image_trouble trouble;
+    char why[IMAGE_WHY];
+};
+
 struct images_daemon {
     const struct images_hooks *hooks;
     struct image_file files[IMAGE_FILES_MAX];
@@ -116,7 +128,9 @@ struct images_daemon {
         struct image_file f;
         struct image_progress progress;
     } adding;
-    struct image_progress scan_progress;
+    struct image_wanted wanted[IMAGE_FILES_MAX];
+    bool taking; /* a worker is busy with one of them */
+    struct image_progress scan_progress, take_progress;
     uint64_t given_bytes;
     unsigned jobs; /* workers that are busy with any image */
 };
@@ -138,6 +152,10 @@ uint64_t image_to_come(const struct daemon *d, const uint8_t *but);
  * if removing all that may go isn't enough. */
 int image_make_room(struct daemon *d, uint64_t bytes, uint64_t used, uint64_t available,
                     uint8_t out[][IMAGE_HASH], unsigned *n, char *why, size_t cap);
+/* The same for a file that is to be copied into the cache. The images in out are forgotten already,
+ * and a worker must remove their files. */
+int image_free_room(struct daemon *d, uint64_t bytes, uint64_t available, uint8_t out[][IMAGE_HASH],
+                    unsigned *n, char *why, size_t cap);
 /* A host that sent or stated something wrong is distrusted for IMAGE_ENEMY_FOR. */
 void image_enemy(struct daemon *d, const struct vi_id *peer, const char *why);
 bool image_is_enemy(const struct daemon *d, const struct vi_id *peer);

@@ -447,21 +447,6 @@ void images_do_image_remove(void *arg, struct rpc_call *call, struct vi_reader *
 
 /* ---- add ---- */
 
-static uint64_t used_bytes(struct daemon *d)
-{
-    uint64_t n = 0;
-    for (unsigned i = 0; i < d->images->n; i++)
-        n += d->images->files[i].cached ? d->images->files[i].size : 0;
-    for (unsigned i = 0; i < IMAGE_FETCHES; i++) {
-        struct image_fetch_view v;
-        if (!d->images->fetch[i].used || d->images->fetch[i].over)
-            continue;
-        image_get_view(&d->images->fetch[i], &v);
-        n += v.size;
-    }
-    return n;
-}
-
 /* May a new image have this name? Otherwise answers the call. */
 static bool name_can_be_taken(struct daemon *d, struct rpc_call *call, const char *name)
 {
@@ -490,7 +475,7 @@ void images_do_image_begin(void *arg, struct rpc_call *call, struct vi_reader *p
 {
     struct daemon *d = arg;
     char why[200] = "the image's size, or the free space of this disk, isn't known";
-    uint64_t size = 0, available = 0, more;
+    uint64_t size = 0, available = 0;
     char name[IMAGE_PATH_MAX];
     struct disk_job *j;
     if (!rpc_param_uint(call, *params, "size", IMAGE_SIZE_MAX, &size) ||
@@ -504,18 +489,11 @@ void images_do_image_begin(void *arg, struct rpc_call *call, struct vi_reader *p
     j = disk_job(d, call);
     if (!j)
         return;
-    more = image_to_come(d, NULL);
     if (!size || image_store_free(d->cfg.image_cache, &available) ||
-        image_make_room(d, size, used_bytes(d), available > more ? available - more : 0, j->remove,
-                        &j->n, why, sizeof why)) {
+        image_free_room(d, size, available, j->remove, &j->n, why, sizeof why)) {
         rpc_error(call, VI_EFULL, "%s", why);
         free(j);
         return;
-    }
-    for (unsigned i = 0; i < j->n; i++) {
-        struct image_file *old = image_here(d, j->remove[i]);
-        if (old)
-            image_forget(d, old);
     }
     j->begins = true;
     start(j);

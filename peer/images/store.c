@@ -361,6 +361,66 @@ int image_store_take(const char *folder, const char *file, struct image_file *f,
     return err;
 }
 
+static int open_regular(const char *path, struct stat *st, char *why, size_t cap)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    if (fd >= 0 && !fstat(fd, st) && S_ISREG(st->st_mode))
+        return fd;
+    snprintf(why, cap, "%s", fd < 0 ? strerror(errno) : "it is no regular file");
+    if (fd >= 0)
+        close(fd);
+    return -1;
+}
+
+int image_store_size(const char *path, uint64_t *size, char *why, size_t cap)
+{
+    struct stat st;
+    int fd = open_regular(path, &st, why, cap);
+    if (fd < 0)
+        return VI_EIO;
+    *size = (uint64_t)st.st_size;
+    close(fd);
+    return 0;
+}
+
+static bool copy_bytes(int from, int to, uint64_t size, struct image_progress *p)
+{
+    uint8_t *chunk = malloc(IMAGE_CHUNK);
+    bool good = chunk != NULL;
+    for (uint64_t at = 0; good && at < size; at += IMAGE_CHUNK) {
+        size_t n = size - at < IMAGE_CHUNK ? (size_t)(size - at) : IMAGE_CHUNK;
+        good = !p->stop && file_read_all(from, chunk, n) && file_write_all(to, chunk, n);
+    }
+    free(chunk);
+    return good;
+}
+
+int image_store_copy(const char *folder, const char *path, uint64_t size, struct image_file *f,
+                     struct image_progress *p, char *why, size_t cap)
+{
+    static const char name[] = ".add-of-a-guest";
+    char copy[PATH_CAP];
+    struct stat st;
+    int from = open_regular(path, &st, why, cap), to, err = VI_EIO;
+    if (from < 0)
+        return VI_EIO;
+
+    snprintf(copy, sizeof copy, "%s/%s", folder, name);
+    unlink(copy);
+    to = open(copy, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (to < 0 || !copy_bytes(from, to, size, p))
+        say(why, cap, "copying it failed");
+    else if ((err = image_store_take(folder, name, f, p)))
+        snprintf(why, cap, "%s", vi_strerror(err));
+
+    if (err)
+        unlink(copy);
+    if (to >= 0)
+        close(to);
+    close(from);
+    return err;
+}
+
 /* ---- unfinished downloads ---- */
 
 /* Does the chunk lie in a hole of the sparse file, so that it was never written? */

@@ -5,7 +5,7 @@
  *   HEX             a complete image, named by its hash, with mode 0444
  *   .HEX.manifest   the hashes of its chunks, also while it is being downloaded
  *   .HEX.part       an unfinished download: a sparse file, read to see which chunks are there
- *   .add-*          a file that `violin image add` is copying
+ *   .add-*          a file that is being copied, by `violin image add` or from a guest
  *
  * The agent ignores files that begin with a dot (xen/images.h), and tests the hash of each image
  * itself before it uses it. If the peer is killed at any moment, it leaves a complete image, or a
@@ -73,6 +73,12 @@ uint8_t *image_store_manifest(const char *folder, const struct image_file *f, si
  * f->name and f->added. Returns VI_EINVAL if the file is empty or too large. */
 int image_store_take(const char *folder, const char *file, struct image_file *f,
                      struct image_progress *p);
+
+/* Gives the size of any regular file that this process can read. Returns 0, or VI_EIO with why. */
+int image_store_size(const char *path, uint64_t *size, char *why, size_t cap);
+/* Copies the first `size` bytes of such a file into the cache, and takes them as above. */
+int image_store_copy(const char *folder, const char *path, uint64_t size, struct image_file *f,
+                     struct image_progress *p, char *why, size_t cap);
 
 /* ---- unfinished downloads ---- */
 /* Opens or creates the file of a download with this manifest. kept has a byte for each chunk: 1 if

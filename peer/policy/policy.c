@@ -12,6 +12,7 @@
 #include "peer/daemon/rpc_fields.h"
 #include "peer/handover/old_copies.h"
 #include "peer/host/witness.h"
+#include "peer/images/images.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -422,7 +423,10 @@ void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struc
                               .peer = *peer,
                               .err = err,
                               .why = why,
-                              .told = told};
+                              .told = told,
+                              .soon = err && images_awaited(why)};
+    if (ev.soon)
+        d->orders->left_at = daemon_now(); /* a drain isn't stuck */
     policy_step(d->policy, daemon_now(), &ev);
     envmove_moved(d, guest, peer, err, why);
 }

@@ -179,10 +179,10 @@ void power_pin(struct daemon *d, struct hv_guest *guests, unsigned n)
         bool ours = guests_is_ours(d, &guests[i].uuid);
         if (!guests[i].movable || (ours && !d->power->cut))
             continue;
-        guests[i].movable = false;
-        snprintf(guests[i].why_not, sizeof guests[i].why_not, "this host shuts down%s",
-                 ours ? ", and there is no time left to migrate it"
-                      : ", and the guest isn't Violin's");
+        obstacles_add(&guests[i].obstacles, NULL, "this host shuts down%s",
+                      ours ? ", and there is no time left to migrate it"
+                           : ", and the guest isn't Violin's");
+        hv_guest_judge(&guests[i]);
     }
 }
 

@@ -359,6 +359,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
         goto fail;
     }
     signal(SIGPIPE, SIG_IGN);
+    backend_boot_restrict();
     backend_logger_init(lx);
     lx->xs = xs_open(0);
     if (!lx->xs) {

@@ -32,13 +32,9 @@ static enum hv_type type_of(const libxl_domain_config *c)
                                                     : HV_HVM;
 }
 
-/* As images_hash_of(), but notes if the file hasn't been hashed yet, so that this is done soon. */
-static int known_image(struct backend *lx, const char *path, uint8_t hash[HV_HASH_SIZE])
+bool backend_pauses(const struct backend *lx, enum hv_type type)
 {
-    int err = images_hash_of(lx->images, path, hash);
-    if (err == VI_EAGAIN)
-        lx->unread = true;
-    return err;
+    return type == HV_PV && !lx->shadow;
 }
 
 static void read_disk(struct backend *lx, const libxl_device_disk *k, struct hv_disk *out)
@@ -55,24 +51,8 @@ static void read_disk(struct backend *lx, const libxl_device_disk *k, struct hv_
     if (backend_disk_moves(lx, k, &out->id))
         out->kind = HV_DISK_MOVABLE;
     else if (out->readonly && k->pdev_path && !k->script && k->format == LIBXL_DISK_FORMAT_RAW &&
-             known_image(lx, k->pdev_path, out->hash) == 0)
+             backend_image(lx, k->pdev_path, out->hash) == 0)
         out->kind = HV_DISK_IMAGE;
-}
-
-static void judge_files(struct backend *lx, const libxl_domain_config *c, struct obstacles *o)
-{
-    const char *files[2] = {c->b_info.kernel, c->b_info.ramdisk};
-    uint8_t hash[HV_HASH_SIZE];
-
-    if (!files[0] && c->c_info.type != LIBXL_DOMAIN_TYPE_HVM)
-        obstacles_add(o, NULL, "its kernel comes from a boot loader, not from a file");
-    for (int i = 0; i < 2; i++) {
-        int err = files[i] && files[i][0] ? known_image(lx, files[i], hash) : 0;
-        if (err == VI_EAGAIN)
-            obstacles_add(o, "try again soon", "%s has not been read yet", files[i]);
-        else if (err)
-            obstacles_add(o, NULL, "%s is in none of the image-dirs", files[i]);
-    }
 }
 
 /* Its other devices are options. */
@@ -83,7 +63,7 @@ static void judge_disks(struct backend *lx, const libxl_domain_config *c, struct
     for (int i = 0; i < c->num_disks; i++) {
         struct hv_disk k;
         read_disk(lx, &c->disks[i], &k);
-        if (k.kind == HV_DISK_LOCAL)
+        if (k.kind == HV_DISK_LOCAL && !backend_image_keeps(lx, c, &c->disks[i], o))
             backend_disk_why_local(lx, &c->disks[i], o);
         moving += k.kind == HV_DISK_MOVABLE;
     }
@@ -108,9 +88,6 @@ void backend_judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
     (void)backend_dm_unchoose(lx, domid, c);
     if (c->c_info.type == LIBXL_DOMAIN_TYPE_HVM && backend_dm_stays(c, why, sizeof why))
         obstacles_add(o, NULL, "%s", why);
-    if (c->c_info.type == LIBXL_DOMAIN_TYPE_PV && !lx->shadow)
-        obstacles_add(o, "use type = \"pvh\"",
-                      "it is a PV guest, and this Xen has no shadow paging");
     if (by_libvirt(c->c_info.name ? c->c_info.name : ""))
         obstacles_add(o, NULL, "it is managed by libvirt");
     if (b->cmdline && strlen(b->cmdline) >= sizeof((struct hv_description *)0)->cmdline)
@@ -120,9 +97,10 @@ void backend_judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
     if (c->num_disks > HV_DISKS_MAX)
         obstacles_add(o, NULL, "it has more than %d disks", HV_DISKS_MAX);
 
+    backend_console_leave(c);
     backend_options(lx, domid, c, options, o);
     judge_disks(lx, c, o);
-    judge_files(lx, c, o);
+    backend_boot_judge(lx, c, o);
 }
 
 /* libxl leaves it out if nobody has said how many. */
@@ -143,10 +121,7 @@ void backend_static_read(struct backend *lx, const struct backend_dom *dom, libx
     backend_nics_read(c, st);
     for (int i = 0; i < c->num_disks && st->n_disks < HV_DISKS_MAX; i++)
         read_disk(lx, &c->disks[i], &st->disks[st->n_disks++]);
-    const char *boot[HV_BOOT_MAX] = {c->b_info.kernel, c->b_info.ramdisk};
-    for (int i = 0; i < HV_BOOT_MAX; i++)
-        if (boot[i] && boot[i][0] && images_hash_of(lx->images, boot[i], st->boot[st->n_boot]) == 0)
-            st->n_boot++;
+    backend_boot_read(lx, c, st);
     backend_judge(lx, dom->domid, c, options, &st->obstacles);
 }
 
@@ -169,10 +144,7 @@ int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_con
     /* libxl adds 1 MiB for an HVM guest whose memory was smaller than its maximum at the start */
     d->target_kb = backend_target_kb(lx, domid);
     d->max_kb = b->max_memkb;
-    d->has_kernel = b->kernel && images_hash_of(lx->images, b->kernel, d->kernel) == 0;
-    d->has_ramdisk =
-        b->ramdisk && b->ramdisk[0] && images_hash_of(lx->images, b->ramdisk, d->ramdisk) == 0;
-    snprintf(d->cmdline, sizeof d->cmdline, "%s", b->cmdline ? b->cmdline : "");
+    backend_boot_describe(lx, c, d);
     for (int i = 0; i < c->num_nics; i++)
         memcpy(d->vifs[d->n_vifs++].mac, c->nics[i].mac, 6);
     for (int i = 0; i < c->num_disks; i++)
@@ -204,21 +176,6 @@ static int build_drive(const struct hv_description *d, const struct hv_disk *k,
     return out->vdev ? 0 : VI_ENOMEM;
 }
 
-static int image_path(struct backend *lx, const char *what, const uint8_t hash[HV_HASH_SIZE],
-                      char **out, char *why, size_t cap)
-{
-    char path[IMAGES_PATH];
-
-    if (images_path_of(lx->images, hash, path)) {
-        snprintf(why, cap,
-                 "its %s (BLAKE2b %02x%02x%02x%02x…) is in none of this host's image-dirs", what,
-                 hash[0], hash[1], hash[2], hash[3]);
-        return VI_ENOTFOUND;
-    }
-    *out = strdup(path);
-    return *out ? 0 : VI_ENOMEM;
-}
-
 static int build_image(struct backend *lx, const struct hv_disk *d, libxl_device_disk *k, char *why,
                        size_t cap)
 {
@@ -226,7 +183,7 @@ static int build_image(struct backend *lx, const struct hv_disk *d, libxl_device
     k->readwrite = 0;
     if (!(k->vdev = strdup(d->vdev)))
         return VI_ENOMEM;
-    return image_path(lx, "disk", d->hash, &k->pdev_path, why, cap);
+    return backend_image_path(lx, "disk", d->hash, &k->pdev_path, why, cap);
 }
 
 static int build_disks(struct backend_op *op, enum backend_purpose purpose, char *why, size_t cap)
@@ -254,25 +211,6 @@ static libxl_action_on_shutdown to_libxl(enum hv_action a)
     return a == HV_ACT_RESTART    ? LIBXL_ACTION_ON_SHUTDOWN_RESTART
            : a == HV_ACT_PRESERVE ? LIBXL_ACTION_ON_SHUTDOWN_PRESERVE
                                   : LIBXL_ACTION_ON_SHUTDOWN_DESTROY;
-}
-
-static int build_boot(struct backend *lx, const struct hv_description *d,
-                      libxl_domain_build_info *b, char *why, size_t cap)
-{
-    int err = 0;
-
-    if (!d->has_kernel && d->type == HV_HVM)
-        return 0; /* it boots from a disk */
-    if (!d->has_kernel) {
-        snprintf(why, cap, "a guest without a kernel image can't be received");
-        return VI_EUNSUPPORTED;
-    }
-    err = image_path(lx, "kernel", d->kernel, &b->kernel, why, cap);
-    if (!err && d->has_ramdisk)
-        err = image_path(lx, "ramdisk", d->ramdisk, &b->ramdisk, why, cap);
-    if (!err && d->cmdline[0] && !(b->cmdline = strdup(d->cmdline)))
-        err = VI_ENOMEM;
-    return err;
 }
 
 /* The name of a copy that is being received: the guest's own with a suffix, and with a part of its
@@ -338,10 +276,6 @@ int backend_build_config(struct backend_op *op, enum backend_purpose purpose, ch
     int err;
 
     snprintf(why, cap, "out of memory");
-    if (d->type == HV_PV && !lx->shadow) {
-        snprintf(why, cap, "this host can't receive PV guests: its Xen has no shadow paging");
-        return VI_EUNSUPPORTED;
-    }
     err = backend_give_options(lx, d, c, why, cap);
     if (err)
         return err;
@@ -355,12 +289,15 @@ int backend_build_config(struct backend_op *op, enum backend_purpose purpose, ch
     c->b_info.sched_params.weight = (int)d->weight;
     c->b_info.sched_params.cap = (int)d->cap;
     build_actions(d, c);
-    err = build_boot(lx, d, &c->b_info, why, cap);
+    err = backend_console_come(lx, c);
+    if (!err)
+        err = backend_boot_build(lx, d, c, why, cap);
     if (!err)
         err = backend_nics_build(lx, d, c, purpose, why, cap);
     if (!err)
         err = build_disks(op, purpose, why, cap);
-    if (!err && d->type == HV_HVM)
-        err = backend_dm_choose(op, why, cap);
+    if (!err)
+        err = d->type == HV_HVM ? backend_dm_choose(op, why, cap)
+                                : backend_dm_serves(lx, c, why, cap);
     return err;
 }

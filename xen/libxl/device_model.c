@@ -71,6 +71,14 @@ static bool is_installed(struct backend *lx, const libxl_domain_config *c)
     return there;
 }
 
+int backend_dm_serves(struct backend *lx, const libxl_domain_config *c, char *why, size_t cap)
+{
+    if (!c->num_vfbs || is_installed(lx, c))
+        return 0;
+    snprintf(why, cap, "`vfb`: this host has no QEMU to show it: install qemu-system-xen");
+    return VI_EUNSUPPORTED;
+}
+
 static bool has_users(void)
 {
     return getpwnam(USERS) || getpwnam(ONE_USER);

@@ -273,6 +273,9 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     memcpy(g->vifs, st->vifs, sizeof g->vifs);
     memcpy(g->disks, st->disks, sizeof g->disks);
     read_report(lx, info->domid, &g->report);
+    g->n_files = st->n_files;
+    memcpy(g->files, st->files, sizeof g->files);
+    g->pauses = backend_pauses(lx, st->type);
     g->obstacles = st->obstacles;
     hv_guest_judge(g);
     g->cpu = st->cpu;

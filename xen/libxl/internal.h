@@ -48,6 +48,8 @@ struct backend_static {
     struct hv_disk disks[HV_DISKS_MAX];
     unsigned n_boot;
     uint8_t boot[HV_BOOT_MAX][HV_HASH_SIZE];
+    unsigned n_files;
+    struct hv_file files[HV_FILES_MAX];
     struct obstacles obstacles;
     struct hv_cpu cpu;
     uint32_t tsc_khz;
@@ -187,9 +189,10 @@ struct backend {
     /* outside: bridge for interfaces that lead out of the environment, or NULL */
     char *self, *state_folder, *outside;
     struct allowed allowed;
+    char root[256]; /* before the paths of this host's own files; "" except in tests */
     uv_uid_t uid;
     uv_gid_t gid;
-    bool shadow; /* the hypervisor has shadow paging, which PV guests need to migrate */
+    bool shadow; /* the hypervisor has shadow paging, which PV guests need to migrate live */
     bool hvm;    /* the CPU can run PVH and HVM guests */
     struct xc_interface_core *xc; /* for what libxl doesn't tell; NULL: it can't be opened */
     uint32_t xen;                 /* its version, as in struct hv_cpu */
@@ -292,6 +295,35 @@ bool backend_nic_script_is_usual(const char *script);
 int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
                        enum backend_purpose purpose, char *why, size_t cap);
 
+/* Must a guest of this type stand still while all of its memory is copied? */
+bool backend_pauses(const struct backend *lx, enum hv_type type);
+
+/* ---- boot.c: kernels, boot loaders and read-only files */
+/* As images_hash_of_any(), and sees to it that a new file is hashed soon. */
+int backend_image(struct backend *lx, const char *path, uint8_t hash[HV_HASH_SIZE]);
+/* Gives the path of an image, to be freed, or VI_ENOTFOUND with a sentence that calls it `what`. */
+int backend_image_path(struct backend *lx, const char *what, const uint8_t hash[HV_HASH_SIZE],
+                       char **out, char *why, size_t cap);
+/* For a disk that is HV_DISK_LOCAL. True: it should be an image, and o has why it isn't one. */
+bool backend_image_keeps(struct backend *lx, const libxl_domain_config *c,
+                         const libxl_device_disk *k, struct obstacles *o);
+void backend_boot_judge(struct backend *lx, const libxl_domain_config *c, struct obstacles *o);
+/* Fills in st->boot and st->files. st->disks must have been read. */
+void backend_boot_read(struct backend *lx, const libxl_domain_config *c, struct backend_static *st);
+void backend_boot_describe(struct backend *lx, const libxl_domain_config *c,
+                           struct hv_description *d);
+/* c has the guest's options already. */
+int backend_boot_build(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
+                       char *why, size_t cap);
+/* From now on libxl runs boot loaders without privileges in this process. */
+void backend_boot_restrict(void);
+
+/* ---- console.c: screens and serial ports */
+/* Takes out of c what only holds on this host. */
+void backend_console_leave(libxl_domain_config *c);
+/* Sets where the screens of a guest that comes listen. Returns 0 or VI_ENOMEM. */
+int backend_console_come(struct backend *lx, libxl_domain_config *c);
+
 /* ---- options_host.c: what a guest has that its description has no field for */
 /* Fills out with the options of the guest domid, whose configuration is c. Each setting that can't
  * migrate is an obstacle. */
@@ -316,6 +348,8 @@ bool backend_dm_stays(const libxl_domain_config *c, char *why, size_t cap);
 /* Could this host run the device model of an HVM guest with op->config? It is restricted if
  * the guest's disks allow it. Returns 0, or VI_EUNSUPPORTED with the reason. */
 int backend_dm_choose(struct backend_op *op, char *why, size_t cap);
+/* A guest of another type needs one only for a framebuffer. */
+int backend_dm_serves(struct backend *lx, const libxl_domain_config *c, char *why, size_t cap);
 /* Restricts the device model in op->config if that leaves it open and its disks allow it. */
 void backend_dm_restrict(struct backend_op *op);
 /* Call it when op->domid has been made from op->config. */

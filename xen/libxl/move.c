@@ -130,6 +130,10 @@ static void describe_now(struct backend_op *op)
 
 void backend_step_describe(struct backend_op *op)
 {
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+
+    if (dom) /* so that its files are hashed, too */
+        (void)backend_static_of(op->lx, dom);
     backend_refresh_then(op, describe_now);
 }
 
@@ -261,11 +265,17 @@ static void blocking(int fd)
         fcntl(fd, F_SETFL, flags & ~O_NONBLOCK);
 }
 
+/* Only a live copy needs to know which pages a guest changes, and for a PV guest only shadow
+ * paging can tell that. */
 static void send_now(struct backend_op *op)
 {
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+    bool pauses = dom && backend_pauses(op->lx, backend_static_of(op->lx, dom)->type);
+
     blocking(op->fd);
     backend_started(op,
-                    libxl_domain_suspend(op->lx->ctx, op->domid, op->fd, LIBXL_SUSPEND_LIVE,
+                    libxl_domain_suspend(op->lx->ctx, op->domid, op->fd,
+                                         pauses ? 0 : LIBXL_SUSPEND_LIVE,
                                          backend_how(op, suspended)),
                     "sending");
 }

@@ -13,11 +13,15 @@
 #define UNKNOWN       "Violin doesn't know this setting"
 #define SCRIPTS       "/etc/xen/scripts/"
 
-/* Network cards and disks. */
+/* The description says how many network cards and disks a guest has. A device of another kind is
+ * there if a line names it. */
 static const struct device {
     const char *list, *name;
-} devices[] = {{"nics", "vif"}, {"disks", "disk"}};
-#define DEVICES ARRAY_SIZE(devices)
+    bool told;
+} devices[] = {
+    {"nics", "vif", true}, {"disks", "disk", true}, {"vfbs", "vfb", false}, {"vkbs", "vkb", false}};
+#define UNTOLD_MOST 4 /* devices of each such kind */
+#define DEVICES     ARRAY_SIZE(devices)
 
 /* ---- a guest that leaves */
 
@@ -106,8 +110,19 @@ static bool chosen(const struct leaving *l, const struct option *o, const char *
     /* libxl has placed the guest, and notes that it needn't do so again on this host */
     if (strcmp(o->name, "numa_placement") == 0)
         return l->placed;
-    /* other guests have no device model, and the host may not even have one installed */
-    return strcmp(o->name, "device_model_version") == 0 && !l->hvm;
+    /* each host has its own */
+    if (strcmp(o->name, "pvshim_path") == 0)
+        return option_means_of_xen(text, "boot/xen-shim");
+    if (strcmp(o->name, "firmware_override") == 0)
+        return strcmp(text, "hvmloader") == 0 || option_means_of_xen(text, "boot/hvmloader");
+    if (strcmp(o->name, "pvshim_cmdline") == 0)
+        return strcmp(text, "pv-shim console=xen,pv") == 0;
+    /* For other guests a device model only serves disks and screens, and has no state to migrate.
+     */
+    if (strcmp(o->name, "device_model_version") == 0 ||
+        strcmp(o->name, "device_model_override") == 0)
+        return !l->hvm;
+    return strcmp(o->name, "bootloader") == 0 && l->hvm; /* libxl ignores it */
 }
 
 static void take_value(struct leaving *l, const struct option *o, const char *text)
@@ -116,6 +131,8 @@ static void take_value(struct leaving *l, const struct option *o, const char *te
 
     if (strcmp(o->name, "script") == 0 && strncmp(text, SCRIPTS, strlen(SCRIPTS)) == 0)
         text += strlen(SCRIPTS);
+    if (strcmp(o->name, "bootloader") == 0 && option_means_pygrub(text))
+        text = "pygrub";
     if (!text[0] || chosen(l, o, text) ||
         (option_usual(o, text, l->number) && !(l->hvm && o->open_for_hvm)))
         return;
@@ -160,7 +177,10 @@ static void walk_devices(struct leaving *l, json_t *v, const struct device *d)
     json_array_foreach(v, i, e)
     {
         l->number = (unsigned)i;
-        walk(l, e, below);
+        if (!d->told && i >= UNTOLD_MOST)
+            refuse(l, "devid", "it has too many such devices");
+        else
+            walk(l, e, below);
     }
     l->device = NULL;
     l->number = 0;
@@ -277,7 +297,8 @@ static bool place(const struct coming *c, const char *path, unsigned number, jso
             return json_object_set_new(node, key, v) == 0;
         }
         next = strcmp(key, "#") == 0 ? json_array_get(node, number) : json_object_get(node, key);
-        if (!next && (!json_is_object(node) || strncmp(key, "type.", 5) == 0))
+        if (!next &&
+            (strcmp(key, "#") == 0 || !json_is_object(node) || strncmp(key, "type.", 5) == 0))
             break;
         if (!next) {
             next = json_object();
@@ -313,14 +334,30 @@ static const struct option *meant(const char *name, unsigned *number)
         return option_at("c_info/xsdata");
     for (size_t i = 0; i < DEVICES; i++) {
         size_t n = strlen(devices[i].name);
-        if (strncmp(name, devices[i].name, n) == 0 && name[n] >= '0' && name[n] <= '9' &&
-            name[n + 1] == '.') {
-            *number = (unsigned)(name[n] - '0');
-            return option_named(devices[i].list, name + n + 2);
+        size_t digits = strncmp(name, devices[i].name, n) ? 0 : strspn(name + n, "0123456789");
+        if (digits >= 1 && digits <= 2 && name[n + digits] == '.') {
+            *number = (unsigned)strtoul(name + n, NULL, 10);
+            return option_named(devices[i].list, name + n + digits + 1);
         }
     }
     o = option_named(NULL, name);
     return o && o->form != OPTION_STORE ? o : NULL; /* `vm-data` itself has no value */
+}
+
+/* Adds the device of an option, if the description doesn't count those of its kind and it is the
+ * next one. */
+static void add_device(const struct coming *c, const struct option *o, unsigned number)
+{
+    for (size_t i = 0; i < DEVICES; i++) {
+        const char *key = devices[i].list;
+        json_t *list = json_object_get(c->root, key);
+        if (devices[i].told || strncmp(o->path, key, strlen(key)) != 0 ||
+            number != json_array_size(list) || number >= UNTOLD_MOST)
+            continue;
+        if (!list && json_object_set_new(c->root, key, json_array()))
+            return;
+        json_array_append_new(json_object_get(c->root, key), json_object());
+    }
 }
 
 static bool invalid(const struct coming *c, const char *name)
@@ -348,6 +385,7 @@ static bool give_line(const struct coming *c, char *line)
                  name);
         return false;
     }
+    add_device(c, o, number);
     v = option_json(o, value, c->cpus);
     if (v && o->form == OPTION_STORE ? place_store(c, name, v) : v && place(c, o->path, number, v))
         return true;

@@ -22,7 +22,7 @@ enum option_form {
     OPTION_TRUTH,   /* true or false: 1 or 0 */
     OPTION_NUMBER,  /* 48: 48 */
     OPTION_WORD,    /* "native": native; one of `words` */
-    OPTION_WORDS,   /* ["pty", "none"]: pty,none */
+    OPTION_WORDS,   /* ["pty", "none"]: pty,none; each is one of `words`, or `ok` */
     OPTION_TEXT,    /* "vweb": vweb; `ok` says what is valid */
     OPTION_NUMBERS, /* [0, 1, 2, 5]: 0-2,5 */
     /* [[0, 1], [0, 1], [4]]: 2x0-1/4, for each vCPU. `all` is each CPU of the host. */
@@ -62,6 +62,12 @@ bool option_is_interface(const char *text);
 bool option_is_keymap(const char *text);
 bool option_is_boot(const char *text);
 bool option_is_data(const char *text);
+bool option_is_line(const char *text);
+bool option_is_pygrub_argument(const char *text);
+/* Is it the path of pygrub, as of any Xen's release or distribution? */
+bool option_means_pygrub(const char *path);
+/* Is it where Xen installs a file such as "boot/xen-shim"? */
+bool option_means_of_xen(const char *path, const char *name);
 /* Does this value need no mention? `number` is that of the device. */
 bool option_usual(const struct option *o, const char *text, unsigned number);
 /* `cpus` is how many CPUs this host has. Both fail if the value isn't valid. An option whose text

@@ -22,6 +22,10 @@
     {                                                                                              \
         .path = p, .name = n, .fate = OPTION_CARRIED, .form = OPTION_SWITCH, .usual = normal       \
     }
+#define TRUTH(p, n)                                                                                \
+    {                                                                                              \
+        .path = p, .name = n, .fate = OPTION_CARRIED, .form = OPTION_TRUTH, .usual = "0"           \
+    }
 #define NUMBER(p, n, normal, from, to)                                                             \
     {                                                                                              \
         .path = p, .name = n, .fate = OPTION_CARRIED, .form = OPTION_NUMBER, .usual = normal,      \
@@ -50,10 +54,24 @@
 #define UNUSED(p, with)  HARMLESS(p, "it is only used with `" with "`, which is refused")
 #define DEVICES(p, n, r) REFUSED(p, n, OPTION_WORDS, NULL, r)
 
+/* console.c takes `listen` and `findunused` out of a guest that leaves, and sets them for one that
+ * comes. Earlier releases send them. */
+#define SCREEN(p)                                                                                  \
+    SWITCH(p "vnc/enable", "vnc", "1"),                                                            \
+        WORD(p "vnc/listen", "vnclisten", "127.0.0.1", "127.0.0.1 localhost",                      \
+             "each host decides where a console listens"),                                         \
+        TEXT(p "vnc/passwd", "vncpasswd", NULL, option_is_line, LINE),                             \
+        NUMBER(p "vnc/display", "vncdisplay", "0", 0, 99),                                         \
+        SWITCH(p "vnc/findunused", "vncunused", "1"),                                              \
+        TEXT(p "keymap", "keymap", NULL, option_is_keymap, "it isn't the name of a keymap"),       \
+        HARMLESS(p "sdl", WINDOW)
+
 #define B       "b_info/"
 #define H       "b_info/type.hvm/"
 #define N       "nics/#/"
 #define D       "disks/#/"
+#define V       "vfbs/#/"
+#define K       "vkbs/#/"
 #define FILES   "it names a file of this host"
 #define XSM     "each host has security labels of its own"
 #define PASSED  "it belongs to this host's hardware"
@@ -63,6 +81,10 @@
     "destroy restart preserve coredump_destroy coredump_restart restart_rename soft_reset"
 #define SERIAL  "other hosts needn't have what its serial port leads to"
 #define USB     "only the emulated tablet, mouse and keyboard can migrate"
+#define LOADER  "only pygrub and GRUB for Xen can migrate"
+#define LINE    "it has characters that can't be sent"
+#define WINDOW  "the next host shows the screen by VNC"
+#define DRIVER  "its driver domain is on this host"
 #define MOST_KB ((uint64_t)1 << 34)
 #define CPUS    4095
 
@@ -160,11 +182,15 @@ static const struct option table[] = {
     TOLD(B "ramdisk"),
     REFUSED(B "device_tree", "device_tree", OPTION_TEXT, NULL, FILES),
     SWITCH(B "acpi", "acpi", "1"),
-    REFUSED(B "bootloader", "bootloader", OPTION_TEXT, NULL,
-            "its kernel comes from a program of this host"),
-    UNUSED(B "bootloader_args", "bootloader"),
-    UNUSED(B "bootloader_restrict", "bootloader"),
-    UNUSED(B "bootloader_user", "bootloader"),
+    WORD(B "bootloader", "bootloader", NULL, "pygrub", LOADER),
+    {.path = B "bootloader_args",
+     .name = "bootloader_args",
+     .fate = OPTION_CARRIED,
+     .form = OPTION_WORDS,
+     .ok = option_is_pygrub_argument,
+     .why = "only `--quiet`, `--entry=` and `--offset=` can migrate"},
+    HARMLESS(B "bootloader_restrict", "Violin always runs pygrub without privileges"),
+    HARMLESS(B "bootloader_user", "each host has its own user for pygrub"),
     WORD(B "timer_mode", "timer_mode", "unknown no_delay_for_missed_ticks",
          "delay_for_missed_ticks no_delay_for_missed_ticks no_missed_ticks_pending "
          "one_missed_tick_pending",
@@ -200,12 +226,12 @@ static const struct option table[] = {
     TOLD(B "type.pv/cmdline"),
     TOLD(B "type.pv/ramdisk"),
     REFUSED(B "type.pv/bootloader", "bootloader", OPTION_TEXT, NULL,
-            "its kernel comes from a program of this host"),
+            "it was given in libxl's former place, which xl doesn't use"),
     UNUSED(B "type.pv/bootloader_args", "bootloader"),
-    REFUSED(B "type.pvh/pvshim", "pvshim", OPTION_SWITCH, "0", "it is a PV guest in a shim"),
-    UNUSED(B "type.pvh/pvshim_path", "pvshim"),
-    UNUSED(B "type.pvh/pvshim_cmdline", "pvshim"),
-    UNUSED(B "type.pvh/pvshim_extra", "pvshim"),
+    SWITCH(B "type.pvh/pvshim", "pvshim", "0"),
+    REFUSED(B "type.pvh/pvshim_path", "pvshim_path", OPTION_TEXT, NULL, FILES),
+    TEXT(B "type.pvh/pvshim_cmdline", "pvshim_cmdline", NULL, option_is_line, LINE),
+    TEXT(B "type.pvh/pvshim_extra", "pvshim_extra", NULL, option_is_line, LINE),
 
     REFUSED(H "firmware", "firmware_override", OPTION_TEXT, NULL, FILES),
     WORD(H "bios", "bios", "unknown seabios", "seabios ovmf",
@@ -238,38 +264,21 @@ static const struct option table[] = {
     SWITCH(H "nographic", "nographic", "0"),
     WORD(H "vga/kind", "vga", "unknown cirrus", "cirrus std none",
          "only `cirrus`, `stdvga` and `none` can migrate"),
-    SWITCH(H "vnc/enable", "vnc", "1"),
-    /* Another host must not open a console without a password to everybody. */
-    WORD(H "vnc/listen", "vnclisten", "127.0.0.1", "127.0.0.1 localhost",
-         "a console can migrate only if it listens on 127.0.0.1"),
-    REFUSED(H "vnc/passwd", "vncpasswd", OPTION_TEXT, NULL,
-            "no password of a console leaves this host"),
-    {.path = H "vnc/display",
-     .name = "vncdisplay",
-     .fate = OPTION_CARRIED,
-     .form = OPTION_NUMBER,
-     .usual = "0",
-     .most = 99, /* TCP ports 5900 to 5999 */
-     .why = "only displays up to 99 can migrate"},
-    SWITCH(H "vnc/findunused", "vncunused", "1"),
-    TEXT(H "keymap", "keymap", NULL, option_is_keymap, "it isn't the name of a keymap"),
-    REFUSED(H "sdl/enable", "sdl", OPTION_SWITCH, "0", "its window is on this host"),
-    UNUSED(H "sdl/opengl", "sdl"),
-    UNUSED(H "sdl/display", "sdl"),
-    UNUSED(H "sdl/xauthority", "sdl"),
-    REFUSED(H "spice/enable", "spice", OPTION_SWITCH, "0",
-            "a SPICE console can't migrate; use `vnc`"),
-    UNUSED(H "spice/port", "spice"),
-    UNUSED(H "spice/tls_port", "spice"),
-    UNUSED(H "spice/host", "spice"),
-    UNUSED(H "spice/disable_ticketing", "spice"),
-    UNUSED(H "spice/passwd", "spice"),
-    UNUSED(H "spice/agent_mouse", "spice"),
-    UNUSED(H "spice/vdagent", "spice"),
-    UNUSED(H "spice/clipboard_sharing", "spice"),
-    UNUSED(H "spice/usbredirection", "spice"),
-    UNUSED(H "spice/image_compression", "spice"),
-    UNUSED(H "spice/streaming_video", "spice"),
+    SCREEN(H),
+    HARMLESS(H "spice/enable", WINDOW),
+    HARMLESS(H "spice/port", WINDOW),
+    HARMLESS(H "spice/tls_port", WINDOW),
+    HARMLESS(H "spice/host", WINDOW),
+    HARMLESS(H "spice/disable_ticketing", WINDOW),
+    HARMLESS(H "spice/passwd", "it becomes the password of VNC"),
+    HARMLESS(H "spice/agent_mouse", WINDOW),
+    REFUSED(H "spice/vdagent", "spicevdagent", OPTION_SWITCH, "0",
+            "its devices need SPICE, which can't migrate"),
+    UNUSED(H "spice/clipboard_sharing", "spicevdagent"),
+    REFUSED(H "spice/usbredirection", "spiceusbredirection", OPTION_NUMBER, "0",
+            "its devices need SPICE, which can't migrate"),
+    HARMLESS(H "spice/image_compression", WINDOW),
+    HARMLESS(H "spice/streaming_video", WINDOW),
     REFUSED(H "gfx_passthru", "gfx_passthru", OPTION_SWITCH, "0", PASSED),
     UNUSED(H "gfx_passthru_kind", "gfx_passthru"),
     WORD(H "serial", "serial", NULL, "pty none null", SERIAL),
@@ -298,15 +307,11 @@ static const struct option table[] = {
     TOLD(D "format"),
     TOLD(D "script"),
     HARMLESS(D "backend", "each host chooses it by the kind of its storage"),
-    REFUSED(D "backend_domid", "backend", OPTION_NUMBER, "0", "its driver domain is on this host"),
-    REFUSED(D "backend_domname", "backend", OPTION_TEXT, "0", "its driver domain is on this host"),
+    REFUSED(D "backend_domid", "backend", OPTION_NUMBER, "0", DRIVER),
+    REFUSED(D "backend_domname", "backend", OPTION_TEXT, "0", DRIVER),
     NUMBER(D "removable", "removable", "0", 0, 1),
     NUMBER(D "is_cdrom", "cdrom", "0", 0, 1),
-    {.path = D "direct_io_safe",
-     .name = "direct-io-safe",
-     .fate = OPTION_CARRIED,
-     .form = OPTION_TRUTH,
-     .usual = "0"},
+    TRUTH(D "direct_io_safe", "direct-io-safe"),
     HARMLESS(D "discard_enable", "disks that migrate never pass discards on"),
     REFUSED(D "specification", "specification", OPTION_WORD, "unknown xen",
             "virtio disks can't migrate"),
@@ -325,8 +330,8 @@ static const struct option table[] = {
 
     TOLD(N "mac"),
     TOLD(N "bridge"),
-    REFUSED(N "backend_domid", "backend", OPTION_NUMBER, "0", "its driver domain is on this host"),
-    REFUSED(N "backend_domname", "backend", OPTION_TEXT, "0", "its driver domain is on this host"),
+    REFUSED(N "backend_domid", "backend", OPTION_NUMBER, "0", DRIVER),
+    REFUSED(N "backend_domname", "backend", OPTION_TEXT, "0", DRIVER),
     NUMBER(N "devid", "devid", "#", 0, 63),
     NUMBER(N "mtu", "mtu", "0 1500", 68, 65535),
     WORD(N "model", "model", "rtl8139",
@@ -351,14 +356,34 @@ static const struct option table[] = {
     REFUSED(N "vlan", "vlan", OPTION_TEXT, NULL, "an environment's bridge has no VLANs"),
     SWITCH(N "trusted", "trusted", "1"),
 
+    NUMBER(V "devid", "devid", NULL, 0, 63),
+    REFUSED(V "backend_domid", "backend", OPTION_NUMBER, "0", DRIVER),
+    REFUSED(V "backend_domname", "backend", OPTION_TEXT, "0", DRIVER),
+    SCREEN(V),
+
+    NUMBER(K "devid", "devid", NULL, 0, 63),
+    REFUSED(K "backend_domid", "backend", OPTION_NUMBER, "0", DRIVER),
+    REFUSED(K "backend_domname", "backend", OPTION_TEXT, "0", DRIVER),
+    REFUSED(K "backend_type", "backend-type", OPTION_WORD, "unknown qemu",
+            "it leads to a program of this host"),
+    TEXT(K "unique_id", "unique-id", NULL, option_is_name, LINE),
+    TRUTH(K "feature_disable_keyboard", "feature-disable-keyboard"),
+    TRUTH(K "feature_disable_pointer", "feature-disable-pointer"),
+    TRUTH(K "feature_abs_pointer", "feature-abs-pointer"),
+    TRUTH(K "feature_raw_pointer", "feature-raw-pointer"),
+    TRUTH(K "feature_multi_touch", "feature-multi-touch"),
+    NUMBER(K "width", "width", "0", 0, UINT16_MAX),
+    NUMBER(K "height", "height", "0", 0, UINT16_MAX),
+    NUMBER(K "multi_touch_width", "multi-touch-width", "0", 0, UINT16_MAX),
+    NUMBER(K "multi_touch_height", "multi-touch-height", "0", 0, UINT16_MAX),
+    NUMBER(K "multi_touch_num_contacts", "multi-touch-num-contacts", "0", 0, UINT8_MAX),
+
     DEVICES("pcidevs", "pci", PASSED),
     DEVICES("rdms", "rdm", PASSED),
     DEVICES("dtdevs", "dtdev", PASSED),
     DEVICES("usbdevs", "usbdev", PASSED),
     DEVICES("usbctrls", "usbctrl", "such controllers can't migrate; use `usb` and `usbdevice`"),
     DEVICES("vtpms", "vtpm", "its keys stay on this host"),
-    DEVICES("vfbs", "vfb", "a framebuffer can't migrate"),
-    DEVICES("vkbs", "vkb", "a keyboard of its own can't migrate"),
     DEVICES("p9s", "p9", "it leads to a folder of this host"),
     DEVICES("pvcallsifs", "pvcalls", "it leads to connections of this host"),
     DEVICES("vdispls", "vdispl", "it leads to a display of this host"),

@@ -1,4 +1,5 @@
 /* One value of a guest's settings: from libxl's JSON to the text that hosts exchange, and back. */
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -89,6 +90,45 @@ bool option_is_data(const char *text)
     return strncmp(text, "vm-data/", 8) == 0 && n > 8 &&
            only(text, 128, LETTERS CAPITALS DIGITS "_-@/") && !strstr(text, "//") &&
            text[n - 1] != '/';
+}
+
+bool option_is_line(const char *text)
+{
+    for (const char *c = text; *c; c++)
+        if (*c < ' ' || *c > '~')
+            return false;
+    return text[0] && strlen(text) < 256;
+}
+
+/* These only choose what to boot from the guest's own disk. Others name files or users of the
+ * host. */
+bool option_is_pygrub_argument(const char *text)
+{
+    const size_t entry = strlen("--entry="), offset = strlen("--offset=");
+
+    return strcmp(text, "-q") == 0 || strcmp(text, "--quiet") == 0 ||
+           (strncmp(text, "--entry=", entry) == 0 && only(text + entry, 100, NAMES " /()+")) ||
+           (strncmp(text, "--offset=", offset) == 0 && only(text + offset, 18, DIGITS));
+}
+
+bool option_means_pygrub(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return strcmp(slash ? slash + 1 : path, "pygrub") == 0;
+}
+
+bool option_means_of_xen(const char *path, const char *name)
+{
+    static const char *const folders[] = {"/usr/lib*/xen*", "/usr/local/lib*/xen*"};
+    char pattern[96];
+
+    for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
+        snprintf(pattern, sizeof pattern, "%s/%s", folders[i], name);
+        if (fnmatch(pattern, path, FNM_PATHNAME) == 0)
+            return true;
+    }
+    return false;
 }
 
 static bool in_words(const char *words, const char *text)
@@ -307,12 +347,12 @@ static json_t *json_of_words(const struct option *o, const char *text)
     json_t *list = json_array();
     for (;;) {
         size_t n = strcspn(text, ",");
-        char word[32];
+        char word[128];
         if (n >= sizeof word || json_array_size(list) >= 8)
             break;
         memcpy(word, text, n);
         word[n] = '\0';
-        if (!in_words(o->words, word))
+        if (!(o->ok ? o->ok(word) : in_words(o->words, word)))
             break;
         json_array_append_new(list, json_string(word));
         if (!text[n])

@@ -180,6 +180,9 @@ static void test_there_and_back(void **unused)
     there_and_back(HV_PVH, "on_crash=coredump_restart\n~on_watchdog=destroy\n");
     there_and_back(HV_PVH, "~on_soft_reset=destroy\n");
     there_and_back(HV_PVH, "~on_soft_reset=restart\n");
+    there_and_back(HV_PV, "bootloader=pygrub\nbootloader_args=-q,--entry=Debian (old)\n");
+    there_and_back(HV_PVH, "pvshim=1\npvshim_extra=loglvl=all noreboot\n");
+    there_and_back(HV_PV, "vfb0.devid=0\nvfb0.vncpasswd=a b=c\nvfb0.keymap=de\nvkb0.devid=0\n");
 }
 
 /* A libxl that passes over a setting is noticed. */
@@ -222,7 +225,10 @@ static void test_refused(void **unused)
         {"", ",'vnuma_nodes':[{'memkb':1}]", "", "", "`vnuma`"},
         {"", ",'disable_migrate':'True'", "", "", "`nomigrate`"},
         {"", ",'cpuid':[{'leaf':1}]", "", "", "`cpuid`"},
-        {"", ",'bootloader':'pygrub'", "", "", "`bootloader`"},
+        {"", ",'bootloader':'/usr/bin/pygrub2'", "", "", "`bootloader`"},
+        {"", ",'bootloader_args':['-q','--output=/etc/x']", "", "", "`bootloader_args`"},
+        {"", ",'bootloader_args':['--runas=0']", "", "", "`bootloader_args`"},
+        {"", "", "", ",'vkbs':[{'devid':0,'backend_type':'linux'}]", "`vkb0.backend-type`"},
         {"", ",'extra':['-s']", "", "", "`device_model_args`"},
         {"", ",'ioports':[{'first':1}]", "", "", "`ioports`"},
         {"", ",'tsc_mode':'native_paravirt'", "", "", "`tsc_mode`"},
@@ -306,6 +312,15 @@ static void test_hostile(void **unused)
                                       "vif0.ip=1$(x)\n",
                                       "vif0.model=e1000,netdev=x\n",
                                       "serial=file:/x\n",
+                                      "bootloader=/bin/sh\n",
+                                      "bootloader=/tmp/pygrub\n",
+                                      "bootloader_args=--output=/x\n",
+                                      "bootloader_args=--entry=1,/dev/sda\n",
+                                      "bootloader_user=root\n",
+                                      "pvshim_path=/usr/lib/xen/boot/xen-shim\n",
+                                      "vfb0.vnclisten=0.0.0.0\n",
+                                      "vfb1.devid=0\n",
+                                      "vfb0.sdl=1\n",
                                       "vif0.vifname=wg0\n",
                                       "vif1.mtu=9000\n",
                                       "vif9.mtu=9000\n",
