@@ -53,6 +53,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_HISTORY: return policy_answer_history(d, body, len, out);
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
+    case CALL_OFFERS: return 0; /* that it is answered is the answer */
     case CALL_WHOSE: return guests_whose(d, from, body, len, out);
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);

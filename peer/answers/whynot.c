@@ -236,6 +236,26 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
     free(q);
 }
 
+/* Disks that migrate are left out of a question that is too large with them. The other host doesn't
+ * judge them before an offer anyway. */
+static int describe(struct asking *q, struct whynot_question *x, const char **why)
+{
+    struct hv_description d = q->description;
+    int n =
+        handover_offer_describe(q->d, &q->guest, &d, x->description, sizeof x->description, why);
+    if (n != VI_EFULL)
+        return n;
+
+    d.n_disks = 0;
+    for (unsigned i = 0; i < q->description.n_disks; i++)
+        if (q->description.disks[i].kind != HV_DISK_MOVABLE)
+            d.disks[d.n_disks++] = q->description.disks[i];
+    n = handover_offer_describe(q->d, &q->guest, &d, x->description, sizeof x->description, why);
+    if (n == VI_EFULL)
+        *why = "the guest has more settings than a question can hold; a migration takes them";
+    return n;
+}
+
 /* Asks the other host. err: the guest couldn't be described, because of `why`. */
 static void ask(struct asking *q, int err, const char *why)
 {
@@ -245,9 +265,8 @@ static void ask(struct asking *q, int err, const char *why)
     int n = err;
     hv_options_drop_passwords(q->description.options); /* a question needs none */
     if (!err)
-        n = handover_offer_describe(q->d, &q->guest, desc, x.description, sizeof x.description,
-                                    &why);
-    if (n == VI_EUNSUPPORTED) { /* the guest can't migrate at all, so only this host answers */
+        n = describe(q, &x, &why);
+    if (n == VI_EUNSUPPORTED || (!err && n == VI_EFULL)) { /* only this host answers */
         char silent[300];
         snprintf(silent, sizeof silent, "it can't be asked, because %s", why);
         answer(q, NULL, silent);

@@ -386,7 +386,7 @@ const struct cli_command cli_disk_commands[] = {
              "oldest is removed first. As long as the host remembers the migration, `violin disk "
              "list` says where the disk went.\n"
              "Where a command takes a DISK, that is its name or its id. SIZE is like 512M, 10G or "
-             "2T. At most four writable disks of a guest can migrate. Swap is a disk like any "
+             "2T. At most 16 writable disks of a guest can migrate. Swap is a disk like any "
              "other."},
     {.name = "disk list",
      .args = "",

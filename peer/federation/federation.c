@@ -282,8 +282,8 @@ bool federation_may_ask(struct daemon *d, const struct vi_id *from, unsigned met
         return true;
     f = federation_find(d, c.domain);
     return f && (method == CALL_REDIRECT ||
-                 ((method == CALL_LOAD || method == CALL_CPU) && f->trust.limits.guests > 0 &&
-                  federation_takes_part(d, from)) ||
+                 ((method == CALL_LOAD || method == CALL_CPU || method == CALL_OFFERS) &&
+                  f->trust.limits.guests > 0 && federation_takes_part(d, from)) ||
                  ((method == CALL_IMAGE_FIND || method == CALL_IMAGE_SEND) &&
                   federation_takes_part(d, from))); /* images/ judges which image */
 }

@@ -8,8 +8,8 @@
 
 #include "peer/base/id.h"
 
-#define DISKASK_MOST 8   /* disks of a guest */
-#define DISKASK_SIZE 384 /* bytes of a question or an answer, at most */
+#define DISKASK_MOST 16  /* disks of a guest */
+#define DISKASK_SIZE 768 /* bytes of a question or an answer, at most */
 
 struct diskask {
     unsigned n;

@@ -10,6 +10,11 @@
 #include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 
+#define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
+
+static const char too_many_questions[] =
+    "too many questions to other hosts are under way; try again soon";
+
 struct beginning {
     LIST_ENTRY(beginning) link;
     struct daemon *d;
@@ -17,6 +22,7 @@ struct beginning {
     struct rpc_call *call;
     char reason[POLICY_TEXT];
     bool salvage;
+    bool small_only; /* the destination takes no offer in parts */
     struct hv_description description;
 };
 
@@ -106,11 +112,59 @@ void handover_explain_refusal(enum handover_role role, const struct handover_gue
 {
     struct hv_description desc;
     if (role != HANDOVER_SOURCE || strcmp(why, "the guest's description can't be read") != 0 ||
-        hv_description_decode(&desc, g->description, g->description_len) || !desc.options[0])
+        hv_description_decode(&desc, g->description, g->description_len))
         return;
-    snprintf(why, HANDOVER_WHY,
-             "that host has an older Violin, which would lose its setting `%.*s`",
-             (int)strcspn(desc.options, "="), desc.options);
+    if (desc.n_disks > OLDER_DISKS_MAX)
+        snprintf(why, HANDOVER_WHY,
+                 "that host has an older Violin, which takes no guest with more than %d disks",
+                 OLDER_DISKS_MAX);
+    else if (desc.options[0])
+        snprintf(why, HANDOVER_WHY,
+                 "that host has an older Violin, which would lose its setting `%.*s`",
+                 (int)strcspn(desc.options, "="), desc.options);
+}
+
+/* Settings that a host may do without go beside the description. If there is no room for all of
+ * them, they stay in it, unless that would keep the guest from the destination. */
+static int describe(struct beginning *b, struct handover_guest *g, const char **why)
+{
+    struct hv_description full = b->description;
+    size_t all, beside;
+
+    b->d->streams->hooks->describe(b->d, &b->guest, &full);
+    g->boot_kb = full.boot_kb;
+    g->wanted_kb = full.wanted_kb ? full.wanted_kb : full.target_kb;
+    all = strlen(full.options);
+    hv_options_split(full.options, g->options, sizeof g->options);
+    beside = strlen(g->options);
+
+    if (b->small_only || strlen(full.options) + beside == all)
+        return handover_offer_describe(b->d, &b->guest, &b->description, g->description,
+                                       sizeof g->description, why);
+    g->options[0] = '\0';
+    return handover_describe(b->d, &b->guest, &b->description, g->description,
+                             sizeof g->description, why);
+}
+
+/* Leaves out what a host can do without that takes no offer in parts. False: the rest is still too
+ * much. */
+static bool make_small(struct beginning *b, struct handover_guest *g, char *why, size_t cap)
+{
+    const char *host = net_member_name(b->d, &b->peer);
+
+    for (unsigned i = 0; i < g->n_disks; i++)
+        g->disks[i].wish[0] = '\0';
+    if (g->n_disks > HANDOVER_SMALL_DISKS)
+        snprintf(
+            why, cap,
+            "%s has an older Violin, which takes at most %d disks with a guest: upgrade it first",
+            host, HANDOVER_SMALL_DISKS);
+    else
+        snprintf(why, cap,
+                 "%s has an older Violin, which takes no guest with so many settings and disks: "
+                 "upgrade it first",
+                 host);
+    return handover_is_small(g);
 }
 
 /* If the guest has disks that migrate with it, the agent has just listed them. */
@@ -119,7 +173,6 @@ static void begin(struct beginning *b)
     static struct handover_guest guest;
     struct handover_event ev = {.kind = HANDOVER_EV_START, .peer = b->peer, .guest = &guest};
     const struct hv_guest *have = host_guest(b->d, &b->guest);
-    struct hv_description full;
     char disk_why[HANDOVER_WHY];
     const char *why = disk_why;
     int n, err;
@@ -128,20 +181,20 @@ static void begin(struct beginning *b)
         return;
     }
     fill_guest(b->d, &guest, have, envs_of_guest(b->d, have));
-    full = b->description;
-    b->d->streams->hooks->describe(b->d, &b->guest, &full);
-    guest.boot_kb = full.boot_kb;
-    guest.wanted_kb = full.wanted_kb ? full.wanted_kb : full.target_kb;
-    hv_options_split(full.options, guest.options, sizeof guest.options);
     n = handover_disk_offer(b->d, &b->description, &guest, disk_why, sizeof disk_why);
     if (n == 0)
-        n = handover_offer_describe(b->d, &b->guest, &b->description, guest.description,
-                                    sizeof guest.description, &why);
+        n = describe(b, &guest, &why);
     if (n < 0) {
         not_begun(b, n, why);
         return;
     }
     guest.description_len = (size_t)n;
+    if (b->small_only && !make_small(b, &guest, disk_why, sizeof disk_why)) {
+        places_too_large(b->d, &b->guest, &b->peer);
+        not_begun(b, VI_EUNSUPPORTED, disk_why);
+        return;
+    }
+
     vi_rng_id(&b->d->rng, &ev.id);
     ev.epoch = host_guest_epoch(b->d, &b->guest);
     err = b->salvage ? salvage_order(b->d, &ev.id) : 0;
@@ -191,6 +244,20 @@ static void on_fits(void *arg, const struct places_fit *fit)
         not_begun(b, err, "disk management is not available on this host");
 }
 
+/* A released host doesn't know the question, and refuses it if it is in another domain. One that
+ * doesn't answer in time is taken for a new one, so that no wish is dropped for that. */
+static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct beginning *b = arg;
+    (void)body;
+    (void)len;
+
+    b->small_only = err == VI_EUNSUPPORTED || err == VI_EREFUSED;
+    err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
+    if (err)
+        not_begun(b, err, too_many_questions);
+}
+
 static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
 {
     struct beginning *b = arg;
@@ -201,9 +268,10 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
     b->description = *desc;
     if (net_is_foreign(b->d, &b->peer))
         hv_options_drop_passwords(b->description.options);
-    err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
+    err = calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"", 0,
+                    on_takes_parts, b);
     if (err)
-        not_begun(b, err, "too many questions to other hosts are under way; try again soon");
+        not_begun(b, err, too_many_questions);
 }
 
 /* Between the decision and the core's start lie some seconds on a slow host. */

@@ -81,7 +81,7 @@ static bool finish_made(struct row *r, const struct vi_id *key)
 {
     struct guest_record *g = &r->is;
     struct hv_description d;
-    if ((r->kept && g->want == WANT_NOTHING) || g->len > GUEST_MADE_DESCRIPTION ||
+    if ((r->kept && g->want == WANT_NOTHING) || (!r->kept && g->len > GUEST_MADE_DESCRIPTION) ||
         hv_description_decode(&d, g->description, g->len) || !vi_id_equal(&d.uuid, &g->uuid) ||
         !vi_id_equal(key, &g->uuid))
         return false;
@@ -121,8 +121,7 @@ int guest_row_decode(enum guest_row row, const struct vi_id *key, struct guest_r
 int guest_describe(struct guest_record *g, const struct hv_description *d)
 {
     uint8_t b[HV_DESCRIPTION_MAX];
-    int n =
-        hv_description_encode(d, b, g->origin == ORIGIN_MADE ? GUEST_MADE_DESCRIPTION : sizeof b);
+    int n = hv_description_encode(d, b, sizeof b);
     if (n < 0)
         return VI_EFULL;
 

@@ -13,7 +13,7 @@
 #define GUEST_DISKS   4 /* that Violin makes a guest with: images and writable disks */
 #define GUEST_WHY     160
 #define GUEST_ROW_MAX (HV_DESCRIPTION_MAX + 512)
-/* Bytes of the description of a guest that Violin made: it must fit into a datagram. */
+/* Bytes of the description of a guest while Violin makes it: it must fit into a datagram. */
 #define GUEST_MADE_DESCRIPTION 760
 
 enum guest_origin {

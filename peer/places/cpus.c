@@ -15,8 +15,9 @@
 
 #include "peer/base/err.h"
 
-#define LOOK_EVERY (5 * VI_SEC)
-#define XEN_4_17   0x0411 /* what hosts of the previous release have: it was made for Debian 12 */
+#define LOOK_EVERY    (5 * VI_SEC)
+#define TOO_LARGE_FOR (10 * VI_MIN) /* a host may be upgraded meanwhile */
+#define XEN_4_17      0x0411 /* of the previous release, which was made for Debian 12 */
 
 static const char older_release[] =
     "it runs an older release of Violin: upgrade that first, so that it can tell its Xen's version";
@@ -175,6 +176,24 @@ static bool slower_there(const struct hv_host *here, const struct hv_guest *g, u
     return hv_tsc_is_slow(&there, g->tsc_khz) && !hv_tsc_is_slow(&here->tsc, g->tsc_khz);
 }
 
+void places_too_large(struct daemon *d, const struct vi_id *guest, const struct vi_id *host)
+{
+    unsigned i = d->places->next_too_large++ % PLACES_TOO_LARGE;
+    d->places->too_large[i].guest = *guest;
+    d->places->too_large[i].host = *host;
+    d->places->too_large[i].until = daemon_now() + TOO_LARGE_FOR;
+}
+
+static bool is_too_large(const struct places *p, const struct vi_id *guest,
+                         const struct vi_id *host)
+{
+    for (unsigned i = 0; i < PLACES_TOO_LARGE && p->too_large[i].until; i++)
+        if (vi_id_equal(&p->too_large[i].guest, guest) &&
+            vi_id_equal(&p->too_large[i].host, host) && daemon_now() < p->too_large[i].until)
+            return true;
+    return false;
+}
+
 const char *places_unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
                             bool *slow_clock)
 {
@@ -186,6 +205,8 @@ const char *places_unsuited(void *arg, const struct vi_id *guest, const struct v
         return NULL;
     if (places_is_older(d, host) && host_guest_protected(d, guest))
         return "it is protected, and that host has an older Violin";
+    if (is_too_large(d->places, guest, host))
+        return "it has too many disks or settings for that host's older Violin";
     if (!suits(&g->cpu, &o, d->places->why, sizeof d->places->why))
         return d->places->why;
     *slow_clock = slower_there(host_machine(d), g, o.tsc);

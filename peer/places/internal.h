@@ -14,6 +14,8 @@ struct offered {
     uint8_t bytes[HV_OFFER_MAX], hash[HV_OFFER_HASH];
 };
 
+#define PLACES_TOO_LARGE 64
+
 struct places {
     struct {
         struct vi_id guest, from;
@@ -31,6 +33,11 @@ struct places {
         struct hv_offer offer;
     } offers[PLACES_OFFERS]; /* of other hosts */
     unsigned next_offer;
+    struct {
+        struct vi_id guest, host;
+        vi_time until;
+    } too_large[PLACES_TOO_LARGE]; /* a ring */
+    unsigned next_too_large;
     bool asks_offer;
     vi_time next_look;
     char why[POLICY_REASON];

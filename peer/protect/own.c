@@ -39,7 +39,7 @@ static const char *device_against(struct daemon *d, const struct hv_guest *g, bo
         writable += g->disks[i].kind == HV_DISK_MOVABLE;
     }
     if (writable > HANDOVER_DISKS)
-        return "it has more than 4 writable disks";
+        return "it has more than 16 writable disks";
     if (writable && !disks)
         return "it has a writable disk, which needs a second copy: use `violin env protect` with "
                "`--disks`";

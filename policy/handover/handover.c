@@ -24,7 +24,9 @@ const char *const handover_fault_points[] = {
     "handover.complete.sent", "handover.disks.made", "handover.disks.mirrored",
     "handover.disks.owned", "handover.disks.retired", "handover.disks.discarded",
     /* for destinations that understand it */
-    "handover.memory.sent", NULL};
+    "handover.memory.sent",
+    /* for an offer in parts */
+    "handover.part.sent", "handover.part.arrived", NULL};
 
 const char *handover_state_text(enum handover_state st)
 {
@@ -189,7 +191,13 @@ struct handovers *handovers_new(const struct handover_config *cfg, struct vi_rng
     (void)now;
     if (!s)
         return NULL;
-    memset(s, 0, offsetof(struct handovers, effects.slot));
+
+    for (unsigned i = 0; i < HANDOVERS_MAX; i++)
+        s->h[i].used = false;
+    for (unsigned i = 0; i < GATHERINGS; i++)
+        s->gatherings[i].missing = 0;
+    memset(&s->effects, 0,
+           offsetof(struct handovers, effects.slot) - offsetof(struct handovers, effects));
     s->cfg = *cfg;
     s->rng = rng;
     return s;
@@ -253,10 +261,6 @@ static int start(struct handovers *s, vi_time now, const struct handover_event *
     h->guest = *ev->guest;
     h->domid = ev->guest->domid;
     h->epoch = ev->epoch + 1;
-    if (!handover_fits(h)) {
-        h->used = false;
-        return VI_EINVAL;
-    }
     source_start(s, now, h);
     return 0;
 }
@@ -270,6 +274,10 @@ static void message(struct handovers *s, vi_time now, const struct handover_even
     h = handover_entry(s, &m.id);
     if (h && h->over && h->kept)
         h = NULL; /* the answer ABORTED would let the source's copy continue, on its old disks */
+    if (m.kind == MSG_PART && !h && !handover_gather(s, now, &ev->peer, &m))
+        return;
+    if (m.kind == MSG_PART && m.part == 0)
+        m.kind = MSG_OFFER; /* it is repeated, and one answer is enough */
     if (!h) {
         if (m.kind == MSG_OFFER && !handover_has_guest(s, &m.guest.uuid))
             dest_offer(s, now, &ev->peer, &m);

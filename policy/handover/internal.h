@@ -22,6 +22,12 @@
 #define UNPAUSES  5             /* after so many failures to unpause a guest, somebody may decide */
 #define SHOWN_FOR (60 * VI_SEC) /* how long an ended handover can still be looked at */
 
+/* An offer in parts: bytes of each but the last, and of all. */
+#define OFFER_PART      1100
+#define OFFER_MAX       (HANDOVER_DESCRIPTION + HANDOVER_DISKS * (HANDOVER_WISH + 128) + 512)
+#define OFFER_PARTS_MAX ((OFFER_MAX + OFFER_PART - 1) / OFFER_PART)
+#define GATHERINGS      16 /* offers of which parts are missing; further ones wait */
+
 enum msg {
     MSG_OFFER = 1,
     MSG_REFUSE,
@@ -40,7 +46,8 @@ enum msg {
     MSG_LOST,
     MSG_SYNCED,
     MSG_COMPLETE, /* these two are only for guests with disks */
-    MSG_MEMORY    /* new since the previous release, which ignores it */
+    MSG_MEMORY,   /* new since the previous release, which ignores it */
+    MSG_PART      /* of an offer that is too large for OFFER */
 };
 
 enum wait { WAIT_NONE, WAIT_PERSIST, WAIT_HV, WAIT_ADMIT };
@@ -90,11 +97,21 @@ struct handover {
     int err;
 };
 
+/* An offer whose parts are arriving. */
+struct gathering {
+    uint32_t missing; /* a bit for each part; 0: this place is free */
+    struct vi_id id, peer;
+    vi_time since;
+    size_t len;
+    uint8_t bytes[OFFER_MAX];
+};
+
 struct handovers {
     struct handover_config cfg;
     struct vi_rng *rng;
+    /* These are large. So at the beginning they are only marked as free, not set to zero. */
     struct handover h[HANDOVERS_MAX];
-    /* must be the last field, because its slots are not set to zero at the beginning */
+    struct gathering gatherings[GATHERINGS];
     VI_QUEUE(struct handover_effect, H_EFFECTS) effects;
 };
 
@@ -132,10 +149,19 @@ struct message {
     char why[HANDOVER_WHY];
     const uint8_t *transfer; /* GO */
     size_t transfer_len;
+    unsigned part; /* PART: which one, from 0 */
+    const uint8_t *piece;
+    size_t piece_len, whole_len;
 };
 int handover_message_decode(struct message *m, const uint8_t *data, size_t len);
-/* Does an OFFER for this handover fit into a message? */
-bool handover_fits(const struct handover *h);
+/* Makes an OFFER of what all parts have together. */
+int handover_offer_decode(struct message *m, const struct vi_id *id, const uint8_t *data,
+                          size_t len);
+unsigned handover_parts_of(size_t whole_len);
+/* Sends OFFER, or all parts. */
+void handover_send_offer(struct handovers *s, struct handover *h);
+/* Takes a PART. True: it was the last one that was missing, and m is the OFFER now. */
+bool handover_gather(struct handovers *s, vi_time now, const struct vi_id *from, struct message *m);
 bool handover_disks_ok(const struct handover_guest *g);
 
 void source_start(struct handovers *s, vi_time now, struct handover *h);

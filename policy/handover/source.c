@@ -28,7 +28,7 @@ static void offer(struct handovers *s, vi_time now, struct handover *h)
         h->until = now + OFFER_FOR;
         h->retry = RETRY;
     }
-    handover_send(s, h, MSG_OFFER);
+    handover_send_offer(s, h);
 }
 
 void source_start(struct handovers *s, vi_time now, struct handover *h)

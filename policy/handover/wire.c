@@ -14,6 +14,8 @@
 /* Only for records: what both sides know about the guest's memory follows, after its disks if it
  * has any. */
 #define VERSION_MEMORY  3
+#define VERSION_WISHES  4 /* the same, and each disk has its wish */
+#define MOST_EPOCH      ((uint64_t)1 << 48)
 #define MOST_KB         ((uint64_t)1 << 40)
 #define MOST_GENERATION ((uint64_t)1 << 48)
 
@@ -93,26 +95,46 @@ static const struct codec guest_codec = CODEC(handover_guest, CODEC_UNBOUNDED, F
     F_BIN(handover_guest, macs, n_macs),
     F_BIN(handover_guest, description, description_len)));
 
+static const struct codec disk_codec = CODEC(handover_disk, CODEC_UNBOUNDED,
+    F_BYTES(handover_disk, id),
+    F_TEXT(handover_disk, name),
+    F_UINT(handover_disk, sectors, HANDOVER_SECTORS_MAX),
+    F_UINT(handover_disk, generation, MOST_GENERATION),
+    F_BYTES(handover_disk, since),
+    F_BOOL(handover_disk, base));
+
 static const struct codec disks_codec = CODEC(handover_guest, CODEC_UNBOUNDED,
     F_LIST(handover_guest, disks, n_disks, F_TUPLE(
-        F_BYTES(handover_guest, disks[0].id),
-        F_TEXT(handover_guest, disks[0].name),
-        F_UINT(handover_guest, disks[0].sectors, HANDOVER_SECTORS_MAX),
-        F_UINT(handover_guest, disks[0].generation, MOST_GENERATION),
-        F_BYTES(handover_guest, disks[0].since),
-        F_BOOL(handover_guest, disks[0].base))));
+        F_STRUCT(handover_guest, disks[0], disk_codec))));
+
+static const struct codec wishing_disks_codec = CODEC(handover_guest, CODEC_UNBOUNDED,
+    F_LIST(handover_guest, disks, n_disks, F_TUPLE(
+        F_STRUCT(handover_guest, disks[0], disk_codec),
+        F_TEXT(handover_guest, disks[0].wish),
+        F_LATER)));
+
+/* What the parts of an offer have together. */
+static const struct codec offer_codec = CODEC(message, OFFER_MAX, F_TUPLE(
+    F_UINT(message, epoch, MOST_EPOCH),
+    F_STRUCT(message, guest, guest_codec),
+    F_STRUCT(message, guest, wishing_disks_codec),
+    F_LATER));
 
 #define IN(kinds, ...)  F_WHEN(message, kind, kinds, __VA_ARGS__)
 #define WITH_DISKS(...) F_WHEN(message, version, IS(VERSION_DISKS), __VA_ARGS__)
 
 static const struct codec message_codec = CODEC(message, HANDOVER_MESSAGE_MAX, F_TUPLE(
-    F_RANGE(message, kind, MSG_OFFER, MSG_MEMORY),
+    F_RANGE(message, kind, MSG_OFFER, MSG_PART),
     F_VERSIONS(message, version, VERSION, VERSION_DISKS),
     F_BYTES(message, id),
     IN(IS(MSG_OFFER),
-        F_UINT(message, epoch, UINT64_C(1) << 48),
+        F_UINT(message, epoch, MOST_EPOCH),
         F_STRUCT(message, guest, guest_codec),
         WITH_DISKS(F_STRUCT(message, guest, disks_codec))),
+    IN(IS(MSG_PART),
+        F_UINT(message, whole_len, OFFER_MAX),
+        F_UINT(message, part, OFFER_PARTS_MAX - 1),
+        F_VIEW(message, piece, piece_len, OFFER_PART)),
     IN(IS(MSG_RESERVE), WITH_DISKS(F_LIST(message, bases, n_bases, F_BOOL(message, bases[0])))),
     IN(IS(MSG_RESTORED) | IS(MSG_COMPLETE),
         F_OPTIONAL_IF(message, says_came, F_UINT(message, came_kb, MOST_KB))),
@@ -121,7 +143,7 @@ static const struct codec message_codec = CODEC(message, HANDOVER_MESSAGE_MAX, F
     IN(IS(MSG_REFUSE) | IS(MSG_ABORT) | IS(MSG_ABORTED), F_TEXT(message, why))));
 
 static const struct codec record_codec = CODEC(record, CODEC_UNBOUNDED, F_TUPLE(
-    F_VERSIONS(record, version, VERSION, VERSION_MEMORY),
+    F_VERSIONS(record, version, VERSION, VERSION_WISHES),
     F_RANGE(record, is.role, HANDOVER_SOURCE, HANDOVER_DESTINATION),
     F_UINT(record, is.recorded, HANDOVER_DEST_COMPLETE),
     F_BYTES(record, is.peer),
@@ -131,8 +153,10 @@ static const struct codec record_codec = CODEC(record, CODEC_UNBOUNDED, F_TUPLE(
     F_TEXT(record, is.why),
     F_STRUCT(record, is.guest, guest_codec),
     F_BIN(record, is.transfer, is.transfer_len),
-    F_WHEN(record, version, ~IS(VERSION), F_STRUCT(record, is.guest, disks_codec)),
-    F_WHEN(record, version, IS(VERSION_MEMORY),
+    F_WHEN(record, version, IS(VERSION_DISKS) | IS(VERSION_MEMORY),
+        F_STRUCT(record, is.guest, disks_codec)),
+    F_WHEN(record, version, IS(VERSION_WISHES), F_STRUCT(record, is.guest, wishing_disks_codec)),
+    F_WHEN(record, version, IS(VERSION_MEMORY) | IS(VERSION_WISHES),
         F_CUSTOM(record, is.guest, write_memory, read_memory),
         F_BOOL(record, is.compares),
         F_UINT(record, is.came_kb, MOST_KB))));
@@ -160,6 +184,10 @@ static unsigned version_of_message(enum msg kind, bool has_disks)
     return kind == MSG_SYNCED || kind == MSG_COMPLETE ? VERSION_DISKS : VERSION;
 }
 
+_Static_assert(OFFER_MAX + TRANSFER_MAX + HANDOVER_WHY + HANDOVER_OPTIONS + 128 <=
+                   HANDOVER_RECORD_MAX,
+               "a record has all of the offer");
+
 /* Returns the length, or 0 if it doesn't fit. */
 static size_t encode_message(const struct handover *h, enum msg kind, uint8_t *out)
 {
@@ -181,12 +209,6 @@ static size_t encode_message(const struct handover *h, enum msg kind, uint8_t *o
     return len;
 }
 
-bool handover_fits(const struct handover *h)
-{
-    uint8_t b[HANDOVER_MESSAGE_MAX];
-    return encode_message(h, MSG_OFFER, b) > 0;
-}
-
 void handover_send(struct handovers *s, struct handover *h, enum msg m)
 {
     struct handover_effect *fx = handover_push(s, h, HANDOVER_FX_SEND);
@@ -196,6 +218,78 @@ void handover_send(struct handovers *s, struct handover *h, enum msg m)
     fx->len = encode_message(h, m, fx->data);
     handover_fault(s, fault_name(m));
 }
+
+/* ---- offers ---- */
+
+static bool has_wishes(const struct handover_guest *g)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (g->disks[i].wish[0])
+            return true;
+    return false;
+}
+
+bool handover_is_small(const struct handover_guest *g)
+{
+    struct message m = {MSG_OFFER, version_of_message(MSG_OFFER, g->n_disks), .epoch = MOST_EPOCH,
+                        .guest = *g};
+    uint8_t b[HANDOVER_MESSAGE_MAX];
+
+    return g->n_disks <= HANDOVER_SMALL_DISKS && g->description_len <= HANDOVER_SMALL_DESCRIPTION &&
+           codec_encode(&message_codec, &m, b, sizeof b) > 0;
+}
+
+unsigned handover_parts_of(size_t whole_len)
+{
+    return (unsigned)((whole_len + OFFER_PART - 1) / OFFER_PART);
+}
+
+/* 0 if there is no such part. */
+static size_t piece_len(size_t whole_len, unsigned part)
+{
+    size_t at = (size_t)part * OFFER_PART, left = whole_len > at ? whole_len - at : 0;
+    return left < OFFER_PART ? left : OFFER_PART;
+}
+
+static void send_parts(struct handovers *s, struct handover *h)
+{
+    struct message m = {MSG_PART, VERSION, h->id, .epoch = h->epoch, .guest = h->guest};
+    uint8_t whole[OFFER_MAX];
+
+    m.whole_len = codec_encode_fitting(&offer_codec, &m, whole, sizeof whole);
+    for (m.part = 0; m.part < handover_parts_of(m.whole_len); m.part++) {
+        struct handover_effect *fx = handover_push(s, h, HANDOVER_FX_SEND);
+        if (!fx)
+            return;
+
+        m.piece = whole + (size_t)m.part * OFFER_PART;
+        m.piece_len = piece_len(m.whole_len, m.part);
+        fx->len = codec_encode_fitting(&message_codec, &m, fx->data, HANDOVER_MESSAGE_MAX);
+        handover_fault(s, "handover.part.sent");
+    }
+}
+
+void handover_send_offer(struct handovers *s, struct handover *h)
+{
+    if (handover_is_small(&h->guest) && !has_wishes(&h->guest))
+        handover_send(s, h, MSG_OFFER);
+    else
+        send_parts(s, h);
+}
+
+int handover_offer_decode(struct message *m, const struct vi_id *id, const uint8_t *data,
+                          size_t len)
+{
+    int err = codec_decode(&offer_codec, m, data, len);
+    if (err)
+        return err;
+
+    m->kind = MSG_OFFER;
+    m->id = *id;
+    return handover_disks_ok(&m->guest) ? 0 : VI_EPROTO;
+}
+
+/* ---- other messages, and records ---- */
 
 void handover_reply(struct handovers *s, const struct vi_id *to, const struct vi_id *id, enum msg m)
 {
@@ -217,6 +311,8 @@ int handover_message_decode(struct message *m, const uint8_t *data, size_t len)
     int err = codec_decode(&message_codec, m, data, len);
     if (err)
         return err;
+    if (m->kind == MSG_PART && (!m->piece_len || m->piece_len != piece_len(m->whole_len, m->part)))
+        return VI_EPROTO;
     return m->version == version_of_message(m->kind, m->guest.n_disks || m->n_bases) &&
                    handover_disks_ok(&m->guest)
                ? 0
@@ -229,6 +325,8 @@ int handover_record_encode(const struct handover *h, enum handover_state st, uin
     struct record r = {h->guest.n_disks ? VERSION_DISKS : VERSION, *h};
     if (h->compares || h->came_kb || h->guest.boot_kb || h->guest.wanted_kb)
         r.version = VERSION_MEMORY;
+    if (has_wishes(&h->guest))
+        r.version = VERSION_WISHES;
     r.is.recorded = st;
     return codec_encode(&record_codec, &r, out, cap);
 }

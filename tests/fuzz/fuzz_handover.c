@@ -1,10 +1,10 @@
 /* Handover messages from a peer, and journal records: into a core that has one handover of each
- * role. */
+ * role. Also what the parts of an offer have together. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
 
-#include "policy/handover/handover.h"
+#include "policy/handover/internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -21,12 +21,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct handover_config c = {.key_of = key_of};
     struct handover_event ev = {.kind = HANDOVER_EV_START};
     static struct handover_guest guest;
+    struct message offer;
     struct handovers *h;
     struct vi_rng rng;
     vi_rng_seed(&rng, 1);
     h = handovers_new(&c, &rng, 0);
     if (!h || size < 2)
         goto out;
+    (void)handover_offer_decode(&offer, &ev.id, data + 1, size - 1);
     ev.guest = &guest;
     memset(&guest, 0, sizeof guest);
     if (data[0] & 2) { /* one whose disk moves with it */

@@ -4,6 +4,8 @@
  *
  *   network   a set of messages that were sent. Each can arrive at any time, never, again, in any order (with
  *             LIVE: once, less often or twice within NET)
+ *             An offer in parts is one OFFER, which arrives with its last missing part: until then the destination
+ *             has no handover, says nothing and writes nothing (policy/handover/parts.c)
  *   journal   what was asked to be written is on the disk, or not, when a crash comes; a write can fail (WRITES)
  *   crash     of either peer at any step, CRASHES in all, each perhaps a reboot of its host (REBOOTS); what its agent
  *             had begun may still be done, or not; JLOSS: a journal that is lost with it, and with its sessions

@@ -45,6 +45,23 @@ def from_the_release_before():
 
 
 @test
+def with_many_disks():
+    """four disks go there and back; with a fifth the source says why the guest stays"""
+    for i in range(5):
+        new.violin("disk", "create", f"d{i}", "4M")
+    lab.guest(new, "many", bridge=env["bridge"], memory=64, maxmem=64, used=16, disk="d0 disk=d1 disk=d2 disk=d3")
+    move("many", new, old)
+    for i in range(4):  # the release before may wait in vain for the hashes of so small an old copy
+        wait_for("it is removed", lambda: not new.violin("disk", "remove", f"d{i}", check=False).returncode, 30)
+    move("many", old, new)
+    wait_for("the fifth is attached", lambda: not new.violin("disk", "attach", "d4", "many", check=False).returncode, 30)
+    r = new.violin("migrate", "many", old.name, check=False, timeout=120)
+    assert r.returncode == 1 and "older Violin, which takes at most 4 disks" in r.stderr, r
+    assert lab.where("many") == [new]
+    new.sim("destroy many")
+
+
+@test
 def started_where_it_was():
     """the release before can't be asked whether it has a guest: one that was given to it and is started here stays paused,
     until an operator lets it run"""

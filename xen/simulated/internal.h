@@ -9,7 +9,7 @@
 #include "xen/simulated/simulated.h"
 #include "xen/simulated/model.h"
 
-#define SIM_TEXT_MAX   3072 /* a guest as one line, with its NUL */
+#define SIM_TEXT_MAX   4096 /* a guest as one line, with its NUL */
 #define SIM_NAME_MAX   64   /* a network namespace's name, with its NUL */
 #define SIM_DETAIL     160
 #define SIM_WRITES_MAX 2000 /* blocks that a guest may write per second */

@@ -21,8 +21,8 @@
 #define SIM_GUEST_MIN_KB (16 * 1024)
 #define SIM_IMAGES_MAX   4
 #define SIM_IO_MIB_S     120
-#define SIM_IO_MOST      100000 /* MiB/s */
-#define SIM_DISKS_MAX    4      /* writable disks of a guest, which migrate with it */
+#define SIM_IO_MOST      100000         /* MiB/s */
+#define SIM_DISKS_MAX    HV_MOVABLE_MAX /* writable disks of a guest, which migrate with it */
 
 struct sim_host_config {
     uint32_t cpus; /* 1…1024 */

@@ -31,9 +31,12 @@
  * guest (STUCK=1). An operator then gives it back, or mends the destination if the source's copy is
  * gone.
  *
+ * The single faults strike a guest with the largest offer, too, at each of its parts (LARGE=1).
+ * Both hosts must act on just what was offered, also after a restart.
+ *
  * CASE="a fault b fault" repeats one case (what a failure prints). PAIRS=0 leaves the pairs out,
- * PAIRS=plain those with disks. ONLY=plain, disk, back, stale or stuck leaves out the other parts.
- * ALL=1: all pairs on the way back, too. */
+ * PAIRS=plain those with disks. ONLY=plain, disk, back, stale, stuck or large leaves out the other
+ * parts. ALL=1: all pairs on the way back, too, and for the large guest. */
 #include <malloc.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -122,6 +125,8 @@ static const char *judge(void)
     const char *bad;
     if (hw->overflow)
         return "too much was in flight";
+    if (hw->garbled)
+        return "a host had another guest in hand than the offered one";
     if (hw->twice)
         return "two copies ran";
     if (hw_options.disk && hwd->bad)
@@ -225,10 +230,11 @@ static void run_case(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
                "destination "
                "%d\n",
                older ? "OLDER=1 " : "", for_destination ? "FOR_D=1 " : "",
-               hw_options.stale  ? "STALE=1 "
-               : hw_options.back ? "BACK=1 "
-               : hw_options.disk ? "DISK=1 "
-                                 : "",
+               hw_options.large   ? "LARGE=1 "
+               : hw_options.stale ? "STALE=1 "
+               : hw_options.back  ? "BACK=1 "
+               : hw_options.disk  ? "DISK=1 "
+                                  : "",
                a, (int)fa, b, (int)fb, bad, hw_fault_names[fa], a, hw_fault_names[fb], b,
                (int)hw->h[0].dom, (int)hw->h[1].dom);
 }
@@ -292,11 +298,14 @@ int main(void)
 {
     static const struct {
         const char *name;
-        bool disk, back, stale, pairs, stuck;
-    } parts[] = {
-        {"plain", false, false, false, true, false}, {"disk", true, false, false, true, false},
-        {"back", true, true, false, true, false},    {"stale", true, true, true, false, false},
-        {"stuck", false, false, false, false, true}, {"stuck", true, false, false, false, true}};
+        bool disk, back, stale, pairs, stuck, large;
+    } parts[] = {{"plain", .pairs = true},
+                 {"disk", .disk = true, .pairs = true},
+                 {"back", .disk = true, .back = true, .pairs = true},
+                 {"stale", .disk = true, .back = true, .stale = true},
+                 {"stuck", .stuck = true},
+                 {"stuck", .disk = true, .stuck = true},
+                 {"large", .disk = true, .large = true}};
     const char *one = getenv("CASE"), *pairs = getenv("PAIRS"), *only = getenv("ONLY");
     unsigned a, b;
     int fa, fb;
@@ -310,7 +319,8 @@ int main(void)
     hw_options.stale = getenv("STALE") != NULL;
     hw_options.stuck = getenv("STUCK") != NULL;
     hw_options.back = hw_options.stale || getenv("BACK");
-    hw_options.disk = hw_options.back || getenv("DISK");
+    hw_options.large = getenv("LARGE") != NULL;
+    hw_options.disk = hw_options.back || hw_options.large || getenv("DISK");
     if (one && sscanf(one, "%u %d %u %d", &a, &fa, &b, &fb) == 4 && fa >= 0 && fa < HW_FAULTS &&
         fb >= 0 && fb < HW_FAULTS) {
         run_case(a, (enum hw_fault)fa, b, (enum hw_fault)fb);
@@ -322,9 +332,11 @@ int main(void)
         hw_options.back = parts[i].back;
         hw_options.stale = parts[i].stale;
         hw_options.stuck = parts[i].stuck;
+        hw_options.large = parts[i].large;
         if (!only || strcmp(only, parts[i].name) == 0)
             all_cases(parts[i].name,
-                      parts[i].pairs && (!pairs || strcmp(pairs, "0") != 0) &&
+                      (parts[i].pairs || (parts[i].large && getenv("ALL"))) &&
+                          (!pairs || strcmp(pairs, "0") != 0) &&
                           (!parts[i].disk || (ALL_PAIRS && (!pairs || strcmp(pairs, "plain")))));
     }
     printf("handover: %u passed, %u failed\n", passed, failed);

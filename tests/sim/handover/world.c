@@ -39,6 +39,7 @@ static struct hw world;
 struct hw *hw = &world;
 struct hw_options hw_options;
 const struct vi_id hw_older = {.b = {0x66}};
+static struct handover_guest offered;
 
 static void put(enum hw_kind kind, int to, vi_time delay, const struct vi_id *id, int err)
 {
@@ -332,9 +333,23 @@ static void do_hv(int n, const struct handover_effect *fx)
     }
 }
 
+/* Whether it has come in parts or from the journal. */
+static bool is_as_offered(const struct handover_guest *g)
+{
+    bool same = g->n_disks == offered.n_disks && g->description_len == offered.description_len &&
+                !memcmp(g->description, offered.description, g->description_len);
+    for (unsigned i = 0; same && i < g->n_disks; i++)
+        same = vi_id_equal(&g->disks[i].id, &offered.disks[i].id) &&
+               !strcmp(g->disks[i].name, offered.disks[i].name) &&
+               !strcmp(g->disks[i].wish, offered.disks[i].wish);
+    return same;
+}
+
 static void perform(int n, const struct handover_effect *fx)
 {
     struct hw_host *h = &hw->h[n];
+    if (fx->kind == HANDOVER_FX_HV || fx->kind == HANDOVER_FX_ADMIT)
+        hw->garbled |= !is_as_offered(fx->guest);
     switch (fx->kind) {
     case HANDOVER_FX_SEND: do_send(n, fx); break;
     case HANDOVER_FX_PERSIST: do_persist(n, fx); break;
@@ -403,7 +418,7 @@ static void drain(int n)
     const struct handover_effect *fx;
     static struct handover_effect copy;
     while (hw->h[n].core && (fx = handovers_effect(hw->h[n].core))) {
-        copy = *fx;
+        memcpy(&copy, fx, offsetof(struct handover_effect, data) + fx->len);
         perform(n, &copy);
         check_one_runs();
     }
@@ -649,10 +664,26 @@ static void older_move(const struct handover_guest *guest)
     s->n_records = 1;
 }
 
+/* The core asks for all disks at once, so the first one stands for them in disks.c. */
+static void enlarge(struct handover_guest *g)
+{
+    g->description_len = HANDOVER_DESCRIPTION;
+    for (size_t i = 0; i < g->description_len; i++)
+        g->description[i] = (uint8_t)(i % 251);
+
+    for (; g->n_disks < HANDOVER_DISKS; g->n_disks++) {
+        g->disks[g->n_disks] = (struct handover_disk){.sectors = 8, .generation = 1};
+        memset(g->disks[g->n_disks].id.b, (int)g->n_disks, VI_ID_SIZE);
+    }
+    for (unsigned i = 0; i < HANDOVER_DISKS; i++) {
+        memset(g->disks[i].name, 'a' + (int)i, HANDOVER_NAME - 1);
+        memset(g->disks[i].wish, 'A' + (int)i, HANDOVER_WISH - 1);
+    }
+}
+
 void hw_begin(uint64_t seed, bool older, unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
 {
-    static struct handover_guest guest;
-    struct handover_event ev = {.kind = HANDOVER_EV_START, .guest = &guest, .epoch = 1};
+    struct handover_event ev = {.kind = HANDOVER_EV_START, .guest = &offered, .epoch = 1};
     for (int n = 0; n < 2; n++)
         memset(&hw->h[n], 0, offsetof(struct hw_host, records));
     memset(&hw->now, 0, offsetof(struct hw, queue) - offsetof(struct hw, now));
@@ -667,17 +698,19 @@ void hw_begin(uint64_t seed, bool older, unsigned a, enum hw_fault fa, unsigned 
     hw->h[0].dom = HW_RUNS;
     hw->h[0].domid = hw->h[0].next_domid = 7;
     snprintf(hw->h[0].name, sizeof hw->h[0].name, HW_NAME);
-    memset(guest.uuid.b, 9, sizeof guest.uuid.b);
-    snprintf(guest.name, sizeof guest.name, HW_NAME);
-    guest.domid = 7;
-    guest.kb = 65536;
-    guest.n_macs = 1;
+    memset(&offered, 0, sizeof offered);
+    memset(offered.uuid.b, 9, sizeof offered.uuid.b);
+    snprintf(offered.name, sizeof offered.name, HW_NAME);
+    offered.domid = 7;
+    offered.kb = 65536;
+    offered.n_macs = 1;
     hwd_begin(hw_options.back, hw_options.stale);
-    guest.n_disks = 0;
     if (hw_options.disk)
-        hwd_describe(&guest);
+        hwd_describe(&offered);
+    if (hw_options.large)
+        enlarge(&offered);
     if (older)
-        older_move(&guest);
+        older_move(&offered);
     start_peer(0);
     start_peer(1);
     if (older)

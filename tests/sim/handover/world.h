@@ -107,10 +107,11 @@ struct hw {
     enum hw_fault what[2];
     bool due[2];
     bool streaming, stream_broken, overflow;
-    unsigned twice;                 /* how often two copies were seen running */
-    bool gone;                      /* somebody ended the guest: no copy may run in the end */
-    bool mended;                    /* the destination can unpause the guest again */
-    bool may_be_gone;               /* a host died with what may have been the only copy */
+    bool garbled;     /* a host acted on another guest than the one that was offered */
+    unsigned twice;   /* how often two copies were seen running */
+    bool gone;        /* somebody ended the guest: no copy may run in the end */
+    bool mended;      /* the destination can unpause the guest again */
+    bool may_be_gone; /* a host died with what may have been the only copy */
     struct hw_item queue[HW_QUEUE]; /* last: begins as it is */
 };
 extern struct hw *hw;
@@ -118,10 +119,10 @@ extern const struct vi_id hw_older;
 /* What is asked of the worlds begun from now on. states: called with every STATE effect; NULL:
  * nobody is. refuses: the destination admits nobody. disk: the guest has one that moves with it;
  * back: to a host that has an old copy of it; stale: one too old. stuck: the destination can't
- * unpause it. */
+ * unpause it. large: its offer is the largest that there can be, and comes in parts. */
 struct hw_options {
     void (*states)(const struct handover_effect *fx);
-    bool refuses, disk, back, stale, stuck;
+    bool refuses, disk, back, stale, stuck, large;
 };
 extern struct hw_options hw_options;
 

@@ -16,6 +16,8 @@ void sv_migrate(struct sv_host *h, unsigned g, const struct sv_host *to)
     struct handover_event ev = {
         .kind = HANDOVER_EV_START, .peer = to->id, .guest = &offered, .epoch = h->place[g].epoch};
     vi_rng_id(h->w->rng, &ev.id);
+    if (guest->disks && ev.id.b[0] & 1) /* so that it is offered in parts */
+        offered.disks[0].wish[0] = 'w';
     if (sv_runs(&h->place[g]) && !to->no_hypervisor && !h->stop_by && !sv_is_orphan(h, g))
         sv_tell_handovers(h, &ev);
 }

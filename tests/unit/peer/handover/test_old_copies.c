@@ -40,8 +40,13 @@ static void too_many_or_too_large(void **unused)
     q.disk[0].sectors = ((uint64_t)1 << 40) + 1;
     n = diskask_encode(&q, b, sizeof b);
     assert_int_equal(diskask_decode(&r, b, (size_t)n), VI_EPROTO);
-    b[2] = 0x90 + DISKASK_MOST + 1;
-    assert_int_equal(diskask_decode(&r, b, (size_t)n), VI_EPROTO);
+    q = (struct diskask){.n = DISKASK_MOST};
+    n = diskask_encode(&q, b, sizeof b);
+    assert_int_equal(diskask_decode(&r, b, (size_t)n), 0);
+    size_t one = (size_t)(n - 5) / DISKASK_MOST; /* b[4] is the number of disks */
+    memcpy(b + n, b + 5, one);
+    b[4]++;
+    assert_int_equal(diskask_decode(&r, b, (size_t)n + one), VI_EPROTO);
     b[1] = 2; /* of a version to come */
     b[2] = 0x90;
     assert_int_equal(diskask_decode(&r, b, 3), VI_EPROTO);

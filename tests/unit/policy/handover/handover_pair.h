@@ -24,7 +24,7 @@ static struct vi_rng rng;
 static vi_time now;
 static struct handover_effect last[HANDOVER_FX_FORGET + 1]; /* of each kind, the latest taken */
 static unsigned taken[HANDOVER_FX_FORGET + 1];
-static struct handover_effect sends[4]; /* taken at the last look */
+static struct handover_effect sends[OFFER_PARTS_MAX]; /* taken at the last look */
 static struct handover_guest guest;
 
 static bool key_of(void *arg, const struct vi_id *peer, uint8_t out[32])
@@ -87,7 +87,7 @@ static void drain(unsigned n)
     const struct handover_effect *fx;
     memset(taken, 0, sizeof taken);
     while ((fx = handovers_effect(core[n]))) {
-        if (fx->kind == HANDOVER_FX_SEND && taken[fx->kind] < 4)
+        if (fx->kind == HANDOVER_FX_SEND && taken[fx->kind] < OFFER_PARTS_MAX)
             sends[taken[fx->kind]] = *fx;
         last[fx->kind] = *fx;
         taken[fx->kind]++;

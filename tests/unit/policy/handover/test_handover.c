@@ -212,8 +212,10 @@ static void disks_are_bounded(void **state)
     guest.disks[1].since = id[2];
     strcpy(guest.disks[2].name, "db-root");
     guest.n_macs = TRANSFER_MACS;
+    guest.description_len = HANDOVER_DESCRIPTION + 1;
+    assert_int_equal(begin(1), VI_EINVAL);
     guest.description_len = HANDOVER_SMALL_DESCRIPTION;
-    assert_int_equal(begin(1), VI_EINVAL); /* both don't fit into one message */
+    assert_false(handover_is_small(&guest)); /* both don't fit into one message */
     guest.description_len = 600;
     guest.disks[1].sectors++;
     assert_int_equal(begin(1), VI_EINVAL);
