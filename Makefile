@@ -401,6 +401,7 @@ ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr -
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
 FLAKED    := tests/net/lans.py tests/net/test_bridges.py tests/disks tests/net/test_salvage.py tests/net/test_unmanaged.py tests/xen/saved.py
 FLAKED    += tests/net/test_large.py
+FLAKED    += tests/net/test_shared.py
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"

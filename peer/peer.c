@@ -21,6 +21,7 @@
 #include "peer/standby/standby.h"
 #include "peer/sleep/sleep.h"
 #include "peer/supervisor/supervisor.h"
+#include "peer/shared/shared.h"
 #include "peer/wiring.h"
 
 #define LAG_WORTH_SAYING (200 * VI_MSEC) /* the gossip makes allowances for a longer delay */
@@ -250,6 +251,7 @@ static void free_all(struct daemon *d)
     service_free(d);
     standby_free(d);
     protect_free(d);
+    shared_free(d);
     sleep_end(d);
     handover_free(d);
     images_end(d);

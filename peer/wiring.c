@@ -10,6 +10,7 @@
 #include "peer/answers/answers.h"
 #include "peer/base/err.h"
 #include "peer/protect/protect.h"
+#include "peer/shared/shared.h"
 #include "peer/standby/standby.h"
 #include "peer/sleep/sleep.h"
 
@@ -56,6 +57,8 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_OFFERS: return 0; /* that it is answered is the answer */
     case CALL_WHOSE: return guests_whose(d, from, body, len, out);
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
+    case CALL_PROOFS: return shared_proofs_answer(d, body, len, out);
+    case CALL_WRITERS: return shared_writers_answer(d, body, len, out);
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);
     case CALL_NEWS: return answers_news_answer(d, body, len, out);
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);

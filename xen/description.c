@@ -10,6 +10,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/codec.h"
+#include "xen/storage_id.h"
 
 #define VERSION   1
 #define VCPUS_MAX 128
@@ -61,7 +62,7 @@ static bool disk_ok(const struct hv_disk *k)
         return false;
     switch (k->kind) {
     case HV_DISK_IMAGE: return k->readonly;
-    case HV_DISK_SHARED: return name_ok(k->storage_id);
+    case HV_DISK_SHARED: return name_ok(k->storage_id) || storage_id_of(k, NULL);
     case HV_DISK_MOVABLE: return !k->readonly && !vi_id_is_zero(&k->id);
     default: return false; /* HV_DISK_LOCAL */
     }

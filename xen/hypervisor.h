@@ -35,6 +35,7 @@
 #define HV_HASH_SIZE   32 /* BLAKE2b-256 of a file's bytes */
 #define HV_OPTIONS_MAX 2048
 #define HV_FILE_MAX    16000 /* bytes of a guest's own configuration file */
+#define HV_STORAGE_ID  192   /* with its NUL; see xen/storage_id.h */
 /* the storage id of a CD-ROM drive without a disc, which every host has */
 #define HV_STORAGE_NO_DISC "no-disc"
 
@@ -69,10 +70,10 @@ struct hv_vif {
 struct hv_disk {
     enum hv_disk_kind kind;
     bool readonly;
-    char vdev[16];              /* xvda */
-    uint8_t hash[HV_HASH_SIZE]; /* HV_DISK_IMAGE */
-    char storage_id[64];        /* HV_DISK_SHARED */
-    struct vi_id id;            /* HV_DISK_MOVABLE */
+    char vdev[16];                  /* xvda */
+    uint8_t hash[HV_HASH_SIZE];     /* HV_DISK_IMAGE */
+    char storage_id[HV_STORAGE_ID]; /* HV_DISK_SHARED */
+    struct vi_id id;                /* HV_DISK_MOVABLE */
 };
 
 enum hv_reporter {
@@ -275,10 +276,10 @@ struct hypervisor_ops {
     int (*set_sched)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      uint32_t weight, uint32_t cap, hv_done *done, void *arg);
     /* Migrates the running guest into fd; one that `pauses` is suspended first. done(0) means that
-     * the guest is suspended and the stream complete. The guest's balloon is brought to rest before
-     * the copy begins; if its memory changes nevertheless, the operation fails. After a failure the
-     * guest may be running or suspended: `list` tells which. To cancel, close the other end of fd.
-     */
+     * the guest is suspended, the stream complete, and its shared disks flushed. The guest's
+     * balloon is brought to rest before the copy begins; if its memory changes nevertheless, the
+     * operation fails. After a failure the guest may be running or suspended: `list` tells which.
+     * To cancel, close the other end of fd. */
     int (*suspend)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
                    hv_done *done, void *arg);
     /* Builds the guest from d and the stream in fd, and leaves it paused and marked as incoming.
@@ -325,6 +326,10 @@ struct hypervisor_ops {
      * file is plainly this guest's. */
     int (*file)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
                 void *arg);
+    /* Waits until what a paused guest has written to its shared disks has left this host. Only the
+     * agent's fence asks for that, so `remote` has NULL. */
+    int (*flush)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
+                 void *arg);
     /* Ends all operations (their `done` gets VI_ECANCELED) and frees h. The guests stay. */
     void (*close)(struct hypervisor *h);
 };

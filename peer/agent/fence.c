@@ -26,8 +26,9 @@ struct fence {
     bool threaded;
     pthread_t thread;
     uv_timer_t timer;  /* gives the turns if there is no thread */
-    uv_async_t report; /* the number of paused guests has changed */
+    uv_async_t report; /* the number of paused guests has changed, or one needs a flush */
     unsigned logged;   /* that number, as the log has it */
+    bool unflushed;    /* the log says that a flush has failed */
     bool failing;      /* the log says that the file can't be written */
     struct fence_tenure list[FENCE_TENURES_MAX];
     uv_mutex_t lock; /* for all that follows */
@@ -84,7 +85,7 @@ static vi_time after_turn(struct fence *f)
 {
     vi_time at = tenures_deadline(&f->tenures), wait = at - vi_clock_boottime();
     unsigned paused = tenures_paused(&f->tenures);
-    if (paused != f->paused)
+    if (paused != f->paused || tenures_flush_is_due(&f->tenures))
         uv_async_send(&f->report);
     f->paused = paused;
     return at == VI_NEVER ? VI_NEVER : wait < 0 ? 0 : wait > VI_SEC ? VI_SEC : wait;
@@ -142,10 +143,58 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
         agent_fence_seen(arg, guests, n);
 }
 
+struct flushing {
+    struct agent *a;
+    struct vi_id guest;
+};
+
+static void flush_ended(struct agent *a, const struct vi_id *guest, int err, const char *detail)
+{
+    if (!a->fence)
+        return;
+    tenures_flush_ended(enter(a->fence), guest, !err);
+    leave(a->fence);
+    if (err && !a->fence->unflushed)
+        vi_log(VI_LOG_ERROR, "agent",
+               "a paused guest's writes don't reach its shared storage, so the watchdog resets "
+               "this host if it has one: %s",
+               detail);
+    a->fence->unflushed = err != 0;
+}
+
+static void on_flushed(void *arg, int err, const char *detail)
+{
+    struct flushing *q = arg;
+    flush_ended(q->a, &q->guest, err, detail);
+    free(q);
+}
+
+/* False: no guest needs one. */
+static bool begin_flush(struct fence *f)
+{
+    struct hypervisor *hv = f->a->hv;
+    struct fencing_domain guest;
+    bool due = tenures_flush_begin(enter(f), &guest);
+    leave(f);
+    if (!due)
+        return false;
+
+    struct flushing *q = hv ? malloc(sizeof *q) : NULL;
+    if (q)
+        *q = (struct flushing){.a = f->a, .guest = guest.uuid};
+    if (!q || hv->ops->flush(hv, guest.domid, &guest.uuid, on_flushed, q)) {
+        free(q);
+        flush_ended(f->a, &guest.uuid, VI_EAGAIN, "the hypervisor can't be asked");
+    }
+    return true;
+}
+
 static void on_report(uv_async_t *h)
 {
     struct fence *f = h->data;
     struct hypervisor *hv = f->a->hv;
+    while (f->a->fence && begin_flush(f))
+        ;
     unsigned paused = tenures_paused(enter(f));
     leave(f);
     if (paused != f->logged)

@@ -5,9 +5,11 @@
 
 #include "peer/link/request.h"
 #include "peer/link/wire.h"
+#include "xen/storage_id.h"
 
 #define RECORD_FIELDS 4
 #define SET_TRIES     3
+#define FLUSH_AGAIN   VI_SEC
 
 static struct tenure *find(struct tenures *t, const struct vi_id *guest)
 {
@@ -41,7 +43,7 @@ static void forget_former_boot(struct tenures *t)
     if (vi_id_equal(&t->boot_id, &t->host->boot_id))
         return;
     t->boot_id = t->host->boot_id;
-    t->n = t->n_strangers = t->timer = 0;
+    t->n = t->n_strangers = t->n_sharing = t->timer = 0;
     t->unsaved = true;
 }
 
@@ -110,6 +112,21 @@ static bool is_stranger(const struct tenures *t, const struct tenure *e, uint32_
     return false;
 }
 
+static void has_run(struct tenure *e)
+{
+    e->flush = e->flush == FLUSH_RUNS || e->flush == FLUSH_STALE ? FLUSH_STALE : FLUSH_NONE;
+}
+
+/* An agent that ends can't wait for a flush, and must not leave the watchdog armed for it. */
+static bool awaits_flush(struct tenures *t, struct tenure *e)
+{
+    if (!e->shared || e->stopped || t->ending || e->flush == FLUSH_DONE)
+        return false;
+    if (e->flush == FLUSH_NONE && t->now(t->arg) >= e->flush_again)
+        e->flush = FLUSH_DUE;
+    return true;
+}
+
 /* Stops a guest whose tenure is over. */
 static void hold(struct tenures *t, struct tenure *e, int n_domains)
 {
@@ -118,9 +135,11 @@ static void hold(struct tenures *t, struct tenure *e, int n_domains)
         if (!vi_id_equal(&d->uuid, &e->times.guest) || is_stranger(t, e, d->domid))
             continue;
         there = true;
+        e->domid = d->domid;
         /* An unpause that is under way takes one pause back, so that guest gets a second one. */
         if (d->stopped && (!e->starting || e->paused == d->domid))
             continue;
+        has_run(e);
         e->paused = d->domid;
         (void)save(t); /* first, or a crash would leave the guest paused for ever */
         if (t->host->pause(t->host, d, true)) {
@@ -128,6 +147,8 @@ static void hold(struct tenures *t, struct tenure *e, int n_domains)
             stopped = false;
         }
     }
+    if (there && stopped && awaits_flush(t, e))
+        stopped = false;
     t->unsaved |= e->stopped != stopped;
     e->stopped = stopped;
     if (!there && e->kind == TENURE_ORPHAN)
@@ -168,10 +189,12 @@ void tenures_enforce(struct tenures *t)
     vi_time now = t->now(t->arg);
     int n_domains = t->n ? t->host->domains(t->host, t->domains) : 0;
     for (struct tenure *e = t->of; e < t->of + t->n; e++)
-        if (!is_over(t, e, now))
+        if (!is_over(t, e, now)) {
             e->stopped = false;
-        else if (n_domains >= 0)
+            has_run(e);
+        } else if (n_domains >= 0) {
             hold(t, e, n_domains);
+        }
     set_watchdog(t);
     for (struct tenure *e = t->of; e < t->of + t->n; e++) {
         if (e->paused && n_domains >= 0)
@@ -185,12 +208,21 @@ void tenures_enforce(struct tenures *t)
         (void)save(t);
 }
 
+static bool is_sharing(const struct tenures *t, const struct vi_id *guest)
+{
+    for (unsigned i = 0; i < t->n_sharing; i++)
+        if (vi_id_equal(&t->sharing[i], guest))
+            return true;
+    return false;
+}
+
 static void extend(struct tenures *t, const struct fence_tenure *to)
 {
     struct tenure *e = find(t, &to->guest);
     if (!e) {
         /* If it comes too late already, that is no reason for a reset. */
-        t->of[t->n++] = (struct tenure){.times = *to, .stopped = true};
+        t->of[t->n++] =
+            (struct tenure){.times = *to, .stopped = true, .shared = is_sharing(t, &to->guest)};
     } else if (e->kind != TENURE_ORPHAN) {
         e->kind = TENURE_LISTED;
         if (e->times.until < to->until)
@@ -243,9 +275,39 @@ unsigned tenures_paused(const struct tenures *t)
     return n;
 }
 
+bool tenures_flush_is_due(const struct tenures *t)
+{
+    for (unsigned i = 0; i < t->n; i++)
+        if (t->of[i].flush == FLUSH_DUE)
+            return true;
+    return false;
+}
+
+bool tenures_flush_begin(struct tenures *t, struct fencing_domain *guest)
+{
+    for (struct tenure *e = t->of; e < t->of + t->n; e++)
+        if (e->flush == FLUSH_DUE) {
+            e->flush = FLUSH_RUNS;
+            *guest = (struct fencing_domain){.domid = e->domid, .uuid = e->times.guest};
+            return true;
+        }
+    return false;
+}
+
+void tenures_flush_ended(struct tenures *t, const struct vi_id *guest, bool flushed)
+{
+    struct tenure *e = find(t, guest);
+    if (!e)
+        return;
+
+    e->flush = flushed && e->flush == FLUSH_RUNS ? FLUSH_DONE : FLUSH_NONE;
+    e->flush_again = flushed ? 0 : t->now(t->arg) + FLUSH_AGAIN;
+    tenures_enforce(t);
+}
+
 void tenures_seen(struct tenures *t, const struct hv_guest *guests, unsigned n)
 {
-    t->n_strangers = 0;
+    t->n_strangers = t->n_sharing = 0;
     for (const struct hv_guest *g = guests; g < guests + n && t->n_strangers < HV_GUESTS_MAX; g++) {
         struct tenure *e = find(t, &g->uuid);
         /* A domain that is being built is paused, and has no network cards yet. */
@@ -253,6 +315,11 @@ void tenures_seen(struct tenures *t, const struct hv_guest *guests, unsigned n)
         bool ours = agent_may_touch(g) || (t->declared && t->declared(t->arg, g));
         if (ours && e)
             e->ours = true;
+        if (storage_any_writable(g->disks, g->n_disks) && t->n_sharing < HV_GUESTS_MAX) {
+            t->sharing[t->n_sharing++] = g->uuid;
+            if (e)
+                e->shared = true;
+        }
         if (!ours && built)
             t->strangers[t->n_strangers++] =
                 (struct fencing_domain){.domid = g->domid, .uuid = g->uuid};
@@ -296,7 +363,8 @@ static const struct codec tenure_codec = CODEC(tenure, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(tenure, kind, TENURE_LEAVING),
     F_ANY(tenure, paused),
     F_BOOL(tenure, stopped),
-    F_BOOL(tenure, ours)));
+    F_BOOL(tenure, ours),
+    F_OPTIONAL(F_BOOL(tenure, shared))));
 /* clang-format on */
 
 size_t tenures_encode(const struct tenures *t, uint8_t out[TENURES_RECORD_MAX])

@@ -12,13 +12,21 @@
 
 enum tenure_kind { TENURE_LISTED, TENURE_ORPHAN, TENURE_LEAVING };
 
+/* Of a paused guest's shared disks. STALE: one is under way, but the guest has run since. */
+enum tenure_flush { FLUSH_NONE, FLUSH_DUE, FLUSH_RUNS, FLUSH_STALE, FLUSH_DONE };
+
 struct tenure {
     struct fence_tenure times;
     enum tenure_kind kind;
-    uint32_t paused;   /* the domain that the fence has paused; 0: none */
-    bool stopped;      /* the tenure is over, and the guest needs no watchdog any more */
-    bool ours;         /* the guest has been seen in an environment */
-    unsigned starting; /* operations under way that let it run; not in the record */
+    uint32_t paused; /* the domain that the fence has paused; 0: none */
+    bool stopped;    /* the tenure is over, and the guest needs no watchdog any more */
+    bool ours;       /* the guest has been seen in an environment */
+    bool shared;     /* it writes to shared storage */
+    /* The rest isn't in the record. */
+    unsigned starting; /* operations under way that let it run */
+    enum tenure_flush flush;
+    uint32_t domid; /* that is to be flushed */
+    vi_time flush_again;
 };
 
 /* The caller zeroes it, and fills in the first part. */
@@ -37,9 +45,10 @@ struct tenures {
     vi_time fires_by; /* 0: not known */
     int timer_err;    /* of the latest attempt to take or set it */
     bool unsaved;
-    unsigned n, n_strangers;
+    unsigned n, n_strangers, n_sharing;
     struct tenure of[TENURES_MAX];
     struct fencing_domain strangers[HV_GUESTS_MAX]; /* guests that are in no environment */
+    struct vi_id sharing[HV_GUESTS_MAX];            /* guests that write to shared storage */
     struct fencing_domain domains[FENCING_DOMAINS_MAX];
 };
 
@@ -51,6 +60,12 @@ vi_time tenures_deadline(const struct tenures *t);
 /* If no timer is taken, this tries whether one could be. */
 void tenures_facts(struct tenures *t, struct fence_facts *f);
 unsigned tenures_paused(const struct tenures *t); /* how many guests the fence keeps paused */
+
+/* A paused guest's writes to shared storage may still be in this host, so the watchdog lets go of
+ * it only after a flush. begin gives the next guest that needs one; false: none does. */
+bool tenures_flush_is_due(const struct tenures *t);
+bool tenures_flush_begin(struct tenures *t, struct fencing_domain *guest);
+void tenures_flush_ended(struct tenures *t, const struct vi_id *guest, bool flushed);
 
 /* Tells it the hypervisor's guests, so that it leaves those alone that are in no environment. */
 void tenures_seen(struct tenures *t, const struct hv_guest *guests, unsigned n);

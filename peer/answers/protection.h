@@ -15,6 +15,7 @@ struct protection_host {
     unsigned pages;
     enum protection_reply reply;
     struct protect_host is;
+    bool shared; /* as in a page */
     char refusal[PROTECT_WHY];
 };
 

@@ -37,6 +37,24 @@ static bool refuse_foreign(struct daemon *d, struct rpc_call *call, const struct
     return false;
 }
 
+/* What is promised of shared disks depends on the watchdogs of the hosts that have such guests. */
+static void write_shared(struct vi_writer *w, const struct protection_survey *s)
+{
+    char unfenced[PROTECTION_LINE] = "";
+    bool shared = false;
+
+    for (const struct protection_host *h = s->host; h < s->host + s->n_hosts; h++) {
+        shared |= h->shared;
+        if (h->shared && !h->is.watchdog)
+            (void)vi_text_item(unfenced, sizeof unfenced, ", ", "%s",
+                               net_member_name(s->d, &h->id));
+    }
+    if (shared)
+        put_bool(w, "shared_disks", true);
+    if (unfenced[0])
+        put_text(w, "shared_without_watchdog", unfenced);
+}
+
 static void checked(const struct protection_survey *s)
 {
     struct env *e = envs_by_id(s->d, &s->env);
@@ -62,6 +80,7 @@ static void checked(const struct protection_survey *s)
     protection_write_order(w, e);
     put_uint(w, "witnesses", e->protection.witnesses);
     protection_write_missing(w, &v);
+    write_shared(w, s);
     rpc_end(s->call);
 }
 

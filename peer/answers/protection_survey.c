@@ -79,6 +79,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
         h->after = p.guest[i].is.guest;
     }
     h->is = p.host;
+    h->shared = p.shared;
     memcpy(h->refusal, p.refusal, sizeof h->refusal);
     /* A refused order must not be given again with the next page. */
     if (p.more && !(s->ask == PROTECTION_REHEARSE && p.refusal[0]))

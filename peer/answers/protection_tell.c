@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "xen/storage_id.h"
 #include "peer/host/witness.h"
 
 /* Keeps the first guests behind q->after, in their order. What is added first about a guest stays.
@@ -71,6 +72,8 @@ static void add_listed(struct daemon *d, struct protection_page *p,
         if (!e || g->incoming || g->state == HV_SHUTDOWN || !host_owns(d, &g->uuid) ||
             host_copy(d, &g->uuid))
             continue;
+        p->shared |= q->ask != PROTECTION_SHOW && vi_id_equal(&e->def.id, &q->env) &&
+                     storage_any_writable(g->disks, g->n_disks);
         if (q->ask == PROTECTION_SHOW
                 ? e->protection.on
                 : !protect_impossible(d, g, q->ask == PROTECTION_CHECK_DISKS, r.missing))

@@ -38,7 +38,8 @@ static const struct codec page_codec = CODEC(protection_page, CODEC_UNBOUNDED, F
     F_ANY(protection_page, host.stands_by),
     F_TEXT(protection_page, refusal),
     F_BOOL(protection_page, more),
-    F_LIST(protection_page, guest, n, F_STRUCT(protection_page, guest[0], guest_codec))));
+    F_LIST(protection_page, guest, n, F_STRUCT(protection_page, guest[0], guest_codec)),
+    F_OPTIONAL(F_BOOL(protection_page, shared))));
 /* clang-format on */
 
 int protection_question_encode(const struct protection_question *q, uint8_t *out, size_t cap)

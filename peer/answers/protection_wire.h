@@ -41,6 +41,7 @@ struct protection_page {
     struct protect_host host;
     char refusal[PROTECT_WHY]; /* why it doesn't know its guests, or doesn't rehearse; or "" */
     bool more;
+    bool shared; /* only for a check: a guest of the environment writes to shared storage */
     unsigned n;
     struct protection_guest guest[PROTECTION_PAGE];
 };

@@ -171,8 +171,8 @@ static const struct key keys[] = {
            "Folders below which `violin disk adopt` may take block devices and raw files. They "
            "must belong to root alone."),
     K_LIST("disk-shared", disk_shared, n_disk_shared,
-           "Folders with disks that other hosts have, too, such as a mount of NFS or a shared "
-           "volume group. Such disks are handed over without a copy."),
+           "Storage that other hosts have, too: folders, volume groups as /dev/GROUP, devices, and "
+           "DRBD's resources as drbd:NAME. Disks there are handed over without a copy."),
     K_LIST("disk-scripts", disk_scripts, n_disk_scripts,
            "Scripts in /etc/xen/scripts that may connect the disks of guests that migrate, by "
            "their file names, such as `block-drbd`."),

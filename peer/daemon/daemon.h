@@ -47,6 +47,7 @@ struct daemon {
     struct ethernet *ethernet;
     struct places *places;
     struct images_daemon *images;
+    struct shared_looks *shared;
     struct handover_streams *streams; /* handover/ */
     struct standby *standby;
     struct federation *federation;

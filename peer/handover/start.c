@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/shared/shared.h"
 
 #define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
 
@@ -114,7 +115,9 @@ void handover_explain_refusal(enum handover_role role, const struct handover_gue
     if (role != HANDOVER_SOURCE || strcmp(why, "the guest's description can't be read") != 0 ||
         hv_description_decode(&desc, g->description, g->description_len))
         return;
-    if (desc.n_disks > OLDER_DISKS_MAX)
+    if (storage_count(desc.disks, desc.n_disks))
+        snprintf(why, HANDOVER_WHY, "that host has an older Violin, which knows no shared disks");
+    else if (desc.n_disks > OLDER_DISKS_MAX)
         snprintf(why, HANDOVER_WHY,
                  "that host has an older Violin, which takes no guest with more than %d disks",
                  OLDER_DISKS_MAX);
@@ -258,6 +261,16 @@ static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
         not_begun(b, err, too_many_questions);
 }
 
+static void on_writers(void *arg, const char *why)
+{
+    struct beginning *b = arg;
+    int err = why ? VI_EREFUSED
+                  : calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"",
+                              0, on_takes_parts, b);
+    if (err)
+        not_begun(b, err, why ? why : too_many_questions);
+}
+
 static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
 {
     struct beginning *b = arg;
@@ -268,10 +281,13 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
     b->description = *desc;
     if (net_is_foreign(b->d, &b->peer))
         hv_options_drop_passwords(b->description.options);
-    err = calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"", 0,
-                    on_takes_parts, b);
-    if (err)
-        not_begun(b, err, too_many_questions);
+    if (!storage_count(desc->disks, desc->n_disks))
+        on_writers(b, NULL);
+    else if (net_is_foreign(b->d, &b->peer))
+        not_begun(b, VI_EUNSUPPORTED,
+                  "it has a disk on shared storage, so it stays in this domain");
+    else if (shared_writers_ask(b->d, desc, on_writers, b))
+        not_begun(b, VI_EFULL, too_many_questions);
 }
 
 /* Between the decision and the core's start lie some seconds on a slow host. */

@@ -48,7 +48,9 @@ enum call_method {
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
     CALL_NEWS = 40,        /* your warnings and migrations, by pages (answers/news_wire.h) */
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
-    CALL_PROTECTION = 51   /* how are your guests protected? (answers/protection_wire.h) */
+    CALL_PROTECTION = 51,  /* how are your guests protected? (answers/protection_wire.h) */
+    CALL_PROOFS = 52,      /* how can I prove that I see this guest's disks? (shared/wire.h) */
+    CALL_WRITERS = 53      /* has a guest of yours one of these shared disks? */
 };
 
 /* err is 0 with the answer in body, or the error that the other peer returned, or VI_ETIMEDOUT. */

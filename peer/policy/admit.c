@@ -6,6 +6,7 @@
 #include "peer/base/err.h"
 #include "peer/ethernet/ethernet.h"
 #include "peer/host/witness.h"
+#include "xen/storage_id.h"
 
 /* After that the latest figures count, however old they are. The source waits for 10 s. */
 #define LOOK_MOST (5 * VI_SEC)
@@ -56,6 +57,10 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     if (envmove_admit(d, &g->uuid, from, &needs, &kb, &pct, &leased)) {
         snprintf(why, HANDOVER_WHY,
                  "the guest is of another domain, which has not asked for room for it first");
+        return VI_EREFUSED;
+    }
+    if (net_is_foreign(d, from) && storage_count(desc->disks, desc->n_disks)) {
+        snprintf(why, HANDOVER_WHY, "a guest of another domain gets no disk on shared storage");
         return VI_EREFUSED;
     }
     if (!handover_disks_agree(desc, g)) {

@@ -38,6 +38,8 @@ static void on_checked(void *arg, int err, const char *detail)
     snprintf(why, sizeof why, "%s", detail);
     w->step_due = 0;
     w->checked = !err;
+    if (!err)
+        w->proved_at = daemon_now();
     if (err == VI_ENOTFOUND && images_come(w, why))
         ward_step_ended(w, VI_EAGAIN, "it fetches the guest's images");
     else
@@ -60,14 +62,22 @@ static void leave_out_disks(struct hv_description *desc)
             line = end + 1;
 }
 
+void ward_check(struct ward *w, struct hv_description *desc)
+{
+    struct hypervisor *h = host_hypervisor(w->d);
+    if (w->recipe.n_disks)
+        leave_out_disks(desc);
+    w->busy = h->ops->can_create(h, desc, on_checked, w) == 0;
+    w->step_due = w->busy ? daemon_now() + STEP_MOST : 0;
+}
+
 static void check(struct ward *w)
 {
     struct hv_description desc = w->recipe.description;
-    struct hypervisor *h = host_hypervisor(w->d);
-    if (w->recipe.n_disks)
-        leave_out_disks(&desc);
-    w->busy = h->ops->can_create(h, &desc, on_checked, w) == 0;
-    w->step_due = w->busy ? daemon_now() + STEP_MOST : 0;
+    if (ward_has_shared_disks(w))
+        ward_prove(w);
+    else
+        ward_check(w, &desc);
 }
 
 static void on_prepared(void *arg, int err, const char *detail)
@@ -114,6 +124,18 @@ static enum survive_fitness has_disks(struct ward *w, bool listed, char why[SURV
     return standby_has(w->d, &disks, &w->copy)
                ? SURVIVE_FIT
                : say(why, SURVIVE_UNFIT, "its copy of the disks is gone");
+}
+
+/* Once the owner is gone, no proof can be had, and the latest one must do. A guest that migrates
+ * here would fail the check for being here. */
+static bool sees_shared_disks(struct ward *w, const struct survive_view *v)
+{
+    if (!ward_proof_is_due(w) || v->orphaned || v->claiming || host_is_moving(w->d, &w->guest) ||
+        host_guest(w->d, &w->guest))
+        return true;
+    if (may_step(w))
+        check(w);
+    return !w->refused;
 }
 
 /* ---- room ---- */
@@ -188,6 +210,8 @@ static enum survive_fitness as_standby(struct ward *w, const struct survive_view
             check(w);
         return under_way(w, why, "it checks whether it could start the guest");
     }
+    if (!sees_shared_disks(w, v))
+        return say(why, SURVIVE_UNFIT, w->why);
     is = w->recipe.n_disks ? has_disks(w, listed, why) : SURVIVE_FIT;
     if (is != SURVIVE_FIT || v->claiming)
         return is;
@@ -215,6 +239,7 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
             return say(why, SURVIVE_GETTING_READY, "it is busy with an earlier copy");
         w->copy = v->copy;
         w->checked = w->prepared = w->inherited = false;
+        w->proved_at = 0;
         ward_step_ended(w, 0, "");
     }
     if (w->hash != v->entry->recipe) {

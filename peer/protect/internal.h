@@ -8,6 +8,7 @@
 #include "peer/protect/protect.h"
 #include "peer/protect/recipe.h"
 #include "peer/standby/standby.h"
+#include "xen/storage_id.h"
 
 /* A guest that this host protects, is about to, or stands by for. Callbacks get a pointer to it, so
  * it stays while `busy` or `working`. */
@@ -37,7 +38,8 @@ struct ward {
     struct vi_id owner;     /* zero: this host doesn't stand by */
     unsigned order;
     bool fits;
-    bool expected; /* this host takes part in the guest's environments, because it may come */
+    vi_time proved_at; /* when this host has last confirmed its shared disks; 0: never */
+    bool expected;     /* this host takes part in the guest's environments, because it may come */
 
     /* work.c */
     bool working;
@@ -101,6 +103,15 @@ unsigned protect_witnesses(void *arg, const struct vi_id *env, struct vi_id *out
 unsigned protect_standbys(void *arg, const struct vi_id *guest, struct vi_id *out);
 enum survive_fitness protect_fitness(void *arg, const struct survive_view *v,
                                      char why[SURVIVE_WHY]);
+
+/* A step: asks the hypervisor whether it could start a guest with this description. */
+void ward_check(struct ward *w, struct hv_description *desc);
+
+/* proof.c */
+bool ward_has_shared_disks(const struct ward *w);
+bool ward_proof_is_due(const struct ward *w);
+/* A step: gets proofs from the owner, and goes on with ward_check(). */
+void ward_prove(struct ward *w);
 
 /* work.c */
 void protect_work(struct daemon *d, const struct survive_effect *fx);

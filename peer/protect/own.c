@@ -33,9 +33,14 @@ const struct env *protect_ordered(struct daemon *d, const struct hv_guest *g)
 static const char *device_against(struct daemon *d, const struct hv_guest *g, bool disks)
 {
     unsigned writable = 0;
+    struct storage_id shared;
     for (unsigned i = 0; i < g->n_disks; i++) {
         if (g->disks[i].kind == HV_DISK_LOCAL)
-            return "it has a disk that only this host knows; `violin disk adopt` takes it over";
+            return "it has a disk that only this host knows; `violin disk adopt` takes it over, or "
+                   "`disk-shared` if other hosts have it, too";
+        if (storage_id_of(&g->disks[i], &shared) && shared.qcow2 && !g->disks[i].readonly)
+            return "it has a shared qcow2 file, whose tables QEMU could still write after a "
+                   "takeover: convert it to raw";
         writable += g->disks[i].kind == HV_DISK_MOVABLE;
     }
     if (writable > HANDOVER_DISKS)
@@ -81,6 +86,9 @@ static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
         vi_write_bin(&w, g->disks[i].hash, HV_HASH_SIZE);
         vi_write_id(&w, &g->disks[i].id);
         vi_write_uint(&w, disk ? disk->record.generation : 0);
+        if (storage_id_of(&g->disks[i], NULL))
+            vi_write_uint(&w, recipe_hash((const uint8_t *)g->disks[i].storage_id,
+                                          strlen(g->disks[i].storage_id)));
     }
     return recipe_hash(bytes, w.len);
 }
@@ -103,6 +111,7 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
     for (unsigned i = 0; i < desc->n_disks; i++) {
         const struct disk_info *disk = host_disk(d, &desc->disks[i].id);
         struct handover_disk *k = &r->disk[r->n_disks];
+        storage_set_proof(&desc->disks[i], 0); /* each standby asks for its own */
         if (desc->disks[i].kind != HV_DISK_MOVABLE)
             continue;
         if (!disk || disk->record.kind != DISK_TRUE || r->n_disks++ == HANDOVER_DISKS)

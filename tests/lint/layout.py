@@ -5,13 +5,13 @@ import os
 PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/keeper", "peer/doctor", "peer/supervisor", "peer/agent", "peer/setup",
         "peer/cli", "peer/watch", "peer/web", "peer/commands",
         "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
-        "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/guests", "peer/disks",
+        "peer/shared", "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/guests", "peer/disks",
         "peer/policy", "peer/power", "peer/protect", "peer/sleep", "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
     ["policy/host", "policy/sleep", "policy/handover", "policy/survive", "policy/envmove", "policy"],
-    ["xen", "xen/disks", "xen/stream", "xen/libxl", "xen/simulated"],
+    ["xen", "xen/disks", "xen/shared", "xen/stream", "xen/libxl", "xen/simulated"],
     PEER,
 ]
 FOLDERS = [f for order in ORDERS for f in order] + ["peer"]
@@ -26,8 +26,8 @@ PUBLIC = {
     "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/bulk": set(),
     "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
-    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "allowed.h"}, "xen/disks": {"disk.h", "disks.h", "store.h", "host.h"}, "xen/stream": {"check.h"},
-    "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
+    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "allowed.h", "storage_id.h"}, "xen/disks": {"disk.h", "disks.h", "store.h", "host.h"}, "xen/stream": {"check.h"},
+    "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/keys": {"keys.h"}, "peer/config": {"config.h"}, "peer/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/supervisor": {"supervisor.h", "notify.h"}, "peer/agent": {"agent.h"}, "peer/setup": {"setup.h"},
     "peer/cli": {"cli.h", "client.h", "command.h", "print.h", "terminal.h"}, "peer/commands": set(),

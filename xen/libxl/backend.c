@@ -228,6 +228,7 @@ GUEST_OPERATION(pause)
 GUEST_OPERATION(resume)
 GUEST_OPERATION(destroy)
 GUEST_OPERATION(shutdown)
+GUEST_OPERATION(flush)
 
 static const struct hypervisor_ops libxl_ops = {
     .host = do_host,
@@ -248,6 +249,7 @@ static const struct hypervisor_ops libxl_ops = {
     .image = do_image,
     .attach = do_attach,
     .detach = do_detach,
+    .flush = do_flush,
     .close = backend_close,
 };
 

@@ -48,6 +48,8 @@ static void read_disk(struct backend *lx, const libxl_device_disk *k, struct hv_
         snprintf(out->storage_id, sizeof out->storage_id, HV_STORAGE_NO_DISC);
         return;
     }
+    if (backend_shared_read(lx, k, out))
+        return;
     if (backend_disk_moves(lx, k, &out->id))
         out->kind = HV_DISK_MOVABLE;
     else if (out->readonly && k->pdev_path && !k->script && k->format == LIBXL_DISK_FORMAT_RAW &&
@@ -63,6 +65,8 @@ static void judge_disks(struct backend *lx, const libxl_domain_config *c, struct
     for (int i = 0; i < c->num_disks; i++) {
         struct hv_disk k;
         read_disk(lx, &c->disks[i], &k);
+        if (backend_shared_judge(lx, c, &c->disks[i], o))
+            continue;
         if (k.kind == HV_DISK_LOCAL && !backend_image_keeps(lx, c, &c->disks[i], o))
             backend_disk_why_local(lx, &c->disks[i], o);
         moving += k.kind == HV_DISK_MOVABLE;
@@ -198,6 +202,8 @@ static int build_disks(struct backend_op *op, enum backend_purpose purpose, char
             err = build_image(op->lx, &d->disks[i], k, why, cap);
         else if (d->disks[i].kind == HV_DISK_MOVABLE)
             err = backend_disk_build(op, purpose, d->disks[i].vdev, &d->disks[i].id, k, why, cap);
+        else if (storage_id_of(&d->disks[i], NULL))
+            err = backend_shared_build(op->lx, &d->disks[i], k, why, cap);
         else
             err = build_drive(d, &d->disks[i], k, why, cap);
         if (err)

@@ -51,6 +51,9 @@ static int creatable(struct backend_op *op, char *why, size_t cap)
 static void can_create_now(struct backend_op *op)
 {
     char why[160] = "";
+
+    if (backend_shared_waits(op, SHARED_STAND_BY, can_create_now))
+        return;
     int err = creatable(op, why, sizeof why);
     backend_finish(op, err, "%s", why);
 }
@@ -114,6 +117,9 @@ void backend_make_then(struct backend_op *op, backend_step *then)
 static void create_now(struct backend_op *op)
 {
     char why[160] = "";
+
+    if (backend_shared_waits(op, SHARED_START, create_now))
+        return;
     int err = creatable(op, why, sizeof why);
 
     if (!err)

@@ -173,14 +173,22 @@ void backend_step_shutdown(struct backend_op *op)
     backend_started(op, rc, "asking it to power off");
 }
 
+static void destroyed(struct backend_op *op)
+{
+    if (!op->rc)
+        backend_shared_release(op);
+    ended(op);
+}
+
 void backend_step_destroy(struct backend_op *op)
 {
     enum hv_guest_state state;
 
-    if (!backend_guest_state(op, &state, NULL) || !backend_alone(op))
+    if (!backend_guest_state(op, &state, NULL) || !backend_alone(op) ||
+        !backend_shared_of_guest(op))
         return;
     backend_memory_forget(op->lx, &op->uuid);
     backend_will_destroy(op);
-    backend_started(op, libxl_domain_destroy(op->lx->ctx, op->domid, backend_how(op, ended)),
+    backend_started(op, libxl_domain_destroy(op->lx->ctx, op->domid, backend_how(op, destroyed)),
                     "destroying");
 }

@@ -22,6 +22,7 @@
 #include "xen/libxl/kept_disks.h"
 #include "xen/libxl/backend.h"
 #include "xen/libxl/meter.h"
+#include "xen/shared/shared.h"
 
 #define BACKEND_DOMS_MAX (HV_GUESTS_MAX + 64)
 #define BACKEND_NAME_MAX (HV_NAME_MAX + 32) /* room for the suffix that we add */
@@ -72,6 +73,7 @@ struct backend_dom {
     bool stays_held;    /* Setting it back failed, which has been logged. It is tried again. */
     uint64_t target_kb; /* its memory target when it was last listed */
     bool memory_known;  /* backend_memory_appeared() has run for it */
+    unsigned shared_described; /* how many shared disks its latest description had */
     struct balloon_watch balloon;
     struct backend_static st;
 };
@@ -146,6 +148,8 @@ struct backend_op {
     bool creating; /* only one create at a time with this uuid */
     char name[HV_NAME_MAX];
     uint8_t hash[HV_HASH_SIZE];
+
+    struct backend_shared *shared; /* NULL: its guest has no shared disks */
 
     /* attach, detach */
     struct vi_id disk_id;
@@ -402,6 +406,41 @@ void backend_disk_remember(struct backend_op *op);
 int backend_disk_find_again(struct backend_op *op, char *why, size_t cap);
 void backend_step_attach(struct backend_op *op);
 void backend_step_detach(struct backend_op *op);
+
+/* ---- shared.c: disks on shared storage in configurations */
+struct shared_host backend_shared_host(const struct backend *lx);
+/* Both return false if the disk isn't on shared storage. Otherwise it must never be copied: read
+ * makes it HV_DISK_SHARED if root allows that, and judge adds its obstacles. */
+bool backend_shared_read(struct backend *lx, const libxl_device_disk *k, struct hv_disk *out);
+bool backend_shared_judge(struct backend *lx, const libxl_domain_config *c,
+                          const libxl_device_disk *k, struct obstacles *o);
+/* The name of another guest here that has the disk, if one of the two writes to it; or NULL. */
+const char *backend_shared_rival(struct backend *lx, const struct vi_id *guest,
+                                 const struct hv_disk *disk);
+int backend_shared_build(struct backend *lx, const struct hv_disk *disk, libxl_device_disk *k,
+                         char *why, size_t cap);
+
+/* ---- shared_steps.c: what operations do with such disks */
+/* Takes the step with the disks of op->d, once. True: the caller returns, because `again` runs
+ * after the step, or the operation has failed and ended. */
+bool backend_shared_waits(struct backend_op *op, enum shared_step step, backend_step *again);
+/* The same after a restore's stream, but the operation goes on after a failure, too. */
+bool backend_shared_arrives(struct backend_op *op, backend_step *again);
+/* Has no step failed? If one has, the second ends the operation and returns true. */
+bool backend_shared_fine(const struct backend_op *op);
+bool backend_shared_failed(struct backend_op *op);
+/* Completes op->d, and ends the operation. */
+void backend_shared_describe(struct backend_op *op);
+/* Notes the disks of op's guest; the second for a suspend. False: the operation has ended. */
+bool backend_shared_of_guest(struct backend_op *op);
+bool backend_shared_may_leave(struct backend_op *op);
+/* libxl has sent the guest, or failed to. Flushes its disks, and continues with `then`. */
+void backend_shared_leave_then(struct backend_op *op, backend_step *then);
+void backend_step_flush(struct backend_op *op);
+/* release: op's guest is destroyed. ended and free: for any operation. */
+void backend_shared_release(struct backend_op *op);
+void backend_shared_ended(struct backend_op *op, int err);
+void backend_shared_free(struct backend_op *op);
 
 /* ---- guest.c: a running guest */
 /* Gives the guest's state. If the guest is gone, this ends the operation and returns false. out may

@@ -108,7 +108,10 @@ static void described(struct backend_op *op)
     if (!err)
         describe_memory(op, has_kb);
     libxl_domain_sched_params_dispose(&s);
-    backend_finish(op, err, "%s", why);
+    if (err)
+        backend_finish(op, err, "%s", why);
+    else
+        backend_shared_describe(op);
 }
 
 /* libxl asks the device model for this, which must say how many CPUs it has. */
@@ -194,6 +197,9 @@ int backend_receivable(struct backend_op *op, enum backend_purpose purpose, char
 static void can_receive_now(struct backend_op *op)
 {
     char why[160] = "";
+
+    if (backend_shared_waits(op, SHARED_PROVE, can_receive_now))
+        return;
     int err = backend_receivable(op, BACKEND_ASK_RECEIVE, why, sizeof why);
     backend_finish(op, err, "%s", why);
 }
@@ -206,7 +212,9 @@ static void still_reads(uv_timer_t *t)
     if (!op->working || !op->callback)
         return;
     op->callback = false;
-    op->cb.done(op->arg, VI_EAGAIN, "it still reads the files in its image-dirs; try again soon");
+    op->cb.done(op->arg, VI_EAGAIN,
+                op->shared ? "it still waits for the guest's shared storage; try again soon"
+                           : "it still reads the files in its image-dirs; try again soon");
 }
 
 void backend_step_can_receive(struct backend_op *op)
@@ -244,6 +252,8 @@ static void suspended(struct backend_op *op)
             op, VI_EAGAIN,
             "its memory was changed while it was copied (is it still starting, or was it `xl "
             "mem-set`?), so the copy isn't whole");
+    else if (!backend_shared_fine(op))
+        (void)backend_shared_failed(op);
     else if (rc == 0 && state == HV_SUSPENDED)
         backend_finish(op, 0, "%s", "");
     else if (rc == 0)
@@ -256,6 +266,11 @@ static void suspended(struct backend_op *op)
     else
         backend_finish(op, VI_EIO, "sending failed (libxl error %d); the guest is %s", rc,
                        hv_state_name(state));
+}
+
+static void sent(struct backend_op *op)
+{
+    backend_shared_leave_then(op, suspended);
 }
 
 static void blocking(int fd)
@@ -275,8 +290,7 @@ static void send_now(struct backend_op *op)
     blocking(op->fd);
     backend_started(op,
                     libxl_domain_suspend(op->lx->ctx, op->domid, op->fd,
-                                         pauses ? 0 : LIBXL_SUSPEND_LIVE,
-                                         backend_how(op, suspended)),
+                                         pauses ? 0 : LIBXL_SUSPEND_LIVE, backend_how(op, sent)),
                     "sending");
 }
 
@@ -302,6 +316,8 @@ void backend_step_suspend(struct backend_op *op)
         backend_finish(op, VI_ESTATE, "another operation on this guest is running; try again");
         return;
     }
+    if (!backend_shared_may_leave(op))
+        return;
     op->exclusive = true;
     backend_rest_then(op, send_now);
 }
@@ -312,6 +328,8 @@ static void restore_failed(struct backend_op *op)
 {
     int status = (int)op->child_status;
 
+    if (backend_shared_failed(op))
+        return;
     if (status > STREAM_CHECK_EXIT && status < STREAM_CHECK_EXIT + STREAM_REASONS)
         backend_finish(
             op, VI_EPROTO, "the stream was refused: %s",
@@ -357,7 +375,10 @@ static void restore_ended(struct backend_op *op)
             uv_process_kill(&op->child, SIGKILL);
         return;
     }
-    if (op->rc == 0 && op->child_status == 0 && op->child_signal == 0 && take_memory(op) == 0 &&
+    bool whole = op->rc == 0 && op->child_status == 0 && op->child_signal == 0;
+    if (whole && backend_shared_arrives(op, restore_ended))
+        return;
+    if (whole && backend_shared_fine(op) && take_memory(op) == 0 &&
         backend_mark_set(lx, op->domid, BACKEND_MARK_INCOMING) == 0) {
         backend_dm_started(op);
         backend_scan(lx, false);
@@ -385,7 +406,7 @@ static int start_checker(struct backend_op *op)
 {
     struct backend *lx = op->lx;
     int ends[2], err;
-    char *args[] = {lx->self, "stream-check", NULL};
+    char *args[] = {lx->self, "stream-check", op->shared ? STREAM_CHECK_HOLD : NULL, NULL};
     uv_stdio_container_t stdio[3] = {
         {.flags = UV_INHERIT_FD, .data.fd = op->fd},
         {.flags = UV_INHERIT_FD},
@@ -450,8 +471,10 @@ static void restore_now(struct backend_op *op)
 {
     struct backend *lx = op->lx;
     char why[160] = "";
-    int err = backend_receivable(op, BACKEND_RECEIVE, why, sizeof why);
 
+    if (backend_shared_waits(op, SHARED_ARRIVE, restore_now))
+        return;
+    int err = backend_receivable(op, BACKEND_RECEIVE, why, sizeof why);
     if (!err)
         err = backend_has_room(op, why, sizeof why);
     if (!err && (err = start_checker(op)))

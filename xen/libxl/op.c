@@ -145,6 +145,7 @@ static void op_free(struct backend_op *op)
         libxl_domain_config_dispose(&op->config);
     if (op->disk_set)
         libxl_device_disk_dispose(&op->disk);
+    backend_shared_free(op);
     free(op->d);
     free(op);
     backend_release_if_idle(lx);
@@ -172,6 +173,7 @@ void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     va_end(ap);
     op->exclusive = false;
     backend_work_ended(op);
+    backend_shared_ended(op, err);
     call_back(op, err, detail);
     /* backend_close() also ends operations that only wait for their handles to close */
     if (op->child_open && !uv_is_closing((uv_handle_t *)&op->child))

@@ -35,6 +35,17 @@ static const struct kind targets[] = {
     {"nfs:*", "NFS"},  {"gluster:*", "GlusterFS"}, {NULL, NULL},
 };
 
+/* Devices that are known by their names, also while they aren't there. */
+static const struct kind named[] = {
+    {"/dev/drbd*", "DRBD"},
+    {"/dev/rbd*", "Ceph"},
+    {"/dev/mapper/mpath*", "SAN"},
+    {"/dev/disk/by-id/dm-uuid-mpath-*", "SAN"},
+    {"/dev/disk/by-path/*-iscsi-*", "iSCSI"},
+    {"/dev/disk/by-path/*-fc-*", "Fibre Channel"},
+    {NULL, NULL},
+};
+
 static const char *name_of(const struct kind *k, const char *text)
 {
     while (k->pattern && fnmatch(k->pattern, text, 0))
@@ -93,12 +104,13 @@ static const char *of_device(const char *root, const char *device, unsigned laye
 const char *storage_shared(const char *root, const char *path)
 {
     char whole[PATH_MAX], node[PATH_MAX];
+    const char *name = NULL;
 
     if (path[0] != '/')
         return name_of(targets, path);
     if (strncmp(path, "/dev/", strlen("/dev/")) != 0)
         return of_file(root, path);
-    if (!join(whole, root, path, "") || !realpath(whole, node))
-        return NULL;
-    return of_device(root, strrchr(node, '/') + 1, 0);
+    if (join(whole, root, path, "") && realpath(whole, node))
+        name = of_device(root, strrchr(node, '/') + 1, 0);
+    return name ? name : name_of(named, path);
 }

@@ -5,9 +5,22 @@
 #include <stdio.h>
 #include <string.h>
 
+bool sim_share_disk(struct sim_guest_disk *k, const char *target)
+{
+    if (!storage_target_ok(target) || !storage_target_is_file(target) || strpbrk(target, " :") ||
+        strlen(target) >= sizeof k->shared)
+        return false;
+    strcpy(k->shared, target);
+    vi_id_hash(&k->id, "simulated shared disk", target, strlen(target), "", 0);
+    return true;
+}
+
 void sim_take_images(struct sim_guest_config *c, const struct hv_description *d)
 {
+    struct storage_id shared;
+
     c->n_images = c->n_disks = 0;
+    memset(c->disks, 0, sizeof c->disks);
     for (unsigned i = 0; i < d->n_disks && i < HV_DISKS_MAX; i++) {
         if (d->disks[i].kind == HV_DISK_IMAGE && c->n_images < SIM_IMAGES_MAX) {
             memcpy(c->images[c->n_images++], d->disks[i].hash, HV_HASH_SIZE);
@@ -15,6 +28,9 @@ void sim_take_images(struct sim_guest_config *c, const struct hv_description *d)
             struct sim_guest_disk *k = &c->disks[c->n_disks++];
             k->id = d->disks[i].id;
             memcpy(k->vdev, d->disks[i].vdev, sizeof k->vdev);
+        } else if (storage_id_of(&d->disks[i], &shared) && c->n_disks < SIM_DISKS_MAX &&
+                   sim_share_disk(&c->disks[c->n_disks], shared.target)) {
+            memcpy(c->disks[c->n_disks++].vdev, d->disks[i].vdev, sizeof c->disks[0].vdev);
         }
     }
     c->has_kernel = d->has_kernel;

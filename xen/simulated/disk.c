@@ -37,7 +37,7 @@ struct sim_disk {
     int fd, table_fd;
     uint32_t blocks, number;
     unsigned errors;
-    bool fails;
+    bool fails, shared;
     bool waits; /* for writes that are begun */
     double due; /* writes that are due, with a fraction */
     struct entry *table;
@@ -134,26 +134,35 @@ static bool fill_table(struct sim_disk *d, const struct sim_written *written)
     return save_table(d);
 }
 
-static struct sim_disk *open_one(struct sim *s, const struct vi_id *guest, const struct vi_id *id,
-                                 bool arriving, const struct sim_written *written, int *err,
-                                 char *why, size_t why_size)
+static int path_of(struct sim *s, const struct sim_guest_disk *k, bool arriving,
+                   char path[DISK_PATH], char *why, size_t why_size)
+{
+    if (k->shared[0])
+        return snprintf(path, DISK_PATH, "%s%s", s->storage, k->shared) < DISK_PATH ? 0 : VI_EINVAL;
+    return s->disks ? disk_host_device(s->disks, &k->id, arriving, path, why, why_size)
+                    : VI_EUNSUPPORTED;
+}
+
+static struct sim_disk *open_one(struct sim *s, const struct vi_id *guest,
+                                 const struct sim_guest_disk *k, bool arriving,
+                                 const struct sim_written *written, int *err, char *why,
+                                 size_t why_size)
 {
     char path[DISK_PATH], table[400];
     struct sim_disk *d = calloc(1, sizeof *d);
     struct stat st;
-    *err = d ? s->disks ? disk_host_device(s->disks, id, arriving, path, why, why_size)
-                        : VI_EUNSUPPORTED
-             : VI_ENOMEM;
+    *err = d ? path_of(s, k, arriving, path, why, why_size) : VI_ENOMEM;
     if (*err) {
         free(d);
         return NULL;
     }
     d->guest = *guest;
-    d->id = *id;
-    table_path(s, guest, id, table);
+    d->id = k->id;
+    d->shared = k->shared[0];
+    table_path(s, guest, &k->id, table);
     d->table_fd = -1;
     d->fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
-    if (d->fd >= 0 && flock(d->fd, LOCK_EX | LOCK_NB)) {
+    if (d->fd >= 0 && !d->shared && flock(d->fd, LOCK_EX | LOCK_NB)) {
         snprintf(why, why_size, "another guest has its disk");
         *err = VI_ESTATE;
     } else if (d->fd < 0 || (d->table_fd = open(table, O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0 ||
@@ -183,7 +192,7 @@ static int open_all(struct sim *s, const struct sim_guest *g, bool arriving,
         return 0;
     snprintf(why, why_size, "this host has no disks that migrate");
     for (unsigned i = 0; i < g->cfg.n_disks && !err; i++) {
-        struct sim_disk *d = open_one(s, &g->cfg.uuid, &g->cfg.disks[i].id, arriving,
+        struct sim_disk *d = open_one(s, &g->cfg.uuid, &g->cfg.disks[i], arriving,
                                       !tables         ? NULL
                                       : i < tables->n ? &tables->of[i]
                                                       : &none,
@@ -260,7 +269,7 @@ static void write_done(struct sim_disk *d, uint32_t block)
 
 static bool still_waits(struct sim *s, struct sim_disk *d)
 {
-    if (!d->waits || disk_host_waits(s->disks, &d->id))
+    if (!d->waits || (!d->shared && disk_host_waits(s->disks, &d->id)))
         return d->waits;
     for (uint32_t b = 0; b < d->blocks; b++)
         if (d->table[b].done != d->table[b].intended)
@@ -279,15 +288,17 @@ static void write_one(struct sim *s, struct sim_disk *d)
     fill(data, &d->id, block, d->number);
     if (!save_entry(d, block) || d->fails ||
         pwrite(d->fd, data, SIM_BLOCK, (off_t)block * SIM_BLOCK) != SIM_BLOCK) {
-        if (disk_host_write_failed(s->disks, &d->id))
+        if (!d->shared && disk_host_write_failed(s->disks, &d->id))
             d->waits = true;
         else
             d->errors++;
         settle(d, block);
         return;
     }
-    disk_host_wrote(s->disks, &d->id, (uint64_t)block * SIM_BLOCK, SIM_BLOCK);
-    d->waits = d->waits || disk_host_waits(s->disks, &d->id);
+    if (!d->shared) {
+        disk_host_wrote(s->disks, &d->id, (uint64_t)block * SIM_BLOCK, SIM_BLOCK);
+        d->waits = d->waits || disk_host_waits(s->disks, &d->id);
+    }
     if (!d->waits)
         write_done(d, block);
 }

@@ -6,6 +6,7 @@
 #include "xen/disks/host.h"
 #include "xen/fencing.h"
 #include "xen/images.h"
+#include "xen/shared/shared.h"
 #include "xen/simulated/simulated.h"
 #include "xen/simulated/model.h"
 
@@ -80,7 +81,10 @@ struct sim {
     struct sim_net net;
     struct images *images;
     struct allowed allowed;
-    struct disks *disks; /* NULL: none */
+    struct disks *disks;                /* NULL: none */
+    char storage[208];                  /* the folder in which the targets of shared disks are */
+    const struct hypervisor_ops *plain; /* the operations, and what shared.c makes of them */
+    struct hypervisor_ops ops;
     struct sim_disk *open_disks;
     struct vi_rng rng; /* chooses the blocks that guests write to */
     vi_time wrote_at;
@@ -204,6 +208,10 @@ void sim_disks_fail(struct sim *s, const struct vi_id *guest);
  * room for SIM_BLOCKS_MAX * 4 bytes. */
 size_t sim_disk_table(struct sim *s, const struct sim_guest *g, unsigned i, uint8_t *out);
 int sim_table_take(struct sim_tables *t, unsigned i, const uint8_t *data, size_t len);
+
+/* shared.c. open needs s->dir. judge adds the obstacles of a listed guest's shared disks. */
+void sim_shared_open(struct sim *s);
+void sim_shared_judge(struct sim *s, struct hv_guest *g);
 
 /* fencing.c. open comes before the folder is read: it goes on with a former agent's timer, or
  * resets the host if that is over. close leaves a running timer alone. */

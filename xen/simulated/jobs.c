@@ -20,6 +20,7 @@ static void answer_list(struct sim_job *j)
             if (g->cfg.netns[0] && !j->sim->net.limbo[0])
                 obstacles_add(&list[i].obstacles, NULL,
                               "it has a network namespace, and simulated-limbo isn't configured");
+            sim_shared_judge(j->sim, &list[i]);
             hv_guest_judge(&list[i]);
         }
     }

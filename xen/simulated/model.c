@@ -262,8 +262,13 @@ static unsigned put_disks(const struct sim_guest *g, struct hv_disk *out)
         memcpy(out[n].hash, g->cfg.images[i], HV_HASH_SIZE);
     }
     for (unsigned i = 0; i < g->cfg.n_disks; i++, n++) {
-        out[n].kind = HV_DISK_MOVABLE;
-        out[n].id = g->cfg.disks[i].id;
+        struct storage_id shared = {0};
+        strcpy(shared.target, g->cfg.disks[i].shared);
+        out[n].kind = shared.target[0] ? HV_DISK_SHARED : HV_DISK_MOVABLE;
+        if (shared.target[0])
+            storage_id_write(&shared, out[n].storage_id);
+        else
+            out[n].id = g->cfg.disks[i].id;
         memcpy(out[n].vdev, g->cfg.disks[i].vdev, sizeof out[n].vdev);
     }
     return n;
@@ -426,19 +431,20 @@ bool sim_model_has_disk(const struct sim_model *m, const struct vi_id *disk)
 {
     for (unsigned i = 0; i < m->n; i++)
         for (unsigned k = 0; k < m->guests[i].cfg.n_disks; k++)
-            if (vi_id_equal(&m->guests[i].cfg.disks[k].id, disk))
+            if (vi_id_equal(&m->guests[i].cfg.disks[k].id, disk) &&
+                !m->guests[i].cfg.disks[k].shared[0])
                 return true;
     return false;
 }
 
-/* Has the description only images and disks that migrate, and no more than a simulated guest can
+/* Has the description only images and writable disks, and no more than a simulated guest can
  * have? */
 static bool plain_disks(const struct hv_description *d)
 {
     unsigned images = 0, disks = 0;
     for (unsigned i = 0; i < d->n_disks; i++) {
         images += d->disks[i].kind == HV_DISK_IMAGE;
-        disks += d->disks[i].kind == HV_DISK_MOVABLE;
+        disks += d->disks[i].kind == HV_DISK_MOVABLE || storage_any_writable(&d->disks[i], 1);
     }
     return images + disks == d->n_disks && images <= SIM_IMAGES_MAX && disks <= SIM_DISKS_MAX;
 }

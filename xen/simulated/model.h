@@ -14,7 +14,7 @@
 #ifndef XEN_SIMULATED_MODEL_H
 #define XEN_SIMULATED_MODEL_H
 
-#include "xen/hypervisor.h"
+#include "xen/storage_id.h"
 
 #define SIM_BALLOON_KB_S (512 * 1024)
 #define SIM_REPORT_EVERY (5 * VI_SEC)
@@ -47,6 +47,7 @@ struct sim_load {
 struct sim_guest_disk {
     struct vi_id id;
     char vdev[16];
+    char shared[64]; /* its target, if it is on shared storage; the id is then made from that */
 };
 
 struct sim_guest_config {
@@ -93,6 +94,8 @@ struct sim_guest {
 
 struct sim_model;
 
+/* Makes it a disk on shared storage. False: the target isn't a file, or is too long. */
+bool sim_share_disk(struct sim_guest_disk *k, const char *target);
 /* Gives a guest the images and disks of a description, as many as it can have. */
 void sim_take_images(struct sim_guest_config *c, const struct hv_description *d);
 

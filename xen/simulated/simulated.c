@@ -559,6 +559,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
         }
         snprintf(s->net.limbo, sizeof s->net.limbo, "%s", cfg->limbo);
     }
+    sim_shared_open(s);
     sim_watchdog_open(s);
     if (sim_store_open(s->dir, &host, why, why_size))
         goto fail;

@@ -16,6 +16,9 @@
  *   boot_id                made if missing; `reboot-host` replaces it
  *   guests/UUID            one line per guest, replaced atomically; guests outlive the agent
  *   guests/UUID.ID.writes  what the guest has written to the disk ID (disk.c)
+ *   storage/               stands for / in the paths of shared disks; hosts share it by a link
+ *   storage.fault          `STEP fails` or `STEP hangs`, for a step of shared.c; once that has
+ *                          happened, storage.met exists
  *   watchdog               exists while the host's watchdog is armed (fencing.c)
  *   sim.sock               the control socket: a command per line; answers `ok …` or `error …`
  *
@@ -39,6 +42,7 @@
  *   image=HASH… kernel=HASH ramdisk=HASH   files in the image folders; the guest can migrate
  *                          only to hosts that have them, too
  *   disk=NAME|ID[:VDEV]…   this host's disks
+ *   shared=/PATH[:VDEV]…   raw files on shared storage
  *   writes=N               blocks per second that the guest writes to random places of its disks
  *   cpu=PERCENT used=MIB dirty=MIB   its load; `dirty` is per second
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described

@@ -153,6 +153,24 @@ static int read_disk(const char *v, struct sim_guest_config *c)
     return 0;
 }
 
+/* Reads TARGET or TARGET:VDEV. */
+static int read_shared(const char *v, struct sim_guest_config *c)
+{
+    struct sim_guest_disk k = {0};
+    char target[STORAGE_TARGET], id[VI_ID_TEXT], disk[VI_ID_TEXT + 2 * sizeof k.vdev];
+    size_t n = strcspn(v, ":");
+
+    snprintf(target, sizeof target, "%.*s", (int)n, v);
+    if (!sim_share_disk(&k, target))
+        return VI_EINVAL;
+
+    snprintf(disk, sizeof disk, "%s%s", vi_id_format(&k.id, id), v + n);
+    int err = read_disk(disk, c);
+    if (!err)
+        strcpy(c->disks[c->n_disks - 1].shared, k.shared);
+    return err;
+}
+
 static int read_boolean(const char *v, bool *out)
 {
     *out = !strcmp(v, "yes") || !strcmp(v, "1");
@@ -194,6 +212,8 @@ static int read_config(struct sim_guest_config *c, const char *k, const char *v)
         return read_image(v, c);
     if (!strcmp(k, "disk"))
         return read_disk(v, c);
+    if (!strcmp(k, "shared"))
+        return read_shared(v, c);
     if (!strcmp(k, "kernel")) {
         c->has_kernel = true;
         return read_hash(v, c->kernel);
@@ -348,7 +368,10 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
         add_hash(out, cap, &at, " image=", c->images[i]);
     for (unsigned i = 0; i < c->n_disks; i++) {
         char id[VI_ID_TEXT];
-        add(out, cap, &at, " disk=%s:%s", vi_id_format(&c->disks[i].id, id), c->disks[i].vdev);
+        if (c->disks[i].shared[0])
+            add(out, cap, &at, " shared=%s:%s", c->disks[i].shared, c->disks[i].vdev);
+        else
+            add(out, cap, &at, " disk=%s:%s", vi_id_format(&c->disks[i].id, id), c->disks[i].vdev);
     }
     if (c->has_kernel)
         add_hash(out, cap, &at, " kernel=", c->kernel);

@@ -72,9 +72,13 @@ const char *stream_check_reason_name(enum stream_check_reason r);
  *
  * It ends the process or returns its exit status: 0 after a complete good stream, STREAM_CHECK_EXIT
  * + reason after a bad one, STREAM_CHECK_CUT if the stream ended early, and 1 after an error of its
- * own. */
+ * own.
+ *
+ * With `hold`, the stream's last byte waits until the input ends. Only then does libxl open the
+ * guest's disks, so a source can flush them before. */
+#define STREAM_CHECK_HOLD "hold" /* the argument for that */
 #define STREAM_CHECK_EXIT 64
 #define STREAM_CHECK_CUT  2
-int stream_check_main(int in, int out);
+int stream_check_main(int in, int out, bool hold);
 
 #endif

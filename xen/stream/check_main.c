@@ -70,7 +70,20 @@ static int lock_up(void)
     return allow_only_reading_and_writing();
 }
 
-static int walk(int in, int out, uint8_t *chunk)
+/* Passes the stream's last bytes on, but the very last one only when the input has ended. */
+static int hold_end(int in, int out, uint8_t *chunk, size_t len)
+{
+    uint8_t last = chunk[len - 1];
+    ssize_t n;
+
+    if (!file_write_all(out, chunk, len - 1))
+        return 1;
+    while ((n = read(in, chunk, CHUNK)) > 0 || (n < 0 && errno == EINTR))
+        ;
+    return n == 0 && file_write_all(out, &last, 1) ? 0 : 1;
+}
+
+static int walk(int in, int out, uint8_t *chunk, bool hold)
 {
     struct stream_check s;
 
@@ -85,6 +98,8 @@ static int walk(int in, int out, uint8_t *chunk)
         if (n == 0)
             return STREAM_CHECK_CUT;
         enum stream_check_status status = stream_check_feed(&s, chunk, (size_t)n, &used);
+        if (hold && status == STREAM_DONE)
+            return hold_end(in, out, chunk, used);
         if (!file_write_all(out, chunk, used))
             return 1;
         if (status == STREAM_DONE)
@@ -94,7 +109,7 @@ static int walk(int in, int out, uint8_t *chunk)
     }
 }
 
-int stream_check_main(int in, int out)
+int stream_check_main(int in, int out, bool hold)
 {
     uint8_t *chunk;
 
@@ -107,5 +122,5 @@ int stream_check_main(int in, int out)
         free(chunk);
         return 1;
     }
-    _exit(walk(0, 1, chunk)); /* exit() would run handlers that need forbidden system calls */
+    _exit(walk(0, 1, chunk, hold)); /* exit() would run handlers that need forbidden system calls */
 }

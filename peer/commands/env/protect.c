@@ -46,6 +46,20 @@ static int wait_until_it_holds(struct cli_client *c, const struct args *a)
     }
 }
 
+static void print_shared_promise(const msgpack_object *r)
+{
+    const msgpack_object *hosts = cli_get(r, "shared_without_watchdog");
+
+    printf("disks on shared storage get no standby copy: only a host that has proved that it sees "
+           "them stands by\n"
+           "with a watchdog, a guest's former host has flushed them or is reset before the guest "
+           "starts elsewhere\n"
+           "without one, a host that hangs or loses its storage may still write to them "
+           "afterwards, which destroys their data\n");
+    if (hosts && hosts->type == MSGPACK_OBJECT_STR)
+        printf("there is no watchdog on %.*s\n", (int)hosts->via.str.size, hosts->via.str.ptr);
+}
+
 static int do_protect(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -56,10 +70,14 @@ static int do_protect(struct cli_client *c, struct args *a)
     if (err)
         return err;
     if (!a->json) {
+        bool shared = cli_is_true(&r, "shared_disks");
         printf("%s will be protected by %.0f witnesses%s\n", a->arg[0],
                cli_get_number(&r, "witnesses", 0),
                a->disks ? ", with standby copies of its disks"
+               : shared ? "; guests with writable disks that aren't shared would need `--disks`"
                         : "; guests with writable disks would need `--disks`");
+        if (shared)
+            print_shared_promise(&r);
         cli_print_missing(&r);
         fflush(stdout);
     }

@@ -181,7 +181,7 @@ static void test_largest_fits(void **unused)
     for (unsigned i = 0; i < HV_DISKS_MAX; i++) {
         d.disks[i] = (struct hv_disk){.kind = HV_DISK_SHARED};
         snprintf(d.disks[i].vdev, sizeof d.disks[i].vdev, "xvd%ccccccccccc", (char)('a' + i));
-        memset(d.disks[i].storage_id, 's', sizeof d.disks[i].storage_id - 1);
+        memset(d.disks[i].storage_id, 's', 63); /* the longest that released versions take */
     }
     int n = hv_description_encode(&d, b, sizeof b);
     assert_true(n > 0);

@@ -1,5 +1,6 @@
 /* The migration stream walker: a real stream passes however it is cut up, each kind of damage is
  * found, and nothing of what is wrong is let through. */
+#include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "peer/base/file.h"
 #include "xen/stream/check.h"
 
 #define REAL                                                                                       \
@@ -227,7 +229,7 @@ static int in_child(const uint8_t *data, size_t len, uint8_t *out, size_t cap, s
     if (child == 0) {
         close(in[1]);
         close(back[0]);
-        _exit(stream_check_main(in[0], back[1]));
+        _exit(stream_check_main(in[0], back[1], false));
     }
     close(in[0]);
     close(in[1]);
@@ -257,6 +259,34 @@ static void test_child_process(void **state)
     assert_true(got < 48);
 }
 
+/* Nothing but the end of its input lets the last byte through. */
+static void test_child_holds_the_end(void **state)
+{
+    uint8_t out[sizeof real];
+    int in[2], back[2], status;
+    (void)state;
+    assert_int_equal(pipe(in) | pipe(back), 0);
+    pid_t writer = fork();
+    if (writer == 0)
+        _exit(file_write_all(in[1], real, real_len) ? 0 : 1);
+    pid_t child = fork();
+    if (child == 0)
+        _exit(stream_check_main(in[0], back[1], true));
+    close(back[1]);
+
+    assert_true(file_read_all(back[0], out, real_len - 1));
+    waitpid(writer, NULL, 0);
+    assert_int_equal(poll(&(struct pollfd){.fd = back[0], .events = POLLIN}, 1, 100), 0);
+
+    close(in[1]);
+    assert_int_equal(file_read(back[0], out + real_len - 1, 1), 1);
+    assert_memory_equal(out, real, real_len);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    close(in[0]);
+    close(back[0]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +298,7 @@ int main(void)
         cmocka_unit_test(test_page_types_count),
         cmocka_unit_test(test_twice_and_order),
         cmocka_unit_test(test_child_process),
+        cmocka_unit_test(test_child_holds_the_end),
     };
     return cmocka_run_group_tests(tests, load, NULL);
 }
