@@ -160,6 +160,10 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
     bool moves = disk_kind_has_device(k->record.kind) && move_of(d, &k->record.id, &v);
     char far[32] = "";
     size_t at;
+    if (k->record.kind == DISK_OLD && disk_is_misnamed(&k->record)) {
+        snprintf(out, cap, "old copy that couldn't be renamed: start no guest from it");
+        return out;
+    }
     if (went(d, k, out, cap))
         return out;
     disks_kind_text(k->record.kind, k->since, k->record.below[0] != '\0', out, cap);
@@ -175,6 +179,8 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         vi_text_add(out, cap, ", but the migration that it belongs to is no longer known");
     else if (k->record.kind == DISK_STANDBY && !k->busy)
         vi_text_add(out, cap, ", not connected");
+    else if (k->direct)
+        vi_text_add(out, cap, ", used directly");
     else if (k->record.kind == DISK_TRUE)
         standby_text(d, k, out + at, cap - at);
     return out;
@@ -196,6 +202,8 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
         put_text(w, "device", k->device);
     if (k->record.below[0])
         put_text(w, "adopted", k->record.below);
+    if (disk_is_at_home(&k->record))
+        put_text(w, "storage", home_kind_name(k->record.home.kind));
     if (k->since > 0)
         put_number(w, "since", (double)k->since);
     if (disks_user(d, &k->record.id, user, sizeof user)[0])

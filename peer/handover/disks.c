@@ -35,6 +35,7 @@ static int offer_one(struct daemon *d, const struct hv_disk *disk, struct handov
     memset(k, 0, sizeof *k);
     k->id = disk->id;
     snprintf(k->name, sizeof k->name, "%s", here->record.name);
+    snprintf(k->wish, sizeof k->wish, "%s", here->wish);
     k->sectors = here->record.sectors;
     k->generation = here->record.generation;
     /* Zero would rule out an old copy, but a disk that never migrated may have had a standby. */
@@ -59,6 +60,13 @@ int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
 
 /* ---- at the destination: may they come? ---- */
 
+/* Another domain has no say in the names of this host's volumes and files. */
+static const char *wish_of(const struct daemon *d, const struct vi_id *peer,
+                           const struct handover_disk *k)
+{
+    return net_is_foreign(d, peer) ? "" : k->wish;
+}
+
 struct admitting {
     struct daemon *d;
     struct handover_guest guest;
@@ -79,13 +87,16 @@ static int admit_one(struct daemon *d, const struct handover_disk *k, uint64_t *
         return VI_EEXIST;
     }
     if (adopted && here->record.sectors != k->sectors) {
-        snprintf(why, cap, "the device that was adopted here for its disk %s has another size",
+        snprintf(why, cap,
+                 "the old copy of its disk there has another size: `violin disk remove %s`",
                  here->record.name);
         return VI_EUNSUPPORTED;
     }
     if (here && here->record.sectors == k->sectors) /* hashes find the differences of any copy */
         *base = k->since;
-    *sectors += adopted || (here && here->record.kind == DISK_STANDBY) ? 0 : k->sectors;
+    /* The agent finds out whether a home has room, when it makes the copy. */
+    if (!adopted && (here ? here->record.kind != DISK_STANDBY : !k->wish[0]))
+        *sectors += k->sectors;
     return 0;
 }
 
@@ -103,7 +114,7 @@ static int judge(struct daemon *d, const struct handover_guest *g,
                  DISKS_MAX);
         return VI_EFULL;
     }
-    if (sectors + promised > host_disks(d)->room) {
+    if (sectors && sectors + promised > host_disks(d)->room) {
         snprintf(why, cap,
                  "its disks need %" PRIu64 " MiB, and this host has %" PRIu64 " MiB free for disks",
                  sectors / 2048,
@@ -242,7 +253,8 @@ static int ask(struct daemon *d, const struct handover_effect *fx, const struct 
     case HANDOVER_OP_UNMIRROR: return s->ops->unmirror(s, h, &k->id, on_part, op);
     case HANDOVER_OP_RETIRE: return s->ops->retire(s, h, &k->id, k->generation, on_part, op);
     case HANDOVER_OP_MAKE:
-        return s->ops->make(s, h, &k->id, k->name, k->sectors, k->base, on_part, op);
+        return s->ops->place(s, h, &k->id, k->name, k->sectors, k->base, wish_of(d, &fx->peer, k),
+                             on_part, op);
     case HANDOVER_OP_COMPLETE: return s->ops->complete(s, h, &k->id, on_part, op);
     case HANDOVER_OP_OWN: return s->ops->own(s, h, &k->id, k->generation + 1, on_part, op);
     case HANDOVER_OP_DISCARD: return s->ops->discard(s, h, &k->id, on_part, op);

@@ -135,17 +135,23 @@ static int op_own(struct disks *s, const struct vi_id *handover, const struct vi
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
-static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                   const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
+static int op_place(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                   const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_MAKE,
                               .handover = *handover,
                               .disk = *id,
                               .sectors = sectors,
                               .base = base};
-    if (!SET_TEXT(q.name, name))
+    if (!SET_TEXT(q.name, name) || !SET_TEXT(q.wish, wish))
         return VI_EINVAL;
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
+static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                   const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
+{
+    return op_place(s, handover, id, name, sectors, base, "", done, arg);
 }
 
 static int op_standby_make(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
@@ -198,6 +204,7 @@ const struct disks_ops agent_disks_ops = {
     .unmirror = op_unmirror,
     .retire = op_retire,
     .make = op_make,
+    .place = op_place,
     .serve = op_serve,
     .complete = op_complete,
     .own = op_own,

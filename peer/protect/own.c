@@ -36,8 +36,10 @@ static const char *device_against(struct daemon *d, const struct hv_guest *g, bo
     struct storage_id shared;
     for (unsigned i = 0; i < g->n_disks; i++) {
         if (g->disks[i].kind == HV_DISK_LOCAL)
-            return "it has a disk that only this host knows; `violin disk adopt` takes it over, or "
-                   "`disk-shared` if other hosts have it, too";
+            return "it has a disk that only this host knows; `violin guests` says what to do";
+        if (disks && host_disk(d, &g->disks[i].id) && host_disk(d, &g->disks[i].id)->direct)
+            return "it uses a volume or file directly, which can't have a second copy; "
+                   "`violin migrate` it once";
         if (storage_id_of(&g->disks[i], &shared) && shared.qcow2 && !g->disks[i].readonly)
             return "it has a shared qcow2 file, whose tables QEMU could still write after a "
                    "takeover: convert it to raw";

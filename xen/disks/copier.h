@@ -1,5 +1,5 @@
 /* Reads the regions of a disk that the other host lacks, and sends them. It never writes to the
- * disk. A real guest's writes take their own way, through the relay. A simulated guest's are
+ * disk. Writes to a device of Violin's take their own way, through the relay. Others are
  * reported here, and their regions are sent again. */
 #ifndef XEN_DISK_COPIER_H
 #define XEN_DISK_COPIER_H
@@ -21,7 +21,7 @@ bool copier_answered(struct copier *c);
  * disk which ails isn't read through again and again. */
 int copier_open(struct copier *c, char *why, size_t cap);
 /* Marks what differs from the other side's hashes, or everything if `hashes` is -1. relay is NULL
- * for a simulated guest. */
+ * if writes are reported. */
 int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, int hashes,
                  char *why, size_t cap);
 /* Sends some of the marked regions. */

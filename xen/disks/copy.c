@@ -7,7 +7,10 @@
  *    told that its copy is complete, or the device holds.
  *
  * Whatever fails makes the sender fail, which keeps the first reason. The guard then takes the
- * mirror out of the guest's way. */
+ * mirror out of the guest's way.
+ *
+ * A guest that uses its disk directly has no such device. Its disk is copied in passes (passes.h),
+ * or by its own QEMU (qemu_job.h). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -18,6 +21,8 @@
 #include "xen/disks/copier.h"
 #include "xen/disks/guard.h"
 #include "xen/disks/hold.h"
+#include "xen/disks/passes.h"
+#include "xen/disks/qemu_job.h"
 
 /* The relay's window: 256 KiB of bits, and a barrier for each GiB that is copied. */
 #define WINDOW_SECTORS ((1 << 30) / DISK_SECTOR)
@@ -37,6 +42,9 @@ struct disk_copy {
     struct relay *relay;
     struct guard *guard;
     struct hold *hold;
+    /* A guest that uses its disk directly has one of these. */
+    struct passes *passes;
+    struct qemu_job *qemu;
 };
 
 struct disk_copy *disk_copy_new(const struct disk_source *from)
@@ -163,6 +171,11 @@ static void stop_guard(struct disk_copy *c)
 /* No write may come this way any more. */
 static void stop_sending(struct disk_copy *c)
 {
+    qemu_job_end(c->qemu);
+    passes_end(c->passes);
+    c->qemu = NULL;
+    c->passes = NULL;
+
     nbd_close(c->nbd);
     relay_free(c->relay);
     sender_free(c->sender);
@@ -205,13 +218,20 @@ static int tell_sector_size(struct disk_copy *c, char *why, size_t cap)
 
 int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 {
-    int err = copier_open(c->copier, why, cap);
+    int err = c->from.user ? qemu_job_new(&c->qemu, &c->from, why, cap) : 0;
+    if (!err && !c->qemu)
+        err = copier_open(c->copier, why, cap);
     if (!err && !(c->sender = sender_start(c->from.fd, DISK_PATIENCE_S(c->from.standby)))) {
         snprintf(why, cap, "the agent has no memory, thread or descriptor left");
         err = VI_ENOMEM;
     }
+    if (!err && c->qemu)
+        return qemu_job_begin(c->qemu, c->sender, hashes, why, cap);
+
     if (!err)
         err = tell_sector_size(c, why, cap);
+    if (!err && c->from.user)
+        err = passes_begin(&c->passes, &c->from, c->copier, why, cap);
     if (!err && c->from.device)
         err = route_writes(c, why, cap);
     return err ? err : copier_begin(c->copier, c->sender, c->relay, hashes, why, cap);
@@ -219,6 +239,10 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 
 int disk_copy_step(struct disk_copy *c, enum disk_copy_state *state, char *why, size_t cap)
 {
+    if (c->qemu)
+        return qemu_job_step(c->qemu, state, why, cap);
+    if (c->passes)
+        return passes_step(c->passes, state, why, cap);
     if (!c->hold)
         return copier_step(c->copier, state, why, cap);
     *state = DISK_COPY_WHOLE;
@@ -231,6 +255,11 @@ static int send_rest(struct disk_copy *c, char *why, size_t cap)
     enum disk_copy_state state;
     struct route_state s;
     int err;
+    if (c->qemu)
+        return qemu_job_finish(c->qemu, why, cap);
+    if (c->passes)
+        return passes_finish(c->passes, why, cap);
+
     do
         err = copier_step(c->copier, &state, why, cap);
     while (!err && state != DISK_COPY_WHOLE);

@@ -140,6 +140,7 @@ unsigned disk_sector_size(const char *path);
 
 struct disk_target {
     const char *path; /* the file or the adopted device */
+    bool thin;        /* zeros that it has already aren't written, and so take no room */
     /* Called before the first write, with the size of the disk's sectors at the source. An error
      * ends the copy. NULL: only 512 bytes are accepted. */
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);
@@ -165,11 +166,15 @@ int disk_tell_hashes(int fd, const char *path, char *why, size_t cap);
  * `signs`. After them a byte comes in each second in which the standby has worked. */
 int disk_standby_greet(int fd, int signs, bool cached, bool *hashes, char *why, size_t cap);
 
+struct disk_user;
+
 /* What the pointers lead to must last as long as the copy. */
 struct disk_source {
     /* The name of the guest's device. NULL: a simulated guest writes to the file `below` itself,
      * and reports that with disk_copy_wrote(). */
     const char *device;
+    /* Not NULL: this guest uses the disk directly (user.h), and there is no `device`. */
+    const struct disk_user *user;
     const char *below; /* what is read: this host's block device below the guest's */
     const char *file;  /* the file behind `below`, if that is a loop device; or NULL */
     uint64_t sectors;

@@ -149,6 +149,17 @@ static const char *seen_before(const struct disk_host *h, unsigned n, const stru
     return "";
 }
 
+/* A volume or file at its home stays the operator's to use until Violin starts a guest from it. */
+static bool wants_device(const struct disk_host *h, const struct disk_record *r)
+{
+    char name[DISK_NAME], below[DISK_PATH], why[DISK_WHY];
+
+    if (r->kind != DISK_TRUE || !disk_is_at_home(r) || h->files)
+        return disk_kind_has_device(r->kind);
+    disk_device_name(r->name, name);
+    return !disk_below(name, below, why, sizeof why);
+}
+
 static void look_at_store(struct disk_host *h)
 {
     unsigned n, n_before = h->n_seen;
@@ -157,9 +168,9 @@ static void look_at_store(struct disk_host *h)
     for (unsigned i = 0; i < n; i++) {
         const struct disk_record *r = disk_store_at(h->store, i);
         char device[DISK_PATH] = "", below[DISK_PATH], why[DISK_WHY] = "";
-        if (disk_kind_has_device(r->kind))
+        if (disk_kind_has_device(r->kind) && !h->files)
             snprintf(device, sizeof device, "%s", seen_before(h, n_before, &r->id));
-        if (disk_kind_has_device(r->kind) && !device[0] &&
+        if (!device[0] && wants_device(h, r) &&
             disk_store_device(h->store, &r->id, device, below, why, sizeof why)) {
             vi_log(VI_LOG_WARN, "disk", "%s has no device: %s", r->name, why);
             device[0] = '\0';
@@ -209,31 +220,57 @@ static void *run_store(void *arg)
     return NULL;
 }
 
+void disk_host_lost_device(struct disk_host *h, const struct vi_id *id)
+{
+    pthread_mutex_lock(&h->lock);
+    for (unsigned i = 0; i < h->n_seen; i++)
+        if (vi_id_equal(&h->seen[i].record.id, id))
+            h->seen[i].device[0] = '\0';
+    pthread_mutex_unlock(&h->lock);
+    look_at_store(h);
+}
+
 int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const struct vi_id *id,
                               unsigned size, char *why, size_t cap)
 {
     int err;
     pthread_mutex_lock(&h->store_lock);
     err = disk_store_set_sector_size(h->store, by, id, size, why, cap);
-
-    pthread_mutex_lock(&h->lock); /* its device has to be made anew */
-    for (unsigned i = 0; i < h->n_seen; i++)
-        if (vi_id_equal(&h->seen[i].record.id, id))
-            h->seen[i].device[0] = '\0';
-    pthread_mutex_unlock(&h->lock);
-    look_at_store(h);
+    disk_host_lost_device(h, id);
     pthread_mutex_unlock(&h->store_lock);
     return err;
 }
 
+void disk_host_entries(struct disk_host *h, struct home_entries *out)
+{
+    pthread_mutex_lock(&h->lock);
+    *out = h->adopt;
+    pthread_mutex_unlock(&h->lock);
+}
+
 /* ---- operations that the store does */
 
+static void wish_for(struct disk_info *d)
+{
+    const struct disk_record *r = &d->record;
+    struct home_wish wish = {r->home, r->sectors};
+    uint64_t sectors;
+
+    if (r->kind != DISK_TRUE)
+        return;
+    if (r->below[0] && (r->home.kind == HOME_THIN || r->home.kind == HOME_QCOW2))
+        (void)home_measure(r->home.kind, r->below, &sectors, &wish.used);
+    home_wish_encode(&wish, d->wish);
+}
+
+/* The peer asks when a migration has brought all its disks. So no guest waits for their names. */
 static void list_work(struct disk_job *j)
 {
     struct disk_host *h = j->host;
     unsigned n = disk_store_count(h->store);
+    disk_store_tidy(h->store);
     j->room = disk_store_room(h->store);
-    j->list = calloc(n ? n : 1, sizeof *j->list);
+    j->list = calloc(DISKS_MAX, sizeof *j->list);
     if (!j->list) {
         j->err = VI_ENOMEM;
         return;
@@ -250,6 +287,10 @@ static void list_work(struct disk_job *j)
             if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
                 memcpy(d->device, h->seen[k].device, sizeof d->device);
     }
+
+    disk_found_list(j);
+    for (unsigned i = 0; i < j->n; i++)
+        wish_for(&j->list[i]);
 }
 
 static void listed(struct disk_job *j)
@@ -287,6 +328,7 @@ static void settled(struct disk_job *j)
     if (!j->err) {
         disk_way_forget(j->host, &j->id);
         disk_ailing_forget(j->host, &j->id);
+        disk_found_forget(j->host, &j->id);
     }
     disk_job_done(j);
 }
@@ -315,8 +357,13 @@ static int op_remove(struct disks *s, const struct vi_id *id, hv_done *done, voi
 
 static void make_work(struct disk_job *j)
 {
-    j->err = disk_store_make(j->host->store, &j->handover, &j->id, j->name, j->sectors, j->base,
-                             j->why, sizeof j->why);
+    struct home_entries entries;
+    struct disk_placing placing = {.entries = &entries};
+
+    disk_host_entries(j->host, &entries);
+    j->err = disk_store_place(j->host->store, &j->handover, &j->id, j->name, j->sectors, j->base,
+                              home_wish_decode(&placing.wish, j->wish) ? &placing : NULL, j->why,
+                              sizeof j->why);
 }
 
 void disk_job_make(struct disk_job *j)
@@ -332,8 +379,8 @@ void disk_job_make(struct disk_job *j)
         disk_job_submit(j, j->work, NULL);
 }
 
-static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                   const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
+static int op_place(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                   const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done, void *arg)
 {
     int err;
     struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
@@ -342,9 +389,16 @@ static int op_make(struct disks *s, const struct vi_id *handover, const struct v
     snprintf(j->name, sizeof j->name, "%s", name);
     j->sectors = sectors;
     j->base = base;
+    snprintf(j->wish, sizeof j->wish, "%s", wish);
     j->work = make_work;
     disk_job_make(j);
     return 0;
+}
+
+static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                   const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
+{
+    return op_place(s, handover, id, name, sectors, base, "", done, arg);
 }
 
 static void own_work(struct disk_job *j)
@@ -567,6 +621,7 @@ static const struct disks_ops ops = {
     .unmirror = disk_way_unmirror,
     .retire = op_retire,
     .make = op_make,
+    .place = op_place,
     .serve = disk_way_serve,
     .complete = disk_way_complete,
     .own = op_own,
@@ -596,10 +651,10 @@ static int check_folder(const char *folder, char *why, size_t cap)
 static void set_adopt(struct disk_host *h, const char *const *folders, unsigned n)
 {
     pthread_mutex_lock(&h->lock);
-    h->n_adopt = 0;
-    for (unsigned i = 0; i < n && h->n_adopt < ADOPT_MAX; i++)
-        if ((size_t)snprintf(h->adopt[h->n_adopt], ADOPT_PATH, "%s", folders[i]) < ADOPT_PATH)
-            h->n_adopt++;
+    h->adopt.n = 0;
+    for (unsigned i = 0; i < n && h->adopt.n < HOME_ENTRIES_MAX; i++)
+        if ((size_t)snprintf(h->adopt.at[h->adopt.n], HOME_ENTRY, "%s", folders[i]) < HOME_ENTRY)
+            h->adopt.n++;
     pthread_mutex_unlock(&h->lock);
 }
 
@@ -621,6 +676,8 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
         return VI_EINVAL;
     set_adopt(h, cfg->adopt_folders, cfg->n_adopt_folders);
     h->files = cfg->files;
+    if (!h->files)
+        h->users = cfg->users ? cfg->users : &disk_users_of_xen;
     h->images = images_new(cfg->image_folders, cfg->n_image_folders);
     if (!h->images) {
         snprintf(why, cap, "out of memory");
@@ -637,6 +694,8 @@ static void open_devices(struct disk_host *h)
         disk_store_plain_files(h->store);
     else
         dm_await_suspensions();
+    disk_store_set_users(h->store, h->users);
+    disk_store_tidy(h->store);
     look_at_store(h);
     for (unsigned i = 0; i < h->n_seen && !h->files; i++) {
         char name[DISK_NAME], why[DISK_WHY] = "";

@@ -6,6 +6,7 @@
 
 #include "xen/allowed.h"
 #include "xen/disks/disks.h"
+#include "xen/obstacles.h"
 
 #define DISK_COPIES_MAX 32 /* migrations' mirrors and serves at once; one more gets VI_EFULL */
 
@@ -19,6 +20,7 @@ struct disk_host_config {
     /* For simulated guests: there is no device mapper, and a disk is a plain file that only this
      * process writes to (xen/simulated/disk.c). */
     bool files;
+    const struct disk_users *users; /* NULL: Xen's guests */
 };
 
 /* Makes the devices of all true copies, which are missing after a boot, and ends mirrors that an
@@ -34,6 +36,19 @@ void disk_host_allow(struct disks *s, const struct allowed *allowed);
  * migrated, or one that isn't complete yet. Doesn't block for long. */
 int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, char path[DISK_PATH],
                      char *why, size_t cap);
+
+/* For the hypervisor, too, about a volume or file that a guest uses directly as `vdev`. Gives it an
+ * id if it can migrate. Otherwise o gets the reasons. Nothing is changed or stored. */
+bool disk_host_meet(struct disks *s, const char *path, bool qcow2, const char *vdev,
+                    struct vi_id *id, struct obstacles *o);
+/* Stores such a disk's record, before any operation that is asked for later. */
+void disk_host_keep(struct disks *s, const struct vi_id *id);
+/* Such disks are forgotten when none of the host's guests has them any more. */
+void disk_host_guests(struct disks *s, const struct hv_guest *guests, unsigned n);
+/* Call it before disk_host_device() for a guest that is started: a disk at its home gets its device
+ * only now. It may block for some seconds. */
+int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap);
+
 /* For plain files (`files`): disk_host_named() finds a disk by its name. Whoever writes to a disk's
  * file calls disk_host_wrote() for each write of len bytes at the offset `at`, so that a copy under
  * way includes it. Call both from the loop. */

@@ -278,6 +278,36 @@ static bool may_hold(struct disk_job *j)
     return disk_store_holds(j->host->store, &j->id, &is, why, sizeof why) || is != DISK_FREE;
 }
 
+/* The guest's own device is read: for a file, that is the loop device that Xen has made. */
+static int look_up_user(struct disk_job *j, const struct disk_record *found)
+{
+    struct disk_way *w = j->way;
+    char why[DISK_WHY - DISK_NAME - 8] = "its guest uses it directly, so it can't have a standby";
+    int err = w->standby ? VI_EUNSUPPORTED
+                         : j->host->users->find(found->below, &w->user, why, sizeof why);
+
+    snprintf(w->below, sizeof w->below, "%s", w->user.device[0] ? w->user.device : found->below);
+    if (err)
+        snprintf(j->why, sizeof j->why, "disk %s: %s", w->name, why);
+    return err;
+}
+
+static int look_up_device(struct disk_job *j, const struct disk_record *r)
+{
+    struct disk_way *w = j->way;
+    struct disk_record found;
+
+    w->sectors = r->sectors;
+    disk_device_name(r->name, w->device);
+    if (!w->serves && j->host->users && disk_found_get(j->host, &r->id, &found))
+        return look_up_user(j, &found);
+
+    int err = disk_store_device(j->host->store, &w->id, w->path, w->below, j->why, sizeof j->why);
+    if (disk_is_qcow2(r)) /* only its server knows the format */
+        snprintf(w->bytes, sizeof w->bytes, "%s", w->below);
+    return err;
+}
+
 static void look_up(struct disk_job *j)
 {
     struct disk_way *w = j->way;
@@ -287,6 +317,7 @@ static void look_up(struct disk_job *j)
         memcpy(w->name, r->name, sizeof w->name);
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);
+        w->thin = disk_is_at_home(r) && r->home.kind == HOME_THIN;
         w->sector_size = disk_store_sector_size(j->host->store, r);
     }
     if (!r) {
@@ -303,10 +334,7 @@ static void look_up(struct disk_job *j)
     } else if (may_hold(j)) {
         snprintf(j->why, sizeof j->why, "disk %s: its writes still wait for a standby", r->name);
     } else {
-        w->sectors = r->sectors;
-        disk_device_name(r->name, w->device);
-        j->err =
-            disk_store_device(j->host->store, &w->id, w->path, w->below, j->why, sizeof j->why);
+        j->err = look_up_device(j, r);
     }
 
     /* Another host never writes to a true copy. */
@@ -317,7 +345,8 @@ static int new_copy(struct disk_way *w)
 {
     const struct disk_ailing *before = *ailing_of(w->host, &w->id);
     bool real = !w->host->files;
-    const struct disk_source from = {.device = real ? w->device : NULL,
+    const struct disk_source from = {.device = real && !w->user.of ? w->device : NULL,
+ .user = w->user.of ? &w->user : NULL,
                                      .below = real ? w->below : w->bytes,
                                      .file = real && w->in_file ? w->bytes : NULL,
                                      .sectors = w->sectors,

@@ -12,8 +12,6 @@
 
 #define DISK_WHY      256
 #define DISK_JOBS_MAX 512 /* waiting and running operations; one more gets VI_EFULL */
-#define ADOPT_MAX     32
-#define ADOPT_PATH    256
 
 /* An operation, from its call until `done`. */
 struct disk_job {
@@ -34,6 +32,7 @@ struct disk_job {
     char name[DISK_NAME], path[DISK_PATH];
     uint64_t sectors, generation;
     bool base, has_image;
+    char wish[HOME_WISH];
     enum disk_step step;
     uint8_t hash[HV_HASH_SIZE];
     struct disk_record record; /* create: the new disk's record while it is made */
@@ -60,7 +59,8 @@ struct disk_way {
     char result_why[DISK_WHY];
     char name[DISK_NAME], device[DISK_NAME], below[DISK_PATH], path[DISK_PATH];
     char bytes[DISK_PATH * 2]; /* see disk_store_bytes() */
-    bool in_file;
+    struct disk_user user;     /* of a disk that its guest uses directly */
+    bool in_file, thin;
     unsigned sector_size;
     uint64_t sectors;
     struct disk_copy *copy;    /* a mirror's, while it runs */
@@ -95,6 +95,12 @@ struct disk_seen {
     char device[DISK_PATH]; /* "": none */
 };
 
+/* A disk that a guest uses directly, with the record that it would get. */
+struct disk_found {
+    struct disk_record record;
+    vi_time used_at;
+};
+
 struct disk_host {
     struct disks disks; /* first */
     uv_loop_t *loop;
@@ -102,8 +108,7 @@ struct disk_host {
     uv_timer_t tick; /* deadlines */
     unsigned handles;
     char folder[DISK_PATH];
-    char adopt[ADOPT_MAX][ADOPT_PATH]; /* a reload changes them, under `lock` */
-    unsigned n_adopt;
+    const struct disk_users *users; /* NULL for plain files */
     bool files, closing;
     struct images *images;
     pthread_mutex_t images_lock;
@@ -122,6 +127,9 @@ struct disk_host {
     unsigned n_seen;
     /* before: the previous list, while a new one is made */
     struct disk_seen seen[DISKS_MAX], before[DISKS_MAX];
+    unsigned n_found;
+    struct disk_found found[DISKS_MAX];
+    struct home_entries adopt;
 };
 
 /* ---- host.c */
@@ -147,6 +155,16 @@ int disk_thread(pthread_t *thread, void *(*run)(void *), void *arg);
 /* disk_store_set_sector_size(), from a copy's thread. */
 int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const struct vi_id *id,
                               unsigned size, char *why, size_t cap);
+
+/* Looks up the disk's device anew. Call it with store_lock. */
+void disk_host_lost_device(struct disk_host *h, const struct vi_id *id);
+void disk_host_entries(struct disk_host *h, struct home_entries *out);
+
+/* ---- host_found.c; any thread may call these */
+bool disk_found_get(struct disk_host *h, const struct vi_id *id, struct disk_record *out);
+void disk_found_forget(struct disk_host *h, const struct vi_id *id);
+/* Completes a list, which has room for DISKS_MAX. Call it with store_lock. */
+void disk_found_list(struct disk_job *j);
 
 /* ---- host_threads.c */
 void *disk_way_run_mirror(void *way);

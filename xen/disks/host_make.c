@@ -26,6 +26,7 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "xen/disks/host_internal.h"
+#include "xen/disks/internal.h"
 
 #define CHUNK (1 << 20)
 
@@ -33,6 +34,19 @@ static int said(struct disk_job *j, int err, const char *what)
 {
     snprintf(j->why, sizeof j->why, "%.100s: %s", j->path[0] ? j->path : j->name, what);
     return err;
+}
+
+/* Such a file would give its guest a header instead of a disk. */
+static int check_raw(struct disk_job *j, int fd)
+{
+    const char *format = home_other_format(fd);
+    char text[128];
+
+    if (!format)
+        return 0;
+    snprintf(text, sizeof text, "it looks like %s, not raw; `qemu-img convert -f %s -O raw` converts it",
+             format, format);
+    return said(j, VI_EINVAL, text);
 }
 
 /* ---- from an image */
@@ -128,9 +142,10 @@ static void fill_work(struct disk_job *j)
         j->err = from;
         return;
     }
-    if (size > j->sectors * 512) {
+    j->err = size > j->sectors * 512 ? said(j, VI_EINVAL, "the image is larger than the disk")
+                                     : check_raw(j, from);
+    if (j->err) {
         close(from);
-        j->err = said(j, VI_EINVAL, "the image is larger than the disk");
         return;
     }
     disk_store_bytes(j->host->store, &j->record, path); /* uses only fields that never change */
@@ -287,16 +302,11 @@ static bool is_below(const char *folder, const char *allowed)
 
 static bool may_adopt(struct disk_host *h, char *folder)
 {
-    char adopt[ADOPT_MAX][ADOPT_PATH];
-    unsigned n;
+    struct home_entries adopt;
 
-    pthread_mutex_lock(&h->lock);
-    memcpy(adopt, h->adopt, sizeof adopt);
-    n = h->n_adopt;
-    pthread_mutex_unlock(&h->lock);
-
-    for (unsigned i = 0; i < n; i++)
-        if (is_below(folder, adopt[i]))
+    disk_host_entries(h, &adopt);
+    for (unsigned i = 0; i < adopt.n; i++)
+        if (is_below(folder, adopt.at[i]))
             return true;
     return false;
 }
@@ -346,17 +356,6 @@ static int check_kind(struct disk_job *j, const char *path, struct stat *st)
 
 /* ---- adopt: is it in use? */
 
-static bool read_word(const char *path, char *out, size_t cap)
-{
-    FILE *f = fopen(path, "re");
-    bool got = f && fgets(out, (int)cap, f);
-    if (f)
-        fclose(f);
-    if (got)
-        out[strcspn(out, "\n")] = '\0';
-    return got;
-}
-
 /* The kernel's back end for a guest doesn't open a device exclusively, but sysfs lists it. */
 static bool a_guest_has(const struct stat *st)
 {
@@ -368,7 +367,7 @@ static bool a_guest_has(const struct stat *st)
         glob("/sys/bus/xen-backend/devices/vbd-*/physical_device", 0, NULL, &g))
         return false;
     for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = read_word(g.gl_pathv[i], text, sizeof text) &&
+        has = disk_read_line(g.gl_pathv[i], text, sizeof text) &&
               sscanf(text, "%x:%x", &major_is, &minor_is) == 2 &&
               makedev(major_is, minor_is) == st->st_rdev;
     globfree(&g);
@@ -384,29 +383,9 @@ static bool a_loop_has(const struct stat *st)
     if (!S_ISREG(st->st_mode) || glob("/sys/block/loop*/loop/backing_file", 0, NULL, &g))
         return false;
     for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = read_word(g.gl_pathv[i], text, sizeof text) && stat(text, &back) == 0 &&
+        has = disk_read_line(g.gl_pathv[i], text, sizeof text) && stat(text, &back) == 0 &&
               back.st_dev == st->st_dev && back.st_ino == st->st_ino;
     globfree(&g);
-    return has;
-}
-
-static bool same(const struct stat *a, const struct stat *b)
-{
-    if (S_ISBLK(a->st_mode))
-        return S_ISBLK(b->st_mode) && a->st_rdev == b->st_rdev;
-    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
-}
-
-static bool in_folder(const char *folder, const struct stat *st)
-{
-    struct dirent *e;
-    struct stat one;
-    bool has = false;
-    DIR *d = opendir(folder);
-    while (d && !has && (e = readdir(d)))
-        has = e->d_name[0] != '.' && fstatat(dirfd(d), e->d_name, &one, 0) == 0 && same(st, &one);
-    if (d)
-        closedir(d);
     return has;
 }
 
@@ -421,7 +400,7 @@ static bool a_process_has(const struct stat *st)
         if (!isdigit((unsigned char)e->d_name[0]) || strlen(e->d_name) > 16)
             continue;
         snprintf(path, sizeof path, "/proc/%.16s/fd", e->d_name);
-        has = in_folder(path, st);
+        has = disk_is_in_folder(path, st);
     }
     if (d)
         closedir(d);
@@ -469,11 +448,20 @@ static int check_new(struct disk_job *j, const char *path, const struct stat *st
     bool is = disk_host_find(&h->disks, path, &id);
     for (unsigned i = 0; i < disk_store_count(h->store) && !is; i++) {
         disk_store_bytes(h->store, disk_store_at(h->store, i), bytes);
-        is = stat(bytes, &one) == 0 && same(st, &one);
+        is = stat(bytes, &one) == 0 && disk_is_same(st, &one);
     }
     if (!is && realpath(h->folder, folder))
         is = strncmp(path, folder, strlen(folder)) == 0 && path[strlen(folder)] == '/';
     return is ? said(j, VI_EEXIST, "it is one of this host's disks already") : 0;
+}
+
+static int check_format(struct disk_job *j, const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC), err = fd < 0 ? 0 : check_raw(j, fd);
+
+    if (fd >= 0)
+        close(fd);
+    return err;
 }
 
 static void adopt_work(struct disk_job *j)
@@ -487,6 +475,8 @@ static void adopt_work(struct disk_job *j)
         j->err = check_new(j, real, &st);
     if (!j->err)
         j->err = check_free(j, real, &st);
+    if (!j->err)
+        j->err = check_format(j, real);
     if (!j->err)
         j->err = disk_store_adopt(j->host->store, &j->id, j->name, real, j->why, sizeof j->why);
 }

@@ -150,7 +150,7 @@ static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
 void *disk_way_run_serve(void *way)
 {
     struct disk_way *w = way;
-    const struct disk_target to = {.path = w->bytes, .sized = on_sized, .arg = w};
+    const struct disk_target to = {.path = w->bytes, .thin = w->thin, .sized = on_sized, .arg = w};
     char why[DISK_WHY] = "";
     pthread_t hashes;
     bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;

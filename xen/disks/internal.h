@@ -3,6 +3,7 @@
 #define XEN_DISK_INTERNAL_H
 
 #include <stdatomic.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 
 #include "xen/disks/disk.h"
@@ -75,6 +76,12 @@ bool loop_file_lost_writes(int fd);
 void loop_note_loss(const char *loop);
 bool loop_has_untold_loss(const char *loop);
 
+/* ---- qcow2.c */
+
+int qcow2_open(const char *file, char device[DISK_PATH], char *why, size_t cap);
+int qcow2_close(const char *device, const char *file);
+bool qcow2_lies_on(const char *device, const char *file);
+
 /* ---- nbd.c: a kernel nbd device whose requests travel over fd, which stays the caller's */
 
 enum nbd_use { NBD_FOR_MIGRATION, NBD_FOR_STANDBY, NBD_FOR_HOLD };
@@ -91,6 +98,8 @@ int nbd_ping(struct nbd *n);
 void nbd_cut(struct nbd *n);
 /* Tells the other side that this is the end, unless nbd_cut() was called. n may be NULL. */
 void nbd_close(struct nbd *n);
+/* Lets `use` connect a free device, and returns its result. VI_EFULL: there is none. */
+int nbd_lend(int (*use)(void *arg, const char *device), void *arg, char device[DISK_PATH]);
 /* Has the kernel make /dev/nbdNUMBER, if it can. In xen/disks/nbd_add.c. */
 void nbd_add(unsigned number);
 
@@ -121,5 +130,11 @@ int disk_open_direct(const char *path);
 /* For a block device whose bytes were written below it: later readers must not get old ones from
  * its cache. */
 void disk_drop_cache(const char *path);
+/* The first line of a file, such as one of sysfs. */
+bool disk_read_line(const char *path, char *out, size_t cap);
+/* Are they the same block device, or the same file? */
+bool disk_is_same(const struct stat *a, const struct stat *b);
+/* Does a name in the folder lead to it? */
+bool disk_is_in_folder(const char *folder, const struct stat *st);
 
 #endif

@@ -1,6 +1,9 @@
 /* Asks block devices and files about themselves. */
+#include <dirent.h>
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -56,4 +59,35 @@ unsigned disk_sector_size(const char *path)
         close(fd);
     }
     return size > 0 ? (unsigned)size : DISK_SECTOR;
+}
+
+bool disk_read_line(const char *path, char *out, size_t cap)
+{
+    FILE *f = fopen(path, "re");
+    bool got = f && fgets(out, (int)cap, f);
+    if (f)
+        fclose(f);
+    if (got)
+        out[strcspn(out, "\n")] = '\0';
+    return got;
+}
+
+bool disk_is_same(const struct stat *a, const struct stat *b)
+{
+    if (S_ISBLK(a->st_mode))
+        return S_ISBLK(b->st_mode) && a->st_rdev == b->st_rdev;
+    return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+bool disk_is_in_folder(const char *folder, const struct stat *st)
+{
+    struct dirent *e;
+    struct stat one;
+    bool has = false;
+    DIR *d = opendir(folder);
+    while (d && !has && (e = readdir(d)))
+        has = e->d_name[0] != '.' && fstatat(dirfd(d), e->d_name, &one, 0) == 0 && disk_is_same(st, &one);
+    if (d)
+        closedir(d);
+    return has;
 }

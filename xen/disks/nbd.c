@@ -138,6 +138,22 @@ int nbd_open(struct nbd **out, int fd, uint64_t sectors, enum nbd_use use, char 
     return err;
 }
 
+int nbd_lend(int (*use)(void *arg, const char *device), void *arg, char device[DISK_PATH])
+{
+    int err = VI_EFULL;
+
+    pthread_mutex_lock(&choosing);
+    for (int i = DEVICES; i < DEVICES + MORE_DEVICES && err == VI_EFULL; i++) {
+        snprintf(device, DISK_PATH, "/dev/nbd%d", i);
+        if (access(device, F_OK))
+            nbd_add((unsigned)i);
+        if (!in_use(i) && !access(device, F_OK))
+            err = use(arg, device);
+    }
+    pthread_mutex_unlock(&choosing);
+    return err;
+}
+
 int nbd_ping(struct nbd *n)
 {
     _Alignas(512) uint8_t sector[512];

@@ -1,4 +1,4 @@
-/* A disk's record as text: one line per key, always in this order. Only `sector-size` may be
+/* A disk's record as text: one line per key, always in this order. Only `sector-size`, `home` and `made` may be
  * missing, so that earlier releases can read the records of all other disks. See store.h. Pure. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,6 +6,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "xen/disks/store.h"
 
 #define HEAD "violin disk 1"
@@ -51,28 +52,41 @@ static bool path_ok(const char *path)
     return !strstr(path, "..");
 }
 
+static bool place_ok(const struct disk_record *r)
+{
+    struct disk_home at = {.kind = HOME_DEVICE};
+
+    if (r->home.kind == HOME_NONE)
+        return path_ok(r->below) && !r->made;
+    memcpy(at.path, r->below, sizeof at.path);
+    return home_ok(&r->home) && (r->below[0] ? home_ok(&at) : !r->made);
+}
+
 static bool sensible(const struct disk_record *r)
 {
     return disk_name_ok(r->name) && !vi_id_is_zero(&r->id) && (unsigned)r->kind <= DISK_STANDBY &&
            r->sectors > 0 && r->sectors <= DISK_SECTORS_MAX && r->generation > 0 &&
-           path_ok(r->below) &&
+           place_ok(r) &&
            (!r->sector_size || disk_sector_size_ok(r->sector_size, r->sectors)) &&
            (r->kind == DISK_TRUE || !vi_id_is_zero(&r->by));
 }
 
 int disk_record_encode(const struct disk_record *r, char *out, size_t cap)
 {
-    char id[VI_ID_TEXT], by[VI_ID_TEXT], size[32] = "";
+    char id[VI_ID_TEXT], by[VI_ID_TEXT], more[DISK_PATH * 2] = "";
     int n;
     if (!sensible(r))
         return VI_EINVAL;
     if (r->sector_size)
-        snprintf(size, sizeof size, "sector-size %u\n", r->sector_size);
+        vi_text_add(more, sizeof more, "sector-size %u\n", r->sector_size);
+    if (r->home.kind != HOME_NONE)
+        vi_text_add(more, sizeof more, "home %s %s\n%s", home_kind_name(r->home.kind), r->home.path,
+                    r->made ? "made yes\n" : "");
     n = snprintf(out, cap,
                  HEAD "\nid %s\nname %s\nkind %s\nsectors %" PRIu64 "\ngeneration %" PRIu64
                       "\nby %s\nbelow %s\n%s",
                  vi_id_format(&r->id, id), r->name, kinds[r->kind], r->sectors, r->generation,
-                 vi_id_format(&r->by, by), r->below, size);
+                 vi_id_format(&r->by, by), r->below, more);
     return n < 0 || (size_t)n >= cap ? VI_EFULL : n;
 }
 
@@ -111,10 +125,27 @@ static bool id_of(const char *text, struct vi_id *out)
     return text && strlen(text) == VI_ID_TEXT - 1 && vi_id_parse(out, text) == 0;
 }
 
+static bool comes(const char *text, const char *key)
+{
+    return strncmp(text, key, strlen(key)) == 0;
+}
+
+static bool home(char **text, struct disk_record *r)
+{
+    if (!comes(*text, "home "))
+        return true;
+
+    const char *is = value(text, "home");
+    if (!is || !home_decode(&r->home, is))
+        return false;
+    r->made = comes(*text, "made yes\n") && value(text, "made");
+    return true;
+}
+
 static bool sector_size(char **text, unsigned *out)
 {
     uint64_t size = 0;
-    bool well = !**text || (number(value(text, "sector-size"), &size) && size > DISK_SECTOR &&
+    bool well = !comes(*text, "sector-size ") || (number(value(text, "sector-size"), &size) && size > DISK_SECTOR &&
                             size <= DISK_SECTOR_MAX);
     *out = (unsigned)size;
     return well;
@@ -135,7 +166,7 @@ int disk_record_decode(struct disk_record *r, const char *text, size_t len)
         !kind(value(&at, "kind"), &r->kind) || !number(value(&at, "sectors"), &r->sectors) ||
         !number(value(&at, "generation"), &r->generation) || !id_of(value(&at, "by"), &r->by) ||
         !word(value(&at, "below"), r->below, sizeof r->below) ||
-        !sector_size(&at, &r->sector_size) || at[0] != '\0' || !sensible(r)) {
+        !sector_size(&at, &r->sector_size) || !home(&at, r) || at[0] != '\0' || !sensible(r)) {
         memset(r, 0, sizeof *r);
         return VI_EPROTO;
     }

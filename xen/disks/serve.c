@@ -107,12 +107,34 @@ static bool may_read(const struct server *s, const struct disk_request *q)
     return s->whole || (s->watch && q->offset == 0 && q->length == DISK_SECTOR);
 }
 
+static bool is_zeros(const uint8_t *data, size_t len)
+{
+    return len && !data[0] && !memcmp(data, data + 1, len - 1);
+}
+
+/* Piece by piece, since a thin volume takes room in pieces. */
+static bool write_thinly(struct server *s, const struct disk_request *q)
+{
+    for (size_t at = 0, n; at < q->length; at += n) {
+        uint8_t *piece = s->data + at;
+        n = q->length - at < DISK_REGION_BYTES ? q->length - at : DISK_REGION_BYTES;
+        if (is_zeros(piece, n)) {
+            if (file_read_all_at(s->disk, piece, n, q->offset + at) && is_zeros(piece, n))
+                continue;
+            memset(piece, 0, n);
+        }
+        if (!file_write_all_at(s->disk, piece, n, q->offset + at))
+            return false;
+    }
+    return true;
+}
+
 static bool carry_out(struct server *s, const struct disk_request *q)
 {
     switch (q->command) {
     case DISK_FLUSH: s->whole |= (q->flags & DISK_FLAG_WHOLE) != 0; return fdatasync(s->disk) == 0;
     case DISK_WRITE:
-        return file_write_all_at(s->disk, s->data, q->length, q->offset) && go_behind(s, q->length);
+        return (s->to->thin ? write_thinly(s, q) : file_write_all_at(s->disk, s->data, q->length, q->offset)) && go_behind(s, q->length);
     case DISK_READ: return file_read_all_at(s->disk, s->data, q->length, q->offset);
     default: return true;
     }

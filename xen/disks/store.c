@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -28,7 +27,7 @@
 /* sectors that no disk may take, so that a record can always be written */
 #define KEPT_FREE ((4 << 20) / 512)
 
-static int said(char *why, size_t cap, int err, const struct disk_record *r, const char *what)
+int store_said(char *why, size_t cap, int err, const struct disk_record *r, const char *what)
 {
     snprintf(why, cap, "disk %s: %s", r->name, what);
     return err;
@@ -41,9 +40,9 @@ static int save(struct disk_store *s, const struct disk_record *r, char *why, si
     char text[DISK_RECORD_MAX];
     int n = disk_record_encode(r, text, sizeof text);
     if (n < 0)
-        return said(why, cap, VI_EINVAL, r, "its name, size or device isn't valid");
+        return store_said(why, cap, VI_EINVAL, r, "its name, size or device isn't valid");
     if (file_replace_at(s->fd, file_of(&r->id, ".disk").name, text, (size_t)n, FILE_DURABLE))
-        return said(why, cap, VI_EIO, r, "its record can't be written; check disk-folder");
+        return store_said(why, cap, VI_EIO, r, "its record can't be written; check disk-folder");
     return 0;
 }
 
@@ -64,20 +63,20 @@ static int check_unknown(const struct disk_store *s, const struct disk_record *r
     if (disk_store_find(s, &r->id) ||
         (fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW) && errno == ENOENT))
         return 0;
-    return said(why, cap, VI_EEXIST, r,
-                "this host has a record of it that can't be read; see the log");
+    return store_said(why, cap, VI_EEXIST, r,
+                      "this host has a record of it that can't be read; see the log");
 }
 
 static bool drop_old(struct disk_store *s);
 
-/* Saves the record, and then takes it over into the table. */
-static int put(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+int store_put_record(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
     const struct disk_record *there = disk_store_find(s, &r->id);
     int err;
     /* An existing disk needs no new slot, and must not be removed to make room for itself. */
     if (!there && s->n >= DISKS_MAX && !drop_old(s))
-        return said(why, cap, VI_EFULL, r, "this host can't have more disks");
+        return store_said(why, cap, VI_EFULL, r, "this host can't have more disks");
+    s->untidy |= disk_is_misnamed(r);
     err = save(s, r, why, cap);
     if (!err)
         s->disks[there ? (size_t)(there - s->disks) : s->n++] = *r;
@@ -86,7 +85,7 @@ static int put(struct disk_store *s, const struct disk_record *r, char *why, siz
     return err;
 }
 
-static void forget(struct disk_store *s, const struct disk_record *r)
+void store_forget(struct disk_store *s, const struct disk_record *r)
 {
     struct file record = file_of(&r->id, ".disk"), bytes = file_of(&r->id, ".img");
     if (!r->below[0])
@@ -173,6 +172,11 @@ void disk_store_plain_files(struct disk_store *s)
     s->plain = true;
 }
 
+void disk_store_set_users(struct disk_store *s, const struct disk_users *users)
+{
+    s->users = users;
+}
+
 void disk_store_close(struct disk_store *s)
 {
     if (s && s->fd >= 0)
@@ -215,8 +219,6 @@ uint64_t disk_store_room(const struct disk_store *s)
     return sectors > KEPT_FREE ? sectors - KEPT_FREE : 0;
 }
 
-static int release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
-
 /* Removes the old copy that is the oldest. A copy whose migrated guest is still here is left
  * alone. */
 static bool drop_old(struct disk_store *s)
@@ -230,7 +232,7 @@ static bool drop_old(struct disk_store *s)
         struct stat st;
         if (r->kind != DISK_OLD || r->below[0] || fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
             continue;
-        if ((!oldest || st.st_mtime < since) && !release(s, r, why, sizeof why)) {
+        if ((!oldest || st.st_mtime < since) && !store_let_go(s, r, why, sizeof why)) {
             oldest = r;
             since = st.st_mtime;
         }
@@ -238,7 +240,7 @@ static bool drop_old(struct disk_store *s)
     if (oldest) {
         vi_log(VI_LOG_INFO, "disk", "the old copy of %s is removed: its room is needed",
                oldest->name);
-        forget(s, oldest);
+        store_forget(s, oldest);
     }
     return oldest != NULL;
 }
@@ -260,7 +262,7 @@ static int no_room(const struct disk_store *s, const struct disk_record *r, char
              "there is no room for it: %s are wanted, %s are left in the disks' folder (violin "
              "disk list)",
              wanted, there);
-    return said(why, cap, VI_EFULL, r, text);
+    return store_said(why, cap, VI_EFULL, r, text);
 }
 
 /* Makes the file of the disk's bytes, full of zeros and with all of its room allocated. */
@@ -275,7 +277,7 @@ static int allocate(struct disk_store *s, const struct disk_record *r, char *why
             return no_room(s, r, why, cap);
     fd = openat(s->fd, f.name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
-        return said(why, cap, VI_EIO, r, strerror(errno));
+        return store_said(why, cap, VI_EIO, r, strerror(errno));
     /* posix_fallocate() would write the whole file if the file system can't allocate room, and
      * other operations would wait for that. */
     do
@@ -288,141 +290,10 @@ static int allocate(struct disk_store *s, const struct disk_record *r, char *why
         return 0;
     unlinkat(s->fd, f.name, 0);
     if (err == EOPNOTSUPP)
-        return said(
+        return store_said(
             why, cap, VI_EUNSUPPORTED, r,
             "the file system of disk-folder can't allocate room in advance; use ext4 or xfs");
-    return said(why, cap, err == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(err));
-}
-
-/* ---- devices */
-
-void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
-                      char path[DISK_PATH * 2])
-{
-    struct file f = file_of(&r->id, ".img");
-    if (r->below[0])
-        snprintf(path, DISK_PATH * 2, "%s", r->below);
-    else
-        snprintf(path, DISK_PATH * 2, "%s/%s", s->folder, f.name);
-}
-
-int64_t disk_store_since(const struct disk_store *s, const struct vi_id *id)
-{
-    struct file f = file_of(id, ".disk");
-    struct stat st;
-    return fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW) ? 0 : (int64_t)st.st_mtime;
-}
-
-/* A plain file gets a loop device. A symbolic link isn't accepted, because its owner could lead
- * root to another file. */
-static bool is_file(const char *path)
-{
-    struct stat st;
-    return lstat(path, &st) == 0 && S_ISREG(st.st_mode);
-}
-
-bool disk_store_in_file(const struct disk_store *s, const struct disk_record *r)
-{
-    char bytes[DISK_PATH * 2];
-    disk_store_bytes(s, r, bytes);
-    return is_file(bytes);
-}
-
-unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_record *r)
-{
-    if (r->below[0] && !disk_store_in_file(s, r))
-        return disk_sector_size(r->below);
-    return r->sector_size ? r->sector_size : DISK_SECTOR;
-}
-
-static bool locked(const char *path)
-{
-    int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
-    bool is = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK;
-    if (fd >= 0)
-        close(fd);
-    return is;
-}
-
-bool disk_store_used(struct disk_store *s, const struct vi_id *id)
-{
-    const struct disk_record *r = disk_store_find(s, id);
-    char path[DISK_PATH * 2], name[DISK_NAME], why[128];
-    unsigned n = 0;
-    if (!r)
-        return false;
-    if (s->plain) {
-        disk_store_bytes(s, r, path);
-        return locked(path);
-    }
-    disk_device_name(r->name, name);
-    return disk_users(name, &n, why, sizeof why) == 0 && n > 0;
-}
-
-int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DISK_PATH],
-                      char below[DISK_PATH], char *why, size_t cap)
-{
-    const struct disk_record *r = disk_store_find(s, id);
-    char name[DISK_NAME], bytes[DISK_PATH * 2];
-    bool file;
-    int err;
-    if (r && r->kind == DISK_STANDBY)
-        return said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
-    if (!r || r->kind == DISK_OLD) {
-        snprintf(why, cap,
-                 r ? "disk %s is an old copy here: its guest has migrated"
-                   : "this host has no such disk",
-                 r ? r->name : "");
-        return r ? VI_ESTATE : VI_ENOTFOUND;
-    }
-    disk_store_bytes(s, r, bytes);
-    if (s->plain) {
-        below[0] = '\0';
-        return (size_t)snprintf(path, DISK_PATH, "%s", bytes) < DISK_PATH ? 0 : VI_EINVAL;
-    }
-    disk_device_name(r->name, name);
-    if (!disk_below(
-            name, below, why,
-            /* the device exists: is it this disk's, or left by another disk of the same name? */
-            cap)) {
-        if (!disk_lies_on(below, bytes))
-            return said(why, cap, VI_ESTATE, r,
-                        "another device has its name already; remove that with dmsetup remove "
-                        "takes it away");
-        return disk_open(name, below, r->sectors, path, why, cap);
-    }
-    file = is_file(bytes);
-    if (!file && !r->below[0])
-        return said(why, cap, VI_ENOTFOUND, r, "its file in disk-folder is missing");
-    snprintf(below, DISK_PATH, "%s", r->below);
-    if (file && (err = disk_loop_open(bytes, r->sector_size, below, why, cap)) != 0)
-        return err;
-    err = disk_open(name, below, r->sectors, path, why, cap);
-    if (err && file)
-        (void)disk_loop_close(below);
-    return err;
-}
-
-/* Removes the disk's device. VI_ESTATE while somebody has it open. Succeeds if there is no device,
- * or no device mapper. */
-static int release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
-{
-    char name[DISK_NAME], below[DISK_PATH], bytes[DISK_PATH * 2];
-    int err;
-    bool known;
-    disk_store_bytes(s, r, bytes);
-    if (s->plain)
-        return locked(bytes) ? said(why, cap, VI_ESTATE, r, "a guest still uses it")
-                             : disk_store_set_file_hold(s, &r->id, DISK_FREE);
-    disk_device_name(r->name, name);
-    err = disk_below(name, below, why, cap);
-    if (err == VI_ENOTFOUND || err == VI_EUNSUPPORTED)
-        return 0;
-    known = !err;
-    err = disk_close(name, why, cap);
-    if (!err && known && is_file(bytes))
-        err = disk_loop_close(below);
-    return err ? said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
+    return store_said(why, cap, err == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(err));
 }
 
 /* ---- for operators */
@@ -443,7 +314,7 @@ static int begin(struct disk_store *s, struct disk_record *r, const struct vi_id
     }
     snprintf(r->name, sizeof r->name, "%s", name);
     return named(s, name) || disk_store_find(s, id)
-               ? said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
+               ? store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
                : check_unknown(s, r, why, cap);
 }
 
@@ -460,7 +331,7 @@ int disk_store_begin(struct disk_store *s, struct disk_record *r, const struct v
 {
     int err = begin(s, r, id, name, why, cap);
     if (!err && (sectors == 0 || sectors > DISK_SECTORS_MAX))
-        err = said(why, cap, VI_EINVAL, r, "its size isn't valid");
+        err = store_said(why, cap, VI_EINVAL, r, "its size isn't valid");
     r->sectors = sectors;
     return err ? err : allocate(s, r, why, cap);
 }
@@ -468,10 +339,10 @@ int disk_store_begin(struct disk_store *s, struct disk_record *r, const struct v
 int disk_store_commit(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
     int err = named(s, r->name) || disk_store_find(s, &r->id)
-                  ? said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
+                  ? store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
                   : 0;
     if (!err)
-        err = put(s, r, why, cap);
+        err = store_put_record(s, r, why, cap);
     if (err)
         disk_store_abandon(s, r);
     return err;
@@ -495,13 +366,13 @@ int disk_store_adopt(struct disk_store *s, const struct vi_id *id, const char *n
     if (err)
         return err;
     if (strlen(below) >= sizeof r.below || stat(below, &st) ||
-        (!S_ISBLK(st.st_mode) && !is_file(below)) || disk_sectors(below, &r.sectors))
-        return said(why, cap, VI_ENOTFOUND, &r, "this is neither a block device nor a file");
+        (!S_ISBLK(st.st_mode) && !store_is_file(below)) || disk_sectors(below, &r.sectors))
+        return store_said(why, cap, VI_ENOTFOUND, &r, "this is neither a block device nor a file");
     strcpy(r.below, below);
     for (unsigned i = 0; i < s->n; i++)
         if (strcmp(s->disks[i].below, below) == 0)
-            return said(why, cap, VI_EEXIST, &s->disks[i], "it uses this device already");
-    return put(s, &r, why, cap);
+            return store_said(why, cap, VI_EEXIST, &s->disks[i], "it uses this device already");
+    return store_put_record(s, &r, why, cap);
 }
 
 int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
@@ -513,10 +384,12 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
         return VI_ENOTFOUND;
     }
     if (r->kind == DISK_ARRIVING)
-        return said(why, cap, VI_ESTATE, r, "it is being migrated here");
-    err = release(s, r, why, cap);
+        return store_said(why, cap, VI_ESTATE, r, "it is being migrated here");
+    err = store_let_go(s, r, why, cap);
+    if (!err && r->made && r->kind != DISK_TRUE && !disk_is_misnamed(r))
+        err = home_remove(r->home.kind, r->below, why, cap);
     if (!err)
-        forget(s, r);
+        store_forget(s, r);
     return err;
 }
 
@@ -529,58 +402,88 @@ static bool is_made(const struct disk_store *s, const struct file *f, uint64_t s
            (uint64_t)st.st_size == sectors * 512;
 }
 
-/* Makes a copy that another host will fill. `as` has its id, kind, size, generation and maker. */
-static int make(struct disk_store *s, const struct disk_record *as, const char *name, bool base,
-                char *why, size_t cap)
+/* The other host chooses the name and the id, and no two disks may get the same device. */
+int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap)
 {
-    const struct vi_id *id = &as->id;
-    uint64_t sectors = as->sectors;
-    const struct disk_record *there = disk_store_find(s, id);
-    struct disk_record r;
-    struct file f = file_of(id, ".img");
-    bool again = there && there->kind == as->kind && vi_id_equal(&there->by, &as->by);
-    int err;
-    memset(&r, 0, sizeof r);
-    if (there)
-        r = *there;
-    snprintf(r.name, sizeof r.name, "%s", there ? there->name : disk_name_ok(name) ? name : "disk");
+    if (named(s, r->name))
+        snprintf(r->name + strnlen(r->name, NAME_KEPT), DISK_NAME - NAME_KEPT, "-%02x%02x%02x",
+                 r->id.b[0], r->id.b[1], r->id.b[2]);
+    if (named(s, r->name))
+        return store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already");
+    return check_unknown(s, r, why, cap);
+}
+
+/* May the copy `as` take the place of the one that is here? */
+static int check_there(struct disk_store *s, const struct disk_record *there,
+                       const struct disk_record *as, bool base, char *why, size_t cap)
+{
     if (there && there->kind == DISK_TRUE)
-        return said(why, cap, VI_EEXIST, &r, "this host already has the disk that is in use");
-    if (there && there->kind == DISK_ARRIVING && !again)
-        return said(why, cap, VI_ESTATE, &r, "another migration is bringing it here");
-    if ((base || (there && there->below[0])) && (!there || there->sectors != sectors))
-        return said(why, cap, VI_EINVAL, &r, "the old copy here is gone or has another size");
-    if (again && (r.below[0] || is_made(s, &f, sectors)))
+        return store_said(why, cap, VI_EEXIST, there,
+                          "this host already has the disk that is in use");
+    if (there && there->kind == DISK_ARRIVING &&
+        (as->kind != DISK_ARRIVING || !vi_id_equal(&there->by, &as->by)))
+        return store_said(why, cap, VI_ESTATE, there, "another migration is bringing it here");
+    if ((base || (there && there->below[0])) && (!there || there->sectors != as->sectors))
+        return store_said(why, cap, VI_EINVAL, there ? there : as,
+                          "the old copy here is gone or has another size");
+
+    /* Its guest has migrated, but may still be here. */
+    return there && there->kind == DISK_OLD ? store_let_go(s, there, why, cap) : 0;
+}
+
+/* Makes a copy that another host will fill. `as` has its id, kind, size, generation and maker. */
+static int make(struct disk_store *s, struct disk_record as, const char *name, bool base,
+                const struct disk_placing *placing, char *why, size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, &as.id);
+    struct file f = file_of(&as.id, ".img");
+    bool again = there && there->kind == as.kind && vi_id_equal(&there->by, &as.by);
+
+    snprintf(as.name, sizeof as.name, "%s", disk_name_ok(name) ? name : "disk");
+    int err = check_there(s, there, &as, base, why, cap);
+    if (err)
+        return err;
+    if (again && disk_is_at_home(there))
+        return store_home_make(there, why, cap);
+    if (again && (there->below[0] || is_made(s, &f, as.sectors)))
         return 0;
-    if (there && there->kind == DISK_OLD && (err = release(s, there, why, cap)) != 0)
-        return err; /* its guest has migrated, but is still here */
-    if (!there && named(s, r.name))
-        snprintf(r.name + strnlen(r.name, NAME_KEPT), DISK_NAME - NAME_KEPT, "-%02x%02x%02x",
-                 id->b[0], id->b[1], id->b[2]);
-    /* The other host chooses the name and the id, so make sure that no two disks get the same
-     * device. */
-    if (!there && named(s, r.name))
-        return said(why, cap, VI_EEXIST, &r, "a disk with this name or id exists already");
-    r.id = *id;
-    r.by = as->by;
-    r.kind = as->kind;
-    r.sector_size = r.sectors == sectors ? r.sector_size : 0;
-    r.sectors = sectors;
-    r.generation = as->generation;
-    err = check_unknown(s, &r, why, cap);
+
+    struct disk_record r = there ? *there : as;
+    r.by = as.by;
+    r.kind = as.kind;
+    r.sector_size = r.sectors == as.sectors ? r.sector_size : 0;
+    r.sectors = as.sectors;
+    r.generation = as.generation;
+
+    if (!there)
+        err = store_name(s, &r, why, cap);
+    if (!err && !there && placing)
+        err = store_home_choose(s, &r, placing, why, cap);
+    else if (placing && !r.below[0])
+        r.home = placing->wish.home;
+    else if (disk_is_at_home(&r) && !store_home_reuse(&r))
+        base = false;
     if (!err)
-        err = put(s, &r, why, cap);
-    if (!err && !base && !r.below[0])
-        err = allocate(s, &r, why, cap);
-    return err;
+        err = store_put_record(s, &r, why, cap);
+
+    if (!err && disk_is_at_home(&r))
+        return store_home_make(&r, why, cap);
+    return err || base || r.below[0] ? err : allocate(s, &r, why, cap);
+}
+
+int disk_store_place(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
+                     const char *name, uint64_t sectors, bool base,
+                     const struct disk_placing *placing, char *why, size_t cap)
+{
+    const struct disk_record as = {
+        .id = *id, .kind = DISK_ARRIVING, .sectors = sectors, .generation = 1, .by = *handover};
+    return make(s, as, name, base, placing, why, cap);
 }
 
 int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                     const char *name, uint64_t sectors, bool base, char *why, size_t cap)
 {
-    const struct disk_record as = {
-        .id = *id, .kind = DISK_ARRIVING, .sectors = sectors, .generation = 1, .by = *handover};
-    return make(s, &as, name, base, why, cap);
+    return disk_store_place(s, handover, id, name, sectors, base, NULL, why, cap);
 }
 
 int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, const struct vi_id *id,
@@ -594,14 +497,18 @@ int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, con
         snprintf(why, cap, "this host doesn't receive that disk");
         return VI_ENOTFOUND;
     }
+    if (there->made && !disk_store_in_file(s, there))
+        return store_said(why, cap, VI_EUNSUPPORTED, there,
+                          "the volumes of that host have sectors of another size");
     if (!disk_store_in_file(s, there))
-        return said(why, cap, VI_EUNSUPPORTED, there,
-                    "its old copy there has sectors of another size: `violin disk remove` it");
+        return store_said(
+            why, cap, VI_EUNSUPPORTED, there,
+            "its old copy there has sectors of another size: `violin disk remove` it");
 
     r = *there;
     r.sector_size = size == DISK_SECTOR ? 0 : size;
-    err = release(s, there, why, cap);
-    return err ? err : put(s, &r, why, cap);
+    err = store_let_go(s, there, why, cap);
+    return err ? err : store_put_record(s, &r, why, cap);
 }
 
 int disk_store_own(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -616,7 +523,7 @@ int disk_store_own(struct disk_store *s, const struct vi_id *handover, const str
     r = *there;
     r.kind = DISK_TRUE;
     r.generation = generation;
-    return put(s, &r, why, cap);
+    return store_put_record(s, &r, why, cap);
 }
 
 int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -633,9 +540,12 @@ int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const 
     if (r.kind == DISK_TRUE) {
         r.kind = DISK_OLD;
         r.by = *handover;
-        err = put(s, &r, why, cap);
+        err = store_put_record(s, &r, why, cap);
     }
-    return err ? err : release(s, &r, why, cap);
+    if (!err)
+        err = store_let_go(s, &r, why, cap);
+    disk_store_tidy(s);
+    return err;
 }
 
 int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -645,9 +555,11 @@ int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const
     int err;
     if (!r || !disk_kind_has_device(r->kind) || !vi_id_equal(&r->by, handover))
         return 0;
-    err = release(s, r, why, cap);
+    err = store_let_go(s, r, why, cap);
+    if (!err && disk_is_at_home(r))
+        return store_home_discard(s, r, why, cap);
     if (!err)
-        forget(s, r);
+        store_forget(s, r);
     return err;
 }
 
@@ -666,10 +578,10 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     const struct disk_record as = {
         .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
     const struct disk_record *r = disk_store_find(s, id);
-    int err = make(s, &as, name, r && r->sectors == sectors && has_bytes(s, r), why, cap);
+    int err = make(s, as, name, r && r->sectors == sectors && has_bytes(s, r), NULL, why, cap);
     r = disk_store_find(s, id);
     if (err && r && r->kind == DISK_STANDBY && !has_bytes(s, r))
-        forget(s, r);
+        store_forget(s, r);
     return err;
 }
 
@@ -699,10 +611,10 @@ int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const str
     }
     r = *there;
     if (!has_bytes(s, &r) || !synced(s, &r))
-        return said(why, cap, VI_EIO, &r, "its standby copy is damaged, or can't be synced");
+        return store_said(why, cap, VI_EIO, &r, "its standby copy is damaged, or can't be synced");
     r.kind = DISK_TRUE;
     r.generation++;
-    return put(s, &r, why, cap);
+    return store_put_record(s, &r, why, cap);
 }
 
 int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,
@@ -717,6 +629,6 @@ int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_ki
     r.kind = DISK_OLD;
     if (from == DISK_TRUE) /* no handover took it away, and an old copy needs an id here */
         r.by = *id;
-    err = there->kind == from ? put(s, &r, why, cap) : 0;
-    return err || from != DISK_TRUE ? err : release(s, &r, why, cap);
+    err = there->kind == from ? store_put_record(s, &r, why, cap) : 0;
+    return err || from != DISK_TRUE ? err : store_let_go(s, &r, why, cap);
 }

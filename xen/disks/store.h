@@ -11,7 +11,8 @@
 #define XEN_DISK_STORE_H
 
 #include "peer/base/id.h"
-#include "xen/disks/disk.h"
+#include "xen/disks/home.h"
+#include "xen/disks/user.h"
 
 #define DISKS_MAX       256 /* copies of disks on one host */
 #define DISK_RECORD_MAX 1024
@@ -39,6 +40,16 @@ struct disk_record {
     char below[DISK_PATH];
     /* Bytes in a sector of the loop device on the file. 0: 512, or the bytes are on a device. */
     unsigned sector_size;
+    /* With `below`, the bytes are at this home, or set aside there. Without it, this host had no
+     * place for them. Adopted disks have none. */
+    struct disk_home home;
+    bool made; /* Violin has made `below`, and may remove it */
+};
+
+/* Where an arriving copy wants to be, and what root allows. */
+struct disk_placing {
+    struct home_wish wish;
+    const struct home_entries *entries;
 };
 
 /* A record as text. encode returns its length, and decode returns VI_EPROTO for anything that isn't
@@ -52,6 +63,12 @@ bool disk_kind_has_device(enum disk_kind kind);
 /* The device mapper's name for the disk's device, as disk_copy_begin() wants it. */
 void disk_device_name(const char *name, char out[DISK_NAME]);
 
+/* These are pure, too, in xen/disks/store_home.c. A misnamed copy is still to be renamed. */
+bool disk_is_at_home(const struct disk_record *r);
+bool disk_is_qcow2(const struct disk_record *r);
+bool disk_is_misnamed(const struct disk_record *r);
+void disk_name_of_home(const struct disk_home *h, char out[DISK_NAME]);
+
 struct disk_store;
 
 /* Reads the records. A file that isn't a record is logged and left alone. Bytes without a record
@@ -62,6 +79,8 @@ void disk_store_close(struct disk_store *s); /* the devices stay */
 /* From now on this works without the device mapper: a disk's device is its file, and whoever uses
  * the disk locks the file (flock). */
 void disk_store_plain_files(struct disk_store *s);
+/* From now on nothing is done to bytes that one of these guests uses directly. */
+void disk_store_set_users(struct disk_store *s, const struct disk_users *users);
 unsigned disk_store_count(const struct disk_store *s);
 const struct disk_record *disk_store_at(const struct disk_store *s, unsigned i);
 const struct disk_record *disk_store_find(const struct disk_store *s, const struct vi_id *id);
@@ -76,7 +95,7 @@ int64_t disk_store_since(const struct disk_store *s, const struct vi_id *id);
 void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
                       char path[DISK_PATH * 2]);
 
-/* Are these bytes in a file, and not on a block device? */
+/* Are these bytes in a raw file? */
 bool disk_store_in_file(const struct disk_store *s, const struct disk_record *r);
 /* Bytes in a sector, as a guest sees the copy. */
 unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_record *r);
@@ -89,6 +108,13 @@ int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, con
  * as after a boot. VI_ESTATE for an old or a standby copy. */
 int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DISK_PATH],
                       char below[DISK_PATH], char *why, size_t cap);
+/* Removes that device. VI_ESTATE while somebody has it open. */
+int disk_store_release(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
+
+/* Makes or updates the record of a true copy that a guest uses directly. */
+int disk_store_note(struct disk_store *s, const struct disk_record *found, char *why, size_t cap);
+/* Renames the misnamed copies. A failure is logged, and tried again a minute later. */
+void disk_store_tidy(struct disk_store *s);
 
 /* For operators: makes a true copy, either a new disk of zeros, whose room is allocated at once
  * (create), or of an existing block device or raw file with its contents (adopt). */
@@ -111,6 +137,10 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
  * makes the true copy an old one, and discard removes an arriving copy. */
 int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                     const char *name, uint64_t sectors, bool base, char *why, size_t cap);
+/* make, for a disk that has a home. placing may be NULL. */
+int disk_store_place(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
+                     const char *name, uint64_t sectors, bool base,
+                     const struct disk_placing *placing, char *why, size_t cap);
 int disk_store_own(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                    uint64_t generation, char *why, size_t cap);
 int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,

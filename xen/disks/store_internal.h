@@ -1,15 +1,19 @@
-/* Shared by store.c and store_hold.c. */
+/* Shared by the files of the store. */
 #ifndef XEN_DISK_STORE_INTERNAL_H
 #define XEN_DISK_STORE_INTERNAL_H
 
 #include <stdio.h>
 
+#include "peer/base/clock.h"
 #include "xen/disks/store.h"
 
 struct disk_store {
     char folder[DISK_PATH];
-    int fd;     /* the folder */
-    bool plain; /* disks are plain files without devices */
+    int fd;                         /* the folder */
+    bool plain;                     /* disks are plain files without devices */
+    const struct disk_users *users; /* NULL: no guest uses a disk directly */
+    vi_time tidy_again;             /* after a renaming that has failed */
+    bool untidy;                    /* a copy has changed its kind since */
     unsigned n;
     struct disk_record disks[DISKS_MAX];
 };
@@ -25,5 +29,36 @@ static inline struct file file_of(const struct vi_id *id, const char *suffix)
     snprintf(f.name, sizeof f.name, "%s%s", vi_id_format(id, text), suffix);
     return f;
 }
+
+/* ---- store.c */
+
+/* Writes "disk NAME: what" to why, and returns err. */
+int store_said(char *why, size_t cap, int err, const struct disk_record *r, const char *what);
+/* Saves the record, and then takes it over into the table. */
+int store_put_record(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+void store_forget(struct disk_store *s, const struct disk_record *r);
+/* Gives a new disk a suffix if its name is taken. */
+int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap);
+
+/* ---- store_device.c */
+
+bool store_is_file(const char *path);
+/* Removes the disk's device. VI_ESTATE while somebody has it open. Succeeds if there is no device,
+ * or no device mapper. */
+int store_release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* The same, but also VI_ESTATE while a guest uses its bytes directly. */
+int store_let_go(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
+/* ---- store_home.c */
+
+/* Gives the record of a new copy its home, and the name under which it arrives there. */
+int store_home_choose(struct disk_store *s, struct disk_record *r, const struct disk_placing *p,
+                      char *why, size_t cap);
+/* Can the old copy at a home be built on? If not, the record gives it up. */
+bool store_home_reuse(struct disk_record *r);
+/* Makes the volume or file if it is missing. */
+int store_home_make(const struct disk_record *r, char *why, size_t cap);
+/* Removes what Violin has made. Anything else becomes an old copy again. */
+int store_home_discard(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 
 #endif

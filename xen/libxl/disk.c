@@ -12,38 +12,80 @@
 #include "xen/libxl/internal.h"
 #include "xen/libxl/storage.h"
 
-bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct vi_id *id)
+static bool is_writable(const libxl_device_disk *k)
+{
+    return k->readwrite && k->pdev_path && !k->is_cdrom && !k->backend_domid;
+}
+
+/* Does the guest have a device of Violin's, on a copy that it may use? */
+static bool has_device(struct backend *lx, const libxl_device_disk *k, struct vi_id *id)
 {
     char path[DISK_PATH], why[160];
 
-    return lx->disks && k->readwrite && k->pdev_path && !k->script &&
-           k->format == LIBXL_DISK_FORMAT_RAW && k->backend != LIBXL_DISK_BACKEND_QDISK &&
-           !k->backend_domid && !k->is_cdrom && disk_host_find(lx->disks, k->pdev_path, id) &&
+    return lx->disks && is_writable(k) && !k->script && k->format == LIBXL_DISK_FORMAT_RAW &&
+           k->backend != LIBXL_DISK_BACKEND_QDISK && disk_host_find(lx->disks, k->pdev_path, id) &&
            disk_host_device(lx->disks, id, true, path, why, sizeof why) == 0;
+}
+
+/* A volume or file that the guest uses directly. Its format is what the configuration says. */
+static bool judge_direct(struct backend *lx, const libxl_device_disk *k, struct vi_id *id,
+                         struct obstacles *o)
+{
+    const char *vdev = k->vdev ? k->vdev : "", *shared = storage_shared("", k->pdev_path);
+    bool qcow2 = k->format == LIBXL_DISK_FORMAT_QCOW2;
+
+    if (shared)
+        obstacles_add(o, "see violin-disks(7)",
+                      "disk %s can't migrate: it is on shared storage (%s)", vdev, shared);
+    else if (!qcow2 && k->format != LIBXL_DISK_FORMAT_RAW)
+        obstacles_add(o, "shut it down, and make it raw or qcow2 with `qemu-img convert`",
+                      "disk %s has the format %s", vdev, libxl_disk_format_to_string(k->format));
+    else if (k->backend == LIBXL_DISK_BACKEND_TAP)
+        obstacles_add(o, "start it without `backendtype=tap`", "disk %s is served by blktap", vdev);
+    else
+        return disk_host_meet(lx->disks, k->pdev_path, qcow2, vdev, id, o);
+    return false;
+}
+
+static bool judge(struct backend *lx, const libxl_device_disk *k, struct vi_id *id,
+                  struct obstacles *o)
+{
+    const char *vdev = k->vdev ? k->vdev : "";
+    char path[DISK_PATH], problem[128] = "QEMU serves it; start the guest with `phy:`";
+
+    if (has_device(lx, k, id))
+        return true;
+
+    if (k->script) {
+        obstacles_add(o, NULL, "disk %s can't migrate: a script of this host connects it", vdev);
+    } else if (!is_writable(k)) {
+        obstacles_add(o, NULL, "disk %s can't migrate: it isn't a raw image in image-dirs", vdev);
+    } else if (!lx->disks) {
+        obstacles_add(o, "the agent's log says why", "disk %s: this host can't copy disks", vdev);
+    } else if (disk_host_find(lx->disks, k->pdev_path, id)) {
+        (void)disk_host_device(lx->disks, id, true, path, problem, sizeof problem);
+        obstacles_add(o, NULL, "%s: %s", vdev, problem);
+    } else {
+        return judge_direct(lx, k, id, o);
+    }
+    return false;
+}
+
+bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct vi_id *id)
+{
+    return judge(lx, k, id, &(struct obstacles){0});
 }
 
 void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, struct obstacles *o)
 {
-    const char *vdev = k->vdev ? k->vdev : "", *path = k->pdev_path ? k->pdev_path : "";
-    bool writable = k->readwrite && !k->is_cdrom && !k->backend_domid;
-    const char *shared = writable ? storage_shared("", path) : NULL;
-    char there[DISK_PATH], problem[80], remedy[OBSTACLE_PART];
-    struct vi_id id;
+    (void)judge(lx, k, &(struct vi_id){0}, o);
+}
 
-    snprintf(remedy, sizeof remedy,
-             "unless hosts share it, `violin disk adopt NAME %s` changes that", path);
-    if (lx->disks && disk_host_find(lx->disks, path, &id) &&
-        disk_host_device(lx->disks, &id, true, there, problem, sizeof problem))
-        obstacles_add(o, NULL, "%s: %s", vdev, problem);
-    else if (k->script)
-        obstacles_add(o, NULL, "disk %s can't migrate: a script of this host connects it", vdev);
-    else if (shared)
-        obstacles_add(o, "see violin-disks(7)",
-                      "disk %s can't migrate: it is on shared storage (%s)", vdev, shared);
-    else if (writable)
-        obstacles_add(o, remedy, "disk %s can't migrate", vdev);
-    else
-        obstacles_add(o, NULL, "disk %s can't migrate: it isn't a raw image in image-dirs", vdev);
+void backend_disk_keep(struct backend *lx, const struct hv_description *d)
+{
+    for (unsigned i = 0; i < d->n_disks; i++)
+        if (d->disks[i].kind == HV_DISK_MOVABLE)
+            disk_host_keep(lx->disks, &d->disks[i].id);
 }
 
 /* ---- who has a disk */
@@ -121,17 +163,20 @@ int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, cons
         snprintf(why, cap, "disk %s: the guest has the same disk twice", vdev);
         return VI_EINVAL;
     }
-    err = disk_host_device(lx->disks, disk, purpose == BACKEND_RECEIVE, path, problem,
-                           sizeof problem);
     if (purpose == BACKEND_ASK_RECEIVE) {
         /* The disk will be made here later; the handover checks the room for it. */
-        if (err)
+        if (disk_host_device(lx->disks, disk, false, path, problem, sizeof problem))
             return fill(k, vdev, "");
         snprintf(why, cap, "disk %s: this host already has the disk that is in use", vdev);
         return VI_EEXIST;
     }
-    if (!err && taken(op, disk, problem, sizeof problem))
-        err = VI_ESTATE;
+
+    err = taken(op, disk, problem, sizeof problem) ? VI_ESTATE : 0;
+    if (!err && purpose == BACKEND_CREATE)
+        err = disk_host_claim(lx->disks, disk, problem, sizeof problem);
+    if (!err)
+        err = disk_host_device(lx->disks, disk, purpose == BACKEND_RECEIVE, path, problem,
+                               sizeof problem);
     if (err) {
         snprintf(why, cap, "disk %s: %s", vdev, problem);
         return err;
@@ -148,7 +193,7 @@ void backend_disk_remember(struct backend_op *op)
 
     op->n_moving = 0;
     for (int i = 0; i < op->config.num_disks && op->n_moving < HV_DISKS_MAX; i++)
-        if (op->config.disks[i].vdev && backend_disk_moves(op->lx, &op->config.disks[i], &id))
+        if (op->config.disks[i].vdev && has_device(op->lx, &op->config.disks[i], &id))
             (void)note(op, op->config.disks[i].vdev, &id);
 }
 
@@ -169,6 +214,8 @@ int backend_disk_find_again(struct backend_op *op, char *why, size_t cap)
         int err = VI_EUNSUPPORTED;
         snprintf(problem, sizeof problem, "this host has no disks that migrate");
         if (op->lx->disks)
+            err = disk_host_claim(op->lx->disks, &op->moving[i].id, problem, sizeof problem);
+        if (!err)
             err = disk_host_device(op->lx->disks, &op->moving[i].id, false, path, problem,
                                    sizeof problem);
         if (!err && k)

@@ -392,10 +392,12 @@ void backend_work_ended(struct backend_op *op);
 void backend_destroy_unfinished(struct backend *lx);
 
 /* ---- disk.c: disks that migrate with their guests */
-/* Is it one of this host's disks, and not an old copy? *id tells which one. */
+/* Can it be copied to another host? *id tells which of this host's disks it is. */
 bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct vi_id *id);
 /* Says why any other disk prevents its guest from migrating, and what to do about it. */
 void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, struct obstacles *o);
+/* Call it with a description that is handed out: its disks must be found by their ids later. */
+void backend_disk_keep(struct backend *lx, const struct hv_description *d);
 /* Fills k with this disk as `vdev` for op's guest. Fails if another guest has the disk. `create`
  * needs a true copy. */
 int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, const char *vdev,

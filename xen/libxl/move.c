@@ -105,8 +105,10 @@ static void described(struct backend_op *op)
         if (s.cap > 0 && (uint32_t)s.cap <= 100 * op->d->vcpus)
             op->d->cap = (uint32_t)s.cap;
     }
-    if (!err)
+    if (!err) {
         describe_memory(op, has_kb);
+        backend_disk_keep(lx, op->d);
+    }
     libxl_domain_sched_params_dispose(&s);
     if (err)
         backend_finish(op, err, "%s", why);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 
 #define CONNECTIONS_MAX 16
 #define LIST_ITEM       448
@@ -156,28 +157,40 @@ static void do_unpause(struct sim *s, struct connection *c, struct sim_guest *g)
         unpaused(c, err, "out of memory");
 }
 
-/* Copies the line, and replaces the names of disks by their ids. */
-static bool name_disks(struct sim *s, const char *line, char *out, size_t cap)
+/* A disk by its name, or a file of the operator's by its path. */
+static bool find_disk(struct sim *s, const char *name, struct vi_id *id, char *why, size_t cap)
 {
-    char copy[SIM_TEXT_MAX], *save = NULL, id_text[VI_ID_TEXT];
-    size_t at = 0;
+    struct obstacles o = {0};
+
+    if (name[0] != '/')
+        return disk_host_named(s->disks, name, id);
+    if (disk_host_meet(s->disks, name, false, "file", id, &o))
+        return !disk_host_claim(s->disks, id, why, cap);
+    obstacles_first(&o, why, cap);
+    return false;
+}
+
+/* Copies the line, and replaces the names of disks by their ids. */
+static bool name_disks(struct sim *s, const char *line, char *out, size_t cap, char *why,
+                       size_t why_size)
+{
+    char copy[SIM_TEXT_MAX], *save = NULL, id_text[VI_ID_TEXT], name[DISK_PATH];
+    bool good = true;
+
     snprintf(copy, sizeof copy, "%s", line);
-    for (char *w = strtok_r(copy, " ", &save); w && at < cap; w = strtok_r(NULL, " ", &save)) {
-        char *vdev = strchr(w, ':');
+    out[0] = '\0';
+    for (char *w = strtok_r(copy, " ", &save); w && good; w = strtok_r(NULL, " ", &save)) {
+        const char *value = s->disks && !strncmp(w, "disk=", 5) ? w + 5 : "";
+        size_t n = strcspn(value, ":");
         struct vi_id id;
-        size_t n = vdev ? (size_t)(vdev - w) : strlen(w);
-        char name[DISK_NAME];
-        snprintf(name, sizeof name, "%.*s", n > 5 && n - 5 < sizeof name ? (int)(n - 5) : 0,
-                 w + (n > 5 ? 5 : 0));
-        if (!strncmp(w, "disk=", 5) && s->disks && disk_host_named(s->disks, name, &id))
-            at += (size_t)snprintf(out + at, cap - at, "disk=%s%s ", vi_id_format(&id, id_text),
-                                   vdev ? vdev : "");
+
+        snprintf(name, sizeof name, "%.*s", (int)n, value);
+        if (n && find_disk(s, name, &id, why, why_size))
+            good = vi_text_add(out, cap, "disk=%s%s ", vi_id_format(&id, id_text), value + n);
         else
-            at += (size_t)snprintf(out + at, cap - at, "%s ", w);
+            good = name[0] != '/' && vi_text_add(out, cap, "%s ", w);
     }
-    if (at < cap)
-        out[at] = '\0';
-    return at < cap;
+    return good;
 }
 
 static void do_create(struct sim *s, struct connection *c, const char *rest)
@@ -185,7 +198,8 @@ static void do_create(struct sim *s, struct connection *c, const char *rest)
     struct sim_guest g;
     char why[SIM_DETAIL] = "the line is too long", line[SIM_TEXT_MAX];
     sim_text_defaults(&g);
-    if (!name_disks(s, rest, line, sizeof line) || sim_text_read(&g, line, why, sizeof why)) {
+    if (!name_disks(s, rest, line, sizeof line, why, sizeof why) ||
+        sim_text_read(&g, line, why, sizeof why)) {
         say(c, "error %s", why);
         return;
     }

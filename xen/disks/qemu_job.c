@@ -1,0 +1,350 @@
+/* See qemu_job.h.
+ *
+ * QEMU mirrors the disk to an nbd server: a thread of ours, which queues each write for the other
+ * host. In the mode `write-blocking` no write of the guest is done before it has come here. If the
+ * server ends, as with the agent, the job fails and the guest goes on. */
+#include "xen/disks/qemu_job.h"
+
+#include <endian.h>
+#include <linux/nbd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/clock.h"
+#include "peer/base/err.h"
+#include "peer/base/file.h"
+#include "peer/base/thread.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/qmp.h"
+#include "xen/disks/user.h"
+
+#define WHY        160
+#define NODE       64
+#define PIECE      (256 << 10)
+#define LOOK_US    100000
+#define ASK_EVERY  VI_SEC
+#define ENDS_LOOKS 100
+
+enum { QEMU_END, OUR_END };
+
+struct qemu_job {
+    const struct disk_source *from;
+    struct sender *sender;
+    char node[NODE]; /* what the guest reads and writes */
+    char name[NODE]; /* of the job, its target and its descriptor in QEMU */
+    bool emulated, ready, threaded;
+    int pair[2];
+    pthread_t thread;
+    vi_time asked_at;
+    atomic_uint_least64_t sent; /* bytes */
+    uint8_t data[PIECE];
+};
+
+/* ---- the server */
+
+/* nbd's old greeting needs no answer. With TRIM, what the guest discards becomes zeros: QEMU takes
+ * those sectors for copied, and the other host may have anything there. */
+static bool greet(const struct qemu_job *j)
+{
+    struct {
+        char magic[8];
+        uint64_t old_style, bytes;
+        uint32_t flags;
+        uint8_t zeros[124];
+    } greeting = {.old_style = htobe64(0x420281861253),
+                  .bytes = htobe64(j->from->sectors * DISK_SECTOR),
+                  .flags = htobe32(NBD_FLAG_HAS_FLAGS | NBD_FLAG_SEND_TRIM)};
+
+    memcpy(greeting.magic, "NBDMAGIC", sizeof greeting.magic);
+    return file_send_all(j->pair[OUR_END], &greeting, sizeof greeting);
+}
+
+static bool pass_on(struct qemu_job *j, uint64_t at, uint64_t len, bool zeros)
+{
+    uint64_t size = j->from->sectors * DISK_SECTOR;
+
+    if (at > size || len > size - at || (at | len) % DISK_SECTOR)
+        return false;
+    if (zeros)
+        memset(j->data, 0, sizeof j->data);
+
+    for (size_t n; len; at += n, len -= n) {
+        n = len < PIECE ? (size_t)len : PIECE;
+        if ((!zeros && !file_read_all(j->pair[OUR_END], j->data, n)) ||
+            sender_room(j->sender, SENDER_COPIER) ||
+            sender_write(j->sender, SENDER_COPIER, at, j->data, n))
+            return false;
+        atomic_fetch_add(&j->sent, n);
+    }
+    return true;
+}
+
+static bool serve_one(struct qemu_job *j)
+{
+    struct nbd_request q;
+    struct nbd_reply reply = {.magic = htobe32(NBD_REPLY_MAGIC)};
+
+    if (!file_read_all(j->pair[OUR_END], &q, sizeof q) || be32toh(q.magic) != NBD_REQUEST_MAGIC)
+        return false;
+    uint16_t command = (uint16_t)be32toh(q.type);
+    memcpy(reply.handle, q.handle, sizeof reply.handle);
+
+    return (command == NBD_CMD_WRITE || command == NBD_CMD_TRIM) &&
+           pass_on(j, be64toh(q.from), be32toh(q.len), command == NBD_CMD_TRIM) &&
+           file_send_all(j->pair[OUR_END], &reply, sizeof reply);
+}
+
+static void *serve(void *job)
+{
+    struct qemu_job *j = job;
+
+    for (bool on = greet(j); on;)
+        on = serve_one(j);
+    sender_fail(j->sender, "the guest's QEMU has ended the copy");
+    shutdown(j->pair[OUR_END], SHUT_RDWR);
+    return NULL;
+}
+
+/* ---- QEMU */
+
+static int order(struct qmp *q, const char *command, json_t *arguments, int fd, char *why,
+                 size_t cap)
+{
+    json_t *result = qmp_ask(q, command, arguments, fd, why, cap);
+    int err = result ? 0 : VI_EIO;
+
+    json_decref(result);
+    return err;
+}
+
+/* An HVM guest has each disk twice until its driver unplugs the emulated one, which has a name. */
+static void choose_node(struct qemu_job *j, json_t *drives, const struct stat *wanted)
+{
+    const char *drive_name, *file, *node;
+    struct stat st;
+
+    for (size_t i = 0; i < json_array_size(drives) && !j->emulated; i++) {
+        if (json_unpack(json_array_get(drives, i), "{s:s, s:{s:s, s:s}}", "device", &drive_name,
+                        "inserted", "file", &file, "node-name", &node) ||
+            stat(file, &st) || !disk_is_same(wanted, &st))
+            continue;
+        snprintf(j->node, sizeof j->node, "%s", node);
+        j->emulated = drive_name[0] != '\0';
+    }
+}
+
+static bool has_job(const struct qemu_job *j, struct qmp *q)
+{
+    char why[WHY];
+    const char *id;
+    bool has = false;
+    json_t *jobs = qmp_ask(q, "query-jobs", NULL, -1, why, sizeof why);
+
+    for (size_t i = 0; i < json_array_size(jobs); i++)
+        has |= !json_unpack(json_array_get(jobs, i), "{s:s}", "id", &id) && !strcmp(id, j->name);
+    json_decref(jobs);
+    return has;
+}
+
+/* Takes the job and its target away, also those of an earlier agent. */
+static void clear(const struct qemu_job *j, struct qmp *q)
+{
+    char why[WHY];
+
+    (void)order(q, "job-cancel", json_pack("{s:s}", "id", j->name), -1, why, sizeof why);
+    for (int i = 0; i < ENDS_LOOKS && has_job(j, q); i++)
+        if (order(q, "job-dismiss", json_pack("{s:s}", "id", j->name), -1, why, sizeof why))
+            usleep(LOOK_US / 10);
+    (void)order(q, "blockdev-del", json_pack("{s:s}", "node-name", j->name), -1, why, sizeof why);
+}
+
+static int find_node(struct qemu_job *j, const struct stat *wanted, char *why, size_t cap)
+{
+    struct qmp *q = qmp_open(j->from->user->monitor, why, cap);
+
+    if (!q)
+        return VI_EIO;
+    clear(j, q);
+    json_t *drives = qmp_ask(q, "query-block", NULL, -1, why, cap);
+    qmp_close(q);
+
+    int err = drives ? 0 : VI_EIO;
+    choose_node(j, drives, wanted);
+    json_decref(drives);
+    return err;
+}
+
+static int check_one_way(const struct qemu_job *j, char *why, size_t cap)
+{
+    if (!j->emulated || !j->from->user->of->has_driver(j->from->user))
+        return 0;
+    snprintf(why, cap, "the guest has it both emulated and by Xen's driver; is it still booting?");
+    return VI_ESTATE;
+}
+
+int qemu_job_new(struct qemu_job **out, const struct disk_source *from, char *why, size_t cap)
+{
+    const struct disk_user *user = from->user;
+    struct qemu_job *j;
+    struct stat st;
+
+    if (user->device[0] && (!from->file || !user->monitor[0]))
+        return 0;
+    snprintf(why, cap, "the guest's QEMU doesn't have it open");
+    if (stat(from->file ? from->file : from->below, &st) || !(j = calloc(1, sizeof *j)))
+        return VI_EIO;
+    j->from = from;
+    j->pair[QEMU_END] = j->pair[OUR_END] = -1;
+    snprintf(j->name, sizeof j->name, "violin-%.16s", strrchr(user->backend, '/') + 1);
+
+    int err = find_node(j, &st, why, cap);
+    if (!err && !j->node[0] && !user->device[0]) {
+        snprintf(why, cap, "the guest's QEMU doesn't have it open");
+        err = VI_ENOTFOUND;
+    }
+    if (!err)
+        err = check_one_way(j, why, cap);
+    if (err || !j->node[0])
+        free(j);
+    else
+        *out = j;
+    return err;
+}
+
+static int start_mirror(struct qemu_job *j, struct qmp *q, char *why, size_t cap)
+{
+    int err = order(q, "getfd", json_pack("{s:s}", "fdname", j->name), j->pair[QEMU_END], why, cap);
+
+    if (!err)
+        err = order(q, "blockdev-add",
+                    json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "driver", "nbd", "node-name", j->name,
+                              "discard", "unmap", "server", "type", "fd", "str", j->name),
+                    -1, why, cap);
+    if (!err)
+        err = order(q, "blockdev-mirror",
+                    json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:b}", "job-id", j->name, "device",
+                              j->node, "target", j->name, "sync", "full", "copy-mode",
+                              "write-blocking", "buf-size", 4 * PIECE, "auto-dismiss", false),
+                    -1, why, cap);
+    return err;
+}
+
+/* The other host sends them all before it lets go of its stream. */
+static void skip_hashes(struct qemu_job *j, int hashes)
+{
+    uint64_t left = hashes < 0 ? 0 : disk_regions(j->from->sectors) * DISK_HASH;
+
+    for (size_t n; left; left -= n) {
+        n = left < DISK_SECTOR ? (size_t)left : DISK_SECTOR;
+        if (!file_read_all(hashes, j->data, n))
+            return;
+        if (j->from->told)
+            j->from->told(j->from->arg, 0, j->from->sectors - left / DISK_HASH);
+    }
+}
+
+int qemu_job_begin(struct qemu_job *j, struct sender *sender, int hashes, char *why, size_t cap)
+{
+    j->sender = sender;
+    skip_hashes(j, hashes);
+
+    snprintf(why, cap, "the agent has no memory, thread or descriptor left");
+    j->threaded = !socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, j->pair) &&
+                  !vi_thread_start(&j->thread, serve, j);
+    if (!j->threaded)
+        return VI_ENOMEM;
+
+    struct qmp *q = qmp_open(j->from->user->monitor, why, cap);
+    int err = q ? start_mirror(j, q, why, cap) : VI_EIO;
+    if (q)
+        qmp_close(q);
+    close(j->pair[QEMU_END]);
+    j->pair[QEMU_END] = -1;
+    return err;
+}
+
+/* *level: nothing is left for the job to copy. */
+static int ask_job(struct qemu_job *j, bool *level, char *why, size_t cap)
+{
+    struct qmp *q = qmp_open(j->from->user->monitor, why, cap);
+    json_t *jobs = q ? qmp_ask(q, "query-jobs", NULL, -1, why, cap) : NULL;
+    const char *id, *status, *error = NULL;
+    json_int_t done, total;
+    int err = VI_EIO;
+
+    if (q)
+        qmp_close(q);
+    if (jobs)
+        snprintf(why, cap, "somebody has ended the copy in the guest's QEMU");
+    for (size_t i = 0; i < json_array_size(jobs); i++, error = NULL) {
+        if (json_unpack(json_array_get(jobs, i), "{s:s, s:s, s:I, s:I, s?s}", "id", &id, "status",
+                        &status, "current-progress", &done, "total-progress", &total, "error",
+                        &error) ||
+            strcmp(id, j->name) != 0)
+            continue;
+        *level = (!strcmp(status, "ready") || !strcmp(status, "standby")) && done == total;
+        if (error)
+            snprintf(why, cap, "the guest's QEMU can't copy it: %s", error);
+        else if (strcmp(status, "concluded") != 0 && strcmp(status, "aborting") != 0)
+            err = 0;
+    }
+    json_decref(jobs);
+    j->asked_at = vi_clock_boottime();
+    return sender_error(j->sender, why, cap) ? VI_EIO : err;
+}
+
+int qemu_job_step(struct qemu_job *j, enum disk_copy_state *state, char *why, size_t cap)
+{
+    uint64_t all = j->from->sectors, sent = atomic_load(&j->sent) / DISK_SECTOR;
+    int err = sender_error(j->sender, why, cap);
+
+    if (!err && !j->ready && (sent >= all || vi_clock_boottime() - j->asked_at >= ASK_EVERY))
+        err = ask_job(j, &j->ready, why, cap);
+    if (j->from->told)
+        j->from->told(j->from->arg, j->ready ? all : sent < all ? sent : all - 1, all);
+    if (!j->ready)
+        usleep(LOOK_US);
+    *state = j->ready ? DISK_COPY_WHOLE : DISK_COPY_BUSY;
+    return err;
+}
+
+int qemu_job_finish(struct qemu_job *j, char *why, size_t cap)
+{
+    const struct disk_user *user = j->from->user;
+    bool level = false;
+    int err = check_one_way(j, why, cap);
+
+    if (!err)
+        err = user->of->await(user, why, cap);
+    for (int i = 0; !err && !level && i < ENDS_LOOKS; i++) {
+        usleep(i ? LOOK_US : 0);
+        err = ask_job(j, &level, why, cap);
+    }
+    if (err || level)
+        return err;
+    snprintf(why, cap, "the guest's QEMU doesn't send its last writes");
+    return VI_ETIMEDOUT;
+}
+
+void qemu_job_end(struct qemu_job *j)
+{
+    char why[WHY];
+
+    if (j && j->threaded) {
+        shutdown(j->pair[OUR_END], SHUT_RDWR);
+        pthread_join(j->thread, NULL);
+        struct qmp *q = qmp_open(j->from->user->monitor, why, sizeof why);
+        if (q) {
+            clear(j, q);
+            qmp_close(q);
+        }
+    }
+    for (int i = QEMU_END; j && i <= OUR_END; i++)
+        if (j->pair[i] >= 0)
+            close(j->pair[i]);
+    free(j);
+}

@@ -1,0 +1,14 @@
+/* Runs the host's own programs for storage, such as lvcreate. */
+#ifndef XEN_DISK_TOOL_H
+#define XEN_DISK_TOOL_H
+
+#include <stddef.h>
+
+/* Runs words[0] from the system's folders, without a shell, and waits at most a minute for it. out
+ * gets what it printed, and may be NULL. Returns 0, VI_EUNSUPPORTED if it isn't installed, or
+ * VI_EIO with its complaint in why. */
+int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap);
+
+#define TOOL_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+#endif
