@@ -61,6 +61,7 @@ help:
 	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
 	@echo 'make check-xen-guests  HVM guests move between real Xen hosts, and guests to the next Debian release (one to two hours)'
+	@echo 'make check-xen-as-is  guests that ran before Violin leave a real Xen host as they are, with their disks (one hour)'
 	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes or hangs; an agent dies (40 minutes)'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
@@ -251,6 +252,12 @@ check-xen-mishaps: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-mishaps "$(PYTHON) tests/xen/check_mishaps.py $(BUILD)/violin"
 
+# Two real Xen hosts: five guests that `xl create` started before Violin are drained, with their bridges and disks.
+.PHONY: check-xen-as-is
+check-xen-as-is: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 21600 xen-as-is "$(PYTHON) tests/xen/check_as_is.py $(BUILD)/violin"
+
 # Hosts shut down and start beside Debian's xendomains: each guest runs once, with its newest disks.
 .PHONY: check-shutdown
 check-shutdown: need-xen
@@ -311,6 +318,7 @@ check-long: need-all
 	$(Q)$(MAKE) fuzz SECONDS=600
 	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
+	$(Q)$(MAKE) check-xen-as-is
 	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 
 # The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
@@ -402,6 +410,7 @@ ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr -
 FLAKED    := tests/net/lans.py tests/net/test_bridges.py tests/disks tests/net/test_salvage.py tests/net/test_unmanaged.py tests/xen/saved.py
 FLAKED    += tests/net/test_large.py
 FLAKED    += tests/net/test_shared.py
+FLAKED    += tests/xen/check_as_is.py $(wildcard tests/xen/as_is_*.py)
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"

@@ -1,6 +1,6 @@
-/* blocks DEVICE WRITES [SEED]: what runs in test guests to watch a disk. Writes WRITES random
+/* blocks DEVICE[+MIB] WRITES [SEED]: what runs in test guests to watch a disk. Writes WRITES random
  * blocks of 4 KiB a second, without the page cache, with a table in memory of what it wrote last to
- * each.
+ * each. It leaves the first MIB alone, from which the guest may boot.
  *
  * Each block says of itself where it is and which write it was, all of its bytes follow from that,
  * and it is never written twice the same: an old, a torn and a misplaced block are told apart from
@@ -34,6 +34,7 @@
 struct disk {
     const char *name;
     int fd;
+    uint64_t start; /* of its first block, in bytes */
     uint64_t blocks, writes, errors, seed;
     uint64_t *table; /* of each block, the write that it holds; 0: zeros */
     uint8_t *buffer;
@@ -102,7 +103,7 @@ static uint64_t digest(const struct disk *d)
 static int read_some(struct disk *d, uint64_t block)
 {
     uint64_t n = d->blocks - block < MANY ? d->blocks - block : MANY;
-    ssize_t got = pread(d->fd, d->buffer, n * BLOCK, (off_t)(block * BLOCK));
+    ssize_t got = pread(d->fd, d->buffer, n * BLOCK, (off_t)(d->start + block * BLOCK));
     return got == (ssize_t)(n * BLOCK) ? (int)n : -1;
 }
 
@@ -161,7 +162,7 @@ static void write_one(struct disk *d)
     d->seed = mixed(d->seed + 1);
     block = d->seed % d->blocks;
     fill(d->buffer, block, ++d->writes);
-    if (pwrite(d->fd, d->buffer, BLOCK, (off_t)(block * BLOCK)) == BLOCK)
+    if (pwrite(d->fd, d->buffer, BLOCK, (off_t)(d->start + block * BLOCK)) == BLOCK)
         d->table[block] = d->writes;
     else
         d->errors++;
@@ -228,16 +229,21 @@ int main(int argc, char **argv)
 
     if (argc < 3 || rate == 0)
         return 2;
+    char *plus = strchr(argv[1], '+');
+    if (plus) {
+        *plus = '\0';
+        d.start = strtoull(plus + 1, NULL, 10) << 20;
+    }
     d.name = strrchr(argv[1], '/') ? strrchr(argv[1], '/') + 1 : argv[1];
     d.seed = argc > 3 ? strtoull(argv[3], NULL, 10) : (uint64_t)now();
     d.fd = open(argv[1], O_RDWR | O_DIRECT);
-    if (d.fd < 0 || ioctl(d.fd, BLKGETSIZE64, &bytes) || bytes < BLOCK ||
+    if (d.fd < 0 || ioctl(d.fd, BLKGETSIZE64, &bytes) || bytes < d.start + BLOCK ||
         !(d.table = calloc(bytes / BLOCK, sizeof *d.table)) ||
         posix_memalign((void **)&d.buffer, BLOCK, (size_t)MANY * BLOCK)) {
         printf("%s: can't be used: %s\n", d.name, strerror(errno));
         return 1;
     }
-    d.blocks = bytes / BLOCK;
+    d.blocks = (bytes - d.start) / BLOCK;
     sigaction(SIGUSR1, &act, NULL);
     sigaction(SIGUSR2, &act, NULL);
     take_over(&d);

@@ -33,9 +33,10 @@ def build_packages():
 
 
 class Debian:
-    def __init__(self, folder, release):
+    def __init__(self, folder, release, more=()):
+        """more: packages beside those that every lab needs."""
         self.dir, self.release, self.xen, self.own = folder, release, XEN[release], release == machine()
-        self.pkgs = self.path("root")
+        self.pkgs, self.more = self.path("root"), list(more)
         for d in ("debs/partial", "root"):
             os.makedirs(self.path(d), exist_ok=True)
 
@@ -55,15 +56,15 @@ class Debian:
             found = known()
         return "".join(f"deb [signed-by={KEYS}] {uri} {NAMES[self.release]}{part} {component}\n" for uri, part, component in found)
 
-    def apt(self, *words):
+    def apt(self, *words, cwd=None):
         """apt-get, as if nothing were installed: it finds all that the packages depend on."""
         options = {"Dir::State": "apt", "Dir::State::status": "apt/status", "Dir::Cache": "apt", "Dir::Cache::archives": "debs",
                    "Dir::Etc::SourceList": "apt/sources.list"}
         plain = ("Dir::Etc::SourceParts=/dev/null", "APT::Install-Recommends=0", "APT::Sandbox::User=root")
-        sh("apt-get", "-q", "-y", *(f"-o{k}={self.path(v)}" for k, v in options.items()), *("-o" + o for o in plain), *words)
+        sh("apt-get", "-q", "-y", *(f"-o{k}={self.path(v)}" for k, v in options.items()), *("-o" + o for o in plain), *words, cwd=cwd)
 
     def download(self):
-        packages = [p.format(xen=self.xen) for p in PACKAGES] + ([] if self.own else TO_BUILD + build_packages())
+        packages = [p.format(xen=self.xen) for p in PACKAGES] + self.more + ([] if self.own else TO_BUILD + build_packages())
         done = self.path("debs/.done")
         if not os.path.exists(done) or open(done).read() != " ".join(packages):
             shutil.rmtree(self.pkgs)

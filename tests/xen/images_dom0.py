@@ -43,6 +43,11 @@ while :; do setsid bash -c 'exec bash -i </dev/hvc0 >/dev/hvc0 2>&1'; sleep 1; d
 
 def build(debian, program, more):
     """debian: an images_debian.Debian; program: violin, linked for it; more: static programs."""
+    debian.pack(files(debian, program, more), debian.path("dom0.cpio"))
+
+
+def files(debian, program, more):
+    """Returns the folder that has them."""
     root, usr = debian.fresh("b-dom0"), debian.pkgs + "/usr/"
     for d in "run/xen run/xenstored run/lock var/log/xen/console var/lib etc/violin boot".split():
         os.makedirs(os.path.join(root, d), exist_ok=True)
@@ -70,7 +75,7 @@ def build(debian, program, more):
     debian.copy_modules(root, DOM0_MODULES)
     etc(root)
     debian.script(root, "init", INIT.replace("@XEN@", debian.xen))
-    debian.pack(root, debian.path("dom0.cpio"))
+    return root
 
 
 def etc(root):

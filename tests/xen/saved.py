@@ -1,6 +1,6 @@
 """saved.py: Xen hosts that were saved to files, with their guests. They answer in seconds, where a boot takes minutes.
 
-A saved host is QEMU's state and the host's disk. It is good as long as QEMU and all that the host was booted from are
+A saved host is QEMU's state and the host's disks. It is good as long as QEMU and all that the host was booted from are
 the same; the program isn't part of that, since each host gets it anew."""
 import concurrent.futures
 import contextlib
@@ -106,12 +106,16 @@ class Saved:
         if said["status"] == "failed":
             raise RuntimeError(f"{host.name} can't be saved: {said.get('error-desc')}")
         monitor.wait("its file is whole", lambda: os.path.exists(state))
-        copy_disk(host.disk, self.file(host, "disk"))
+        for kind, file in host.drives().items():
+            copy_disk(file, self.file(host, kind))
 
     def start(self, hosts):
         for h in hosts:
             h.kill()
-            copy_disk(self.file(h, "disk"), h.disk)
+        for h in hosts:  # they may share a disk
+            for kind, file in h.drives().items():
+                copy_disk(self.file(h, kind), file)
+        for h in hosts:
             h.boot("-incoming", f"exec:zstd -q -d <{shlex.quote(self.file(h, 'state'))}")
         with contextlib.ExitStack() as stack:
             monitors = [stack.enter_context(contextlib.closing(Monitor(h))) for h in hosts]
