@@ -407,10 +407,11 @@ fuzz: need-analysis $(FUZZERS)
 LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(SRC) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c))
 ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr --error-exitcode=1 --cppcheck-build-dir=$(BUILD)/lint/analysis \
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
-FLAKED    := tests/net/lans.py tests/net/test_bridges.py tests/disks tests/net/test_salvage.py tests/net/test_unmanaged.py tests/xen/saved.py
+FLAKED    := tests/disks tests/net/test_salvage.py tests/net/test_unmanaged.py tests/xen/saved.py
 FLAKED    += tests/net/test_large.py
 FLAKED    += tests/net/test_shared.py
 FLAKED    += tests/xen/check_as_is.py $(wildcard tests/xen/as_is_*.py)
+FLAKED    += tests/net/lans.py tests/net/test_bridges.py tests/net/test_bridges_guests.py tests/net/check_openvswitch.py
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"

@@ -234,7 +234,7 @@ static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
     envs_pin_apart(d, guests, n);
     protect_guests_listed(d, guests, n);
-    envs_pin_heads(d, guests, n);
+    envs_pin_undeclared(d, guests, n);
     images_pin(d, guests, n);
     power_pin(d, guests, n);
 }

@@ -183,6 +183,7 @@ static const struct codec description_codec = CODEC(hv_description, HV_DESCRIPTI
     F_LIST(hv_description, vifs, n_vifs, F_TUPLE(
         F_BYTES(hv_description, vifs[0].mac),
         F_BYTES(hv_description, vifs[0].environment))),
+    F_WHEN(hv_description, n_vifs, IS(0), F_BYTES(hv_description, vifs[0].environment)),
     F_LIST(hv_description, disks, n_disks, F_STRUCT(hv_description, disks[0], disk_codec)),
     F_UINT(hv_description, on_poweroff, HV_ACT_PRESERVE),
     F_UINT(hv_description, on_reboot, HV_ACT_PRESERVE),

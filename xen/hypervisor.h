@@ -168,7 +168,7 @@ struct hv_description {
         uint8_t mac[6];
         /* The destination connects the interface to its own bridge for this environment. Zero:
          * the interface leads outside, to the bridge that the host's `outside-bridge` setting
-         * names. */
+         * names. The first one's is the guest's environment, also if n_vifs is 0. */
         struct vi_id environment;
         /* Never encoded: this host's agent names an existing bridge for it, instead of the
          * environment's own, and says whether that is one of Open vSwitch. */

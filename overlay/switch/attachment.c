@@ -87,7 +87,7 @@ void attach_begin(struct attach *a, const struct vi_id *self, uint64_t rank, boo
     a->self = *self;
     a->rank = rank;
     a->state = on ? ATTACH_ON : ATTACH_LISTENING;
-    a->until = now + ATTACH_LISTEN;
+    a->until = on ? now : now + ATTACH_LISTEN;
     a->next = now;
 }
 
@@ -95,6 +95,8 @@ void attach_heard(struct attach *a, vi_time now, const struct attach_beacon *b)
 {
     bool older = b->rank < a->rank || (b->rank == a->rank && vi_id_compare(&b->host, &a->self) < 0);
     bool same = vi_id_equal(&b->host, &a->by);
+    if (!older && !vi_id_equal(&b->host, &a->self))
+        a->next = now; /* it has missed our beacons, and must hear one before it joins */
     if (vi_id_equal(&b->host, &a->self) || !older || (same && b->count <= a->by_count))
         return; /* it is our own beacon, or one that ranks behind us, or a repeated one */
     a->by = b->host;
@@ -107,12 +109,18 @@ bool attach_tick(struct attach *a, vi_time now)
 {
     if (a->state != ATTACH_ON && now >= a->until) {
         a->state = ATTACH_ON;
+        a->until = now + ATTACH_CLAIM;
         a->next = now;
     }
     if (a->state != ATTACH_ON || now < a->next)
         return false;
     a->next = now + ATTACH_EVERY;
     return true;
+}
+
+bool attach_is_joined(const struct attach *a, vi_time now)
+{
+    return a->state == ATTACH_ON && now >= a->until;
 }
 
 vi_time attach_deadline(const struct attach *a)

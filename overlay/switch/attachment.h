@@ -6,13 +6,16 @@
  * attached the same LAN. The one that attached it first keeps it. The other takes its interface out
  * of the bridge and waits.
  *
- *   LISTENING --3 s without a beacon--> ON            (joins the bridge)
+ *   LISTENING --3 s without a beacon--> ON            (claims the LAN, then joins the bridge)
  *   LISTENING, ON --beacon of an older one--> HELD    (leaves the bridge)
  *   HELD --10 s without one--> ON
  *
- * Nothing is forwarded before ON. A process that restarts while the interface is in the bridge
- * begins with ON. Two hosts that begin at the same time are both ON for at most a second, and the
- * environment's rate limits bound what circulates meanwhile. */
+ * A host that is HELD is a spare. One that becomes ON sends a beacon, and joins the bridge only
+ * after ATTACH_CLAIM, so that all others have given way by then. A process that restarts while the
+ * interface is in the bridge begins with ON.
+ *
+ * If a cable joins two attached LANs, both hosts stay ON until the next beacon. forward.c drops
+ * what would go round meanwhile. */
 #ifndef PEER_ATTACH_H
 #define PEER_ATTACH_H
 
@@ -24,6 +27,7 @@
 #define ATTACH_FRAME  135 /* length of a beacon in bytes */
 #define ATTACH_LISTEN (3 * VI_SEC)
 #define ATTACH_EVERY  VI_SEC
+#define ATTACH_CLAIM  (500 * VI_MSEC)
 #define ATTACH_HOLD   (10 * VI_SEC)
 
 /* The same frame also proves that two hosts have one LAN (peer/ethernet/proof.c). Hosts of earlier
@@ -53,7 +57,7 @@ struct attach {
     struct vi_id self;
     uint64_t rank;
     enum attach_state state;
-    vi_time until;   /* LISTENING, HELD: when this state ends */
+    vi_time until;   /* LISTENING, HELD: when this state ends; ON: when the claim does */
     vi_time next;    /* when the next beacon is due */
     struct vi_id by; /* the last host heard that was older than us */
     uint64_t by_count;
@@ -65,6 +69,8 @@ void attach_begin(struct attach *a, const struct vi_id *self, uint64_t rank, boo
 void attach_heard(struct attach *a, vi_time now, const struct attach_beacon *b);
 /* Changes the state when it is time. Returns true if a beacon is due. */
 bool attach_tick(struct attach *a, vi_time now);
+/* Is the interface to be in the bridge? */
+bool attach_is_joined(const struct attach *a, vi_time now);
 vi_time attach_deadline(const struct attach *a);
 
 #endif

@@ -14,6 +14,9 @@
  * sooner doesn't say that there was no answer. */
 #define SAME_QUESTION (500 * VI_MSEC)
 #define ASKS_AGAIN    (3 * VI_SEC)
+/* Programs repeat a broadcast a few times at once, but only a loop goes on with it. */
+#define SAME_FRAMES 3
+#define SAME_WITHIN (50 * VI_MSEC)
 
 const struct forward_limits forward_defaults = {.all = 10000, .guest = 5000, .unknown = 1000};
 const struct forward_limits forward_least = {.all = 2000, .guest = 500, .unknown = 200};
@@ -145,6 +148,19 @@ static bool answerer(const struct switch_env_table *t, struct forward_rates *r, 
     return true;
 }
 
+/* Has the very same frame been sent again and again just now? */
+static bool goes_round(struct forward_rates *r, vi_time now, const uint8_t *frame, size_t len)
+{
+    uint64_t hash = vi_bucket(frame, len);
+    unsigned at = (unsigned)(hash % (ARRAY_SIZE(r->sent)));
+    if (r->sent[at].hash != (uint32_t)(hash >> 32) || now - r->sent[at].since >= SAME_WITHIN) {
+        r->sent[at].hash = (uint32_t)(hash >> 32);
+        r->sent[at].times = 0;
+        r->sent[at].since = now;
+    }
+    return ++r->sent[at].times > SAME_FRAMES;
+}
+
 /* A broadcast, or a frame to an unknown address. Each guest has its own rate, and all guests share
  * one. */
 static enum forward_why flood(const struct switch_env_table *t, struct forward_rates *r,
@@ -206,6 +222,8 @@ struct forward_decision forward_from_tap(const struct switch_env_table *t,
                    ? drop(FORWARD_ENV_RATE)
                    : d;
     }
+    if (t->attached && goes_round(rates, now, frame, len))
+        return drop(FORWARD_AGAIN);
     d.why = flood(t, rates, limits, now, frame);
     if (d.why == FORWARD_OK && !within_bandwidth(rates, t, limits, now, len))
         d.why = FORWARD_ENV_RATE;

@@ -101,7 +101,7 @@ struct dispute {
 };
 
 struct senv {
-    bool used, strict, away, takeovers;
+    bool used, strict, away, takeovers, attached;
     /* what the next tick must do: publish new addresses in the table, and tell others ours */
     bool addresses_new, addresses_tell;
     bool learned_tell, pinned_tell; /* what the next tick must tell others */

@@ -156,10 +156,11 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         return;
     }
     if (at >= 0) {
-        if (s->envs[at]->strict != ev->strict || s->envs[at]->bandwidth < ev->bandwidth ||
-            s->envs[at]->bandwidth > ev->bandwidth)
+        if (s->envs[at]->strict != ev->strict || s->envs[at]->attached != ev->attached ||
+            s->envs[at]->bandwidth < ev->bandwidth || s->envs[at]->bandwidth > ev->bandwidth)
             switch_changed(s, s->envs[at]);
         s->envs[at]->strict = ev->strict;
+        s->envs[at]->attached = ev->attached;
         s->envs[at]->takeovers = ev->takeovers;
         s->envs[at]->bandwidth = ev->bandwidth;
         if (ev->lan != (s->envs[at]->lan != SWITCH_NO_LAN)) {
@@ -178,6 +179,7 @@ static void set_env(struct vswitch *s, const struct switch_event *ev)
         s->envs[i]->used = true;
         s->envs[i]->id = ev->env;
         s->envs[i]->strict = ev->strict;
+        s->envs[i]->attached = ev->attached;
         s->envs[i]->takeovers = ev->takeovers;
         s->envs[i]->bandwidth = ev->bandwidth;
         s->envs[i]->lan = ev->lan ? SWITCH_LAN_NEAR : SWITCH_NO_LAN;

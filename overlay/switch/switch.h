@@ -74,6 +74,7 @@ enum switch_lan { SWITCH_NO_LAN, SWITCH_LAN_NEAR, SWITCH_LAN_FAR };
 struct switch_env_table {
     struct vi_id env;
     bool used, strict;
+    bool attached; /* this host has attached a LAN, so a frame could come round again */
     /* Bytes per second that one thread may send to other hosts. 0: only forward_limits counts. */
     double bandwidth;
     /* This host takes no part in the environment (any more). It neither sends nor accepts frames,
@@ -131,7 +132,7 @@ enum forward_why {
     FORWARD_STAYS,      /* it is for a guest of this host, and the bridge has delivered it */
     FORWARD_RATE,       /* a broadcast beyond the environment's rate */
     FORWARD_NOT_MEMBER, /* from a peer that takes no part in the environment */
-    FORWARD_AGAIN,      /* it was passed on once already */
+    FORWARD_AGAIN,      /* it was passed on once already, or has come round a LAN */
     FORWARD_GUEST_RATE, /* a broadcast beyond its guest's rate */
     FORWARD_UNKNOWN,    /* to a MAC address that nobody states, beyond the rate for these */
     /* Strict environments: it uses another guest's IP address, or its ARP names another MAC
@@ -175,6 +176,10 @@ struct forward_rates {
         uint64_t key;
         vi_time at;
     } asked[64];
+    struct { /* frames to everybody that were sent lately: see goes_round() */
+        uint32_t hash, times;
+        vi_time since;
+    } sent[64];
 };
 
 struct forward_decision {
@@ -246,6 +251,7 @@ struct switch_event {
     struct vi_id env, peer, guest;
     bool on;          /* ENV, LOCAL: it exists */
     bool strict;      /* ENV: guests may only use their own MAC and IP addresses */
+    bool attached;    /* ENV: this host has attached a LAN to it (attachment.h) */
     bool lan;         /* ENV: it is an existing bridge; no frame passes before SWITCH_EV_LAN */
     bool takeovers;   /* ENV: it is protected, and our domain is its home */
     double bandwidth; /* ENV: bytes per second that one thread may send; 0: no limit of its own */

@@ -177,6 +177,7 @@ struct switch_env_table *switch_env_table_make(const struct senv *e)
     t->env = e->id;
     t->used = true;
     t->strict = e->strict;
+    t->attached = e->attached;
     /* With a guest here we take part, even if the record isn't here yet. */
     t->away = e->away && e->n_local == 0;
     t->serial = e->serial;

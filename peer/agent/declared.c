@@ -54,6 +54,12 @@ bool agent_guest_declared(const struct agent *a, const struct hv_guest *g)
     return false;
 }
 
+bool agent_declared_cardless(struct agent *a, const struct vi_id *env)
+{
+    const struct agent_env *e = agent_env_find(a, env);
+    return e && !strcmp(e->declared.name, IFACE_NO_BRIDGE) && is_allowed(a, IFACE_NO_BRIDGE);
+}
+
 void agent_declared_choose(struct agent *a, struct hv_description *d)
 {
     for (unsigned i = 0; i < d->n_vifs; i++) {

@@ -192,6 +192,8 @@ void agent_env_guard_all(struct agent *a);
 void agent_declare(struct agent_job *j); /* carries out AGENT_ENV_BRIDGE */
 /* Is the guest on a declared bridge? */
 bool agent_guest_declared(const struct agent *a, const struct hv_guest *g);
+/* Is this environment declared for guests without a network card? */
+bool agent_declared_cardless(struct agent *a, const struct vi_id *env);
 /* Names the declared bridges that the cards of a guest are put on. */
 void agent_declared_choose(struct agent *a, struct hv_description *d);
 /* A guest has come: the bridges forget where they saw it. */

@@ -355,7 +355,7 @@ static int check_description(struct agent_job *j, const char **why)
             return VI_ESTATE;
         }
     }
-    if (d->n_vifs == 0) {
+    if (d->n_vifs == 0 && !agent_declared_cardless(j->a, &d->vifs[0].environment)) {
         *why = "the guest is in no environment";
         return VI_EINVAL;
     }

@@ -130,8 +130,7 @@ int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint
         add(&a, "it " HOST_WITNESS_ONLY);
         return whynot_answer_encode(&a, out, CALL_BODY_MAX);
     }
-    if (desc.n_vifs)
-        e = envs_by_id(d, &desc.vifs[0].environment);
+    e = envs_by_id(d, &desc.vifs[0].environment);
     if (!e || !e->open)
         add(&a, "its environment isn't known there");
     if (!host_hypervisor_there(d) || !host_recovered(d)) {

@@ -34,7 +34,7 @@ void envs_bridge_load(struct daemon *d, struct env *e)
     size_t len;
     e->lan.bridge[0] = '\0';
     e->lan.proved = false;
-    if (!e->def.bridge[0] || (!env_is_cardless(&e->def) && strcmp(e->def.home, d->me.cert.domain)))
+    if (!e->def.bridge[0] || strcmp(e->def.home, d->me.cert.domain) != 0)
         return;
 
     if (store_get(d->store, STORE_ATTACHED, &e->def.id, b, sizeof b, &len) ||
@@ -42,8 +42,7 @@ void envs_bridge_load(struct daemon *d, struct env *e)
         memcpy(k.name, e->def.bridge, sizeof k.name);
         k.proved_for = d->me.id;
     }
-    if (!strcmp(e->def.home, d->me.cert.domain))
-        memcpy(e->lan.bridge, k.name, sizeof e->lan.bridge);
+    memcpy(e->lan.bridge, k.name, sizeof e->lan.bridge);
     e->lan.proved = env_is_cardless(&e->def) || vi_id_equal(&k.proved_for, &e->def.origin);
 }
 

@@ -463,6 +463,13 @@ int envs_allow(struct daemon *d, const char *name, const char *domain, bool allo
                  e->def.name, e->def.home);
         return VI_EAUTH;
     }
+    if (allow && env_is_cardless(&e->def)) {
+        snprintf(why, cap,
+                 "the guests of %s stay in this domain: without a network card, another one "
+                 "couldn't tell them from its own",
+                 e->def.name);
+        return VI_EUNSUPPORTED;
+    }
     def = e->def;
     for (at = 0; at < def.n_allowed && strcmp(def.allowed[at], domain); at++)
         ;
@@ -614,20 +621,6 @@ void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned 
             daemon_event_done(d, daemon_event(d, EVENT_OF_GUEST, host_guests(d)->guest[i].name,
                                               "guest %s of %s is no longer on this host",
                                               host_guests(d)->guest[i].name, e->def.name));
-    }
-}
-
-void envs_pin_heads(struct daemon *d, struct hv_guest *guests, unsigned n)
-{
-    for (unsigned i = 0; i < n; i++) {
-        struct hv_guest *g = &guests[i];
-        const struct env *e = envs_of_guest(d, g);
-        for (unsigned k = 1; e && k < g->n_vifs; k++)
-            if (!envs_by_bridge(d, g->vifs[k].bridge)) {
-                obstacles_add(&g->obstacles, NULL,
-                              "it has a leg outside its environment: it stays on this host");
-                hv_guest_judge(g);
-            }
     }
 }
 

@@ -18,6 +18,7 @@ struct env_lan {
     /* peer/ethernet/ keeps these: the bridge is proved and connected; this host carries the LAN to
      * others; hosts that lack the LAN take part */
     bool near, carries, others_lack;
+    bool others_have; /* another host takes part, and isn't known to lack the LAN */
 };
 
 /* An environment as this host knows it. */
@@ -131,9 +132,6 @@ void envs_participants_changed(struct daemon *d);
 /* ---- a new list of guests: see struct host_hooks ---- */
 /* Records an event for each guest that has come or gone. */
 void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned n);
-/* Marks heads as not movable: guests with an interface outside all environments, whose network is
- * only on this host. */
-void envs_pin_heads(struct daemon *d, struct hv_guest *guests, unsigned n);
 void envs_count_guests(struct daemon *d);
 
 /* ---- the daemon's life ---- */
@@ -177,6 +175,9 @@ int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool pr
 
 /* ---- unmanaged.c: guests that are in no environment ---- */
 
+/* Adds an obstacle for each card outside all environments, as a head has one: its network is only
+ * on this host. Also for a guest without any, until such guests are declared. */
+void envs_pin_undeclared(struct daemon *d, struct hv_guest *guests, unsigned n);
 bool envs_is_unmanaged(struct daemon *d, const struct hv_guest *g);
 /* After each new list of guests. */
 void envs_measure_unmanaged(struct daemon *d);

@@ -69,3 +69,40 @@ const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap)
         snprintf(out, cap, "it has no network card, so it is in no environment");
     return out;
 }
+
+/* `what` keeps the guest here, until this bridge is declared. */
+static void add_undeclared(struct daemon *d, struct hv_guest *g, const char *bridge,
+                           const char *what)
+{
+    char remedy[OBSTACLE_PART];
+    snprintf(remedy, sizeof remedy, "`violin env create NAME --bridge %s`", bridge);
+    if (!iface_may_be_declared(bridge))
+        obstacles_add(&g->obstacles, NULL, "%s", what);
+    else if (envs_bridge_allowed(d, bridge))
+        obstacles_add(&g->obstacles, remedy, "%s", what);
+    else
+        obstacles_allow(&g->obstacles, "lan-bridges", bridge, "%s, and root doesn't allow that",
+                        what);
+    hv_guest_judge(g);
+}
+
+void envs_pin_undeclared(struct daemon *d, struct hv_guest *guests, unsigned n)
+{
+    char what[OBSTACLE_PART];
+    for (struct hv_guest *g = guests; g < guests + n; g++) {
+        bool managed = !envs_is_unmanaged(d, g);
+        if (!managed)
+            add_undeclared(d, g, g->n_vifs ? g->vifs[0].bridge : IFACE_NO_BRIDGE,
+                           envs_why_unmanaged(g, what, sizeof what));
+        for (unsigned k = 1; k < g->n_vifs; k++) {
+            const char *bridge = g->vifs[k].bridge;
+            if (envs_by_bridge(d, bridge) || !strcmp(bridge, g->vifs[0].bridge))
+                continue;
+            snprintf(what, sizeof what,
+                     managed ? "it has a leg outside its environment, on `%s`"
+                             : "its bridge `%s` is no environment's",
+                     bridge);
+            add_undeclared(d, g, bridge, what);
+        }
+    }
+}

@@ -256,20 +256,21 @@ static void tell_switch(struct declared *b, struct env *e)
     e->lan.carries = carries;
 }
 
-static bool others_lack(const struct declared *b, const struct env *e)
+static void count_others(const struct declared *b, struct env *e)
 {
+    unsigned far = 0;
     for (unsigned i = 0; i < e->n_participants; i++) {
         const struct carry_host *h = carry_find(&b->carry, &e->participants[i]);
-        if (h && h->place == CARRY_FAR)
-            return true;
+        far += h && h->place == CARRY_FAR;
     }
-    return false;
+    e->lan.others_lack = far > 0;
+    e->lan.others_have = far < e->n_participants;
 }
 
 static void carry_turn(struct declared *b, struct env *e, vi_time now)
 {
     if (now >= b->carry.next || b->carry.changed)
-        e->lan.others_lack = others_lack(b, e);
+        count_others(b, e);
     if (carry_tick(&b->carry, now) && envs_takes_part(e))
         for (unsigned i = 0; i < e->n_participants; i++)
             say(b, &e->participants[i]);

@@ -89,8 +89,7 @@ static int leave_bridge(struct daemon *d, struct env *e, char *why, size_t cap)
 static int name_bridge(struct daemon *d, struct env *e, const char *bridge, char *why, size_t cap)
 {
     /* If no other host has the LAN, none can prove it. */
-    bool alone = vi_id_equal(&e->def.origin, &d->me.id);
-    const struct declared *b = declared_of(d, &e->def.id);
+    bool alone = vi_id_equal(&e->def.origin, &d->me.id) && !e->lan.others_have;
     int err;
     if (!env_is_lan(&e->def) || strcmp(e->def.home, d->me.cert.domain) != 0) {
         snprintf(why, cap, "%s %s", e->def.name,
@@ -106,10 +105,6 @@ static int name_bridge(struct daemon *d, struct env *e, const char *bridge, char
         return VI_EINVAL;
     }
 
-    for (unsigned i = 0; i < e->n_participants; i++) {
-        const struct carry_host *h = b ? carry_find(&b->carry, &e->participants[i]) : NULL;
-        alone &= h && h->place == CARRY_FAR;
-    }
     err = bridge[0] ? envs_may_declare(d, bridge, why, cap) : 0;
     if (!err)
         err = leave_bridge(d, e, why, cap);

@@ -245,6 +245,7 @@ static struct switch_event env_event(const struct daemon *d, const struct env *e
                               .env = e->def.id,
                               .on = true,
                               .strict = e->def.strict,
+                              .attached = e->attached,
                               .lan = e->def.bridge[0] != '\0',
                               .takeovers = e->protection.on};
     unsigned threads = net_sockets(d)->n / DATAPATH_LANES;

@@ -5,10 +5,11 @@
  * 1. The agent checks the interface, and returns a socket that receives beacons there.
  *
  * 2. If no other host's beacon comes for ATTACH_LISTEN, the agent puts the interface into the
- * bridge, and the request is answered. Otherwise the request fails.
+ * bridge, and the request is answered. Otherwise the request fails, unless it is for a spare.
  *
  * 3. From then on this host sends a beacon every second. When it hears that another host attached
- * the LAN earlier, it takes the interface out of the bridge until that host is silent.
+ * the LAN earlier, it takes the interface out of the bridge until that host is silent. Whoever
+ * takes the LAN over tells its switches where the guests are now.
  *
  * The store remembers what is attached. After a restart it begins again when the environment is
  * opened: with step 3 if the interface is still in the bridge. */
@@ -20,29 +21,50 @@
 #include <unistd.h>
 
 #include "peer/link/iface.h"
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/envs/named.h"
 #include "peer/ethernet/beacons.h"
 #include "peer/host/witness.h"
 
 #define RETRY (10 * VI_SEC) /* until an interface that failed is tried again */
+/* A host that has just started hears of some guests only after it has joined. */
+#define ANNOUNCES      3
+#define ANNOUNCE_EVERY (2 * VI_SEC)
 
 struct lan {
     struct daemon *d;
     struct vi_id env;
     char iface[16];
     uint64_t rank; /* when it was attached: the older attachment of a LAN stays */
+    bool spare;    /* the operator knows that another host may have attached the LAN */
     bool asked;    /* the agent hasn't answered the last request yet */
     bool joined;   /* the agent was last asked to put it into the bridge, not to take it out */
     struct beacons *socket; /* NULL: there is none */
     struct rpc_call *call;  /* `violin env attach`, until it is answered */
     struct attach a;
     char problem[160];
-    vi_time retry_at;
+    vi_time retry_at, announce_at;
+    unsigned announces; /* that are still due */
     uint64_t heard;
 };
+
+/* What the store has of it. */
+struct kept_lan {
+    char iface[16];
+    uint64_t rank;
+    bool spare;
+};
+
+/* clang-format off */
+static const struct codec kept_codec = CODEC(kept_lan, 64, F_TUPLE(
+    F_NAME(kept_lan, iface, iface_name_ok),
+    F_ANY(kept_lan, rank),
+    F_OPTIONAL(F_BOOL(kept_lan, spare))));
+/* clang-format on */
 
 static struct lan *lan_of(const struct daemon *d, const struct vi_id *env)
 {
@@ -72,6 +94,8 @@ static void take_part(struct daemon *d, const struct vi_id *env, bool on)
     if (!e || e->attached == on)
         return;
     e->attached = on;
+    if (d->vswitch)
+        ethernet_env_changed(d, e);
     envs_publish(d);
 }
 
@@ -102,6 +126,8 @@ static void write_answer(struct lan *l)
         vi_open_map(w);
         put_text(w, "environment", env_name(l->d, &l->env));
         put_text(w, "interface", l->iface);
+        if (l->spare)
+            put_bool(w, "held", !l->joined);
         rpc_end(l->call);
     }
     l->call = NULL;
@@ -149,13 +175,12 @@ static bool part(struct lan *l)
 
 static void keep(struct lan *l)
 {
-    struct vi_writer w;
+    struct kept_lan k = {.rank = l->rank, .spare = l->spare};
     uint8_t b[64];
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 2);
-    vi_write_str(&w, l->iface);
-    vi_write_uint(&w, l->rank);
-    if (store_put(l->d->store, STORE_ATTACHED, &l->env, b, w.len))
+    size_t len;
+    snprintf(k.iface, sizeof k.iface, "%s", l->iface);
+    if (codec_encode_len(&kept_codec, &k, b, sizeof b, &len) ||
+        store_put(l->d->store, STORE_ATTACHED, &l->env, b, len))
         daemon_warn(l->d, WARN_STORE, "%s", store_error(l->d->store));
 }
 
@@ -178,6 +203,8 @@ static void on_joined(void *arg, int err, const char *detail)
     l->problem[0] = '\0';
     if (l->call)
         keep(l);
+    l->announces = ANNOUNCES;
+    l->announce_at = 0;
     take_part(d, &l->env, true);
     daemon_event_done(d, daemon_event(d, EVENT_OF_ATTACH, env_name(d, &l->env),
                                       "%s is attached to %s", l->iface, env_name(d, &l->env)));
@@ -203,13 +230,35 @@ static void ask_bridge(struct lan *l, bool join)
     l->joined = l->asked = true;
 }
 
+/* A frame from the TAP passes the bridge to the LAN. One for a guest here would mislead the bridge,
+ * so it is sent on the interface itself. */
+static void announce(struct lan *l, vi_time now)
+{
+    struct switch_place at;
+    unsigned pos = 0;
+    bool forgotten = l->announces-- < ANNOUNCES;
+    l->announce_at = now + ANNOUNCE_EVERY;
+    while (switch_place_next(l->d->vswitch, &l->env, &pos, &at)) {
+        if (at.learned)
+            continue;
+        if (!vi_id_equal(&at.peer, &l->d->me.id)) {
+            datapath_show(l->d->datapath, &l->env, at.mac);
+            continue;
+        }
+        beacons_announce(l->socket, at.mac);
+        if (!forgotten) /* the bridge saw the LAN's stations behind the TAP */
+            ethernet_announce(l->d, &l->env, at.mac);
+        forgotten = true;
+    }
+}
+
 /* ---- beacons ---- */
 
 static void heard(struct lan *l, const struct attach_beacon *b)
 {
     enum attach_state before = l->a.state;
     const char *who;
-    char text[160];
+    char text[260];
     l->heard++;
     attach_heard(&l->a, daemon_now(), b);
     if (l->a.state != ATTACH_HELD || before == ATTACH_HELD)
@@ -218,11 +267,20 @@ static void heard(struct lan *l, const struct attach_beacon *b)
     snprintf(text, sizeof text,
              "the LAN at %s is attached to %s by %s already: a second time would be a loop",
              l->iface, env_name(l->d, &l->env), who);
-    if (l->call) {
+    if (l->call && !l->spare) {
+        vi_text_add(text, sizeof text, ". With `--spare`, this host takes over when that one dies");
         refuse(l, VI_EEXIST, text);
         return;
     }
-    snprintf(l->problem, sizeof l->problem, "%s", text);
+    if (l->call) {
+        keep(l);
+        take_part(l->d, &l->env, true);
+        write_answer(l);
+    }
+    if (l->spare)
+        snprintf(text, sizeof text, "%s is a spare for %s, whose LAN %s has attached", l->iface,
+                 env_name(l->d, &l->env), who);
+    snprintf(l->problem, sizeof l->problem, "%.159s", text);
     ask_bridge(l, false);
     daemon_event_done(l->d,
                       daemon_event(l->d, EVENT_OF_ATTACH, env_name(l->d, &l->env), "%s", text));
@@ -313,15 +371,16 @@ static struct lan *begin(struct daemon *d, const struct vi_id *env, const char *
 static bool attached(void *arg, const struct vi_id *env, const void *value, size_t len)
 {
     struct daemon *d = arg;
-    struct vi_reader r;
-    char iface[16];
-    uint64_t rank;
-    vi_reader_init(&r, value, len);
-    vi_read_array(&r, 2);
-    vi_read_cstr(&r, iface, sizeof iface);
-    rank = vi_read_uint(&r, UINT64_MAX);
-    if (!vi_read_end(&r) && iface_name_ok(iface) && envs_by_id(d, env) && !lan_of(d, env))
-        (void)begin(d, env, iface, rank);
+    struct kept_lan k;
+    struct lan *l;
+    if (codec_decode(&kept_codec, &k, value, len) || !envs_by_id(d, env) || lan_of(d, env))
+        return true;
+
+    l = begin(d, env, k.iface, k.rank);
+    if (l) {
+        l->spare = k.spare;
+        take_part(d, env, true); /* the interface may still be in the bridge */
+    }
     return true;
 }
 
@@ -359,11 +418,15 @@ void ethernet_lan_turn(struct daemon *d, vi_time now)
             ask_socket(l);
         if (l->socket && attach_tick(&l->a, now))
             send_beacon(l);
-        if (l->socket && l->a.state == ATTACH_ON && !l->joined && !l->asked && now >= l->retry_at)
+        if (l->socket && attach_is_joined(&l->a, now) && !l->joined && !l->asked &&
+            now >= l->retry_at)
             ask_bridge(l, true);
         if (l->socket && l->a.state == ATTACH_HELD && l->joined && !l->asked)
             ask_bridge(l, false); /* heard() couldn't reach the agent */
-        if (l->problem[0] && !l->call && !agents)
+        if (l->socket && l->joined && l->announces && now >= l->announce_at)
+            announce(l, now);
+        if (l->problem[0] && !l->call && !agents &&
+            !(l->spare && l->socket && l->a.state == ATTACH_HELD))
             trouble = l->problem;
     }
     daemon_warn(d, WARN_ATTACH, trouble[0] ? "%s" : NULL, trouble);
@@ -396,8 +459,9 @@ void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *
     char iface[64];
     struct env *e;
     struct lan *l;
+    uint64_t spare = 0;
     if (!rpc_param_text(call, *params, "interface", true, iface, sizeof iface) ||
-        !(e = envs_named(d, call, params)))
+        !rpc_param_uint(call, *params, "spare", 1, &spare) || !(e = envs_named(d, call, params)))
         return;
     l = lan_of(d, &e->def.id);
     if (e->def.bridge[0] && iface[0]) {
@@ -424,6 +488,7 @@ void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *
         rpc_error(call, VI_ENOMEM, "out of memory");
     } else {
         l->call = call;
+        l->spare = spare;
         ask_socket(l);
         if (!l->asked)
             refuse(l, VI_EIO, "the agent can't be asked now: try again in a moment");
@@ -472,6 +537,7 @@ void ethernet_lan_write_env(struct daemon *d, struct vi_writer *w, const struct 
     vi_open_map(w);
     put_text(w, "interface", l->iface);
     put_text(w, "state", l->socket ? state[l->a.state] : "absent");
+    put_bool(w, "spare", l->spare);
     put_text(w, "why", l->problem);
     put_uint(w, "beacons_heard", l->heard);
     vi_close(w);

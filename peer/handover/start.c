@@ -84,6 +84,7 @@ int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct h
     if (!e)
         return VI_ENOTFOUND;
     d->streams->hooks->describe(d, uuid, &full);
+    full.vifs[0].environment = e->def.id; /* it may have no card */
     for (unsigned i = 0; i < full.n_vifs; i++) {
         const struct env *of = i < have->n_vifs ? envs_by_bridge(d, have->vifs[i].bridge) : NULL;
         *why = "one of its network interfaces is not in an environment, so it can't migrate";

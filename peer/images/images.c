@@ -344,7 +344,7 @@ void images_needed(struct daemon *d, const struct hv_description *desc, const st
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
     unsigned n = image_of_description(desc, of);
-    const struct vi_id *env = desc->n_vifs ? &desc->vifs[0].environment : NULL;
+    const struct vi_id *env = &desc->vifs[0].environment;
     char hex[IMAGE_HASH_TEXT], no[IMAGE_WHY] = "";
     for (unsigned i = 0; i < n; i++) {
         struct image_fetch_view v;

@@ -118,6 +118,11 @@ int guest_row_decode(enum guest_row row, const struct vi_id *key, struct guest_r
     return 0;
 }
 
+static bool has_environment(const struct hv_description *d)
+{
+    return d->n_vifs || !vi_id_is_zero(&d->vifs[0].environment);
+}
+
 int guest_describe(struct guest_record *g, const struct hv_description *d)
 {
     uint8_t b[HV_DESCRIPTION_MAX];
@@ -128,14 +133,14 @@ int guest_describe(struct guest_record *g, const struct hv_description *d)
     g->len = (size_t)n;
     memcpy(g->description, b, g->len);
     memcpy(g->name, d->name, sizeof g->name);
-    if (d->n_vifs)
+    if (has_environment(d))
         g->env = d->vifs[0].environment;
     return 0;
 }
 
 bool guest_described(const struct guest_record *g, struct hv_description *out)
 {
-    return !hv_description_decode(out, g->description, g->len) && out->n_vifs;
+    return !hv_description_decode(out, g->description, g->len) && has_environment(out);
 }
 
 bool guest_has_namesake(const struct guest_record *g, vi_time wall)

@@ -19,7 +19,7 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
 {
     struct cert c;
     bool foreign = net_foreign(d, from, &c);
-    for (unsigned i = 0; i < desc->n_vifs; i++) {
+    for (unsigned i = 0; i < desc->n_vifs || i == 0; i++) {
         const struct env *e = envs_by_id(d, &desc->vifs[i].environment);
         if (!e || (foreign && !vi_id_equal(&e->def.id, &g->env))) {
             snprintf(why, HANDOVER_WHY, "the environment of its interface %u isn't known here", i);

@@ -36,6 +36,12 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
         if (kept->is.want != WANT_NOTHING && !host_guest(d, &kept->is.uuid))
             add(w, kept->is.name, "a guest that is off, and can only be started on this host");
 
+    for (unsigned i = 0; i < envs_places(d); i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && e->lan.near && e->lan.others_lack && !e->lan.others_have)
+            add(w, e->def.name, "a LAN that guests on other hosts reach only through this one");
+    }
+
     for (unsigned i = 0; i < disks->n; i++)
         if (disks->disk[i].record.kind == DISK_TRUE)
             add(w, disks->disk[i].record.name, "the true copy of a disk");

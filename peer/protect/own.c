@@ -106,6 +106,8 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
     memset(desc->cpu_features, 0, sizeof desc->cpu_features); /* only a migration needs them */
     r->kb = desc->target_kb + g->extra_kb;
     r->made_of = made_of(d, g);
+    if (!g->n_vifs && envs_of_guest(d, g))
+        desc->vifs[0].environment = envs_of_guest(d, g)->def.id;
     for (unsigned i = 0; i < desc->n_vifs && i < g->n_vifs; i++) {
         const struct env *e = envs_by_bridge(d, g->vifs[i].bridge);
         desc->vifs[i].environment = e ? e->def.id : (struct vi_id){0};

@@ -53,7 +53,8 @@ int recipe_decode(struct recipe *r, const uint8_t *data, size_t len)
     if (vi_read_uint(&in, UINT8_MAX) != VERSION)
         return VI_EVERSION;
     description = vi_read_bin(&in, HV_DESCRIPTION_MAX, &len);
-    if (in.err || hv_description_decode(&r->description, description, len) || !desc->n_vifs)
+    if (in.err || hv_description_decode(&r->description, description, len) ||
+        (!desc->n_vifs && vi_id_is_zero(&desc->vifs[0].environment)))
         return VI_EPROTO;
     r->kb = vi_read_uint(&in, KB_MOST);
     r->made_of = vi_read_uint(&in, UINT64_MAX);

@@ -4,6 +4,7 @@ import os, sys, time
 
 from harness import main, test
 from lab import Lab, run, wait_for
+from lans import silence
 
 lab = Lab(hosts=3)
 lab.form()
@@ -137,6 +138,33 @@ def two_lans_become_one():
     h2.violin("env", "detach", "physics")
     assert not attached(h2)
     wait_for("out of the bridge", lambda: not in_bridge(h2), 20)
+
+
+@test
+def a_spare_takes_over():
+    """two spares wait without a warning, also after a restart; one takes over, tells the switch, and gives way again"""
+    def port():
+        mac = h1.sim_guest("p1")["mac"]
+        return next(line.split()[2] for line in run("bridge", "-n", lan, "fdb").stdout.splitlines() if line.startswith(mac))
+    run("ip", "-n", lan, "link", "set", "c2", "master", "sw")
+    for h in (h2, h1):
+        assert h.json("env", "attach", "physics", "lan0", "--spare")["held"]
+    h2.stop()
+    h2.start()
+    wait_for("both wait", lambda: attached(h1) == attached(h2) == ["held"], 30)
+    assert not in_bridge(h1) and not in_bridge(h2) and not [w for w in h2.status()["warnings"] if "lan0" in w]
+    wait_for("p1 reaches the station", lambda: guest_reaches("p1", "10.6.0.100"), 40)
+    silence(f"{lab.prefix}g-p1")
+    assert port() == "c3"
+    h3.stop()
+    wait_for("the switch knows", lambda: port() == "c2", 60)
+    wait_for("the station reaches p1", lambda: reaches(lan, "10.6.0.1"), 30)
+    assert attached(h1) == ["held"] and not in_bridge(h1)
+    h3.start()
+    wait_for("it is host3's again", lambda: attached(h2) == ["held"] and not in_bridge(h2) and port() == "c3", 60)
+    wait_for("the station reaches p1", lambda: reaches(lan, "10.6.0.1"), 30)
+    for h in (h1, h2):
+        h.violin("env", "detach", "physics")
 
 
 @test

@@ -161,12 +161,17 @@ static int do_attach(struct cli_client *c, struct args *a)
     cli_params_init(&p);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "interface", a->arg[1]);
+    if (a->spare)
+        cli_put_number(&p, "spare", 1);
     err = cli_call_make(c, "env.attach", &p, &r);
     if (err)
         return err == CLI_EXISTS ? attach_again(c, a) : err;
     cli_get_text(&r, "interface", iface, sizeof iface);
     if (a->json)
         cli_json(&r, true);
+    else if (cli_is_true(&r, "held"))
+        printf("%s is a spare for %s: this host takes the LAN over when the other one dies\n",
+               iface, a->arg[0]);
     else if (cli_is_true(&r, "declared"))
         printf("%s is this host's bridge for %s: `violin env show %s` says `direct` once a frame "
                "has proved that it is the same LAN\n",
@@ -209,6 +214,11 @@ static int do_limit(struct cli_client *c, struct args *a)
     return cli_env_show(c, a, "env.limit", &p);
 }
 
+static const struct cli_option attach_options[] = {
+    CLI_FLAG("spare", 0, spare,
+             "If another host has attached the same LAN, take it over when that host dies."),
+    {0}};
+
 const struct cli_command cli_env_commands[] = {
     {.name = "env",
      .args = "COMMAND",
@@ -233,15 +243,21 @@ const struct cli_command cli_env_commands[] = {
      .text = "Puts a network interface of this host, which must have no address of its own, into "
              "the environment's bridge.\n"
              "Each LAN can be attached only once to an environment. The host listens for three "
-             "seconds, and refuses if another host has attached the same LAN. If that shows only "
+             "seconds, and without `--spare` refuses if another host has attached the same LAN. If "
+             "that shows only "
              "later, the younger attachment leaves the bridge until the other is gone.\n"
+             "For an environment that is an existing bridge, INTERFACE is this host's bridge for "
+             "it, if that has another name.\n"
              "A host is not in its environments, and answers nothing there, even if the bridge has "
              "an address. To let it take part, make a pair of virtual interfaces (`ip link add a "
              "type veth peer name b`), attach one, and give the other an address.",
+     .options = attach_options,
      .ask = do_attach},
     {.name = "env detach",
      .args = "ENV",
      .what = "Disconnect the LAN that is attached on this host.",
+     .text = "For an environment that is an existing bridge, this host no longer uses its own "
+             "bridge, and leaves the guests on that alone.",
      .ask = do_detach},
     {.name = "env limit",
      .args = "ENV LIMIT",

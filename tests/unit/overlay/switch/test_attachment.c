@@ -53,6 +53,24 @@ static void beacons(void **state)
     }
 }
 
+static void spares_claim_before_they_join(void **state)
+{
+    struct vi_id self = host(5);
+    struct attach_beacon older = {.host = host(1), .rank = 1, .count = 1},
+                         younger = {.host = host(9), .rank = 9, .count = 1};
+    struct attach a;
+    (void)state;
+    attach_begin(&a, &self, 5, false, 0);
+    assert_true(attach_tick(&a, ATTACH_LISTEN));
+    assert_false(attach_is_joined(&a, ATTACH_LISTEN + ATTACH_CLAIM - 1));
+    assert_true(attach_is_joined(&a, ATTACH_LISTEN + ATTACH_CLAIM));
+
+    attach_heard(&a, ATTACH_LISTEN + 1, &younger);
+    assert_true(attach_tick(&a, ATTACH_LISTEN + 1));
+    attach_heard(&a, ATTACH_LISTEN + 2, &older);
+    assert_false(attach_is_joined(&a, ATTACH_LISTEN + ATTACH_CLAIM));
+}
+
 static void listens_first(void **state)
 {
     struct attach a;
@@ -122,6 +140,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(beacons),
         cmocka_unit_test(listens_first),
+        cmocka_unit_test(spares_claim_before_they_join),
         cmocka_unit_test(the_older_one_stays),
         cmocka_unit_test(names),
     };

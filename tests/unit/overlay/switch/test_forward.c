@@ -375,9 +375,30 @@ static void learned_is_less_than_stated(void **state)
     assert_false(d.learn);
 }
 
+static void test_what_goes_round_an_attached_lan_ends(void **state)
+{
+    struct forward_rates r = {0};
+    unsigned passed = 0;
+    uint8_t f[64];
+    (void)state;
+    frame(f, all, unknown);
+    for (unsigned i = 0; i < 20; i++)
+        passed += forward_from_tap(t, &r, VI_SEC + i, f, sizeof f).to == FORWARD_ALL;
+    assert_int_equal(passed, 20);
+
+    t->attached = true;
+    for (unsigned i = 0; i < 20; i++)
+        passed += forward_from_tap(t, &r, VI_SEC + i, f, sizeof f).to == FORWARD_ALL;
+    assert_int_equal(passed, 23);
+    for (vi_time at = 2 * VI_SEC; at < 3 * VI_SEC; at += 20 * VI_MSEC) /* a program's heartbeat */
+        assert_int_equal(forward_from_tap(t, &r, at, f, sizeof f).to, FORWARD_ALL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_what_goes_round_an_attached_lan_ends, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(from_a_guest, set_up, tear_down),
         cmocka_unit_test_setup_teardown(from_a_peer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(from_a_copy, set_up, tear_down),

@@ -296,15 +296,37 @@ static void test_names(void **unused)
     assert_int_equal(strlen(env_bridge_name(&d.id, bridge)), 11);
 }
 
+static void test_declared_bridge(void **unused)
+{
+    uint8_t b[ENV_RECORD_MAX];
+    struct env_definition d = sample(), e;
+    int plain = env_definition_encode(&d, sk, b, sizeof b), n;
+    (void)unused;
+    snprintf(d.bridge, sizeof d.bridge, "xenbr0.102");
+    d.origin.b[0] = 1;
+    n = env_definition_encode(&d, sk, b, sizeof b);
+    assert_true(n > plain);
+    assert_int_equal(env_definition_decode(&e, b, (size_t)n), 0);
+    assert_true(env_is_lan(&e) && !strcmp(e.bridge, d.bridge) && vi_id_equal(&e.origin, &d.origin));
+
+    d.strict = true;
+    n = env_definition_encode(&d, sk, b, sizeof b);
+    assert_int_equal(env_definition_decode(&e, b, (size_t)n), VI_EINVAL);
+    d.strict = false;
+    snprintf(d.bridge, sizeof d.bridge, "vi-11223344"); /* would take another one's guests */
+    n = env_definition_encode(&d, sk, b, sizeof b);
+    assert_true(n < 0 || env_definition_decode(&e, b, (size_t)n) != 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_definition),   cmocka_unit_test(test_bad_definitions),
-        cmocka_unit_test(test_takes_part),   cmocka_unit_test(test_lists),
-        cmocka_unit_test(test_bridge_names), cmocka_unit_test(test_rules),
-        cmocka_unit_test(test_rules_fit),    cmocka_unit_test(test_bad_rules),
-        cmocka_unit_test(test_rules_keys),   cmocka_unit_test(test_names),
-        cmocka_unit_test(test_protection),
+        cmocka_unit_test(test_definition),      cmocka_unit_test(test_declared_bridge),
+        cmocka_unit_test(test_bad_definitions), cmocka_unit_test(test_takes_part),
+        cmocka_unit_test(test_lists),           cmocka_unit_test(test_bridge_names),
+        cmocka_unit_test(test_rules),           cmocka_unit_test(test_rules_fit),
+        cmocka_unit_test(test_bad_rules),       cmocka_unit_test(test_rules_keys),
+        cmocka_unit_test(test_names),           cmocka_unit_test(test_protection),
     };
     if (sodium_init() < 0)
         return 1;
