@@ -67,6 +67,7 @@ help:
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
 	@echo 'make check-upgrade  a domain of the release before, built from this repository, is upgraded host by host and keeps all it has (8 minutes)'
 	@echo 'make check-web  the status page in Chromium, with pictures of it in $(BUILD)/web/ (installs Chromium; one minute)'
+	@echo 'make check-openvswitch  a VLAN of a real Open vSwitch as an environment (installs it; seconds)'
 	@echo 'make check-address  guests on different hosts share an address by VRRP, as on one plain bridge (installs keepalived; two minutes)'
 	@echo 'make check-neighbours  hosts beside Docker, NetworkManager and firewalld, each as its Debian package starts it (some minutes)'
 	@echo 'make check-crowd  a real peer with 10,000 members in its tables, and what they cost it (two minutes)'
@@ -201,6 +202,12 @@ check-web: need-web
 check-address: need-address
 	$(Q)$(MAKE) faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 600 address "$(PYTHON) tests/net/check_keepalived.py"
+
+# A VLAN of a real Open vSwitch is an environment.
+.PHONY: check-openvswitch
+check-openvswitch: need-openvswitch
+	$(Q)$(MAKE) faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 600 openvswitch "$(PYTHON) tests/net/check_openvswitch.py"
 
 # Hosts on which Docker, NetworkManager and firewalld change the network, too.
 .PHONY: check-neighbours

@@ -86,8 +86,8 @@ static void write_advice(struct daemon *d, struct vi_writer *w, const struct hv_
     if (envs_is_unmanaged(d, g)) {
         char why[HOSTVIEW_WHY];
         snprintf(line, sizeof line,
-                 "Violin neither changes nor migrates the guest, because %s. To change that, start "
-                 "it on the bridge that `violin env show NAME` names",
+                 "Violin neither changes nor migrates the guest, because %s. `violin guests` "
+                 "shows how to change that",
                  envs_why_unmanaged(g, why, sizeof why));
         vi_write_str(w, line);
     }

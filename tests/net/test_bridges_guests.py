@@ -126,7 +126,7 @@ def another_domain():
     lab.guest(h1, "web", "10.6.0.2", "xenbr0")
     cards = [h.json("federate", "--card")["card"] for h in (h1, far)]
     h1.violin("federate", cards[1])
-    far.violin("federate", cards[0])
+    far.violin("federate", cards[0], "--guests", "4", "--memory", "4096", "--cpu", "400")
     wait_for("web is listed", lambda: guest(h1, "web").get("movable"), 30)
     wait_for("a refusal", lambda: "env allow" in h1.violin("env", "move", "office", "venus", check=False).stderr, 90)
     h1.violin("env", "allow", "office", "venus")
