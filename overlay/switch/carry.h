@@ -5,10 +5,11 @@
  * its carrier, and another one when that falls silent. It exchanges frames with its carrier and
  * with other far hosts. A near host exchanges frames only with the hosts that have chosen it.
  *
- * A loop needs a frame that goes from one near host to another, so each must have been chosen by
- * the other. But a host gets a new term whenever it becomes near, only a far host chooses, and a
- * choice names the term. Each of the two would have been far after the other's term began, which
- * can't be. So no loss, delay, partition or clock makes a loop, and nobody has to agree. */
+ * A loop needs a frame that goes from one near host to another, and far hosts pass none on. So
+ * each must have been chosen by the other. But a host gets a new term whenever it becomes near,
+ * only a far host chooses, and a choice names the term. Each of the two would have been far
+ * after the other's term began, which can't be. So no loss, delay, partition or clock makes a
+ * loop, and nobody has to agree. */
 #ifndef OVERLAY_SWITCH_CARRY_H
 #define OVERLAY_SWITCH_CARRY_H
 

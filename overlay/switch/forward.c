@@ -267,8 +267,10 @@ struct forward_decision forward_from_peer(const struct switch_env_table *t,
     d.dst_known = dst && !dst->learned;
     if (!dst || dst->local || dst->learned)
         return t->away ? drop(FORWARD_AWAY) : d;
-    /* The guest has left this host: pass the frame on, but only once, and never back. */
-    if (again || vi_id_equal(&t->peers[dst->peer], peer))
+    /* The guest has left this host: pass the frame on, but only once, and never back. Nor to a
+     * LAN: after a late message, a sender that has the LAN may count as one that lacks it. */
+    if (again || (t->has_carrier && dst->peer == t->carrier) ||
+        vi_id_equal(&t->peers[dst->peer], peer))
         return drop(FORWARD_AGAIN);
     d.to = FORWARD_PEER;
     d.peer = dst->peer;

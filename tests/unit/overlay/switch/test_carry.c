@@ -109,11 +109,9 @@ static unsigned carriers_of(unsigned far)
 
 static void check_no_loop(uint64_t seed)
 {
-    for (unsigned i = 0; i < HOSTS; i++) {
-        unsigned mask = carriers_of(i);
-        if (c[i].place == CARRY_FAR ? mask & (mask - 1) : mask)
-            fail_msg("seed %llu: host %u joins two LANs", (unsigned long long)seed, i);
-    }
+    for (unsigned i = 0; i < HOSTS; i++)
+        if (c[i].place != CARRY_FAR && carriers_of(i))
+            fail_msg("seed %llu: host %u sends from LAN to LAN", (unsigned long long)seed, i);
 }
 
 /* Messages are lost, repeated and late, and hosts restart, get the LAN and lose it. */
@@ -150,7 +148,8 @@ static void never_a_loop(void **state)
         check_no_loop(seed);
         for (unsigned i = 0; i < HOSTS; i++)
             for (unsigned k = 0; c[i].place == CARRY_FAR && k < HOSTS; k++)
-                assert_true(carriers_of(i) && (k == i || c[k].place != CARRY_FAR || passes(i, k)));
+                assert_true(__builtin_popcount(carriers_of(i)) == 1 &&
+                            (k == i || c[k].place != CARRY_FAR || passes(i, k)));
     }
 }
 

@@ -394,9 +394,28 @@ static void test_what_goes_round_an_attached_lan_ends(void **state)
         assert_int_equal(forward_from_tap(t, &r, at, f, sizeof f).to, FORWARD_ALL);
 }
 
+static void test_a_host_without_the_lan(void **state)
+{
+    uint8_t f[64];
+    (void)state;
+    t->lan = SWITCH_LAN_FAR;
+    t->has_carrier = true;
+    t->carrier = 1;
+    assert_int_equal(tap(unknown, here, 64).to, FORWARD_PEER);
+    assert_int_equal(tap(unknown, here, 64).peer, 1);
+
+    frame(f, there, unknown); /* nothing is passed on to the LAN */
+    assert_int_equal(forward_from_peer(t, &peer[0], false, f, sizeof f).why, FORWARD_AGAIN);
+    frame(f, all, unknown);
+    assert_int_equal(forward_from_peer(t, &peer[0], false, f, sizeof f).to, FORWARD_LOCAL);
+    t->shut[0] = true;
+    assert_int_equal(forward_from_peer(t, &peer[0], false, f, sizeof f).why, FORWARD_NOT_MEMBER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_host_without_the_lan, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_what_goes_round_an_attached_lan_ends, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(from_a_guest, set_up, tear_down),
