@@ -1,4 +1,5 @@
-/* A request of another host's nbd, the kernel's word on a mirror or a table, a disk's record. */
+/* A request of another host's nbd, the kernel's word on a mirror or a table, a disk's record, a
+ * wish. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -27,6 +28,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     (void)disk_table_below("mirror", text, &major_is, &minor_is);
     (void)disk_table_below("delay", text, &major_is, &minor_is);
+    struct home_wish wish;
+    if (home_wish_decode(&wish, text) &&
+        (wish.home.path[0] != '/' || strstr(wish.home.path, "/../")))
+        abort();
+    if (home_of_spelling(&wish.home, text, false))
+        home_aside(&wish.home, &(struct vi_id){0}, text);
     struct disk_record r, again;
     if (!disk_record_decode(&r, (const char *)data, size)) {
         char record[DISK_RECORD_MAX];

@@ -59,7 +59,7 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
         r->disks[i] = d[i];
 }
 
-static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
+static inline void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
 {
     struct result *r = arg;
     assert_int_equal(r->done, 0);
@@ -142,13 +142,13 @@ static int tear_down(void **state)
 
 /* ---- helpers */
 
-static void file_of(int host, const struct vi_id *id, char path[160])
+static inline void file_of(int host, const struct vi_id *id, char path[160])
 {
     char text[VI_ID_TEXT];
     snprintf(path, 160, "%s/host%d/%s.img", base, host, vi_id_format(id, text));
 }
 
-static void write_at(const char *path, uint64_t at, uint8_t value)
+static inline void write_at(const char *path, uint64_t at, uint8_t value)
 {
     uint8_t data[4096];
     int fd = open(path, O_RDWR | O_CLOEXEC);
@@ -158,7 +158,7 @@ static void write_at(const char *path, uint64_t at, uint8_t value)
     close(fd);
 }
 
-static bool equal(const char *a, const char *b)
+static inline bool equal(const char *a, const char *b)
 {
     static uint8_t x[SECTORS * 512], y[SECTORS * 512];
     int fa = open(a, O_RDONLY | O_CLOEXEC), fb = open(b, O_RDONLY | O_CLOEXEC);
@@ -169,7 +169,7 @@ static bool equal(const char *a, const char *b)
     return is;
 }
 
-static void pair(int fds[2])
+static inline void pair(int fds[2])
 {
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
 }
