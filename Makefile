@@ -57,6 +57,7 @@ help:
 	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'
 	@echo 'make check-disks a disk copied to another host while it is written to, in a kernel of its own in QEMU (some minutes)'
 	@echo 'make check-disk-faults  read errors, write errors, failed flushes, full disks and stalls in each phase of a copy (3 minutes)'
+	@echo 'make check-disk-homes  LVM volumes, raw files and qcow2 move as they are while a guest writes to slow storage (5 minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
 	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
@@ -229,6 +230,12 @@ check-disk-faults: need-disk-faults
 	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-faults \
 	    "$(PYTHON) tests/disks/check_faults.py $(BUILD)$(if $(CASES), '$(CASES)')"
 
+# Volumes and files that a guest uses directly, with real LVM and QEMU on Debian's kernel. FACTS="NAMES" plays only those.
+.PHONY: check-disk-homes
+check-disk-homes: need-xen need-homes
+	$(Q)$(MAKE) $(BUILD)/tests/home_probe
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-homes "$(PYTHON) tests/xen/check_homes.py $(BUILD)/tests/home_probe $(FACTS)"
+
 # Two real Xen hosts: a guest's disk moves with it, live, out and back, and all that can go wrong with that.
 .PHONY: check-xen-disks
 check-xen-disks: need-xen
@@ -312,6 +319,7 @@ check-long: need-all
 	$(Q)$(MAKE) model
 	$(Q)$(MAKE) mutants
 	$(Q)$(MAKE) check-disks
+	$(Q)$(MAKE) check-disk-homes
 	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
 	$(Q)$(MAKE) check-many
 	$(Q)$(MAKE) check-crowd
@@ -419,6 +427,7 @@ FLAKED    += tests/net/test_large.py
 FLAKED    += tests/net/test_shared.py
 FLAKED    += tests/xen/check_as_is.py $(wildcard tests/xen/as_is_*.py)
 FLAKED    += tests/net/lans.py tests/net/test_bridges.py tests/net/test_bridges_guests.py tests/net/check_openvswitch.py
+FLAKED    += tests/net/test_homes.py tests/xen/check_homes.py
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"

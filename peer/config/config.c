@@ -168,8 +168,9 @@ static const struct key keys[] = {
            "alone. If the setting is empty, the folder `disks` in `agent-dir` is used, or in "
            "`simulated-dir` if the hypervisor is simulated."),
     K_LIST("disk-adopt", disk_adopt, n_disk_adopt,
-           "Folders below which `violin disk adopt` may take block devices and raw files. They "
-           "must belong to root alone."),
+           "Folders, volume groups as /dev/GROUP, and single devices. Guests' disks there may be "
+           "copied to other hosts and adopted, and disks that arrive get their own names there. "
+           "Folders must belong to root alone."),
     K_LIST("disk-shared", disk_shared, n_disk_shared,
            "Storage that other hosts have, too: folders, volume groups as /dev/GROUP, devices, and "
            "DRBD's resources as drbd:NAME. Disks there are handed over without a copy."),

@@ -48,7 +48,7 @@ a_volume_arrives_as_a_volume() {
 it_returns_to_its_own_volume() {
     local was
     was=$(lvs --noheadings -o lv_uuid "$(aside /dev/a web-disk)")
-    moves /dev/b /dev/a /dev/b/web-disk started && [ ! -e /dev/b/web-disk ] &&
+    moves /dev/b /dev/a /dev/b/web-disk started=web-disk-at-b && [ ! -e /dev/b/web-disk ] &&
         [ "$was" = "$(lvs --noheadings -o lv_uuid a/web-disk)" ] && same "$(aside /dev/b web-disk)" /dev/a/web-disk
 }
 
@@ -98,7 +98,7 @@ qcow2_arrives_as_qcow2() {
 }
 
 qcow2_returns() {
-    moves /tmp/two /tmp/one /tmp/two/q.qcow2 qcow2 started &&
+    moves /tmp/two /tmp/one /tmp/two/q.qcow2 qcow2 started=q-at-two &&
         qemu-img compare -U -f qcow2 -F qcow2 "$(aside /tmp/two q.qcow2)" /tmp/one/q.qcow2
 }
 

@@ -11,8 +11,10 @@
 #include "xen/disks/host_internal.h"
 #include "xen/disks/internal.h"
 
-#define KEPT_UNUSED (30 * VI_SEC) /* a guest may be described before it is listed */
-#define CLAIM_S     2
+#define KEPT_UNUSED  (30 * VI_SEC) /* a guest may be described before it is listed */
+#define CLAIM_S      2
+#define ROUNDED_MOST ((64 << 20) / DISK_SECTOR) /* by which a volume may be larger than asked for  \
+                                                 */
 
 /* Call these two with the lock. */
 static struct disk_found *found_of(struct disk_host *h, const struct vi_id *id)
@@ -161,8 +163,8 @@ bool disk_host_meet(struct disks *s, const char *path, bool qcow2, const char *v
     identify(h, &r, exists ? &st : NULL, &known);
     pthread_mutex_unlock(&h->lock);
 
-    bool moves = known.name[0] ? judge_known(&known, &r.home, vdev, o)
-                               : judge_place(h, &r.home, vdev, o);
+    bool moves =
+        known.name[0] ? judge_known(&known, &r.home, vdev, o) : judge_place(h, &r.home, vdev, o);
     if (!judge_size(&r, vdev, o) || !moves)
         return false;
     *id = r.id;
@@ -231,11 +233,24 @@ static struct disk_info *listed_as(struct disk_job *j, const struct disk_record 
     return &j->list[j->n++];
 }
 
-/* A device that is left from an earlier start would have old bytes in its cache. */
+/* A device that is left from an earlier start has the former size, and for qcow2 old bytes in its
+ * cache. */
+static void outdate_device(struct disk_host *h, const struct disk_record *is,
+                           const struct disk_record *found)
+{
+    char why[DISK_WHY];
+
+    if (disk_is_qcow2(is))
+        (void)disk_store_release(h->store, &is->id, why, sizeof why);
+    if (is->sectors != found->sectors)
+        (void)disk_store_note(h->store, found, why, sizeof why);
+    if (disk_is_qcow2(is) || is->sectors != found->sectors)
+        disk_host_lost_device(h, &is->id);
+}
+
 void disk_found_list(struct disk_job *j)
 {
     struct disk_host *h = j->host;
-    char why[DISK_WHY];
 
     for (unsigned i = 0;; i++) {
         pthread_mutex_lock(&h->lock);
@@ -247,14 +262,26 @@ void disk_found_list(struct disk_job *j)
         struct disk_info *d = listed_as(j, &r);
         if (!d || d->record.kind != DISK_TRUE)
             continue;
-        if (d->device[0] && !d->busy && d->hold == DISK_FREE && disk_is_qcow2(&d->record) &&
-            !disk_store_release(h->store, &r.id, why, sizeof why))
-            disk_host_lost_device(h, &r.id);
+        if (!d->busy && d->hold == DISK_FREE && disk_store_find(h->store, &r.id))
+            outdate_device(h, &d->record, &r);
         d->direct = d->busy = true;
     }
 }
 
 /* ---- a guest that Violin starts */
+
+/* Somebody may have enlarged it, or written to it, since its device was made. */
+static int renew(struct disk_host *h, const struct disk_record *r, char *why, size_t cap)
+{
+    uint64_t sectors, used;
+
+    if (disk_is_qcow2(r))
+        (void)disk_store_release(h->store, &r->id, why, cap);
+    if (!disk_is_at_home(r) || home_measure(r->home.kind, r->below, &sectors, &used) ||
+        (sectors >= r->sectors && sectors - r->sectors <= ROUNDED_MOST))
+        return 0;
+    return disk_store_note(h->store, r, why, cap);
+}
 
 static int make_device(struct disk_host *h, const struct disk_record *r, char *why, size_t cap)
 {
@@ -268,13 +295,12 @@ static int make_device(struct disk_host *h, const struct disk_record *r, char *w
     if (err != VI_ENOTFOUND)
         return err ? err : VI_ESTATE;
 
-    /* Somebody else may have written to the file since its server read it. */
     (void)disk_store_holds(h->store, &r->id, &hold, why, cap);
-    if (disk_is_qcow2(r) && hold == DISK_FREE && !disk_way_running(h, &r->id))
-        (void)disk_store_release(h->store, &r->id, why, cap);
+    err = hold == DISK_FREE && !disk_way_running(h, &r->id) ? renew(h, r, why, cap) : 0;
 
     disk_found_forget(h, &r->id);
-    err = disk_store_device(h->store, &r->id, device, below, why, cap);
+    if (!err)
+        err = disk_store_device(h->store, &r->id, device, below, why, cap);
     disk_host_lost_device(h, &r->id);
     return err;
 }

@@ -7,7 +7,7 @@
  *   qcow2         its format
  *   device=PATH   the guest writes to this device, as Xen's back end would
  *   qemu=SOCKET   the guest writes through this QEMU, whose second monitor is SOCKET.guest
- *   started       Violin starts the guest, on a device of its own
+ *   started=DISK  Violin starts the guest, on a device of its own
  *   hasty         nothing waits for the guest's requests, which must spoil the copy
  *   cut           the line is cut while the copy is under way */
 #include <linux/fs.h>
@@ -23,8 +23,8 @@
 #define GOES_ON_S  3
 
 static struct {
-    const char *path, *device, *qemu;
-    bool started, hasty, cut, qcow2;
+    const char *path, *device, *qemu, *started;
+    bool hasty, cut, qcow2;
 } how;
 
 static struct {
@@ -188,7 +188,8 @@ static struct vi_id start_guest(void)
     struct vi_id id;
     char why[256] = "";
 
-    bool moves = disk_host_meet(hosts[0], how.path, how.qcow2, "xvda", &id, &o);
+    bool moves = how.started ? disk_host_named(hosts[0], how.started, &id)
+                             : disk_host_meet(hosts[0], how.path, how.qcow2, "xvda", &id, &o);
     obstacles_first(&o, why, sizeof why);
     must(moves ? 0 : VI_EREFUSED, "meet", why);
     snprintf(guest.device, sizeof guest.device, "%s", how.device ? how.device : "");
@@ -281,8 +282,9 @@ int main(int argc, char **argv)
             how.device = argv[i] + 7;
         if (!strncmp(argv[i], "qemu=", 5))
             how.qemu = argv[i] + 5;
+        if (!strncmp(argv[i], "started=", 8))
+            how.started = argv[i] + 8;
         how.qcow2 |= !strcmp(argv[i], "qcow2");
-        how.started |= !strcmp(argv[i], "started");
         how.hasty |= !strcmp(argv[i], "hasty");
         how.cut |= !strcmp(argv[i], "cut");
     }
