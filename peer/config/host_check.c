@@ -76,6 +76,13 @@ static unsigned folder(const char *key, const char *path, bool made, FILE *out)
     return 1;
 }
 
+/* A volume group has no folder in /dev before its first volume, and a disk that arrives makes its
+ * own. */
+static unsigned place_for_disks(const char *path, FILE *out)
+{
+    return strncmp(path, "/dev/", strlen("/dev/")) ? folder("disk-adopt", path, true, out) : 0;
+}
+
 static unsigned folders(const struct config *c, FILE *out)
 {
     unsigned wrong = folder("state-dir", c->state_dir, true, out) +
@@ -86,7 +93,7 @@ static unsigned folders(const struct config *c, FILE *out)
     if (c->disk_folder[0])
         wrong += folder("disk-folder", c->disk_folder, true, out);
     for (unsigned i = 0; i < c->n_disk_adopt; i++)
-        wrong += folder("disk-adopt", c->disk_adopt[i], false, out);
+        wrong += place_for_disks(c->disk_adopt[i], out);
     for (unsigned i = 0; i < c->n_image_dirs; i++)
         wrong += folder("image-dirs", c->image_dirs[i], false, out);
     return wrong;
