@@ -181,7 +181,8 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_UNMIRROR: return o->unmirror(d, &q->handover, &q->disk, on_done, j);
     case AGENT_DISK_RETIRE: return o->retire(d, &q->handover, &q->disk, q->generation, on_done, j);
     case AGENT_DISK_MAKE:
-        return o->place(d, &q->handover, &q->disk, q->name, q->sectors, q->base, q->wish, on_done, j);
+        return o->place(d, &q->handover, &q->disk, q->name, q->sectors, q->base, q->wish, on_done,
+                        j);
     case AGENT_DISK_COMPLETE: return o->complete(d, &q->handover, &q->disk, on_done, j);
     case AGENT_DISK_OWN: return o->own(d, &q->handover, &q->disk, q->generation, on_done, j);
     case AGENT_DISK_DISCARD: return o->discard(d, &q->handover, &q->disk, on_done, j);

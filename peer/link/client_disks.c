@@ -136,7 +136,8 @@ static int op_own(struct disks *s, const struct vi_id *handover, const struct vi
 }
 
 static int op_place(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                   const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done, void *arg)
+                    const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done,
+                    void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_MAKE,
                               .handover = *handover,

@@ -17,7 +17,7 @@
 
 #define LOOK_EVERY    (5 * VI_SEC)
 #define TOO_LARGE_FOR (10 * VI_MIN) /* a host may be upgraded meanwhile */
-#define XEN_4_17      0x0411 /* of the previous release, which was made for Debian 12 */
+#define XEN_4_17      0x0411        /* of the previous release, which was made for Debian 12 */
 
 static const char older_release[] =
     "it runs an older release of Violin: upgrade that first, so that it can tell its Xen's version";

@@ -250,7 +250,7 @@ int copier_open(struct copier *c, char *why, size_t cap)
     uint64_t bad = d->unreadable[0].first;
 
     c->disk = from->device || from->user ? disk_open_direct(from->below)
-                           : open(from->below, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+                                         : open(from->below, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (from->file)
         c->file = open(from->file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (c->disk < 0 || (from->file && c->file < 0)) {

@@ -40,8 +40,8 @@ struct disk_info {
     struct disk_record record; /* record.below: the adopted device or file, or "" */
     /* path for a guest's configuration; "" for an old or a standby copy, which has no device */
     char device[DISK_PATH];
-    bool busy; /* a guest uses it, or it is being copied */
-    bool direct; /* its guest uses `record.below` itself, and not the device */
+    bool busy;            /* a guest uses it, or it is being copied */
+    bool direct;          /* its guest uses `record.below` itself, and not the device */
     char wish[HOME_WISH]; /* for place() at another host; "": it has no home */
     enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
@@ -116,8 +116,8 @@ struct disks_ops {
     /* Makes an arriving copy, see disk_store_make(). name is the disk's name at the source. */
     int (*make)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                 const char *name, uint64_t sectors, bool base, hv_done *done, void *arg);
-    /* As make(), for a disk that has a home at its source: it gets a volume or file of the same kind
-     * and name if `disk-adopt` allows that here. VI_EEXIST: something has that name. */
+    /* As make(), for a disk that has a home at its source: it gets a volume or file of the same
+     * kind and name if `disk-adopt` allows that here. VI_EEXIST: something has that name. */
     int (*place)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                  const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done,
                  void *arg);

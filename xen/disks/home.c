@@ -136,9 +136,8 @@ const char *home_other_format(int fd)
     static const struct {
         const char *name, *magic;
         size_t at;
-    } formats[] = {{"qcow2", QCOW2_MAGIC, 0}, {"vmdk", "KDMV", 0},
-                   {"vhdx", "vhdxfile", 0},   {"vpc", "conectix", 0},
-                   {"qed", "QED", 0},         {"vdi", "\x7f\x10\xda\xbe", 64}};
+    } formats[] = {{"qcow2", QCOW2_MAGIC, 0}, {"vmdk", "KDMV", 0}, {"vhdx", "vhdxfile", 0},
+                   {"vpc", "conectix", 0},    {"qed", "QED", 0},   {"vdi", "\x7f\x10\xda\xbe", 64}};
     char head[DISK_SECTOR / 4];
 
     if (!file_read_all_at(fd, head, sizeof head, 0))
@@ -198,7 +197,8 @@ int home_allowed(const struct disk_home *h, const struct home_entries *entries)
 
     for (unsigned i = 0; i < entries->n && err; i++) {
         const char *entry = entries->at[i];
-        int top = length_within(h->path, is_in_file(h->kind) && realpath(entry, real) ? real : entry);
+        int top =
+            length_within(h->path, is_in_file(h->kind) && realpath(entry, real) ? real : entry);
         if (top >= 0)
             err = !is_in_file(h->kind) || is_roots(h->path, top) ? 0 : VI_EREFUSED;
     }

@@ -1,6 +1,6 @@
 /* A disk's home: the volume or file of the operator's that a guest had before Violin knew it, and
- * its namesake on each host that the guest comes to. Only a true copy has the home's name. Any other
- * copy is set aside under another one, so that nobody takes it for the true one. */
+ * its namesake on each host that the guest comes to. Only a true copy has the home's name. Any
+ * other copy is set aside under another one, so that nobody takes it for the true one. */
 #ifndef XEN_DISK_HOME_H
 #define XEN_DISK_HOME_H
 

@@ -380,7 +380,8 @@ void disk_job_make(struct disk_job *j)
 }
 
 static int op_place(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
-                   const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done, void *arg)
+                    const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done,
+                    void *arg)
 {
     int err;
     struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);

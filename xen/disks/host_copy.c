@@ -346,7 +346,7 @@ static int new_copy(struct disk_way *w)
     const struct disk_ailing *before = *ailing_of(w->host, &w->id);
     bool real = !w->host->files;
     const struct disk_source from = {.device = real && !w->user.of ? w->device : NULL,
- .user = w->user.of ? &w->user : NULL,
+                                     .user = w->user.of ? &w->user : NULL,
                                      .below = real ? w->below : w->bytes,
                                      .file = real && w->in_file ? w->bytes : NULL,
                                      .sectors = w->sectors,

@@ -11,10 +11,11 @@
 #include "xen/disks/host_internal.h"
 #include "xen/disks/internal.h"
 
-#define KEPT_UNUSED  (30 * VI_SEC) /* a guest may be described before it is listed */
-#define CLAIM_S      2
-#define ROUNDED_MOST ((64 << 20) / DISK_SECTOR) /* by which a volume may be larger than asked for  \
-                                                 */
+#define KEPT_UNUSED (30 * VI_SEC) /* a guest may be described before it is listed */
+#define CLAIM_S     2
+#define ROUNDED_MOST                                                                               \
+    ((64 << 20) / DISK_SECTOR) /* by which a volume may be larger than asked for                   \
+                                */
 
 /* Call these two with the lock. */
 static struct disk_found *found_of(struct disk_host *h, const struct vi_id *id)

@@ -44,8 +44,9 @@ static int check_raw(struct disk_job *j, int fd)
 
     if (!format)
         return 0;
-    snprintf(text, sizeof text, "it looks like %s, not raw; `qemu-img convert -f %s -O raw` converts it",
-             format, format);
+    snprintf(text, sizeof text,
+             "it looks like %s, not raw; `qemu-img convert -f %s -O raw` converts it", format,
+             format);
     return said(j, VI_EINVAL, text);
 }
 

@@ -86,7 +86,8 @@ bool disk_is_in_folder(const char *folder, const struct stat *st)
     bool has = false;
     DIR *d = opendir(folder);
     while (d && !has && (e = readdir(d)))
-        has = e->d_name[0] != '.' && fstatat(dirfd(d), e->d_name, &one, 0) == 0 && disk_is_same(st, &one);
+        has = e->d_name[0] != '.' && fstatat(dirfd(d), e->d_name, &one, 0) == 0 &&
+              disk_is_same(st, &one);
     if (d)
         closedir(d);
     return has;

@@ -18,9 +18,9 @@
 #include "xen/disks/watch.h"
 
 /* The copy counts as whole after a pass that was this short, or this small. */
-#define SHORT_PASS    VI_SEC
-#define SMALL_PASS    ((2 << 20) / DISK_REGION_BYTES)
-#define PASSES_MOST   30
+#define SHORT_PASS     VI_SEC
+#define SMALL_PASS     ((2 << 20) / DISK_REGION_BYTES)
+#define PASSES_MOST    30
 #define LAST_PASS_MOST (20 * VI_SEC) /* the guest is suspended meanwhile */
 
 struct passes {

@@ -221,8 +221,8 @@ static int start_mirror(struct qemu_job *j, struct qmp *q, char *why, size_t cap
 
     if (!err)
         err = order(q, "blockdev-add",
-                    json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "driver", "nbd", "node-name", j->name,
-                              "discard", "unmap", "server", "type", "fd", "str", j->name),
+                    json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "driver", "nbd", "node-name",
+                              j->name, "discard", "unmap", "server", "type", "fd", "str", j->name),
                     -1, why, cap);
     if (!err)
         err = order(q, "blockdev-mirror",

@@ -64,7 +64,8 @@ static bool send_text(const struct qmp *q, char *text, int fd)
         m.msg_control = &rights;
         m.msg_controllen = sizeof rights;
     }
-    return sendmsg(q->fd, &m, MSG_NOSIGNAL) == 1 && file_send_all(q->fd, text + 1, strlen(text) - 1);
+    return sendmsg(q->fd, &m, MSG_NOSIGNAL) == 1 &&
+           file_send_all(q->fd, text + 1, strlen(text) - 1);
 }
 
 json_t *qmp_ask(struct qmp *q, const char *command, json_t *arguments, int fd, char *why,

@@ -1,5 +1,6 @@
-/* A disk's record as text: one line per key, always in this order. Only `sector-size`, `home` and `made` may be
- * missing, so that earlier releases can read the records of all other disks. See store.h. Pure. */
+/* A disk's record as text: one line per key, always in this order. Only `sector-size`, `home` and
+ * `made` may be missing, so that earlier releases can read the records of all other disks. See
+ * store.h. Pure. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -65,8 +66,7 @@ static bool place_ok(const struct disk_record *r)
 static bool sensible(const struct disk_record *r)
 {
     return disk_name_ok(r->name) && !vi_id_is_zero(&r->id) && (unsigned)r->kind <= DISK_STANDBY &&
-           r->sectors > 0 && r->sectors <= DISK_SECTORS_MAX && r->generation > 0 &&
-           place_ok(r) &&
+           r->sectors > 0 && r->sectors <= DISK_SECTORS_MAX && r->generation > 0 && place_ok(r) &&
            (!r->sector_size || disk_sector_size_ok(r->sector_size, r->sectors)) &&
            (r->kind == DISK_TRUE || !vi_id_is_zero(&r->by));
 }
@@ -145,8 +145,8 @@ static bool home(char **text, struct disk_record *r)
 static bool sector_size(char **text, unsigned *out)
 {
     uint64_t size = 0;
-    bool well = !comes(*text, "sector-size ") || (number(value(text, "sector-size"), &size) && size > DISK_SECTOR &&
-                            size <= DISK_SECTOR_MAX);
+    bool well = !comes(*text, "sector-size ") || (number(value(text, "sector-size"), &size) &&
+                                                  size > DISK_SECTOR && size <= DISK_SECTOR_MAX);
     *out = (unsigned)size;
     return well;
 }

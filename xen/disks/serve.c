@@ -134,7 +134,9 @@ static bool carry_out(struct server *s, const struct disk_request *q)
     switch (q->command) {
     case DISK_FLUSH: s->whole |= (q->flags & DISK_FLAG_WHOLE) != 0; return fdatasync(s->disk) == 0;
     case DISK_WRITE:
-        return (s->to->thin ? write_thinly(s, q) : file_write_all_at(s->disk, s->data, q->length, q->offset)) && go_behind(s, q->length);
+        return (s->to->thin ? write_thinly(s, q)
+                            : file_write_all_at(s->disk, s->data, q->length, q->offset)) &&
+               go_behind(s, q->length);
     case DISK_READ: return file_read_all_at(s->disk, s->data, q->length, q->offset);
     default: return true;
     }

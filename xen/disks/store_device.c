@@ -109,8 +109,9 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     disk_device_name(r->name, name);
     if (!disk_below(name, below, why, cap)) { /* it may be left by another disk of the same name */
         if (!(disk_is_qcow2(r) ? qcow2_lies_on : disk_lies_on)(below, bytes))
-            return store_said(why, cap, VI_ESTATE, r,
-                              "another device has its name already; `dmsetup remove` takes it away");
+            return store_said(
+                why, cap, VI_ESTATE, r,
+                "another device has its name already; `dmsetup remove` takes it away");
         return disk_open(name, below, r->sectors, path, why, cap);
     }
 

@@ -10,7 +10,8 @@ struct disk_user {
     const struct disk_users *of;
     uint32_t domid;
     char backend[DISK_PATH]; /* the disk's place in xenstore */
-    char device[DISK_PATH];  /* the block device that the kernel serves it from; "": QEMU serves it */
+    char
+        device[DISK_PATH]; /* the block device that the kernel serves it from; "": QEMU serves it */
     char monitor[DISK_PATH]; /* the socket of the guest's QEMU; "": it has none */
 };
 

@@ -89,7 +89,7 @@ static int bpf(enum bpf_cmd command, union bpf_attr *a)
 #define LOAD(size, to, field)     INSN(BPF_LDX | BPF_MEM | (size), to, BPF_REG_1, field, 0)
 #define PUSH(offset, from)        INSN(BPF_STX | BPF_MEM | BPF_DW, BPF_REG_10, from, offset, 0)
 #define SET(to, value)            INSN(BPF_ALU64 | BPF_MOV | BPF_K, to, 0, 0, value)
-#define SET_MAP(to, what, fd)     INSN(BPF_LD | BPF_DW | BPF_IMM, to, what, 0, fd), INSN(0, 0, 0, 0, 0)
+#define SET_MAP(to, what, fd)     INSN(BPF_LD | BPF_DW | BPF_IMM, to, what, 0, fd), {0}
 #define END_IF(op, reg, value, at) INSN(BPF_JMP32 | (op) | BPF_K, reg, 0, END - (at) - 1, value)
 
 static int load_program(const struct watch *w, const struct fields *f, uint32_t disk)
@@ -213,7 +213,8 @@ static void mark(struct watch *w, uint64_t first, uint64_t sectors)
     end = end < last ? end : last;
     if (first >= end)
         return;
-    for (uint64_t r = (first - w->start) / DISK_REGION; r <= (end - 1 - w->start) / DISK_REGION; r++)
+    for (uint64_t r = (first - w->start) / DISK_REGION; r <= (end - 1 - w->start) / DISK_REGION;
+         r++)
         w->marks[r / WORD_BITS] |= (uint64_t)1 << r % WORD_BITS;
     w->any = true;
 }
@@ -222,7 +223,8 @@ static void mark(struct watch *w, uint64_t first, uint64_t sectors)
  * it may be of requests that are done. */
 static void drain(struct watch *w)
 {
-    uint64_t at = *w->consumed, end = __atomic_load_n((uint64_t *)(void *)w->produced, __ATOMIC_ACQUIRE);
+    uint64_t at = *w->consumed,
+             end = __atomic_load_n((uint64_t *)(void *)w->produced, __ATOMIC_ACQUIRE);
     uint64_t request[2];
 
     for (; at < end; at += BPF_RINGBUF_HDR_SZ + sizeof request) {
