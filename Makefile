@@ -80,7 +80,7 @@ help:
 	@echo 'make soak       random mixed faults in the simulator, SECONDS=60 of them, JOBS=2; a failing seed is printed'
 	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, sleep, standby, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
 	@echo 'make fuzz       every fuzz target, SECONDS=30 each'
-	@echo 'make lint       who may include whom and other rules of the house, warnings as errors, static analysis'
+	@echo 'make lint       who may include whom and other rules of the house, the format, warnings as errors, static analysis, the linters of scripts'
 	@echo 'make format     clang-format over the sources'
 	@echo 'make deps       install the Debian packages that building needs (root); all other targets install what else they need'
 	@echo 'make install    into DESTDIR=$(DESTDIR) PREFIX=$(PREFIX); settings into DESTDIR/etc/violin, whatever PREFIX is'
@@ -113,6 +113,14 @@ $(BUILD)/libviolin.a: $(OBJ)
 $(BUILD)/libsim.a: $(SIMOBJ)
 	@echo '  AR     $@'
 	$(Q)rm -f $@ && ar qcs $@ $(SIMOBJ)
+
+# The program knows its commit. The file changes only when that does.
+COMMIT := $(if $(wildcard .git),$(shell git rev-parse --short=7 HEAD 2>/dev/null))
+$(BUILD)/obj/peer/main.o: VCFLAGS += -DVIOLIN_COMMIT='"$(COMMIT)"'
+$(BUILD)/obj/peer/main.o: $(BUILD)/commit
+.PHONY: always
+$(BUILD)/commit: always
+	@mkdir -p $(@D); echo $(COMMIT) | cmp -s - $@ || echo $(COMMIT) >$@
 
 # The status page is put into this file.
 $(patsubst %,$(BUILD)/%/peer/web/files.o,obj faults/obj fuzz/obj): $(wildcard peer/web/page/*)
@@ -422,16 +430,10 @@ fuzz: need-analysis $(FUZZERS)
 LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(SRC) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c))
 ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr --error-exitcode=1 --cppcheck-build-dir=$(BUILD)/lint/analysis \
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
-FLAKED    := tests/disks tests/net/test_salvage.py tests/net/test_unmanaged.py tests/xen/saved.py
-FLAKED    += tests/net/test_large.py
-FLAKED    += tests/net/test_shared.py
-FLAKED    += tests/xen/check_as_is.py $(wildcard tests/xen/as_is_*.py)
-FLAKED    += tests/net/lans.py tests/net/test_bridges.py tests/net/test_bridges_guests.py tests/net/check_openvswitch.py
-FLAKED    += tests/net/test_homes.py tests/xen/check_homes.py
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"
-	$(Q)$(PYTHON) -m flake8 --max-line-length 120 $(FLAKED)
+	$(Q)$(PYTHON) tests/lint/tools.py
 	$(Q)$(MAKE) -j2 linted
 	@mkdir -p $(BUILD)/lint/analysis
 	$(Q)$(ANALYSE) -j2 gossip overlay policy xen peer

@@ -223,6 +223,10 @@ static void keep_places(void)
             _exit(CLI_FAILED);
 }
 
+#ifndef VIOLIN_COMMIT /* the Makefile sets it */
+#define VIOLIN_COMMIT ""
+#endif
+
 int main(int argc, char **argv)
 {
     static const struct option options[] = {{"config", required_argument, NULL, 'c'},
@@ -232,6 +236,7 @@ int main(int argc, char **argv)
                                             {NULL, 0, NULL, 0}};
     struct cli_context x = {.config_file = CONFIG_FILE, .run_peer = run_supervisor};
     int opt;
+    violin_built_from(VIOLIN_COMMIT);
     opterr = 0;
     keep_places();
     if (sodium_init() < 0) {
@@ -244,7 +249,7 @@ int main(int argc, char **argv)
         case 'c': x.config_file = optarg; break;
         case 's': x.socket = optarg; break;
         case 'h': cli_help(stdout); return cli_finish(CLI_OK);
-        case 'V': printf("violin " VIOLIN_VERSION "\n"); return cli_finish(CLI_OK);
+        case 'V': printf("violin %s\n", violin_version()); return cli_finish(CLI_OK);
         default:
             fprintf(stderr, "violin: `%s` is not an option%s: `violin help` lists them\n",
                     argv[optind - 1], opt == ':' ? " without a value" : " before the command");

@@ -76,7 +76,7 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         n_guests += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
     vi_open_map(w);
-    put_text(w, "version", VIOLIN_VERSION);
+    put_text(w, "version", violin_version());
     put_text(w, "host", d->me.name);
     put_text(w, "peer", vi_id_format(&d->me.id, id));
     put_text(w, "domain", d->me.cert.domain);

@@ -113,10 +113,11 @@ static bool is_over(struct checkup_probe *p, vi_time now)
 int net_checkup_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                        uint8_t *out)
 {
-    struct checkup a = {.version = VIOLIN_VERSION, .mtu = (unsigned)d->cfg.overlay_mtu};
+    struct checkup a = {.mtu = (unsigned)d->cfg.overlay_mtu};
     vi_time now = daemon_now();
     struct checkup_probe *p;
     struct gossip_member m;
+    snprintf(a.version, sizeof a.version, "%s", violin_version());
     if (len != ECHO_NONCE)
         return VI_EPROTO;
     if (keyring_revoked(d->keyring, from) || !gossip_member_find(d->gossip, from, &m))

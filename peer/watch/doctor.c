@@ -187,7 +187,7 @@ static int do_doctor(const struct cli_context *x, struct args *a)
     if (!f || !found)
         fprintf(stderr, "violin: out of memory\n");
     else {
-        snprintf(f->installed, sizeof f->installed, "%s", VIOLIN_VERSION);
+        snprintf(f->installed, sizeof f->installed, "%s", violin_version());
         config_defaults(&usual);
         /* If another file than the usual one names no socket that can be read, the usual one may be
          * another peer's. */
