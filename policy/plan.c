@@ -224,8 +224,8 @@ static void relieve(const struct policy *p, struct policy_plan *plan, struct pla
         struct plan_guest *g = &plan->guest[i];
         char text[POLICY_RULE_TEXT];
         unsigned there;
-        if (g->host != at || kept_here(p, plan, g, text) || !solves(&plan->host[at], g) ||
-            (best && cost_of(p, g) >= cost_of(p, best)))
+        if (g->host != at || g->by_order || kept_here(p, plan, g, text) ||
+            !solves(&plan->host[at], g) || (best && cost_of(p, g) >= cost_of(p, best)))
             continue;
         there = destination(p, plan, g, NULL, &o);
         if (g == hungry)

@@ -32,6 +32,7 @@ struct plan_guest {
     double pct;     /* the CPU that it wants; for a changed guest: as the question says */
     double was_pct; /* the CPU that it wants now */
     bool movable, running;
+    bool by_order; /* its pause is too long for the policy, though not for a drain */
     bool changed;  /* the question gives it another size */
     bool leaves;   /* the question is what happens if its environment moves to another domain */
     unsigned host; /* in: where it is; out: where it would be; PLAN_HOSTS: in the other domain */

@@ -8,7 +8,7 @@
 #include "peer/base/text.h"
 #include "xen/hypervisor.h"
 
-#define LINE_MOST (4 * OBSTACLE_PART)
+#define LINE_MOST (4 * OBSTACLE_PART + 8)
 
 /* Paths and names come from guests' configurations, and may have any character. */
 static void add_part(char line[LINE_MOST], const char *text, char end)
@@ -29,14 +29,15 @@ static const char *next_line(const char *line)
 }
 
 static void add(struct obstacles *o, const char *what, const char *remedy, const char *setting,
-                const char *value)
+                const char *value, bool elsewhere)
 {
     char line[LINE_MOST] = "";
 
     add_part(line, what, '\t');
     add_part(line, remedy, '\t');
     add_part(line, setting, '\t');
-    add_part(line, value, '\n');
+    add_part(line, value, '\t');
+    add_part(line, elsewhere ? "e" : "", '\n');
 
     for (const char *old = o->text; *old; old = next_line(old))
         if (strncmp(old, line, strlen(line)) == 0)
@@ -55,7 +56,7 @@ void obstacles_add(struct obstacles *o, const char *remedy, const char *fmt, ...
     va_start(ap, fmt);
     vsnprintf(what, sizeof what, fmt, ap);
     va_end(ap);
-    add(o, what, remedy, NULL, NULL);
+    add(o, what, remedy, NULL, NULL, false);
 }
 
 /* Is it read again as it is, between double quotes in violin.conf? */
@@ -78,14 +79,16 @@ void obstacles_allow(struct obstacles *o, const char *setting, const char *value
     vsnprintf(what, sizeof what, fmt, ap);
     va_end(ap);
     if (can_be_written(value))
-        add(o, what, NULL, setting, value);
+        add(o, what, NULL, setting, value, false);
     else
-        add(o, what, "give it a name that violin.conf can hold", NULL, NULL);
+        add(o, what, "give it a name that violin.conf can hold", NULL, NULL, false);
 }
 
-bool obstacles_any(const struct obstacles *o)
+void obstacles_allow_elsewhere(struct obstacles *o, const char *setting, const char *value,
+                               const char *what)
 {
-    return o->text[0] || o->left_out;
+    if (can_be_written(value))
+        add(o, what, NULL, setting, value, true);
 }
 
 static const char *read_part(const char *from, char *out, size_t cap)
@@ -108,10 +111,26 @@ bool obstacles_at(const struct obstacles *o, unsigned i, struct obstacle *out)
     line = read_part(line, out->what, sizeof out->what);
     line = read_part(line, out->remedy, sizeof out->remedy);
     line = read_part(line, out->setting, sizeof out->setting);
-    (void)read_part(line, out->value, sizeof out->value);
+    line = read_part(line, out->value, sizeof out->value);
+    out->elsewhere = *line == 'e';
     if (out->setting[0])
         vi_text_add(out->remedy, sizeof out->remedy, "add %s to `%s`", out->value, out->setting);
     return true;
+}
+
+static bool first_here(const struct obstacles *o, struct obstacle *out)
+{
+    for (unsigned i = 0; obstacles_at(o, i, out); i++)
+        if (!out->elsewhere)
+            return true;
+    return false;
+}
+
+bool obstacles_any(const struct obstacles *o)
+{
+    struct obstacle first;
+
+    return o->left_out || first_here(o, &first);
 }
 
 void obstacles_first(const struct obstacles *o, char *out, size_t cap)
@@ -119,7 +138,7 @@ void obstacles_first(const struct obstacles *o, char *out, size_t cap)
     struct obstacle first;
 
     out[0] = '\0';
-    if (!obstacles_at(o, 0, &first))
+    if (!first_here(o, &first))
         return;
     vi_text_add(out, cap, "%s", first.what);
     if (first.remedy[0] && strlen(first.what) + strlen("; ") + strlen(first.remedy) < cap)

@@ -22,6 +22,7 @@ struct obstacle {
     char remedy[OBSTACLE_PART]; /* "": there is none */
     /* If root can remove it: the list in violin.conf, and the value to add. Otherwise "". */
     char setting[32], value[OBSTACLE_PART];
+    bool elsewhere; /* only the destination needs that value, so the guest counts as movable */
 };
 
 /* The format says what keeps the guest. remedy may be NULL. An obstacle is listed only once. */
@@ -31,10 +32,15 @@ void obstacles_add(struct obstacles *o, const char *remedy, const char *fmt, ...
 void obstacles_allow(struct obstacles *o, const char *setting, const char *value, const char *fmt,
                      ...) __attribute__((format(printf, 4, 5)));
 
+/* The same for a value that only the destination must have. */
+void obstacles_allow_elsewhere(struct obstacles *o, const char *setting, const char *value,
+                               const char *what);
+
+/* Does one of them keep the guest on its host? */
 bool obstacles_any(const struct obstacles *o);
 /* False behind the last one. */
 bool obstacles_at(const struct obstacles *o, unsigned i, struct obstacle *out);
-/* The first one as a sentence, with its remedy if that fits; "" if there is none. */
+/* The first such one as a sentence, with its remedy if that fits; "" if there is none. */
 void obstacles_first(const struct obstacles *o, char *out, size_t cap);
 
 #endif

@@ -13,7 +13,9 @@ struct question {
     bool unmanaged;
 };
 
-static void write_guest(struct daemon *d, struct vi_writer *w, const struct hostview_guest *g)
+/* own: the guest, if it is on this host. Other hosts tell only the first obstacle. */
+static void write_guest(struct daemon *d, struct vi_writer *w, const struct hostview_guest *g,
+                        const struct hv_guest *own)
 {
     const struct env *e = envs_by_id(d, &g->env);
     char uuid[VI_UUID_TEXT];
@@ -36,6 +38,14 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct host
     put_bool(w, "movable", g->movable);
     if (!g->movable)
         put_text(w, "why_not", g->why_not);
+    if (own) {
+        policy_write_obstacles(d, w, own);
+    } else {
+        if (g->more_obstacles)
+            put_bool(w, "several_obstacles", true);
+        if (g->pauses)
+            put_number(w, "pause_s", host_standstill_s(d, g->size_kb));
+    }
     vi_close(w);
 }
 
@@ -57,7 +67,8 @@ static void write_host(struct daemon *d, struct vi_writer *w, const struct place
     vi_write_str(w, "guests");
     vi_write_array(w, n);
     for (unsigned i = 0; i < n; i++)
-        write_guest(d, w, &x->guest[i]);
+        write_guest(d, w, &x->guest[i],
+                    vi_id_equal(&x->id, &d->me.id) ? host_guest(d, &x->guest[i].uuid) : NULL);
     vi_close(w);
 }
 

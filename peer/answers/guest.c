@@ -72,35 +72,17 @@ static void write_decisions(struct daemon *d, struct vi_writer *w, const struct 
     vi_close(w);
 }
 
-static bool stays_behind(const struct hv_disk *k)
+/* The obstacles' remedies, each as one text. */
+static void write_advice(struct vi_writer *w, const struct hv_guest *g)
 {
-    return k->kind == HV_DISK_LOCAL && !k->readonly;
-}
-
-/* Says how to let the guest migrate: one text for each disk that only this host has. */
-static void write_advice(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
-{
-    char line[400];
+    char line[2 * OBSTACLE_PART + 2];
+    struct obstacle o;
     vi_write_str(w, "advice");
     vi_open_array(w);
-    if (envs_is_unmanaged(d, g)) {
-        char why[HOSTVIEW_WHY];
-        snprintf(line, sizeof line,
-                 "Violin neither changes nor migrates the guest, because %s. `violin guests` "
-                 "shows how to change that",
-                 envs_why_unmanaged(g, why, sizeof why));
-        vi_write_str(w, line);
-    }
-    for (unsigned i = 0; i < g->n_disks; i++) {
-        if (!stays_behind(&g->disks[i]))
-            continue;
-        snprintf(line, sizeof line,
-                 "the guest can't migrate, because its disk %s is only on this host. To change "
-                 "that, shut the guest down and use `violin disk adopt NAME PATH`, where PATH is "
-                 "the disk's device or file in the guest's configuration. Replace the disk there "
-                 "by the line that the command prints, and start the guest",
-                 g->disks[i].vdev);
-        vi_write_str(w, line);
+    for (unsigned i = 0; obstacles_at(&g->obstacles, i, &o); i++) {
+        snprintf(line, sizeof line, "%s: %s", o.what, o.remedy);
+        if (o.remedy[0])
+            vi_write_str(w, line);
     }
     vi_close(w);
 }
@@ -123,7 +105,8 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     put_text(w, "state", hv_state_name(g->state));
     write_numbers(d, w, g);
     write_decisions(d, w, &g->uuid);
-    write_advice(d, w, g);
+    write_advice(w, g);
+    policy_write_obstacles(d, w, g);
     protection_write_own(d, w, &g->uuid);
     vi_write_str(w, "hosts");
     vi_open_array(w);

@@ -72,6 +72,7 @@ static void take_host(struct daemon *d, struct planning *p, const struct places_
                                  .was_pct = g->pct,
                                  .movable = g->movable && !g->moving,
                                  .running = g->running,
+                                 .by_order = g->by_order,
                                  .host = at};
         own = host_guest(d, &g->uuid);
         if (own) /* other hosts don't tell of their guests' disks */
@@ -239,6 +240,8 @@ static void write_moves(struct vi_writer *w, const struct places_hosts *v, const
             put_number(w, "disk_mib", (double)g->disk_kb / 1024);
         put_number(w, "cpu_pct", g->pct);
         put_number(w, "seconds", m->carry_s);
+        if (p->guest[m->guest]->pauses)
+            put_number(w, "pause_s", host_standstill_s(v->d, g->size_kb));
         put_bool(w, "makes_room", m->makes_room);
         put_text(w, "why", g->why);
         put_text(w, "command", command);

@@ -68,10 +68,6 @@ static void print_guest(const msgpack_object *r)
     printf("%s", cli_length(list) ? "\nDecisions\n" : "\nNothing was decided about it yet.\n");
     for (uint32_t i = 0; i < cli_length(list); i++)
         print_decision(&list->via.array.ptr[i]);
-    list = cli_get(r, "advice");
-    if (cli_length(list))
-        printf("\nTo do\n");
-    lines(list, "  ");
     list = cli_get(r, "hosts");
     if (cli_length(list))
         printf("\nOther hosts\n");
@@ -276,6 +272,7 @@ static int do_explain(struct cli_client *c, struct args *a)
         print_why_not(&r);
     else if (cli_get(&r, "guest")) {
         print_guest(&r);
+        cli_print_obstacles(&r, 1, "guest");
         cli_print_guest_protection(cli_get(&r, "protection"));
         cli_print_moves(c, a->arg[0]);
     } else if (cli_get(&r, "takes"))

@@ -69,4 +69,10 @@ void cli_print_missing(const msgpack_object *env);
 int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r);
 bool cli_text_is(const msgpack_object *map, const char *key, const char *text);
 
+/* obstacles.c. Prints the obstacles and pauses of n guests, whose names are under name_key, and
+ * then the lines that root should add to the configuration. */
+void cli_print_obstacles(const msgpack_object *guests, uint32_t n, const char *name_key);
+/* What to say after a guest's name. False: it migrates live. */
+bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap);
+
 #endif

@@ -91,6 +91,22 @@ static int follow(struct cli_client *c, const struct args *a, const char *id)
     }
 }
 
+static void tell_pause(struct cli_client *c, const char *guest)
+{
+    msgpack_object all;
+    char name[80], uuid[40], text[128];
+    if (cli_call_quietly(c, "guests", NULL, &all))
+        return;
+    for (uint32_t i = 0; i < cli_length(&all); i++) {
+        const msgpack_object *g = &all.via.array.ptr[i];
+        cli_get_text(g, "name", name, sizeof name);
+        cli_get_text(g, "uuid", uuid, sizeof uuid);
+        if ((!strcmp(name, guest) || !strcmp(uuid, guest)) && cli_is_true(g, "movable") &&
+            cli_pause_text(g, text, sizeof text))
+            fprintf(stderr, "%s %s\n", name, text);
+    }
+}
+
 static int do_migrate(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
@@ -105,6 +121,8 @@ static int do_migrate(struct cli_client *c, struct args *a)
         cli_put_number(&p, "salvage", 1);
     if (a->n > 1)
         cli_put(&p, "host", a->arg[1]);
+    if (!a->json)
+        tell_pause(c, a->arg[0]);
     err = cli_call(c, "migrate", &p, &r);
     if (err)
         return err;
@@ -128,7 +146,9 @@ const struct cli_command cli_migrate_commands[] = {
      .what = "Migrate a guest live to another host.",
      .text =
          "Without HOST, violin takes the least loaded host that fits. The command shows "
-         "progress until the migration is over.\n"
+         "progress until the migration is over. If the guest can't migrate live, it first says how "
+         "long "
+         "the guest will stand still; `violin guests` says that, too.\n"
          "A guest that this host gave away comes back by this command on its present host, or "
          "by `violin env move`. Do not bring it back with `xl migrate`, or with `xl create` and "
          "the same uuid: violin takes such a copy for an old one, pauses it whenever it runs, "

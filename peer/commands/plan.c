@@ -16,7 +16,7 @@ static const struct cli_option options[] = {
 
 static void print_move(const msgpack_object *m, unsigned number)
 {
-    char guest[80], from[80], to[80], command[256], why[128], disks[48] = "";
+    char guest[80], from[80], to[80], command[256], why[128], disks[48] = "", pause[128];
     double disk_mib = cli_get_number(m, "disk_mib", 0);
     cli_get_text(m, "guest", guest, sizeof guest);
     cli_get_text(m, "from", from, sizeof from);
@@ -30,6 +30,8 @@ static void print_move(const msgpack_object *m, unsigned number)
         number, guest, from, to, cli_get_number(m, "memory_mib", 0), disks,
         cli_get_number(m, "seconds", 0), cli_get_number(m, "cpu_pct", 0),
         why[0] && strcmp(why, "-") ? why : "makes room", from, command);
+    if (cli_pause_text(m, pause, sizeof pause))
+        printf("      %s %s\n", guest, pause);
 }
 
 static void print_moves(const msgpack_object *r)

@@ -117,7 +117,6 @@ static const struct cli_field guest_fields[] = {
     {"weight", "WEIGHT", CLI_COUNT | CLI_SPARE},
     {"report_age_s", "REPORT", CLI_SECONDS | CLI_SPARE},
     {"movable", "MOVABLE", CLI_YESNO},
-    {"why_not", "WHY NOT", CLI_TEXT},
     {NULL, NULL, CLI_TEXT}};
 
 bool cli_guests_unknown(struct cli_client *c)
@@ -136,6 +135,12 @@ int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result)
     return cli_call(c, "guests", unmanaged ? &p : NULL, result);
 }
 
+static void print_guests(const msgpack_object *guests)
+{
+    cli_table(guests, guest_fields, "");
+    cli_print_obstacles(guests->via.array.ptr, cli_length(guests), "name");
+}
+
 static int do_guests(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -145,7 +150,7 @@ static int do_guests(struct cli_client *c, struct args *a)
     if (a->json)
         cli_json(&r, true);
     else if (cli_length(&r))
-        cli_table(&r, guest_fields, "");
+        print_guests(&r);
     else
         printf("%s\n", cli_guests_unknown(c) ? CLI_NO_HYPERVISOR : "no guests on this host");
     return CLI_OK;
@@ -174,11 +179,13 @@ const struct cli_command cli_status_commands[] = {
      .ask = do_status},
     {.name = "guests",
      .args = "",
-     .what = "Show this host's guests.",
+     .what = "Show this host's guests, and all that keeps them here.",
      .text = "It shows what each guest has, uses and demands. USED is the memory that the guest "
              "itself reports. DEMAND is the CPU that it would use "
-             "if it had all of it, and ENTITLED the part that the policy gives it. A guest that "
-             "can't migrate has the reason in the last column.",
+             "if it had all of it, and ENTITLED the part that the policy gives it.\n"
+             "Below the table stands all that keeps each guest on this host, with its remedy, and "
+             "how long a guest stands still that can't migrate live. The lines that root must "
+             "add to the configuration come last.",
      .options = guests_options,
      .ask = do_guests},
     {.name = NULL}};

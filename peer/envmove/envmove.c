@@ -195,6 +195,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .movable = g->movable && !host_pinned(d, g->name) &&
                                                      !e->protection.on && !envs_joined_by(d, g) &&
                                                      !places_rules_pinned(d, e, &g->uuid),
+                                          .by_order = host_standstill_too_long(d, g),
                                           .running = g->state == HV_RUNNING};
         federation_domain_key(&guests[n++].home, e->def.home);
     }

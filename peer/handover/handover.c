@@ -389,15 +389,21 @@ static void timed(struct daemon *d, const struct handover_effect *fx)
 {
     struct transit *t = transit_of(
         d, &fx->id, fx->state == HANDOVER_SOURCE_OFFERED || fx->state == HANDOVER_DEST_ADMITTING);
+    const struct hv_guest *g = host_guest(d, &fx->guest->uuid);
     vi_time now = daemon_now();
     if (!t)
         return;
     if (fx->state == HANDOVER_SOURCE_OFFERED || fx->state == HANDOVER_DEST_ADMITTING)
         t->began = now;
-    if (fx->state == HANDOVER_SOURCE_SUSPENDED)
+    if (fx->state == HANDOVER_SOURCE_STREAMING && g && g->pauses)
+        t->stood_kb = g->current_kb;
+    if (fx->state == (t->stood_kb ? HANDOVER_SOURCE_STREAMING : HANDOVER_SOURCE_SUSPENDED))
         t->stopped_at = now;
-    if (fx->state == HANDOVER_SOURCE_DESTROYING && t->stopped_at)
-        t->pause = now - t->stopped_at;
+    if (fx->state != HANDOVER_SOURCE_DESTROYING || !t->stopped_at)
+        return;
+    t->pause = now - t->stopped_at;
+    if (t->stood_kb)
+        host_standstill_measured(d, t->stood_kb, t->pause);
 }
 
 static void said_state(struct daemon *d, const struct handover_effect *fx)

@@ -167,6 +167,7 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
                  "process itself");
         return VI_EINVAL;
     }
+    host_standstill_open(d);
     d->host->hv = agent_client_hypervisor(d->host->agent);
     d->host->hv->on_event = on_hv_event;
     d->host->hv->event_arg = d;

@@ -72,6 +72,14 @@ const struct hv_guest *host_guest_named(const struct daemon *d, const char *name
 /* Milliseconds since the guest was started here. UINT32_MAX: it has come by a migration, was here
  * before Violin, or has been for weeks. */
 uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid);
+/* standstill.c: seconds for which a guest with so much memory is expected to stand still, if it
+ * can't migrate live. For a guest that can, they are 0. */
+double host_standstill_s(const struct daemon *d, uint64_t kb);
+double host_standstill_of(const struct daemon *d, const struct hv_guest *g);
+/* Is that more than `max-pause`, so that only an order or a drain migrates the guest? */
+bool host_standstill_too_long(const struct daemon *d, const struct hv_guest *g);
+/* Such a guest has left. Others are expected to be copied as fast. */
+void host_standstill_measured(struct daemon *d, uint64_t kb, vi_time took);
 /* Does the configuration forbid the guest to migrate? */
 bool host_pinned(const struct daemon *d, const char *name);
 /* The entry in the witnesses' register, if they decide whether this host may run the guest; else

@@ -10,6 +10,7 @@ struct host {
     struct agent_client *agent;
     struct hypervisor *hv;
     bool hv_there;
+    double standstill_kbs; /* how fast the last guest left that stood still; 0: none has */
     struct hv_host machine;
     struct host_guests guests;
     struct host_ages ages;
@@ -30,5 +31,8 @@ struct host {
 
 /* ages.c: notes since when the guests of a new list are here, before it replaces the old one. */
 void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n);
+
+/* standstill.c */
+void host_standstill_open(struct daemon *d);
 
 #endif

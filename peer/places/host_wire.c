@@ -27,7 +27,8 @@ static const struct codec guest_codec = CODEC(hostview_guest, CODEC_UNBOUNDED, F
     F_ROUNDED(hostview_guest, pct, 1, MOST_PCT),
     F_FLAGS(255, F_BOOL(hostview_guest, movable), F_BOOL(hostview_guest, running),
         F_BOOL(hostview_guest, moving), F_BOOL(hostview_guest, short_of_memory),
-        F_BOOL(hostview_guest, short_of_cpu)),
+        F_BOOL(hostview_guest, short_of_cpu), F_BOOL(hostview_guest, pauses),
+        F_BOOL(hostview_guest, by_order), F_BOOL(hostview_guest, more_obstacles)),
     F_TEXT(hostview_guest, why_not)));
 
 static const struct codec page_codec = CODEC(hostview_page, CODEC_UNBOUNDED, F_TUPLE(

@@ -22,6 +22,9 @@ struct hostview_guest {
     uint64_t max_kb;
     double pct; /* CPU that it wants, in percent of one CPU */
     bool movable, running, moving, short_of_memory, short_of_cpu;
+    /* It can't migrate live; and its pause is too long for its host's policy. Older versions never
+     * say these, nor that more keeps it than why_not. */
+    bool pauses, by_order, more_obstacles;
     char why_not[HOSTVIEW_WHY]; /* why it isn't movable */
 };
 

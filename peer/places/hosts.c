@@ -8,9 +8,16 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/host/witness.h"
 
 /* ---- this host ---- */
+
+static bool has_several_obstacles(const struct hv_guest *g)
+{
+    struct obstacle second;
+    return obstacles_at(&g->obstacles, 1, &second);
+}
 
 static void own_guest(struct daemon *d, struct hostview_guest *out, const struct hv_guest *g,
                       const struct env *e)
@@ -30,9 +37,12 @@ static void own_guest(struct daemon *d, struct hostview_guest *out, const struct
     out->running = g->state == HV_RUNNING && !g->incoming;
     out->moving = host_is_moving(d, &g->uuid);
     out->movable = g->movable && !host_pinned(d, g->name);
+    out->pauses = g->pauses;
+    out->by_order = host_standstill_too_long(d, g);
+    out->more_obstacles = has_several_obstacles(g);
     if (!out->movable)
-        snprintf(out->why_not, sizeof out->why_not, "%s",
-                 !g->movable ? g->why_not : "pinned by its host's configuration");
+        vi_text_add(out->why_not, sizeof out->why_not, "%s",
+                    !g->movable ? g->why_not : "pinned by its host's configuration");
     if (policy_view(d->policy, daemon_now(), &g->uuid, &v)) {
         out->short_of_memory = v.short_of_memory;
         out->short_of_cpu = v.short_of_cpu;
@@ -45,7 +55,9 @@ static void unmanaged_guest(struct daemon *d, struct hostview_guest *out, const 
                                    .kb = g->current_kb,
                                    .size_kb = g->current_kb,
                                    .max_kb = g->max_kb,
-                                   .running = g->state == HV_RUNNING};
+                                   .running = g->state == HV_RUNNING,
+                                   .pauses = g->pauses,
+                                   .more_obstacles = has_several_obstacles(g)};
     snprintf(out->name, sizeof out->name, "%s", g->name);
     envs_why_unmanaged(g, out->why_not, sizeof out->why_not);
     (void)envs_unmanaged_cpu(d, g, &out->pct);

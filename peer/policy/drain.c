@@ -73,6 +73,9 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         return;
     }
     snprintf(out, cap, "%.190s", why ? why : "it waits for its turn");
+    if (g->pauses && g->movable && !g->incoming)
+        vi_text_add(out, cap, "; it stands still for about %.0f s while it migrates",
+                    host_standstill_of(d, g));
 }
 
 static void fill(struct daemon *d, struct drainword *w)

@@ -79,6 +79,7 @@ static struct policy_config configured(struct daemon *d)
     p.cooldown = c->cooldown * VI_SEC;
     p.no_return = c->no_return * VI_SEC;
     p.horizon = c->payoff_horizon * VI_SEC;
+    p.max_pause = c->max_pause * VI_SEC;
     p.forecast_after = c->forecast_after * VI_SEC;
     p.report_stale = c->report_stale * VI_SEC;
     p.moves_per_hour = (unsigned)c->moves_per_hour;
@@ -161,6 +162,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->disk_kb = host_disk_kb(d, g);
     p->has_standby = p->disk_kb && host_guest_protected(d, &g->uuid);
     p->extra_kb = g->extra_kb;
+    p->pause_s = host_standstill_of(d, g);
     p->movable = g->movable && !host_pinned(d, g->name);
     snprintf(p->why_not, sizeof p->why_not, "%s",
              !g->movable  ? g->why_not
@@ -576,6 +578,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
         write_unmanaged(d, w, g);
     else if (!g->movable)
         put_text(w, "why_not", g->why_not);
+    policy_write_obstacles(d, w, g);
     if (cpu) {
         put_number(w, "cpu_pct", v.used_pct);
         put_number(w, "demand_pct", v.demand_pct);

@@ -33,6 +33,8 @@ int policy_answer_history(struct daemon *d, const uint8_t *body, size_t len, uin
 
 void policy_write_load(struct daemon *d, struct vi_writer *w); /* `load` in status */
 void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
+/* obstacles.c: the fields of a map that tell what keeps a guest here, and its pause. */
+void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
 /* What another host's summary says; nothing if it has none. */
 void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi_id *peer);
 /* A member's load by its latest summary; all zeros if there is none. */

@@ -74,7 +74,7 @@ struct envmove_guest {
     /* how long it has been on that host; told in steps of 10 s, to hosts that understand it */
     vi_time age;
     /* Only an operator may move it: its environment changed domains recently, or has no migration
-     * left in this hour. */
+     * left in this hour, or the guest would stand still for too long. */
     bool stays;
     bool movable; /* it isn't pinned, and nothing else prevents its migration */
     bool running;

@@ -96,7 +96,7 @@ static struct envmove_guest of_guest(const struct policy *p, vi_time now,
     out.kb = needs.kb > out.size_kb ? needs.kb : out.size_kb;
     out.pct = needs.pct;
     out.age = policy_age(p, now, &g->uuid);
-    out.stays = policy_moves_left(p, now, &g->env) == 0;
+    out.stays = g->by_order || policy_moves_left(p, now, &g->env) == 0;
     return out;
 }
 

@@ -148,6 +148,8 @@ static void leave(struct policy *p, vi_time now, struct guest_state *g,
     d->peer = to->id;
     policy_number(d, "needs_mib", (double)needs->kb / 1024);
     policy_number(d, "needs_pct", needs->pct);
+    if (g->in.pause_s > 0)
+        policy_number(d, "pause_s", g->in.pause_s);
     policy_number(d, "utilisation_there", policy_utilisation(&to->load, needs));
     policy_say(p, d);
 }

@@ -48,6 +48,7 @@ struct policy_config {
     vi_time shrink_window, cooldown, no_return, horizon, report_stale;
     /* How long a guest's load must have been seen before a forecast is based on it. */
     vi_time forecast_after;
+    vi_time max_pause; /* a guest with a longer pause_s migrates only by order, or in a drain */
     unsigned moves_per_hour, arrivals_max;
     double bandwidth_kbps; /* KiB per second that a migration is expected to carry */
     double
@@ -90,6 +91,7 @@ struct policy_guest {
     bool has_standby;
     uint64_t disk_kb;  /* size of its disks that migrate with it */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
+    double pause_s;    /* it can't migrate live, and would stand still so long; 0: it can */
     char why_not[96];
 };
 

@@ -46,6 +46,8 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
         return g->in.why_not;
     if (rule)
         return rule;
+    if (g->in.pause_s > (double)p->cfg.max_pause / 1e6)
+        return "it can't migrate live, and would stand still for longer than `max-pause`";
     if (!g->measured)
         return "it has not been measured yet";
     if ((g->moved_at && now - g->moved_at < p->cfg.cooldown) ||
@@ -484,6 +486,8 @@ static void decide_move(struct policy *p, vi_time now)
         policy_number(d, "utilisation_there", c->utilisation[best]);
         d->peer = c->peer[best];
         policy_number(d, "talks_kb_s", c->talk[best] / 1e3);
+        if (g->in.pause_s > 0)
+            policy_number(d, "pause_s", g->in.pause_s);
         if (g->in.disk_kb) {
             policy_number(d, "disk_mib", MIB(g->in.disk_kb));
             policy_number(d, "takes_s", payoff_seconds(p, g));

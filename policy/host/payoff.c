@@ -9,7 +9,8 @@
  * destination will leave unserved with the guest is subtracted.
  *
  * Cost: the seconds of the transfer × what the guest does meanwhile at half speed, and a pause of a
- * second. A precaution is priced as if the guest were busy, and has more time to pay.
+ * second, or longer if it can't migrate live. A precaution is priced as if the guest were busy, and
+ * has more time to pay.
  *
  * Disks that migrate with a guest take time, in which nothing is gained. So guests without disks go
  * first. A guest whose disks would take longer than the horizon only goes because of an order or a
@@ -111,7 +112,7 @@ double payoff_gain(const struct policy *p, const struct guest_state *g,
 
 static double cost_at(const struct policy *p, const struct guest_state *g, double pct)
 {
-    return (payoff_seconds(p, g) * 0.5 + PAUSE_S) * (pct / 100.0 + 0.05);
+    return (payoff_seconds(p, g) * 0.5 + fmax(PAUSE_S, g->in.pause_s)) * (pct / 100.0 + 0.05);
 }
 
 double payoff_cost(const struct policy *p, const struct guest_state *g)

@@ -83,8 +83,9 @@ static bool by_libvirt(const char *name)
     return access(path, F_OK) == 0;
 }
 
-void backend_judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
-                   char options[HV_OPTIONS_MAX], struct obstacles *o)
+/* Adds all that keeps a guest on this host to o, and fills options with its settings. */
+static void judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
+                  char options[HV_OPTIONS_MAX], struct obstacles *o)
 {
     const libxl_domain_build_info *b = &c->b_info;
     char why[OBSTACLE_PART];
@@ -126,7 +127,7 @@ void backend_static_read(struct backend *lx, const struct backend_dom *dom, libx
     for (int i = 0; i < c->num_disks && st->n_disks < HV_DISKS_MAX; i++)
         read_disk(lx, &c->disks[i], &st->disks[st->n_disks++]);
     backend_boot_read(lx, c, st);
-    backend_judge(lx, dom->domid, c, options, &st->obstacles);
+    judge(lx, dom->domid, c, options, &st->obstacles);
 }
 
 int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_config *c,
@@ -137,7 +138,7 @@ int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_con
     const char *fault;
 
     memset(d, 0, sizeof *d);
-    backend_judge(lx, domid, c, d->options, &obstacles);
+    judge(lx, domid, c, d->options, &obstacles);
     obstacles_first(&obstacles, why, cap);
     if (obstacles_any(&obstacles))
         return VI_EUNSUPPORTED;

@@ -125,12 +125,14 @@ int backend_dm_choose(struct backend_op *op, char *why, size_t cap)
 {
     libxl_domain_config *c = &op->config;
     libxl_defbool *restricted = &c->b_info.dm_restrict;
+    char ovmf[sizeof op->lx->root + sizeof OVMF];
 
     if (!is_installed(op->lx, c)) {
         snprintf(why, cap, "this host has no device model for HVM guests: install qemu-system-xen");
         return VI_EUNSUPPORTED;
     }
-    if (c->b_info.u.hvm.bios == LIBXL_BIOS_TYPE_OVMF && access(OVMF, R_OK)) {
+    snprintf(ovmf, sizeof ovmf, "%s" OVMF, op->lx->root);
+    if (c->b_info.u.hvm.bios == LIBXL_BIOS_TYPE_OVMF && access(ovmf, R_OK)) {
         snprintf(why, cap, "`bios`: this host has no " OVMF ": install ovmf");
         return VI_EUNSUPPORTED;
     }

@@ -280,9 +280,6 @@ void backend_cpu_close(struct backend *lx);
 /* ---- config.c: between libxl configurations and descriptions */
 void backend_static_read(struct backend *lx, const struct backend_dom *dom, libxl_domain_config *c,
                          struct backend_static *st);
-/* Adds all that keeps a guest on this host to o, and fills options with its settings. */
-void backend_judge(struct backend *lx, uint32_t domid, libxl_domain_config *c,
-                   char options[HV_OPTIONS_MAX], struct obstacles *o);
 /* Returns 0, or VI_EUNSUPPORTED with the first obstacle in why. */
 int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_config *c,
                             struct hv_description *d, char *why, size_t cap);
@@ -292,6 +289,8 @@ int backend_build_config(struct backend_op *op, enum backend_purpose purpose, ch
 enum hv_action backend_action(libxl_action_on_shutdown a);
 
 /* ---- nic.c: network cards */
+/* Does its script put the card into no bridge, whichever its configuration names? */
+bool backend_nic_is_routed(const libxl_device_nic *nic);
 void backend_nics_read(const libxl_domain_config *c, struct backend_static *st);
 /* Is it one of Xen's own scripts for bridges? Each host chooses the one that fits its bridge. */
 bool backend_nic_script_is_usual(const char *script);

@@ -15,8 +15,7 @@ bool backend_nic_script_is_usual(const char *script)
     return !strcmp(script, SCRIPT_LINUX) || !strcmp(script, SCRIPT_OVS);
 }
 
-/* These scripts put a card into no bridge, whichever its configuration names. */
-static bool is_routed(const libxl_device_nic *nic)
+bool backend_nic_is_routed(const libxl_device_nic *nic)
 {
     const char *slash = nic->script ? strrchr(nic->script, '/') : NULL;
     const char *script = slash ? slash + 1 : nic->script;
@@ -27,7 +26,9 @@ void backend_nics_read(const libxl_domain_config *c, struct backend_static *st)
 {
     for (int i = 0; i < c->num_nics && st->n_vifs < HV_VIFS_MAX; i++) {
         const libxl_device_nic *nic = &c->nics[i];
-        const char *bridge = is_routed(nic) ? "" : nic->bridge ? nic->bridge : DEFAULT_BRIDGE;
+        const char *bridge = backend_nic_is_routed(nic) ? ""
+                             : nic->bridge              ? nic->bridge
+                                                        : DEFAULT_BRIDGE;
         struct hv_vif *v = &st->vifs[st->n_vifs++];
 
         memcpy(v->mac, nic->mac, 6);

@@ -19,6 +19,11 @@ static unsigned host_cpus(struct backend *lx)
     return n > 0 ? (unsigned)n : 1;
 }
 
+static bool script_allowed(const struct backend *lx, const char *script)
+{
+    return allowed_has(&lx->allowed.vif_scripts, script) || backend_nic_script_is_usual(script);
+}
+
 /* ---- a guest that leaves */
 
 /* A libxl_key_value_list that grows. */
@@ -82,6 +87,20 @@ static int add_data(struct backend *lx, uint32_t domid, libxl_domain_config *c)
     return 0;
 }
 
+/* A routed card keeps its guest here anyway. */
+static void ask_for_scripts(const struct backend *lx, const libxl_domain_config *c,
+                            struct obstacles *o)
+{
+    for (int i = 0; i < c->num_nics; i++) {
+        const char *script = c->nics[i].script, *slash = script ? strrchr(script, '/') : NULL;
+        script = slash ? slash + 1 : script;
+        if (script && !script_allowed(lx, script) && !backend_nic_is_routed(&c->nics[i]))
+            obstacles_allow_elsewhere(
+                o, "vif-scripts", script,
+                "a network card has a script that the destination must allow");
+    }
+}
+
 void backend_options(struct backend *lx, uint32_t domid, libxl_domain_config *c,
                      char out[HV_OPTIONS_MAX], struct obstacles *o)
 {
@@ -92,14 +111,10 @@ void backend_options(struct backend *lx, uint32_t domid, libxl_domain_config *c,
     else
         obstacles_add(o, NULL, "its configuration can't be read");
     free(json);
+    ask_for_scripts(lx, c, o);
 }
 
 /* ---- a guest that comes */
-
-static bool script_allowed(const struct backend *lx, const char *script)
-{
-    return allowed_has(&lx->allowed.vif_scripts, script) || backend_nic_script_is_usual(script);
-}
 
 static const char *why_not_nics(const struct backend *lx, const libxl_domain_config *c)
 {

@@ -33,6 +33,7 @@ void sim_take_images(struct sim_guest_config *c, const struct hv_description *d)
             memcpy(c->disks[c->n_disks++].vdev, d->disks[i].vdev, sizeof c->disks[0].vdev);
         }
     }
+    sim_boot_take(c, d);
     c->has_kernel = d->has_kernel;
     memcpy(c->kernel, d->kernel, sizeof c->kernel);
     c->has_ramdisk = d->has_ramdisk;

@@ -9,6 +9,8 @@ int sim_images_here(struct sim *s, const struct hv_description *d, const char **
 {
     char path[IMAGES_PATH];
     bool all = true;
+    if (sim_boot_allowed(s, d, why))
+        return VI_EUNSUPPORTED;
     if (!d->has_kernel && !d->n_disks)
         return 0;
     (void)images_refresh(s->images);

@@ -32,6 +32,7 @@ bool sim_name_ok(const char *name); /* [A-Za-z0-9_.+-], as hv_description_decode
 /* ---- store: the folder ----------------------------------------------------------------------- */
 
 struct sim_store_host {
+    bool shadow;
     struct sim_host_config host;
     uint64_t stream_max_kb;
     char netns_prefix[32];
@@ -85,6 +86,7 @@ struct sim {
     char storage[208];                  /* the folder in which the targets of shared disks are */
     const struct hypervisor_ops *plain; /* the operations, and what shared.c makes of them */
     struct hypervisor_ops ops;
+    bool shadow;
     struct sim_disk *open_disks;
     struct vi_rng rng; /* chooses the blocks that guests write to */
     vi_time wrote_at;
@@ -156,9 +158,18 @@ void sim_jobs_answer(struct sim *s);
 int sim_job_rest(struct sim_job *j, vi_time time);
 void sim_jobs_rested(struct sim *s, vi_time now);
 
+/* ---- boot.c ---- */
+
+bool sim_pauses(const struct sim *s, const struct sim_guest *g);
+/* Adds the guest's pause, its kernel's file and their obstacles to what the model says of it. */
+void sim_boot_view(struct sim *s, struct sim_guest *g, struct hv_guest *out);
+/* May a guest boot here as its description says? 0, or an error with a sentence in *why. */
+int sim_boot_allowed(const struct sim *s, const struct hv_description *d, const char **why);
+
 /* ---- create.c: new guests from images -------------------------------------------------------- */
 
-/* Does this host have the images of the description? 0, or VI_ENOTFOUND with a sentence in *why. */
+/* Does this host have the images of the description? 0, or VI_ENOTFOUND with a sentence in *why.
+ * VI_EUNSUPPORTED: root doesn't allow its boot loader. */
 int sim_images_here(struct sim *s, const struct hv_description *d, const char **why);
 int sim_op_can_create(struct hypervisor *h, const struct hv_description *d, hv_done *done,
                       void *arg);

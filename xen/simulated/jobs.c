@@ -16,11 +16,12 @@ static void answer_list(struct sim_job *j)
         sim_now(j->sim);
         n = sim_model_list(j->sim->model, list, HV_GUESTS_MAX);
         for (unsigned i = 0; i < n; i++) {
-            const struct sim_guest *g = sim_model_at(j->sim->model, i);
+            struct sim_guest *g = sim_model_at(j->sim->model, i);
             if (g->cfg.netns[0] && !j->sim->net.limbo[0])
                 obstacles_add(&list[i].obstacles, NULL,
                               "it has a network namespace, and simulated-limbo isn't configured");
             sim_shared_judge(j->sim, &list[i]);
+            sim_boot_view(j->sim, g, &list[i]);
             hv_guest_judge(&list[i]);
         }
     }

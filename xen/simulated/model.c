@@ -715,6 +715,7 @@ void sim_model_describe(const struct sim_model *m, const struct sim_guest *g,
     for (unsigned i = 0; i < g->cfg.n_vifs; i++)
         memcpy(out->vifs[i].mac, g->cfg.vifs[i].mac, 6);
     out->n_disks = put_disks(g, out->disks);
+    sim_boot_describe(&g->cfg, out);
     out->has_kernel = g->cfg.has_kernel;
     memcpy(out->kernel, g->cfg.kernel, sizeof out->kernel);
     out->has_ramdisk = g->cfg.has_ramdisk;

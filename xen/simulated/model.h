@@ -71,6 +71,9 @@ struct sim_guest_config {
     uint32_t generation, tsc_khz; /* of the host where it was started */
     bool has_kernel, has_ramdisk; /* the images that the guest boots */
     uint8_t kernel[HV_HASH_SIZE], ramdisk[HV_HASH_SIZE];
+    char kernel_file[128]; /* from which `kernel` is read; "": it is an image already */
+    bool pygrub;
+    char vncpasswd[16];
 };
 
 struct sim_guest {
@@ -98,6 +101,10 @@ struct sim_model;
 bool sim_share_disk(struct sim_guest_disk *k, const char *target);
 /* Gives a guest the images and disks of a description, as many as it can have. */
 void sim_take_images(struct sim_guest_config *c, const struct hv_description *d);
+
+/* In boot.c: a guest's boot loader and console, to and from its description. */
+void sim_boot_describe(const struct sim_guest_config *c, struct hv_description *d);
+void sim_boot_take(struct sim_guest_config *c, const struct hv_description *d);
 
 struct sim_model *sim_model_new(const struct sim_host_config *cfg,
                                 vi_time now); /* NULL: no memory */

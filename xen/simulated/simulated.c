@@ -564,6 +564,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
     if (sim_store_open(s->dir, &host, why, why_size))
         goto fail;
     s->stream_max_kb = host.stream_max_kb;
+    s->shadow = host.shadow;
     snprintf(s->netns_prefix, sizeof s->netns_prefix, "%s", host.netns_prefix);
     snprintf(s->outside, sizeof s->outside, "%s", cfg->outside_bridge ? cfg->outside_bridge : "");
     s->images = images_new(cfg->image_folders, cfg->n_image_folders);

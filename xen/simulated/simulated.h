@@ -11,6 +11,7 @@
  *                            tsc=MHZ        the frequency of its time stamp counter
  *                            uplink=120 disk=120   their speeds in MiB/s
  *                            no-dom0-mem    Xen was started without `dom0_mem=`
+ *                            shadow         Xen has shadow paging, so PV guests migrate live
  *                            netns=PREFIX   a guest that Violin makes gets its interface in the
  *                                           network namespace PREFIX + its name, which must exist
  *   boot_id                made if missing; `reboot-host` replaces it
@@ -41,6 +42,8 @@
  *   netns=NS ifname=eth0   the guest's network namespace, and its interface there
  *   image=HASH… kernel=HASH ramdisk=HASH   files in the image folders; the guest can migrate
  *                          only to hosts that have them, too
+ *   kernel-file=PATH       a kernel outside the image folders
+ *   type=pvh|hvm|pv bootloader=pygrub vncpasswd=WORD   as in xl.cfg(5)
  *   disk=NAME|ID[:VDEV]…   this host's disks
  *   shared=/PATH[:VDEV]…   raw files on shared storage
  *   writes=N               blocks per second that the guest writes to random places of its disks

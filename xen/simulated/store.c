@@ -80,6 +80,8 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
                 out->host.uplink_mib_s = n;
             else if (sscanf(w, "disk=%u", &n) == 1 && n <= SIM_IO_MOST)
                 out->host.disk_mib_s = n;
+            else if (!strcmp(w, "shadow"))
+                out->shadow = true;
             else if (!strcmp(w, "no-dom0-mem"))
                 out->host.no_dom0_mem = true;
             else if (!strncmp(w, "netns=", 6) && sim_name_ok(w + 6) &&

@@ -10,7 +10,7 @@
  * what the guest has dirtied meanwhile, until little is left or ROUNDS_MAX is reached. Now the
  * guest is suspended and its network cut. The last dirty memory follows, and then type 4 for each
  * disk, 2 and 3. After a failure the guest is still running if it wasn't suspended yet, and
- * otherwise it is suspended.
+ * otherwise it is suspended. A guest that can't migrate live is suspended at once.
  *
  * The receiver makes the guest only at the end frame, so before that there is nothing to undo.
  * Neither side blocks, and both check again and again that the guest is still the one with which
@@ -53,6 +53,7 @@ struct sim_stream {
     /* sending */
     uint64_t scale_num, scale_den; /* bytes to send per byte of memory */
     uint64_t left, sent;
+    uint64_t whole; /* bytes of a guest that is suspended before its copy; else 0 */
     unsigned round;
     vi_time round_began;
     unsigned told; /* disks whose writes have been sent */
@@ -150,7 +151,7 @@ static void cut_done(void *arg, int err, const char *detail)
     } else if (err) {
         finish(t, err, detail);
     } else {
-        t->left = dirtied(t, g);
+        t->left = t->whole ? t->whole : dirtied(t, g);
         t->phase = LAST;
         if (uv_poll_start(&t->poll, UV_WRITABLE, on_writable))
             finish(t, VI_EIO, "can't wait for the stream");
@@ -214,6 +215,7 @@ static int fill_tail(struct sim_stream *t, const struct sim_guest *g)
     struct sim_guest copy = *g;
     copy.current_kb -= copy.missing_kb < copy.current_kb ? copy.missing_kb : 0;
     copy.wanted_kb = 0;
+    copy.cfg.vncpasswd[0] = '\0'; /* a real guest's memory doesn't have it */
     int n = sim_text_write(&copy, (char *)t->buffer + HEAD, SIM_TEXT_MAX);
     if (n < 0)
         return n;
@@ -238,6 +240,9 @@ static void refill(struct sim_stream *t)
         finish(t, 0, "");
     } else if (t->phase == LIVE && g->state != HV_RUNNING) {
         finish(t, VI_ESTATE, "the guest stopped running meanwhile");
+    } else if (t->phase == LIVE && sim_pauses(t->sim, g)) {
+        t->whole = t->left;
+        stop_guest(t, g);
     } else if (t->left) {
         fill_pages(t);
     } else if (t->phase == LIVE) {

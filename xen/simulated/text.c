@@ -177,6 +177,29 @@ static int read_boolean(const char *v, bool *out)
     return *out || !strcmp(v, "no") || !strcmp(v, "0") ? 0 : VI_EINVAL;
 }
 
+static int read_boot(struct sim_guest_config *c, const char *k, const char *v)
+{
+    if (!strcmp(k, "kernel")) {
+        c->has_kernel = true;
+        return read_hash(v, c->kernel);
+    }
+    if (!strcmp(k, "ramdisk")) {
+        c->has_ramdisk = true;
+        return read_hash(v, c->ramdisk);
+    }
+    if (!strcmp(k, "kernel-file")) {
+        size_t n = (size_t)snprintf(c->kernel_file, sizeof c->kernel_file, "%s", v);
+        return v[0] == '/' && n < sizeof c->kernel_file ? 0 : VI_EINVAL;
+    }
+    if (!strcmp(k, "bootloader")) {
+        c->pygrub = !strcmp(v, "pygrub");
+        return c->pygrub ? 0 : VI_EINVAL;
+    }
+    if (!strcmp(k, "vncpasswd"))
+        return read_name(v, c->vncpasswd, sizeof c->vncpasswd);
+    return VI_ENOTFOUND;
+}
+
 /* Reads a key that people may use. VI_ENOTFOUND: it is none of these. */
 static int read_config(struct sim_guest_config *c, const char *k, const char *v)
 {
@@ -214,14 +237,6 @@ static int read_config(struct sim_guest_config *c, const char *k, const char *v)
         return read_disk(v, c);
     if (!strcmp(k, "shared"))
         return read_shared(v, c);
-    if (!strcmp(k, "kernel")) {
-        c->has_kernel = true;
-        return read_hash(v, c->kernel);
-    }
-    if (!strcmp(k, "ramdisk")) {
-        c->has_ramdisk = true;
-        return read_hash(v, c->ramdisk);
-    }
     if (!strcmp(k, "movable"))
         return read_boolean(v, &c->movable);
     if (!strcmp(k, "on_poweroff") || !strcmp(k, "on_reboot") || !strcmp(k, "on_crash")) {
@@ -232,7 +247,7 @@ static int read_config(struct sim_guest_config *c, const char *k, const char *v)
         *a = (enum hv_action)n;
         return err;
     }
-    return VI_ENOTFOUND;
+    return read_boot(c, k, v);
 }
 
 static int read_load(struct sim_load *l, const char *k, const char *v)
@@ -344,6 +359,20 @@ static void add_hash(char *out, size_t cap, size_t *at, const char *key,
         add(out, cap, at, "%02x", hash[i]);
 }
 
+static void add_boot(const struct sim_guest_config *c, char *out, size_t cap, size_t *at)
+{
+    if (c->has_kernel)
+        add_hash(out, cap, at, " kernel=", c->kernel);
+    if (c->has_ramdisk)
+        add_hash(out, cap, at, " ramdisk=", c->ramdisk);
+    if (c->kernel_file[0])
+        add(out, cap, at, " kernel-file=%s", c->kernel_file);
+    if (c->pygrub)
+        add(out, cap, at, " bootloader=pygrub");
+    if (c->vncpasswd[0])
+        add(out, cap, at, " vncpasswd=%s", c->vncpasswd);
+}
+
 int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
 {
     const struct sim_guest_config *c = &g->cfg;
@@ -373,10 +402,7 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
         else
             add(out, cap, &at, " disk=%s:%s", vi_id_format(&c->disks[i].id, id), c->disks[i].vdev);
     }
-    if (c->has_kernel)
-        add_hash(out, cap, &at, " kernel=", c->kernel);
-    if (c->has_ramdisk)
-        add_hash(out, cap, &at, " ramdisk=", c->ramdisk);
+    add_boot(c, out, cap, &at);
     add(out, cap, &at, " movable=%s on_poweroff=%s on_reboot=%s on_crash=%s",
         c->movable ? "yes" : "no", actions[c->on_poweroff], actions[c->on_reboot],
         actions[c->on_crash]);

@@ -253,7 +253,13 @@ function stateOf(g) {
   if (g.protection)
       return g.protection.holds ? [ `protected by ${g.protection.standbys.join(", ")}`, "quiet" ]
                                 : [ "not protected", "warn" ];
-  return g.movable ? ["", "quiet"] : [`stays here: ${g.why_not}`, "quiet"];
+  if (!g.movable) return [`stays here: ${obstaclesOf(g)}`, "quiet"];
+  return [g.pause_s ? `migrates with a pause of about ${g.pause_s} s` : "", "quiet"];
+}
+
+function obstaclesOf(g) {
+  if (g.obstacles?.length) return g.obstacles.map((o) => (o.remedy ? `${o.what} (${o.remedy})` : o.what)).join("; ");
+  return g.several_obstacles ? `${g.why_not}; \`violin guests\` on its host shows more` : g.why_not;
 }
 
 function showGuests(m) {

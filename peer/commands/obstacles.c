@@ -1,0 +1,131 @@
+/* Prints what keeps guests on their host, what root must allow for them, and their pauses. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/text.h"
+#include "peer/commands/internal.h"
+
+#define TEXT        600
+#define WISHES_MOST 256
+
+/* A value that root should add to a list of violin.conf. */
+struct wish {
+    char setting[32], value[CONFIG_TEXT];
+};
+
+bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap)
+{
+    char time[32];
+
+    if (!cli_get(guest, "pause_s"))
+        return false;
+    snprintf(out, cap, "can't migrate live, and stands still for about %s while it migrates",
+             cli_format_value(cli_get(guest, "pause_s"), CLI_SECONDS, time, sizeof time));
+    return true;
+}
+
+static void print_obstacle(const msgpack_object *o)
+{
+    char text[TEXT], line[TEXT + 16];
+
+    snprintf(line, sizeof line, "  - %s",
+             cli_format_value(cli_get(o, "what"), CLI_TEXT, text, sizeof text));
+    cli_line(line, 4);
+    if (!cli_get(o, "remedy"))
+        return;
+    snprintf(line, sizeof line, "    remedy: %s",
+             cli_format_value(cli_get(o, "remedy"), CLI_TEXT, text, sizeof text));
+    cli_line(line, 6);
+}
+
+static bool stays(const msgpack_object *obstacles)
+{
+    for (uint32_t i = 0; i < cli_length(obstacles); i++)
+        if (!cli_is_true(&obstacles->via.array.ptr[i], "elsewhere"))
+            return true;
+    return false;
+}
+
+static void print_guest(const msgpack_object *guest, const char *name_key)
+{
+    const msgpack_object *list = cli_get(guest, "obstacles");
+    char name[80], text[TEXT], line[2 * TEXT];
+
+    cli_format_value(cli_get(guest, name_key), CLI_TEXT, name, sizeof name);
+    if (cli_length(list))
+        printf("\n%s %s:\n", name, stays(list) ? "stays here" : "can't go to every host");
+    for (uint32_t i = 0; i < cli_length(list); i++)
+        print_obstacle(&list->via.array.ptr[i]);
+    if (cli_get(guest, "more_obstacles"))
+        printf("  - and %.0f more, which are shown when these are gone\n",
+               cli_get_number(guest, "more_obstacles", 0));
+
+    if (!cli_pause_text(guest, text, sizeof text))
+        return;
+    snprintf(line, sizeof line, "%s %s.%s", name, text,
+             cli_is_true(guest, "only_by_order")
+                 ? " That is more than `max-pause`, so only an order or a drain migrates it."
+                 : "");
+    if (!cli_length(list))
+        printf("\n");
+    cli_line(line, 2);
+}
+
+static int by_setting(const void *a, const void *b)
+{
+    const struct wish *x = a, *y = b;
+    int order = strcmp(x->setting, y->setting);
+
+    return order ? order : strcmp(x->value, y->value);
+}
+
+/* Adds those of a guest that all[n] doesn't have yet, and returns the new number. */
+static unsigned add_wishes(const msgpack_object *guest, struct wish *all, unsigned n)
+{
+    const msgpack_object *list = cli_get(guest, "obstacles");
+
+    for (uint32_t i = 0; i < cli_length(list) && n < WISHES_MOST; i++) {
+        const msgpack_object *o = &list->via.array.ptr[i];
+        unsigned same = 0;
+        if (!cli_get(o, "setting"))
+            continue;
+        cli_format_value(cli_get(o, "setting"), CLI_TEXT, all[n].setting, sizeof all[n].setting);
+        cli_format_value(cli_get(o, "value"), CLI_TEXT, all[n].value, sizeof all[n].value);
+        while (by_setting(&all[same], &all[n]) != 0)
+            same++;
+        n += same == n;
+    }
+    return n;
+}
+
+/* With `+=` the entries that the file has already stay. */
+static void print_wishes(struct wish *all, unsigned n)
+{
+    if (!n)
+        return;
+    qsort(all, n, sizeof *all, by_setting);
+
+    printf("\n");
+    cli_line("Root must allow that. Add these lines at the end of " CONFIG_FILE
+             ", here and on the hosts that are to take the guests:",
+             0);
+    for (unsigned i = 0; i < n; i++) {
+        if (i == 0 || strcmp(all[i].setting, all[i - 1].setting) != 0)
+            printf("%s%s += {\"%s\"", i ? "}\n" : "\n", all[i].setting, all[i].value);
+        else
+            printf(", \"%s\"", all[i].value);
+    }
+    printf("}\n\nThen run this on each of them:\n\nviolin config reload\n");
+}
+
+void cli_print_obstacles(const msgpack_object *guests, uint32_t n, const char *name_key)
+{
+    struct wish wishes[WISHES_MOST];
+    unsigned n_wishes = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        print_guest(&guests[i], name_key);
+        n_wishes = add_wishes(&guests[i], wishes, n_wishes);
+    }
+    print_wishes(wishes, n_wishes);
+}
