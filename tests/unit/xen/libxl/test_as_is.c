@@ -1,0 +1,265 @@
+/* Guests as operators have them: what keeps them, and what the destination makes of how they boot
+ * and of their consoles. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <unistd.h>
+#include <cmocka.h>
+
+#include "tests/unit/xen/libxl/two_hosts.h"
+
+#define KERNEL "'kernel':'/boot/vmlinuz','ramdisk':'/boot/initrd.img',"
+#define PV     "'type.pv':{}"
+
+struct world {
+    struct two_hosts *t;
+    libxl_domain_config c;
+    libxl_domain_build_info *there;
+    struct backend_static st;
+};
+
+static int set_up(void **state)
+{
+    struct world *w = *state = calloc(1, sizeof *w);
+    w->t = two_hosts_open();
+    w->there = &w->t->op.config.b_info;
+    libxl_domain_config_init(&w->c);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct world *w = *state;
+    libxl_domain_config_dispose(&w->c);
+    two_hosts_close(w->t);
+    free(w);
+    return 0;
+}
+
+/* JSON with ' for ". */
+static void start(struct world *w, const char *type, const char *b_info, const char *rest)
+{
+    char json[4096];
+    snprintf(json, sizeof json,
+             "{'c_info':{'type':'%s','name':'g'},'b_info':{'max_vcpus':1,'max_memkb':262144,"
+             "'target_memkb':262144,'cmdline':'root=/dev/xvda2',%s},'nics':[{'bridge':'br0'}]%s}",
+             type, b_info, rest);
+    for (char *c = json; *c; c++)
+        *c = *c == '\'' ? '"' : *c;
+    libxl_domain_config_dispose(&w->c);
+    libxl_domain_config_init(&w->c);
+    assert_int_equal(libxl_domain_config_from_json(w->t->from->ctx, &w->c, json), 0);
+    start_guest(w->t, &w->c);
+}
+
+static void moves(struct world *w)
+{
+    if (!allow_all(w->t, &w->c) || !offer(w->t, &w->c))
+        fail_msg("%s", w->t->reasons);
+}
+
+static void says(const struct world *w, const char *words)
+{
+    if (!strstr(w->t->reasons, words))
+        fail_msg("`%s` isn't in: %s", words, w->t->reasons);
+}
+
+static void is_refused_there(struct world *w, const char *words)
+{
+    assert_false(offer(w->t, &w->c));
+    says(w, words);
+}
+
+static void test_all_at_once(void **state)
+{
+    struct world *w = *state;
+    start(w, "pv",
+          "'bootloader':'/opt/loader','disable_migrate':'True','type.pv':{'e820_host':'True'}",
+          ",'pcidevs':[{'bus':1}],'vtpms':[{'devid':0}],"
+          "'disks':[{'pdev_path':'/dev/sr0','vdev':'xvdd','format':'raw','is_cdrom':1}]");
+    assert_false(allow_all(w->t, &w->c));
+    says(w, "`bootloader`");
+    says(w, "`nomigrate`");
+    says(w, "`e820_host`");
+    says(w, "`pci`");
+    says(w, "`vtpm`");
+    says(w, "its disc /dev/sr0");
+}
+
+static void test_pause(void **state)
+{
+    struct world *w = *state;
+    start(w, "pv", KERNEL "'device_model':'/opt/qemu'," PV, "");
+    moves(w);
+    assert_null(w->there->device_model);
+    assert_true(backend_pauses(w->t->from, HV_PV));
+    assert_false(backend_pauses(w->t->from, HV_PVH));
+    w->t->from->shadow = true;
+    assert_false(backend_pauses(w->t->from, HV_PV));
+}
+
+static void test_pygrub(void **state)
+{
+    struct world *w = *state;
+    struct obstacle o;
+    start(w, "pv",
+          KERNEL "'bootloader':'/usr/lib/xen-4.4/bin/pygrub','bootloader_args':['--entry=1']," PV,
+          "");
+    look(w->t, &w->c, &w->st);
+    assert_true(obstacles_at(&w->st.obstacles, 0, &o));
+    assert_string_equal(o.setting, "boot-loaders");
+    assert_int_equal(w->st.n_files, 0); /* its kernel is inside the guest */
+
+    moves(w);
+    assert_string_equal(w->there->bootloader, "pygrub");
+    assert_string_equal(w->there->bootloader_args[0], "--entry=1");
+    assert_string_equal(w->there->cmdline, "root=/dev/xvda2");
+    assert_null(w->there->kernel);
+
+    put_file(w->t->to, PYGRUB, "an old one\n");
+    is_refused_there(w, "only run as root");
+    w->t->to->allowed.boot_loaders.n = 0;
+    is_refused_there(w, "`boot-loaders`");
+}
+
+static void test_pygrub_has_no_privileges(void **state)
+{
+    (void)state;
+    unsetenv("LIBXL_BOOTLOADER_RESTRICT");
+    backend_boot_restrict();
+    assert_non_null(getenv("LIBXL_BOOTLOADER_RESTRICT"));
+}
+
+static void test_shim(void **state)
+{
+    struct world *w = *state;
+    char shim[PATH_MAX];
+    start(w, "pvh",
+          KERNEL "'type.pvh':{'pvshim':'True','pvshim_path':'/usr/lib/xen-4.14/boot/xen-shim',"
+                 "'pvshim_cmdline':'pv-shim console=xen,pv'}",
+          "");
+    moves(w);
+    assert_true(libxl_defbool_val(w->there->u.pvh.pvshim));
+    assert_null(w->there->u.pvh.pvshim_path);
+    snprintf(shim, sizeof shim, "%s" SHIM, w->t->to->root);
+    assert_int_equal(unlink(shim), 0);
+    is_refused_there(w, "xen-shim");
+
+    start(w, "pvh", KERNEL "'type.pvh':{'pvshim':'True','pvshim_path':'/root/xen-shim'}", "");
+    assert_false(allow_all(w->t, &w->c));
+    says(w, "`pvshim_path`");
+}
+
+/* The peer learns of them, but can't have a guest made from them before they are in its cache. */
+static void test_files(void **state)
+{
+    struct world *w = *state;
+    char path[IMAGES_PATH];
+    start(w, "hvm", KERNEL "'type.hvm':{}",
+          ",'disks':[{'pdev_path':'/root/a.iso','vdev':'hdc','format':'raw','is_cdrom':1}]");
+    look(w->t, &w->c, &w->st);
+    assert_false(obstacles_any(&w->st.obstacles));
+    assert_int_equal(w->st.n_files, 3);
+    assert_string_equal(w->st.files[2].path, w->c.disks[0].pdev_path);
+    for (unsigned i = 0; i < w->st.n_files; i++)
+        assert_int_equal(images_path_of(w->t->from->images, w->st.files[i].hash, path),
+                         VI_ENOTFOUND);
+
+    moves(w);
+    assert_non_null(strstr(w->there->kernel, "/to/cache/"));
+    assert_non_null(strstr(w->t->op.config.disks[0].pdev_path, "/to/cache/"));
+
+    assert_int_equal(unlink(w->c.b_info.ramdisk), 0);
+    assert_false(allow_all(w->t, &w->c));
+    says(w, "is not there any more");
+}
+
+static void test_vnc(void **state)
+{
+    struct world *w = *state;
+    const libxl_vnc_info *vnc = &w->there->u.hvm.vnc;
+    strcpy(w->t->to->allowed.vnc_listen, "192.0.2.2");
+    start(w, "hvm", "'type.hvm':{'vnc':{'listen':'0.0.0.0','display':300,'findunused':'False'}}",
+          "");
+    moves(w);
+    assert_null(vnc->listen); /* it has no password, so it stays at 127.0.0.1 */
+    assert_true(libxl_defbool_is_default(vnc->findunused));
+
+    start(w, "hvm", "'type.hvm':{'vnc':{'listen':'192.0.2.1','display':3,'passwd':'se cret'}}", "");
+    moves(w);
+    assert_string_equal(vnc->listen, "192.0.2.2");
+    assert_string_equal(vnc->passwd, "se cret");
+    assert_int_equal(vnc->display, 3);
+    strcpy(w->t->to->allowed.vnc_listen, "2001:db8::2");
+    moves(w);
+    assert_string_equal(vnc->listen, "[2001:db8::2]:3");
+    assert_int_equal(vnc->display, 0);
+}
+
+static void test_password_stays_in_the_domain(void **state)
+{
+    char options[HV_OPTIONS_MAX] = "vncpasswd=a\nvfb0.devid=0\nvfb0.vncpasswd=b\nvm-data/"
+                                   "vncpasswd=c\npvshim_extra=.vncpasswd=\n";
+    (void)state;
+    hv_options_drop_passwords(options);
+    assert_string_equal(options, "vfb0.devid=0\nvm-data/vncpasswd=c\npvshim_extra=.vncpasswd=\n");
+}
+
+static void test_other_screens(void **state)
+{
+    struct world *w = *state;
+    const libxl_domain_config *there = &w->t->op.config;
+    start(w, "hvm",
+          "'type.hvm':{'vnc':{'enable':'False'},'sdl':{'enable':'True','display':':0'},"
+          "'serial':'file:/var/log/g'}",
+          "");
+    moves(w);
+    assert_true(libxl_defbool_is_default(w->there->u.hvm.vnc.enable)); /* which is on */
+    assert_true(libxl_defbool_is_default(w->there->u.hvm.sdl.enable));
+    assert_string_equal(w->there->u.hvm.serial, "pty");
+
+    start(w, "hvm", "'type.hvm':{'spice':{'enable':'True','port':6000,'passwd':'x'}}", "");
+    moves(w);
+    assert_string_equal(w->there->u.hvm.vnc.passwd, "x");
+    start(w, "hvm", "'type.hvm':{'spice':{'enable':'True','vdagent':'True'},'serial':'/dev/ttyS0'}",
+          "");
+    assert_false(allow_all(w->t, &w->c));
+    says(w, "`spicevdagent`");
+    says(w, "`serial`");
+
+    start(
+        w, "pv", KERNEL PV,
+        ",'vfbs':[{'devid':0,'vnc':{'listen':'0.0.0.0','passwd':'x'},'keymap':'de'}],'vkbs':[{}]");
+    moves(w);
+    assert_true(there->num_vfbs == 1 && there->num_vkbs == 1);
+    assert_null(there->vfbs[0].vnc.listen);
+    assert_string_equal(there->vfbs[0].vnc.passwd, "x");
+    assert_string_equal(there->vfbs[0].keymap, "de");
+}
+
+/* Only the destination needs it, so it doesn't keep the guest. */
+static void test_script(void **state)
+{
+    struct world *w = *state;
+    start(w, "pv", KERNEL PV, "");
+    w->c.nics[0].script = strdup("/etc/xen/scripts/vif-own");
+    look(w->t, &w->c, &w->st);
+    assert_false(obstacles_any(&w->st.obstacles));
+    is_refused_there(w, "vif-scripts");
+    moves(w);
+    assert_string_equal(w->t->op.config.nics[0].script, "vif-own");
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_all_at_once),   TEST(test_pause),
+        TEST(test_pygrub),        TEST(test_pygrub_has_no_privileges),
+        TEST(test_shim),          TEST(test_files),
+        TEST(test_vnc),           TEST(test_password_stays_in_the_domain),
+        TEST(test_other_screens), TEST(test_script)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
