@@ -132,6 +132,26 @@ static unsigned scripts(const struct config *c, FILE *out)
     return wrong;
 }
 
+static unsigned guests(const struct config *c, FILE *out)
+{
+    unsigned wrong = 0;
+    for (unsigned i = 0; i < c->n_boot_loaders; i++) {
+        if (!strcmp(c->boot_loaders[i], "pygrub"))
+            continue;
+        fprintf(out, "boot-loaders: `%s` is not a boot loader that violin knows: use `pygrub`\n",
+                c->boot_loaders[i]);
+        wrong++;
+    }
+    if (!is_address(c->vnc_listen)) {
+        fprintf(
+            out,
+            "vnc-listen: `%s` is not an IPv4 or IPv6 address: use one of this host, or 0.0.0.0\n",
+            c->vnc_listen);
+        wrong++;
+    }
+    return wrong;
+}
+
 static unsigned people(const struct config *c, FILE *out)
 {
     unsigned wrong = 0;
@@ -157,5 +177,6 @@ static unsigned people(const struct config *c, FILE *out)
 
 unsigned config_check_host(const struct config *c, FILE *out)
 {
-    return addresses(c, out) + folders(c, out) + outside(c, out) + scripts(c, out) + people(c, out);
+    return addresses(c, out) + folders(c, out) + outside(c, out) + scripts(c, out) +
+           guests(c, out) + people(c, out);
 }

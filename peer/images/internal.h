@@ -100,7 +100,7 @@ struct image_wanted {
     struct vi_id key; /* of its path and its hash */
     vi_time seen;     /* when a guest last had it */
     vi_time again;    /* when it is tried next */
-    bool copies;      /* a guest waits for nothing else */
+    bool copies;      /* a guest waits for it */
     enum image_trouble trouble;
     char why[IMAGE_WHY];
 };

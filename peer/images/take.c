@@ -3,8 +3,9 @@
  *
  * The agent names only files of guests that root has started, and the peer reads them with its own
  * rights. So other hosts never get a file that the peer's user couldn't read anyway. A file is
- * copied only when nothing else keeps its guest here. Until then it is only opened, so that `violin
- * guests` can say early if it can't be read. One worker does one of these at a time. */
+ * copied only when nothing else keeps its guest here, or a standby needs it. Until then it is only
+ * opened, so that `violin guests` can say early if it can't be read. One worker does one of these
+ * at a time. */
 #include "peer/images/internal.h"
 
 #include <stdio.h>
@@ -190,7 +191,8 @@ void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         struct hv_guest *g = &guests[i];
-        bool copies = g->movable && !envs_is_unmanaged(d, g);
+        const struct env *e = envs_of_guest(d, g);
+        bool copies = e && (g->movable || e->protection.on);
 
         for (unsigned k = 0; k < g->n_files; k++)
             if (!image_here(d, g->files[k].hash))

@@ -543,7 +543,7 @@ static void write_unmanaged(struct daemon *d, struct vi_writer *w, const struct 
     char why[HOSTVIEW_WHY + sizeof g->why_not + 2];
     double pct;
     envs_why_unmanaged(g, why, sizeof why);
-    if (!g->movable)
+    if (!g->movable && strncmp(g->why_not, why, strlen(why)) != 0)
         vi_text_item(why, sizeof why, "; ", "%s", g->why_not);
     put_text(w, "why_not", why);
 

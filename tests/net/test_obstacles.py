@@ -13,7 +13,7 @@ PASSWORD = "opensesame"
 lab = Lab(hosts=2, cpus=2, settings={"migration-bandwidth": SPEED, "evaluation-period": 1, "settle-time": 0,
                                      "cooldown": 0, "no-return": 0})
 h1, h2 = lab.hosts
-for host, more in ((h1, "stream=3"), (h2, "stream=1 shadow")):
+for host, more in ((h1, "stream=6"), (h2, "stream=1 shadow")):
     with open(os.path.join(host.dir, "sim", "host.conf"), "a") as f:
         f.write(more + "\n")
 lab.form()
@@ -123,7 +123,8 @@ def balancing_within_the_limit():
     """the policy leaves it on a host that is short of CPU, until `max-pause` allows its pause"""
     lab.guest(h1, "busy", bridge=bridge, movable="no", vcpus=2, cpu=160, memory=64, maxmem=64, used=32)
     configure(h1, 'mode = "auto"\nmax-pause = 10')
-    wait_for("it is refused", lambda: any("`max-pause`" in d["text"] for d in h1.json("explain", "pv")["decisions"]), 90)
+    wait_for("it is refused",
+             lambda: any("`max-pause`" in d["text"] for d in h1.json("explain", "pv")["decisions"]), 90)
     assert lab.where("pv") == [h1]
 
     configure(h1, "max-pause = 2 min")

@@ -287,6 +287,40 @@ static void test_child_holds_the_end(void **state)
     close(back[0]);
 }
 
+static size_t put_record(uint8_t *stream, size_t at, uint32_t type, uint32_t length)
+{
+    memcpy(stream + at, &type, 4);
+    memcpy(stream + at + 4, &length, 4);
+    return at + 8 + ((length + 7) & ~7u);
+}
+
+/* The records in the order of xg_sr_save_x86_pv.c, for two vCPUs and one page of a page table. */
+static void test_pv(void **state)
+{
+    enum { DOMAIN_HEADER = 48, RECORDS = 64, PAGES = 1 };
+    static const uint32_t records[][2] = {
+        {2, 8},    {17, 48}, {18, 16}, {16, 0},  {3, 24},   {PAGES, 16 + 4096}, {8, 24}, {7, 4096},
+        {4, 5176}, {5, 136}, {6, 856}, {12, 24}, {4, 5176}, {5, 136},           {0, 0},  {0, 0}};
+    uint8_t stream[32 << 10] = {0};
+    size_t at = RECORDS, total;
+    struct stream_check s;
+    (void)state;
+    memcpy(stream, real, RECORDS);
+    stream[DOMAIN_HEADER] = 1;
+    for (size_t i = 0; i < sizeof records / sizeof *records; i++) {
+        if (records[i][0] == PAGES) {
+            stream[at + 8] = 1;
+            stream[at + 23] = 0xc0; /* a pinned table of level 4 */
+        }
+        at = put_record(stream, at, records[i][0], records[i][1]);
+    }
+    assert_int_equal(walk(&s, stream, at, 1000, &total), STREAM_DONE);
+    assert_true(total == at && s.pages == 1 && !s.hvm);
+
+    stream[DOMAIN_HEADER] = 2;
+    assert_int_equal(walk(&s, stream, at, 1000, &total), STREAM_BAD);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -294,6 +328,7 @@ int main(void)
         cmocka_unit_test(test_ends_at_its_end),
         cmocka_unit_test(test_cut_needs_more),
         cmocka_unit_test(test_device_model),
+        cmocka_unit_test(test_pv),
         cmocka_unit_test(test_damage),
         cmocka_unit_test(test_page_types_count),
         cmocka_unit_test(test_twice_and_order),
