@@ -91,27 +91,11 @@ static int follow(struct cli_client *c, const struct args *a, const char *id)
     }
 }
 
-static void tell_pause(struct cli_client *c, const char *guest)
-{
-    msgpack_object all;
-    char name[80], uuid[40], text[128];
-    if (cli_call_quietly(c, "guests", NULL, &all))
-        return;
-    for (uint32_t i = 0; i < cli_length(&all); i++) {
-        const msgpack_object *g = &all.via.array.ptr[i];
-        cli_get_text(g, "name", name, sizeof name);
-        cli_get_text(g, "uuid", uuid, sizeof uuid);
-        if ((!strcmp(name, guest) || !strcmp(uuid, guest)) && cli_is_true(g, "movable") &&
-            cli_pause_text(g, text, sizeof text))
-            fprintf(stderr, "%s %s\n", name, text);
-    }
-}
-
 static int do_migrate(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char id[64];
+    char id[64], pause[128];
     int err;
     cli_params_init(&p);
     cli_put(&p, "guest", a->arg[0]);
@@ -121,12 +105,12 @@ static int do_migrate(struct cli_client *c, struct args *a)
         cli_put_number(&p, "salvage", 1);
     if (a->n > 1)
         cli_put(&p, "host", a->arg[1]);
-    if (!a->json)
-        tell_pause(c, a->arg[0]);
     err = cli_call(c, "migrate", &p, &r);
     if (err)
         return err;
     cli_get_text(&r, "handover", id, sizeof id);
+    if (!a->json && cli_pause_text(&r, pause, sizeof pause))
+        fprintf(stderr, "%s %s\n", a->arg[0], pause);
     return follow(c, a, id);
 }
 

@@ -36,14 +36,18 @@ static void not_begun(struct beginning *b, int err, const char *why)
     free(b);
 }
 
-static void answer(struct rpc_call *call, const struct vi_id *id)
+static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *id,
+                   const struct vi_id *guest)
 {
+    const struct hv_guest *g = host_guest(d, guest);
     char text[VI_ID_TEXT];
     struct vi_writer *w = rpc_begin(call, 128);
     if (!w)
         return;
     vi_open_map(w);
     put_text(w, "handover", vi_id_format(id, text));
+    if (g && g->pauses)
+        put_number(w, "pause_s", host_standstill_of(d, g));
     rpc_end(call);
 }
 
@@ -51,7 +55,7 @@ static void begun(struct beginning *b, const struct vi_id *id)
 {
     handover_reason(b->d, id, b->reason);
     if (b->call)
-        answer(b->call, id);
+        answer(b->d, b->call, id, &b->guest);
     LIST_REMOVE(b, link);
     free(b);
 }
@@ -310,7 +314,7 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
     while (handover_next(d->handovers, &pos, &v))
         if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) &&
             (!peer || vi_id_equal(&v.peer, peer))) {
-            answer(call, &v.id);
+            answer(d, call, &v.id, guest);
             return true;
         }
     LIST_FOREACH (b, &d->streams->beginnings, link)
