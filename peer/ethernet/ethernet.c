@@ -458,13 +458,12 @@ static void ethernet_guest(struct daemon *d, const struct hv_guest *g, bool pres
 {
     struct switch_event ev = {.kind = SWITCH_EV_LOCAL,
                               .guest = g->uuid,
-                              .on = present,
                               .epoch = host_guest_epoch(d, &g->uuid),
                               .pinned = !g->movable};
     uint8_t macs[HV_VIFS_MAX][6];
     for (unsigned v = 0; v < g->n_vifs; v++) {
         struct env *e = envs_by_bridge(d, g->vifs[v].bridge);
-        if (!e || !e->open || envs_card_is_apart(d, &g->vifs[v]))
+        if (!e || !e->open)
             continue;
         ev.env = e->def.id;
         ev.n = 0;
@@ -472,6 +471,7 @@ static void ethernet_guest(struct daemon *d, const struct hv_guest *g, bool pres
             if (envs_by_bridge(d, g->vifs[k].bridge) == e && !envs_card_is_apart(d, &g->vifs[k]))
                 memcpy(macs[ev.n++], g->vifs[k].mac, 6);
         ev.macs = (const uint8_t(*)[6])macs;
+        ev.on = present && ev.n; /* its bridge may have turned out to be another LAN */
         switch_step(d->vswitch, daemon_now(), &ev);
     }
 }

@@ -23,7 +23,8 @@ static const struct hv_guest *guest_with(struct daemon *d, const uint8_t mac[6])
     for (unsigned i = 0; i < host_guests(d)->n && memcmp(mac, none, 6) != 0; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
         for (unsigned v = 0; v < g->n_vifs; v++)
-            if (!memcmp(g->vifs[v].mac, mac, 6) && envs_by_bridge(d, g->vifs[v].bridge))
+            if (!memcmp(g->vifs[v].mac, mac, 6) && envs_by_bridge(d, g->vifs[v].bridge) &&
+                !envs_card_is_apart(d, &g->vifs[v]))
                 return g;
     }
     return NULL;

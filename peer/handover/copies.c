@@ -68,7 +68,9 @@ static bool rival(struct daemon *d, const struct hv_guest *g, uint8_t mac[6], st
                   bool *first)
 {
     for (unsigned v = 0; v < g->n_vifs; v++) {
-        const struct env *e = envs_by_bridge(d, g->vifs[v].bridge);
+        /* On another LAN, the same address is no conflict. */
+        const struct env *e =
+            envs_card_is_apart(d, &g->vifs[v]) ? NULL : envs_by_bridge(d, g->vifs[v].bridge);
         struct switch_dispute c;
         unsigned pos = 0;
         memcpy(mac, g->vifs[v].mac, 6);

@@ -124,8 +124,12 @@ def one_name_two_lans():
     both_ways(mail, MAIL)
     both_ways(till, TILL, shop)
     assert not reaches(mail, shop.station) and not reaches(till, office.station) and not reaches(till, MAIL)
+    lab.guest(h3, "twin", bridge="xenbr0", mac=h2.sim_guest("web")["mac"])  # no conflict, on another LAN
     r = h3.violin("migrate", "till", "host1", check=False)
     assert r.returncode == 1 and "xenbr0" in r.stderr, r.stderr
+    wait_for("it is measured", lambda: "cpu_pct" in guest(h3, "twin"), 60)
+    assert lab.where("twin") == [h3] and lab.where("web") == [h2] and not h3.json("env", "show", "office")["conflicts"]
+    h3.sim("destroy twin")
 
 
 @test
