@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """A VLAN of a real Open vSwitch as an environment. Its switch runs without the kernel's module."""
-import os, shutil, sys
+import os
+import shutil
+import sys
 
 from harness import main, test
 from lab import Lab, run, wait_for

@@ -91,7 +91,7 @@ def declared():
 
 @test
 def same_lan():
-    """a guest arrives on the bridge itself, the switch knows before the guest speaks, and the overlay carries nothing"""
+    """a guest arrives on the bridge itself, the switch knows before it speaks, and the overlay carries nothing"""
     both_ways(mail, MAIL)
     silence(mail)
     assert office.port_of(mac) == "c1"

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Guests on declared bridges, and those without a card, are drained, restarted, protected and moved like others."""
-import os, signal, uuid
+import os
+import signal
+import uuid
 
 from harness import main, test
 from lab import Lab, run, wait_for
@@ -118,7 +120,7 @@ def protected():
 
 @test
 def another_domain():
-    """a guest goes there only if that is allowed, and keeps its LAN; that domain's bridge of the same name is left alone"""
+    """a guest goes there only if that is allowed, and keeps its LAN; the xenbr0 of that domain is left alone"""
     far.violin("init", "--domain", "venus", "--host", far.name)
     far.start()
     Lan(lab, "theirs", "10.6.0.70").bridge(far, "xenbr0")
