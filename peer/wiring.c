@@ -55,6 +55,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
     case CALL_OFFERS: return 0; /* that it is answered is the answer */
+    case CALL_GUEST_FILE: return guests_file_answer(d, from, body, len, out);
     case CALL_WHOSE: return guests_whose(d, from, body, len, out);
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
     case CALL_PROOFS: return shared_proofs_answer(d, body, len, out);
@@ -289,7 +290,7 @@ static const struct envs_hooks envs_hooks = {
 
 /* ---- images/ ---- */
 
-static const struct images_hooks images_hooks = {.kept_guest = provision_next_description,
+static const struct images_hooks images_hooks = {.kept_guest = guests_next_description,
                                                  .protected_guest = protect_needs_image};
 
 /* ---- handover/ ---- */

@@ -223,6 +223,17 @@ static void on_describe(void *arg, int err, const char *detail, const struct hv_
         agent_result(arg, &link_description, d, -1);
 }
 
+static void on_file(void *arg, int err, const char *detail, const char *text)
+{
+    struct link_file file;
+    if (err) {
+        agent_answer(arg, err, detail);
+        return;
+    }
+    snprintf(file.text, sizeof file.text, "%s", text);
+    agent_result(arg, &link_file, &file, -1);
+}
+
 static void on_restore(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
 {
     struct agent_job *j = arg;
@@ -292,6 +303,8 @@ static int run_on_guest(struct agent_job *j, const char **why)
     case AGENT_SUSPEND:
         err = take_stream(j, &fd);
         return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, on_done, j);
+    case AGENT_FILE:
+        return h->ops->file ? h->ops->file(h, q->domid, &q->uuid, on_file, j) : VI_EUNSUPPORTED;
     case AGENT_UNPAUSE: return h->ops->unpause(h, q->domid, &q->uuid, on_done, j);
     case AGENT_PAUSE: return h->ops->pause(h, q->domid, &q->uuid, on_done, j);
     case AGENT_RESUME: return h->ops->resume(h, q->domid, &q->uuid, on_done, j);

@@ -115,15 +115,17 @@ void answers_do_guests(void *arg, struct rpc_call *call, struct vi_reader *param
 {
     struct daemon *d = arg;
     struct vi_writer *w;
-    uint64_t unmanaged = 0;
+    uint64_t unmanaged = 0, off = 0;
     if (!rpc_param_uint(call, *params, "unmanaged", 1, &unmanaged) ||
-        !(w = rpc_begin(call, RPC_RESULT_MAX)))
+        !rpc_param_uint(call, *params, "off", 1, &off) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
         return;
 
     vi_open_array(w);
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         if (unmanaged || envs_of_guest(d, &host_guests(d)->guest[i]))
             policy_write_guest(d, w, &host_guests(d)->guest[i]);
+    if (off)
+        guests_write_off(d, w);
     vi_close(w);
     rpc_end(call);
 }

@@ -69,6 +69,7 @@ enum store_kind {
     STORE_MAKING = 31,          /* an environment whose guests are being made */
     STORE_LEFT_DISK = 32,       /* the environment of an old copy of such a guest's disk */
     STORE_MOVED = 33,           /* a guest that Violin has migrated: the same */
+    STORE_GUEST_FILE = 37,      /* a guest's own file: peer/guests/file.c */
     STORE_REGISTER = 40,        /* that this host witnesses: policy/survive/wire.h */
     STORE_STAKE = 41,           /* this host's part in a protected guest: the same */
     STORE_RECIPE = 42,          /* what that guest is started from: peer/protect/recipe.h */

@@ -18,7 +18,7 @@ struct args {
     unsigned n;
     const char *arg[CLI_ARGS_MAX]; /* without the command's own words */
     bool anew, json, follow, force, why_doubted, card, by_name, strict, spread, check, wait,
-        within_domain, disks, yes, salvage, spare, unmanaged, empty;
+        within_domain, disks, yes, salvage, spare, unmanaged, here, off, empty;
     const char *after, *append, *bridge, *cpu, *deadline, *domain, *duration, *env, *guest, *guests,
         *head, *host, *interval, *kernel, *kind, *limit, *listen, *max_memory, *memory, *name,
         *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *passphrase_file, *priority,

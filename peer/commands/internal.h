@@ -13,7 +13,7 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_env_apply_commands[], cli_env_rules_commands[], cli_env_protect_commands[],
     cli_env_protection_commands[], cli_env_rehearse_commands[], cli_env_move_commands[],
     cli_image_commands[], cli_disk_commands[], cli_keys_commands[], cli_domains_commands[],
-    cli_wake_commands[];
+    cli_wake_commands[], cli_guest_commands[];
 
 /* host.c: the commands about the authority's key that work without a peer */
 int cli_do_export(const struct cli_context *x, struct args *a);

@@ -284,8 +284,9 @@ bool federation_may_ask(struct daemon *d, const struct vi_id *from, unsigned met
     return f && (method == CALL_REDIRECT ||
                  ((method == CALL_LOAD || method == CALL_CPU || method == CALL_OFFERS) &&
                   f->trust.limits.guests > 0 && federation_takes_part(d, from)) ||
-                 ((method == CALL_IMAGE_FIND || method == CALL_IMAGE_SEND) &&
-                  federation_takes_part(d, from))); /* images/ judges which image */
+                 ((method == CALL_IMAGE_FIND || method == CALL_IMAGE_SEND ||
+                   method == CALL_GUEST_FILE) &&
+                  federation_takes_part(d, from))); /* their folders judge which image or file */
 }
 
 bool federation_key_of(const struct daemon *d, const struct vi_id *peer, uint8_t pk[32])

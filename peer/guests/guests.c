@@ -87,6 +87,8 @@ int guests_open(struct daemon *d, char *why, size_t cap)
 
 void guests_free(struct daemon *d)
 {
+    if (d->guests)
+        guests_file_free(d);
     keeper_free(d->keeper);
     free(d->guests);
 }
@@ -130,6 +132,22 @@ bool guests_is_ours(const struct daemon *d, const struct vi_id *guest)
     return g && (g->is.want != WANT_NOTHING || (g->is.owner.known && host_owns(d, guest)));
 }
 
+const struct hv_description *guests_next_description(const struct daemon *d, unsigned *pos)
+{
+    const struct hv_description *made;
+    const struct kept_guest *g;
+    unsigned of_made;
+
+    while (*pos < KEEPER_GUESTS && (g = keeper_next(d->keeper, pos)))
+        if (g->is.origin == ORIGIN_MIGRATED && guest_described(&g->is, &d->guests->described))
+            return &d->guests->described;
+
+    of_made = *pos < KEEPER_GUESTS ? 0 : *pos - KEEPER_GUESTS;
+    made = provision_next_description(d, &of_made);
+    *pos = KEEPER_GUESTS + of_made;
+    return made;
+}
+
 void guests_host_shuts_down(struct daemon *d)
 {
     d->guests->host_shuts_down = true;
@@ -146,7 +164,8 @@ static void warn(struct daemon *d)
     while ((g = keeper_next(d->keeper, &pos))) {
         if (guest_has_namesake(&g->is, wall) && (!last || g->is.moved_at > last->is.moved_at))
             last = g;
-        if (!failed && g->is.origin == ORIGIN_MIGRATED && g->why[0])
+        if (!failed && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_RUN && !g->ordered &&
+            g->why[0])
             failed = g;
     }
 
@@ -187,6 +206,7 @@ void guests_turn(struct daemon *d, vi_time now)
     while ((fx = keeper_effect(d->keeper)))
         perform(d, *fx);
     guests_whose_turn(d, now);
+    guests_file_turn(d, now);
 
     if (now < d->guests->next_look || !host_hypervisor_there(d) || !host_guests(d)->known)
         return;
@@ -198,5 +218,6 @@ void guests_turn(struct daemon *d, vi_time now)
 
 vi_time guests_deadline(const struct daemon *d)
 {
-    return host_recovered(d) ? keeper_deadline(d->keeper) : VI_NEVER;
+    vi_time keeper = keeper_deadline(d->keeper), files = guests_file_deadline(d);
+    return !host_recovered(d) ? VI_NEVER : keeper < files ? keeper : files;
 }

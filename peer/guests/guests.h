@@ -19,7 +19,9 @@ vi_time guests_deadline(const struct daemon *d);
 void guests_free(struct daemon *d);
 
 bool guests_is_ours(const struct daemon *d, const struct vi_id *guest);
-/* From now on no guest is started, and none that ends is forgotten. */
+/* For images_hooks.kept_guest: the guests that this host keeps, running or not. */
+const struct hv_description *guests_next_description(const struct daemon *d, unsigned *pos);
+/* From now on no guest is started, and none that ends stays off. */
 void guests_host_shuts_down(struct daemon *d);
 
 /* ---- moves.c: a guest's record goes with it ---- */
@@ -35,6 +37,23 @@ void guests_stayed(struct daemon *d, const struct handover_guest *offered);
 void guests_given(struct daemon *d, const struct vi_id *guest);
 /* This host took it for its own, and has learnt better. */
 void guests_disowned(struct daemon *d, const struct vi_id *guest);
+
+/* ---- file.c: a guest's own file goes with it ---- */
+
+/* Fetches it from a host that has the guest. */
+void guests_file_fetch(struct daemon *d, const struct vi_id *guest, const struct vi_id *from);
+/* Answers CALL_GUEST_FILE. */
+int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                       uint8_t *out);
+
+/* ---- rpc.c ---- */
+
+/* Adds the migrated guests that are off to the answer of `guests`. */
+void guests_write_off(struct daemon *d, struct vi_writer *w);
+void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params);
 
 /* ---- whose.c ---- */
 

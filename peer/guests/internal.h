@@ -2,7 +2,10 @@
 #ifndef PEER_GUESTS_INTERNAL_H
 #define PEER_GUESTS_INTERNAL_H
 
+#include <sys/queue.h>
+
 #include "peer/guests/guests.h"
+#include "xen/xl_file.h"
 
 /* The file for xendomains: a line with UUID and name for each guest. */
 #define TOLD_MOST ((KEEPER_GUESTS + PROVISION_HERE) * (VI_UUID_TEXT + HV_NAME_MAX + 1) + 1)
@@ -28,9 +31,19 @@ struct whose_round {
     vi_time asked_at[POLICY_PEERS];
 };
 
+/* file.c */
+struct guests_files {
+    LIST_HEAD(file_jobs, file_job) jobs;
+    unsigned n_jobs;
+    struct vi_id handover[HANDOVERS_MAX]; /* that was seen last in each place of the core */
+    vi_time next_sweep;
+};
+
 struct guests {
     bool host_shuts_down;
     vi_time next_look;
+    struct hv_description described; /* by guests_next_description() */
+    struct guests_files files;
 
     /* whose.c */
     struct whose_wanted wanted[KEEPER_MADE + HV_GUESTS_MAX];
@@ -46,6 +59,15 @@ struct guests {
 
 /* migrated.c: compares the records of migrated guests with the hypervisor's list. */
 void guests_look(struct daemon *d, vi_time now);
+/* Did it run in this boot of the host, is gone, and doesn't count as off yet? */
+bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g);
+
+/* file.c */
+bool guests_file_stored(struct daemon *d, const struct vi_id *guest, char text[XL_FILE_SIZE]);
+void guests_file_forget(struct daemon *d, const struct vi_id *guest);
+void guests_file_turn(struct daemon *d, vi_time now);
+vi_time guests_file_deadline(const struct daemon *d);
+void guests_file_free(struct daemon *d);
 
 /* told.c: writes the file from which xendomains learns which guests aren't its own. */
 void guests_tell(struct daemon *d);

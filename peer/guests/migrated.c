@@ -2,7 +2,7 @@
  * end with `xl`.
  *
  * A guest that is here is described, so that it can be started again after a reboot of this host.
- * If somebody else ends it for good, it is forgotten. */
+ * If somebody else ends it for good, it stays off until an operator starts or forgets it. */
 #include "peer/guests/internal.h"
 
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 
 #define DESCRIBE_AGAIN (5 * VI_MIN) /* after a failure */
 /* Its owner has ended it, or saved it to a file, and must not find it started again after a reboot
- * of the host. If it only takes long to reboot, it is added again when it is there. */
+ * of the host. If it only takes long to reboot, it counts as running again when it is there. */
 #define GONE_FOR_GOOD (10 * VI_SEC)
 
 /* ---- what a guest is started from ---- */
@@ -134,12 +134,20 @@ static void seen(struct daemon *d, vi_time now, const struct hv_guest *have)
         describe(d, now, g, have);
 }
 
-/* Did it run in this boot of the host, and is gone? */
-static bool has_ended(struct daemon *d, const struct kept_guest *g)
+bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g)
 {
     return g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_RUN &&
            vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) && !host_guest(d, &g->is.uuid) &&
            !host_is_moving(d, &g->is.uuid);
+}
+
+static void ended(struct daemon *d, struct kept_guest *g)
+{
+    g->watch.missing = 0;
+    (void)keeper_off(d->keeper, g);
+    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name,
+                                   "%s is off: `violin guest start %s` starts it", g->is.name,
+                                   g->is.name));
 }
 
 void guests_look(struct daemon *d, vi_time now)
@@ -157,11 +165,11 @@ void guests_look(struct daemon *d, vi_time now)
     }
 
     while (!d->guests->host_shuts_down && (g = keeper_next(d->keeper, &pos))) {
-        if (!has_ended(d, g))
+        if (!guests_has_just_ended(d, g))
             continue;
         if (!g->watch.missing)
             g->watch.missing = now;
         else if (now - g->watch.missing > GONE_FOR_GOOD)
-            (void)keeper_forget(d->keeper, g);
+            ended(d, g);
     }
 }

@@ -79,7 +79,8 @@ bool keeper_means_to_run(const struct keeper *k, const struct kept_guest *g)
 {
     if (g->is.origin == ORIGIN_MADE)
         return g->is.want == WANT_RUN;
-    return g->starting && k->hooks.restarts(k->hooks.arg) && keeper_owns(k, &g->is.uuid);
+    return g->starting && (g->ordered || k->hooks.restarts(k->hooks.arg)) &&
+           keeper_owns(k, &g->is.uuid);
 }
 
 void keeper_view(const struct keeper *k, const struct vi_id *guest, struct guest_view *out)
@@ -175,7 +176,7 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     g->is = *by;
     g->is.owner = owner;
     g->watch = (struct guest_watch){.describing = g->watch.describing};
-    g->starting = g->wiped = false;
+    g->starting = g->wiped = g->ordered = false;
     g->again = 0;
     g->why[0] = '\0';
     k->due = 0;
@@ -328,12 +329,37 @@ int keeper_describe(struct keeper *k, struct kept_guest *g, const struct hv_desc
 int keeper_seen_running(struct keeper *k, struct kept_guest *g)
 {
     struct kept_guest before = *g;
-    if (!g->starting && vi_id_equal(&g->is.boot, &k->boot))
+    bool was_off = g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_STOP;
+    if (!was_off && !g->starting && vi_id_equal(&g->is.boot, &k->boot))
         return 0;
 
+    if (was_off)
+        g->is.want = WANT_RUN;
     g->is.boot = k->boot;
-    g->is.begun = g->starting = false;
+    g->is.begun = g->starting = g->ordered = false;
     g->why[0] = '\0';
+    return write_or_undo(k, g, &before);
+}
+
+int keeper_off(struct keeper *k, struct kept_guest *g)
+{
+    g->is.want = WANT_STOP;
+    g->is.begun = g->starting = g->ordered = false;
+    return keeper_write(k, g);
+}
+
+int keeper_order_start(struct keeper *k, struct kept_guest *g)
+{
+    struct kept_guest before = *g;
+    struct hv_description unused;
+    if (!guest_described(&g->is, &unused))
+        return VI_EINVAL;
+
+    g->is.want = WANT_RUN;
+    g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
+    g->starting = g->ordered = true;
+    g->why[0] = '\0';
+    g->again = k->due = 0;
     return write_or_undo(k, g, &before);
 }
 
@@ -374,6 +400,8 @@ const char *keeper_broken(const struct keeper *k)
             return "a guest is kept here, and nothing is wanted of it";
         if (g->starting && g->is.want != WANT_RUN)
             return "a guest is started that shall not run";
+        if (g->ordered && !g->starting)
+            return "an operator waits for a guest that isn't started";
         if (keeper_find(k, &g->is.uuid) != g)
             return "a guest has two records";
     }

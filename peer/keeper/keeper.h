@@ -94,6 +94,7 @@ struct kept_guest {
     bool used;
     unsigned rows; /* that the store has, as a mask */
     bool busy, wiped;
+    bool ordered;  /* an operator waits for this start of a migrated guest */
     vi_time again; /* the next operation may begin */
 };
 
@@ -142,6 +143,11 @@ int keeper_forget(struct keeper *k, struct kept_guest *g);
 int keeper_describe(struct keeper *k, struct kept_guest *g, const struct hv_description *d);
 /* It runs. */
 int keeper_seen_running(struct keeper *k, struct kept_guest *g);
+/* A migrated guest has ended, and stays off. It does so in memory also if that can't be written. */
+int keeper_off(struct keeper *k, struct kept_guest *g);
+/* An operator wants a migrated guest to run. If that fails it is off again, and `why` has the
+ * reason. VI_EINVAL: it has no description. */
+int keeper_order_start(struct keeper *k, struct kept_guest *g);
 /* It is about to be powered off, and is started when this process starts again: even if the host
  * isn't rebooted after all. */
 int keeper_start_later(struct keeper *k, struct kept_guest *g);

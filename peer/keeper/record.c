@@ -25,6 +25,7 @@ struct disk_list {
 struct row {
     struct guest_record is;
     bool kept;
+    bool off; /* ROW_MIGRATED */
 };
 
 /* clang-format off */
@@ -61,7 +62,7 @@ static const struct codec migrated_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
     F_BYTES(row, is.boot),
     F_BOOL(row, is.begun),
     F_BIN(row, is.description, is.len),
-    F_ADDED(F_TEXT(row, is.namesake_on))));
+    F_ADDED(F_TEXT(row, is.namesake_on), F_OPTIONAL(F_BOOL(row, off)))));
 /* clang-format on */
 
 static const struct codec *const codec_of[GUEST_ROWS] = {
@@ -69,7 +70,7 @@ static const struct codec *const codec_of[GUEST_ROWS] = {
 
 int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *out, size_t cap)
 {
-    struct row r = {*g, .kept = g->want != WANT_NOTHING};
+    struct row r = {*g, .kept = g->want != WANT_NOTHING, .off = g->want == WANT_STOP};
     if (g->want == WANT_KILL)
         r.is.want = WANT_STOP;
     if (row == ROW_MADE && g->begun) /* that row says so by a boot of zero */
@@ -97,7 +98,7 @@ static void finish_migrated(struct row *r)
 {
     struct hv_description d;
     r->is.origin = ORIGIN_MIGRATED;
-    r->is.want = r->kept ? WANT_RUN : WANT_NOTHING;
+    r->is.want = !r->kept ? WANT_NOTHING : r->off ? WANT_STOP : WANT_RUN;
     if (guest_described(&r->is, &d))
         r->is.env = d.vifs[0].environment;
 }

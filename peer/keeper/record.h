@@ -28,7 +28,7 @@ enum guest_origin {
 enum guest_want {
     WANT_NOTHING, /* this host doesn't keep it */
     WANT_RUN,
-    WANT_STOP,
+    WANT_STOP, /* ORIGIN_MIGRATED: it is off, but an operator may start it with `xl` */
     WANT_KILL,
     WANT_REMOVE
 };

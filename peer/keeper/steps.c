@@ -71,10 +71,10 @@ static bool is_made(const struct kept_guest *g)
     return g->is.origin == ORIGIN_MADE;
 }
 
-/* Nobody waits for a migrated guest with a command, so only its failures are said. */
+/* If nobody waits for a migrated guest with a command, only its failures are said. */
 static void wait_because(const struct step *s, const char *why)
 {
-    if (is_made(s->g))
+    if (is_made(s->g) || s->g->ordered)
         keeper_say(s->g, why);
     s->g->again = s->now + ASK_AGAIN;
 }
@@ -87,6 +87,13 @@ static void leave_to_other(const struct step *s, const struct guest_found *other
         snprintf(g->why, sizeof g->why,
                  "it is on %s already. `violin env start` starts it here if it ends there",
                  other->host);
+        return;
+    }
+
+    if (g->ordered) {
+        snprintf(g->why, sizeof g->why, "%s has %s", other->host,
+                 other->same ? "it" : "a guest of this name");
+        (void)keeper_off(s->k, g);
         return;
     }
 
@@ -124,6 +131,11 @@ static bool may_run(const struct step *s)
         leave_to_other(s, &other);
     else if (verdict != RUN_YES)
         wait_because(s, run_verdict_text(verdict));
+
+    /* It shall not start by surprise, long after the order. */
+    if (s->g->ordered && !s->view.here &&
+        (verdict == RUN_NO_NETWORK || verdict == RUN_HOST_IS_COPY))
+        (void)keeper_off(s->k, s->g);
     return verdict == RUN_YES;
 }
 
@@ -150,11 +162,12 @@ static void create(const struct step *s)
 
 static void runs(const struct step *s)
 {
-    bool by_us = s->g->is.begun;
+    bool by_us = s->g->is.begun, ordered = s->g->ordered;
     if (keeper_seen_running(s->k, s->g))
         s->g->again = s->now + AGAIN_LATE;
     else if (by_us && !is_made(s->g))
-        tell(s, "%s is started again after the reboot of this host", s->g->is.name);
+        tell(s, "%s is started %s", s->g->is.name,
+             ordered ? "by an order" : "again after the reboot of this host");
 }
 
 static void start(const struct step *s)
@@ -227,9 +240,9 @@ static void step(const struct step *s)
         vanish(s);
     else if (g->starting)
         start(s);
-    else if (g->is.want == WANT_STOP)
+    else if (is_made(g) && g->is.want == WANT_STOP)
         stop(s);
-    else if (g->is.want != WANT_RUN && here)
+    else if (is_made(g) && g->is.want != WANT_RUN && here)
         operate(s, KEEPER_OP_DESTROY);
 }
 
@@ -277,7 +290,7 @@ static void not_created(struct keeper *k, vi_time now, struct kept_guest *g, int
     /* What is paused here later is somebody else's: xendomains may have a file for it. */
     if (!is_made(g) && err != VI_ECANCELED) {
         g->is.begun = false;
-        (void)keeper_write(k, g);
+        (void)(g->ordered ? keeper_off(k, g) : keeper_write(k, g));
     }
 }
 

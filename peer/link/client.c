@@ -20,16 +20,17 @@ union result_value {
     struct agent_facts facts;
     struct fence_facts fence;
     struct link_image image;
+    struct link_file file;
     struct link_card card;
     struct link_disks_listed disks;
 };
 
 static const struct codec *const result_codecs[R_IGNORED + 1] = {
-    [R_HOST] = &link_host,         [R_DESCRIBE] = &link_description,
-    [R_RESTORE] = &link_built,     [R_ENV] = &link_env,
-    [R_FACTS] = &link_facts,       [R_FENCE] = &link_fence_facts,
-    [R_IMAGE] = &link_image,       [R_CARD] = &link_card,
-    [R_DISKS] = &link_disks_listed};
+    [R_HOST] = &link_host,     [R_DESCRIBE] = &link_description,
+    [R_RESTORE] = &link_built, [R_ENV] = &link_env,
+    [R_FACTS] = &link_facts,   [R_FENCE] = &link_fence_facts,
+    [R_IMAGE] = &link_image,   [R_CARD] = &link_card,
+    [R_FILE] = &link_file,     [R_DISKS] = &link_disks_listed};
 
 /* v is all zeros after an error. */
 static void call_back(const struct call *k, int err, const char *text, const union result_value *v,
@@ -48,6 +49,7 @@ static void call_back(const struct call *k, int err, const char *text, const uni
     case R_FACTS: k->cb.facts(k->arg, err, &v->facts); break;
     case R_FENCE: k->cb.fence(k->arg, err, &v->fence); break;
     case R_IMAGE: k->cb.image(k->arg, err, text, v->image.hash); break;
+    case R_FILE: k->cb.file(k->arg, err, text, v->file.text); break;
     case R_CARD: k->cb.card(k->arg, v->card.mac); break;
     case R_ENV:
         k->cb.env(k->arg, err, text,

@@ -21,6 +21,7 @@ enum result {
     R_FACTS,
     R_FENCE,
     R_IMAGE,
+    R_FILE,
     R_CARD,
     R_DISKS,
     R_IGNORED
@@ -41,6 +42,7 @@ struct call {
         agent_facts_done *facts;
         agent_fence_done *fence;
         hv_image_done *image;
+        hv_file_done *file;
         agent_card_done *card;
         disks_list_done *disks;
     } cb;

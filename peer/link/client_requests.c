@@ -70,6 +70,13 @@ static int op_image(struct hypervisor *h, const char *name, hv_image_done *done,
     return ask_hypervisor(h, &q, &(struct call){R_IMAGE, .cb.image = done, .arg = arg}, -1);
 }
 
+static int op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                   hv_file_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_FILE, .domid = domid, .uuid = *uuid};
+    return ask_hypervisor(h, &q, &(struct call){R_FILE, .cb.file = done, .arg = arg}, -1);
+}
+
 static int op_set_memory(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                          uint64_t kb, hv_done *done, void *arg)
 {
@@ -166,6 +173,7 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .can_create = op_can_create,
     .shutdown = op_shutdown,
     .image = op_image,
+    .file = op_file,
     .attach = op_attach,
     .detach = op_detach,
     .close = op_close,

@@ -112,6 +112,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_RESTORE] = {"restore", HAS_STREAM, PARAMS(DESCRIPTION)},
 
     [AGENT_DESCRIBE] = {"describe", ON_GUEST, PARAMS(GUEST)},
+    [AGENT_FILE] = {"file", ON_GUEST, PARAMS(GUEST)},
     [AGENT_SUSPEND] = {"suspend", ON_GUEST | HAS_STREAM, PARAMS(GUEST)},
     [AGENT_UNPAUSE] = {"unpause", ON_GUEST, PARAMS(GUEST)},
     [AGENT_PAUSE] = {"pause", ON_GUEST, PARAMS(GUEST)},

@@ -38,6 +38,7 @@ enum agent_method {
     AGENT_CAN_CREATE,
     AGENT_SHUTDOWN,
     AGENT_IMAGE,
+    AGENT_FILE,
     AGENT_ATTACH,
     AGENT_DETACH,
     /* The operations of disks.h. HASHES brings the second descriptor for the next MIRROR or

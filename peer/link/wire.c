@@ -159,6 +159,8 @@ const struct codec link_built = CODEC(link_built, CODEC_UNBOUNDED, F_TUPLE(
 
 const struct codec link_image = CODEC(link_image, CODEC_UNBOUNDED, F_BYTES(link_image, hash));
 
+const struct codec link_file = CODEC(link_file, CODEC_UNBOUNDED, F_TEXT(link_file, text));
+
 const struct codec link_card = CODEC(link_card, CODEC_UNBOUNDED, F_BYTES(link_card, mac));
 
 const struct codec link_env = CODEC(link_env, CODEC_UNBOUNDED, F_TUPLE(

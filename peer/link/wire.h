@@ -14,8 +14,8 @@ extern const struct codec link_host, link_guest, link_event, link_description, l
     link_tenure, link_fence_facts, link_facts;
 
 /* For these structs, each under its name. */
-extern const struct codec link_built, link_image, link_card, link_env, link_guests_listed,
-    link_disks_listed, link_progress, link_lost;
+extern const struct codec link_built, link_image, link_file, link_card, link_env,
+    link_guests_listed, link_disks_listed, link_progress, link_lost;
 
 struct link_built {
     uint32_t domid;
@@ -24,6 +24,10 @@ struct link_built {
 
 struct link_image {
     uint8_t hash[HV_HASH_SIZE];
+};
+
+struct link_file {
+    char text[HV_FILE_MAX + 1];
 };
 
 struct link_card {

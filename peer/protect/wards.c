@@ -246,5 +246,6 @@ void ward_fetch(struct ward *w, const struct vi_id *host, uint64_t hash)
         return;
     *f = (struct recipe_fetch){.ward = w, .host = *host, .next = {.guest = w->guest, .hash = hash}};
     w->busy = true;
+    guests_file_fetch(w->d, &w->guest, host);
     ask_page(f);
 }

@@ -247,6 +247,7 @@ static const struct hypervisor_ops libxl_ops = {
     .can_create = do_can_create,
     .shutdown = do_shutdown,
     .image = do_image,
+    .file = backend_file,
     .attach = do_attach,
     .detach = do_detach,
     .flush = do_flush,

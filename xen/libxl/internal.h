@@ -96,7 +96,8 @@ enum backend_callback {
     BACKEND_LIST,
     BACKEND_DESCRIBE,
     BACKEND_RESTORE,
-    BACKEND_IMAGE
+    BACKEND_IMAGE,
+    BACKEND_FILE
 };
 
 struct backend_op {
@@ -115,6 +116,7 @@ struct backend_op {
         hv_describe_done *describe;
         hv_restore_done *restore;
         hv_image_done *image;
+        hv_file_done *file;
     } cb;
     void *arg;
 
@@ -371,6 +373,11 @@ void backend_step_describe(struct backend_op *op);
 void backend_step_can_receive(struct backend_op *op);
 void backend_step_suspend(struct backend_op *op);
 void backend_step_restore(struct backend_op *op);
+
+/* ---- file.c: a guest's own file */
+
+int backend_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
+                 void *arg);
 
 /* ---- create.c: new guests from images */
 /* Makes a paused domain from op->config, and continues with `then`; op->rc has the result. */

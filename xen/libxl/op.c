@@ -109,6 +109,7 @@ static void call_back(struct backend_op *op, int err, const char *detail)
     case BACKEND_RESTORE:
         op->cb.restore(op->arg, err, detail, err ? 0 : op->domid, err ? 0 : op->kb);
         break;
+    case BACKEND_FILE: op->cb.file(op->arg, err, detail, ""); break;
     case BACKEND_IMAGE: op->cb.image(op->arg, err, detail, op->hash); break;
     }
 }

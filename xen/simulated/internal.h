@@ -118,7 +118,16 @@ void sim_release(struct sim *s); /* one open handle less */
 
 /* ---- jobs.c: every operation is a job from its call until its callback ----------------------- */
 
-enum sim_job_kind { JOB_DONE, JOB_HOST, JOB_LIST, JOB_DESCRIBE, JOB_RESTORE, JOB_IMAGE, JOB_NONE };
+enum sim_job_kind {
+    JOB_DONE,
+    JOB_HOST,
+    JOB_LIST,
+    JOB_DESCRIBE,
+    JOB_RESTORE,
+    JOB_IMAGE,
+    JOB_FILE,
+    JOB_NONE
+};
 
 struct sim_job {
     struct sim_job *next;
@@ -131,6 +140,7 @@ struct sim_job {
         hv_describe_done *describe;
         hv_restore_done *restore;
         hv_image_done *image;
+        hv_file_done *file;
     } cb;
     void *arg;
     vi_time due; /* while it is in `resting` */
@@ -176,6 +186,11 @@ int sim_op_can_create(struct hypervisor *h, const struct hv_description *d, hv_d
 int sim_op_create(struct hypervisor *h, const struct hv_description *d, hv_restore_done *done,
                   void *arg);
 int sim_op_image(struct hypervisor *h, const char *name, hv_image_done *done, void *arg);
+
+/* file.c: a guest's own file, which is read when the job is answered. */
+int sim_op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
+                void *arg);
+void sim_file_answer(struct sim_job *j);
 
 /* stream.c: migration streams. done is called once, from the loop, and fd is closed. */
 typedef void sim_stream_done(void *arg, int err, const char *detail, uint32_t domid);

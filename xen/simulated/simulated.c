@@ -530,6 +530,7 @@ static const struct hypervisor_ops ops = {
     .can_create = sim_op_can_create,
     .shutdown = op_shutdown,
     .image = sim_op_image,
+    .file = sim_op_file,
     .attach = op_attach,
     .detach = op_detach,
     .close = op_close,

@@ -28,6 +28,11 @@ static void test_each_is_seen(void **state)
     g->is.want = WANT_STOP;
     assert_string_equal(keeper_broken(&k), "a guest is started that shall not run");
 
+    *g = good;
+    g->starting = false;
+    g->ordered = true;
+    assert_string_equal(keeper_broken(&k), "an operator waits for a guest that isn't started");
+
     k.guest[1] = *g = good;
     assert_string_equal(keeper_broken(&k), "a guest has two records");
 }

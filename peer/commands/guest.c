@@ -1,0 +1,145 @@
+/* `violin guest`: one guest that an operator has made and Violin has migrated. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/commands/internal.h"
+
+#define POLL_MS     250
+#define ENDED_POLLS (20000 / POLL_MS)  /* until the peer knows that it doesn't reboot */
+#define START_POLLS (180000 / POLL_MS) /* other hosts that don't answer are waited for */
+
+static int do_file(struct cli_client *c, struct args *a)
+{
+    const msgpack_object *text;
+    struct cli_params p;
+    msgpack_object r;
+    int err;
+
+    cli_one_param(&p, "guest", a->arg[0]);
+    cli_put_number(&p, "here", a->here);
+    if ((err = cli_call(c, "guest.file", &p, &r)))
+        return err;
+    if (a->json) {
+        cli_json(&r, true);
+        return CLI_OK;
+    }
+
+    if ((text = cli_get(&r, "text")) && text->type == MSGPACK_OBJECT_STR)
+        fwrite(text->via.str.ptr, 1, text->via.str.size, stdout);
+    fflush(stdout);
+    if (!cli_is_true(&r, "fits_here"))
+        fprintf(stderr,
+                "This is the file as it was on the guest's first host. Don't give it to `xl "
+                "create` here:\n`--here` has the present disks, bridges and MAC addresses.\n");
+    else if (cli_is_true(&r, "travelled"))
+        fprintf(stderr, "This file has come from another host, and can name programs that root "
+                        "runs: read it before\n`xl create` does.\n");
+    return CLI_OK;
+}
+
+/* A guest that has only just ended is waited for. */
+static int order(struct cli_client *c, const char *method, const struct cli_params *p,
+                 msgpack_object *r)
+{
+    for (unsigned i = 0; i < ENDED_POLLS; i++) {
+        int err;
+        c->quiet = true;
+        c->code = 0;
+        err = cli_call(c, method, p, r);
+        c->quiet = false;
+        if (!err || !c->code)
+            return err;
+        if (c->code != VI_EAGAIN)
+            break;
+        cli_pause(POLL_MS);
+    }
+    return cli_print_error(c);
+}
+
+static int do_start(struct cli_client *c, struct args *a)
+{
+    char name[80], state[32], why[256];
+    struct cli_params p;
+    msgpack_object r;
+    int err;
+
+    cli_one_param(&p, "guest", a->arg[0]);
+    err = order(c, "guest.start", &p, &r);
+    for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
+        cli_pause(POLL_MS);
+        err = cli_call(c, "guest.show", &p, &r);
+    }
+    if (err)
+        return err;
+
+    cli_format_value(cli_get(&r, "name"), CLI_TEXT, name, sizeof name);
+    cli_format_value(cli_get(&r, "state"), CLI_TEXT, state, sizeof state);
+    if (a->json)
+        cli_json(&r, true);
+    else if (!strcmp(state, "running"))
+        printf("%s runs\n", name);
+    if (!strcmp(state, "running"))
+        return CLI_OK;
+
+    fprintf(
+        stderr, "violin: %s is %s%s%s\n", name,
+        cli_is_true(&r, "starting") ? "still starting" : state, cli_get(&r, "why_off") ? ": " : "",
+        cli_get(&r, "why_off") ? cli_format_value(cli_get(&r, "why_off"), CLI_TEXT, why, sizeof why)
+                               : "");
+    return CLI_FAILED;
+}
+
+static int do_forget(struct cli_client *c, struct args *a)
+{
+    struct cli_params p;
+    msgpack_object r;
+    int err;
+
+    cli_one_param(&p, "guest", a->arg[0]);
+    if ((err = order(c, "guest.forget", &p, &r)))
+        return err;
+    if (a->json)
+        cli_json(&r, true);
+    else
+        printf("%s is forgotten. Its disks stay: see `violin disk list`\n", a->arg[0]);
+    return CLI_OK;
+}
+
+static const struct cli_option file_options[] = {
+    CLI_FLAG(
+        "here", 0, here,
+        "Put in the name, UUID, disks, kernel, bridges and MAC addresses that the guest has on "
+        "this host, so that `xl create` can use the file."),
+    {0}};
+
+const struct cli_command cli_guest_commands[] = {
+    {.name = "guest",
+     .args = "COMMAND",
+     .what = "Show the file of a guest, start or forget it.",
+     .text =
+         "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
+         "keeps it there, also after `xl shutdown`: `violin guests` then shows it as off. GUEST "
+         "is its name or its UUID."},
+    {.name = "guest file",
+     .args = "GUEST",
+     .what = "Print the guest's own configuration file.",
+     .text = "That is the file in /etc/xen or /etc/xen/auto of its first host. It travels with the "
+             "guest, as a text: Violin starts nothing from it. Only root may see it, since it may "
+             "have passwords.",
+     .options = file_options,
+     .fails = "no file of the guest is known",
+     .ask = do_file},
+    {.name = "guest start",
+     .args = "GUEST",
+     .what = "Start a guest that is off.",
+     .text = "It starts as it last ran on this host, with the same disks and MAC addresses. The "
+             "other hosts are asked first whether they have a guest of its name.",
+     .fails = "it does not run in the end",
+     .ask = do_start},
+    {.name = "guest forget",
+     .args = "GUEST",
+     .what = "Forget a guest that is off, and its file.",
+     .text = "Its disks stay; `violin disk remove` removes them.",
+     .ask = do_forget},
+    {.name = NULL}};

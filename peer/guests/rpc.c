@@ -1,0 +1,299 @@
+/* The methods of `violin guest`, and the guests that are off. */
+#include "peer/guests/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/guests/file_here.h"
+
+#define MIB(kb) ((double)(kb) / 1024.0)
+
+/* ---- which guest ---- */
+
+static bool is_migrated(const struct kept_guest *g)
+{
+    return g->is.origin == ORIGIN_MIGRATED && g->is.want != WANT_NOTHING;
+}
+
+/* A guest of this host: in the hypervisor's list, kept, or both. */
+struct meant {
+    const struct hv_guest *listed;
+    struct kept_guest *kept;
+    const char *name;
+};
+
+/* False: the call has its error. */
+static bool find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m)
+{
+    char name[DAEMON_NAME];
+    struct kept_guest *g;
+    struct vi_id id;
+    unsigned pos = 0, n;
+    if (!rpc_param_text(call, params, "guest", true, name, sizeof name))
+        return false;
+    if (host_guests_unknown(d)) {
+        rpc_error(call, VI_ESTATE, "%s", host_guests_unknown(d));
+        return false;
+    }
+
+    *m = (struct meant){.listed = host_guest_named(d, name)};
+    n = m->listed != NULL;
+    while ((g = keeper_next(d->keeper, &pos))) {
+        bool named =
+            vi_id_parse(&id, name) ? !strcmp(g->is.name, name) : vi_id_equal(&id, &g->is.uuid);
+        bool same = m->listed && vi_id_equal(&m->listed->uuid, &g->is.uuid);
+        if (g->is.want == WANT_NOTHING || (!named && !same))
+            continue;
+        m->kept = g;
+        n += !same;
+    }
+
+    if (n == 1)
+        m->name = m->listed ? m->listed->name : m->kept->is.name;
+    else if (n)
+        rpc_error(
+            call, VI_EEXIST,
+            "%u guests of this host are called `%s`: use the UUID, which `violin guests --json "
+            "--off` shows",
+            n, name);
+    else
+        rpc_error(call, VI_ENOTFOUND,
+                  "this host has no guest `%s`: `violin guests` shows its guests, and `violin "
+                  "explain %s` where that one is",
+                  name, name);
+    return n == 1;
+}
+
+/* ---- guests that are off ---- */
+
+static const char *state_of(struct daemon *d, const struct meant *m)
+{
+    if (m->listed)
+        return hv_state_name(m->listed->state);
+    return keeper_means_to_run(d->keeper, m->kept) ? "starting" : "off";
+}
+
+static void write_guest(struct daemon *d, struct vi_writer *w, const struct meant *m)
+{
+    const struct kept_guest *g = m->kept;
+    const struct env *e = g ? envs_by_id(d, &g->is.env) : NULL;
+    struct hv_description desc;
+    char uuid[VI_UUID_TEXT];
+
+    vi_open_map(w);
+    put_text(w, "name", m->name);
+    put_text(w, "uuid", vi_uuid_format(g ? &g->is.uuid : &m->listed->uuid, uuid));
+    if (e)
+        put_text(w, "environment", e->def.name);
+    put_text(w, "state", state_of(d, m));
+    if (g && guest_described(&g->is, &desc)) {
+        put_uint(w, "vcpus", desc.vcpus);
+        put_number(w, "max_mib", MIB(desc.max_kb));
+    }
+    if (g && g->starting && keeper_means_to_run(d->keeper, g))
+        put_bool(w, "starting", true);
+    if (g && g->why[0])
+        put_text(w, "why_off", g->why);
+    vi_close(w);
+}
+
+void guests_write_off(struct daemon *d, struct vi_writer *w)
+{
+    struct kept_guest *g;
+    unsigned pos = 0;
+    while (!host_guests_unknown(d) && (g = keeper_next(d->keeper, &pos)))
+        if (is_migrated(g) && !host_guest(d, &g->is.uuid))
+            write_guest(d, w, &(struct meant){.kept = g, .name = g->is.name});
+}
+
+static void answer(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    struct vi_writer *w = rpc_begin(call, 1024);
+    if (!w)
+        return;
+
+    write_guest(d, w, m);
+    rpc_end(call);
+}
+
+/* Of a guest that isn't in the list. False: the call has its error. */
+static bool takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    if (!is_migrated(m->kept))
+        rpc_error(call, VI_ESTATE,
+                  "Violin has made %s: use `violin env start`, `env shrink` or `env remove`",
+                  m->name);
+    else if (host_is_moving(d, &m->kept->is.uuid))
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    else if (guests_has_just_ended(d, m->kept))
+        rpc_error(call, VI_EAGAIN, "%s has only just ended, and may be rebooting", m->name);
+    else
+        return true;
+    return false;
+}
+
+void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct meant m;
+    if (find(arg, call, *params, &m))
+        answer(arg, call, &m);
+}
+
+void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    struct meant m;
+    int err;
+    if (!find(d, call, *params, &m) || (!m.listed && !takes_orders(d, call, &m)))
+        return;
+
+    err = m.listed ? 0 : keeper_order_start(d->keeper, m.kept);
+    if (err == VI_EINVAL)
+        rpc_error(call, err, "Violin doesn't know what %s is made of: start it with `xl create`",
+                  m.name);
+    else if (err)
+        rpc_error(call, err, "%s", store_error(d->store));
+    else
+        answer(d, call, &m);
+}
+
+void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    char name[HV_NAME_MAX];
+    struct vi_id uuid;
+    struct meant m;
+    if (!find(d, call, *params, &m) || (!m.listed && !takes_orders(d, call, &m)))
+        return;
+    if (m.listed || m.kept->busy) {
+        rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);
+        return;
+    }
+
+    uuid = m.kept->is.uuid;
+    memcpy(name, m.kept->is.name, sizeof name);
+    if (keeper_forget(d->keeper, m.kept)) {
+        rpc_error(call, VI_EIO, "%s", store_error(d->store));
+        return;
+    }
+    guests_file_forget(d, &uuid);
+    guests_tell(d);
+    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, name, "%s is forgotten by an order", name));
+    rpc_answer_nothing(call);
+}
+
+/* ---- a guest's file ---- */
+
+struct showing {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id guest;
+    bool here;
+    char name[HV_NAME_MAX];
+    struct here_places at;
+    char text[HERE_SIZE];
+};
+
+static void image_path(struct daemon *d, const uint8_t hash[HV_HASH_SIZE], char out[HERE_PATH])
+{
+    const struct image_file *f = image_here(d, hash);
+    if (f && strlen(f->path) < HERE_PATH)
+        strcpy(out, f->path);
+}
+
+static void find_places(struct daemon *d, const struct hv_description *desc, struct here_places *at)
+{
+    const struct hv_guest *listed = host_guest(d, &desc->uuid);
+
+    if (desc->has_kernel)
+        image_path(d, desc->kernel, at->kernel);
+    if (desc->has_ramdisk)
+        image_path(d, desc->ramdisk, at->ramdisk);
+
+    for (unsigned i = 0; i < desc->n_disks; i++) {
+        const struct hv_disk *k = &desc->disks[i];
+        const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
+        if (copy && copy->record.kind == DISK_TRUE)
+            snprintf(at->disk[i], HERE_PATH, "%s", copy->device);
+        else if (k->kind == HV_DISK_IMAGE)
+            image_path(d, k->hash, at->disk[i]);
+    }
+
+    for (unsigned i = 0; i < desc->n_vifs; i++) {
+        const struct env *e = envs_by_id(d, &desc->vifs[i].environment);
+        if (listed && i < listed->n_vifs)
+            memcpy(at->bridge[i], listed->vifs[i].bridge, sizeof at->bridge[i]);
+        else if (e && e->lan.proved)
+            snprintf(at->bridge[i], sizeof at->bridge[i], "%s", e->lan.bridge);
+        else if (e)
+            env_bridge_name(&e->def.id, at->bridge[i]);
+    }
+}
+
+/* local: it is the file of this host from which `xl` has started the guest. */
+static void show_file(struct showing *s, const char *text, bool local)
+{
+    const struct kept_guest *g = keeper_kept(s->d->keeper, &s->guest, ORIGIN_MIGRATED);
+    struct hv_description desc;
+    bool adapts = s->here && !local && g && guest_described(&g->is, &desc);
+    struct vi_writer *w = rpc_begin(s->call, HERE_SIZE + 256);
+    if (!w)
+        return;
+
+    if (adapts) {
+        find_places(s->d, &desc, &s->at);
+        file_for_here(text, &desc, &s->at, s->text);
+    }
+    vi_open_map(w);
+    put_text(w, "name", s->name);
+    put_text(w, "text", adapts ? s->text : text);
+    put_bool(w, "fits_here", local || adapts);
+    put_bool(w, "travelled", !local);
+    rpc_end(s->call);
+}
+
+static void on_file(void *arg, int err, const char *detail, const char *text)
+{
+    struct showing *s = arg;
+    char stored[XL_FILE_SIZE];
+
+    if (!err)
+        show_file(s, text, true);
+    else if (guests_file_stored(s->d, &s->guest, stored))
+        show_file(s, stored, false);
+    else if (keeper_kept(s->d->keeper, &s->guest, ORIGIN_MADE))
+        rpc_error(s->call, VI_ENOTFOUND, "%s has no file, because Violin has made it", s->name);
+    else if (guests_is_ours(s->d, &s->guest))
+        rpc_error(s->call, VI_ENOTFOUND,
+                  "no file has come with %s: its first host had none in /etc/xen that was plainly "
+                  "its own, or an older Violin",
+                  s->name);
+    else
+        rpc_error(s->call, err, "the file of %s isn't known: %s", s->name, detail);
+    free(s);
+}
+
+void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    struct hypervisor *h = host_hypervisor(d);
+    struct showing *s;
+    struct meant m;
+    uint64_t here = 0;
+    if (!rpc_param_uint(call, *params, "here", 1, &here) || !find(d, call, *params, &m))
+        return;
+    if (!(s = calloc(1, sizeof *s))) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    s->d = d;
+    s->call = call;
+    s->guest = m.listed ? m.listed->uuid : m.kept->is.uuid;
+    s->here = here;
+    snprintf(s->name, sizeof s->name, "%s", m.name);
+    if (!m.listed || h->ops->file(h, m.listed->domid, &s->guest, on_file, s))
+        on_file(s, VI_EIO, "this host's hypervisor can't be reached", "");
+}

@@ -1,0 +1,31 @@
+/* The operation `file`. The folder `xen` in the simulated host's stands for /etc/xen. */
+#include <limits.h>
+#include <stdio.h>
+
+#include "xen/simulated/internal.h"
+#include "xen/xl_file.h"
+
+void sim_file_answer(struct sim_job *j)
+{
+    const struct sim_guest *g = sim_model_find(j->sim->model, j->domid, &j->uuid);
+    char text[XL_FILE_SIZE] = "", folder[PATH_MAX], why[SIM_DETAIL] = "the guest is gone";
+    int err = VI_ENOTFOUND;
+
+    snprintf(folder, sizeof folder, "%s/xen", j->sim->dir);
+    if (g)
+        err = xl_file_find(folder, g->cfg.name, &g->cfg.uuid, text, why, sizeof why);
+    j->cb.file(j->arg, err, err ? why : "", text);
+}
+
+int sim_op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
+                void *arg)
+{
+    struct sim_job *j = sim_job_new(h, JOB_FILE, arg);
+    if (!j)
+        return VI_ENOMEM;
+
+    j->cb.file = done;
+    j->domid = domid;
+    j->uuid = *uuid;
+    return sim_job_finish(j, 0, "");
+}
