@@ -78,7 +78,7 @@ struct hv_disk {
 
 enum hv_reporter {
     HV_BY_VIOLIN, /* deploy/guest/ */
-    HV_BY_TOOLS /* other guest tools, which tell neither swap nor stolen time: xen/guest_tools.h */
+    HV_BY_TOOLS   /* other guest tools, which tell neither swap nor stolen time */
 };
 
 /* A guest's kernel, ramdisk or disc that is in none of the image folders. The agent only tells its
@@ -94,7 +94,7 @@ struct hv_file {
 struct hv_report {
     bool present; /* there is a well-formed report */
     enum hv_reporter by;
-    /* increases with every report; the reader judges by its own clock how old the report is */
+    /* changes with every report; the reader judges by its own clock how old the report is */
     uint64_t sequence;
     uint64_t total_kb, available_kb, swap_used_kb;
     uint64_t steal_ms; /* over all vcpus, cumulative */
@@ -353,5 +353,7 @@ bool hv_vdev_ok(const char *vdev);
 /* Parses the report that a guest writes to xenstore (deploy/guest/): one line of key=value
  * pairs. Returns 0, or VI_EPROTO with report->present false. Pure, in xen/report.c. */
 int hv_report_parse(struct hv_report *report, const char *text, size_t len);
+/* The same for data/meminfo_free, which other guest tools write. has_kb: the guest's memory. */
+int hv_report_parse_tools(struct hv_report *report, const char *text, size_t len, uint64_t has_kb);
 
 #endif

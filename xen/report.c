@@ -88,3 +88,22 @@ int hv_report_parse(struct hv_report *report, const char *text, size_t len)
     };
     return 0;
 }
+
+/* xe-guest-utilities, the Xen Project's guest agent and the tools for Windows all write the KiB
+ * that programs could still get, every minute or two. Nothing else of theirs is of use:
+ *
+ * - data/meminfo_total may be from before the balloon moved, or missing after a migration.
+ * - data/updated doesn't say that the memory was looked at, and the guest agent lacks it.
+ *
+ * A dead tool leaves its last figure. So only another figure counts as another report. */
+int hv_report_parse_tools(struct hv_report *report, const char *text, size_t len, uint64_t has_kb)
+{
+    uint64_t kb;
+
+    memset(report, 0, sizeof *report);
+    if (!text || !parse_number(text, len, KB_MAX, &kb))
+        return VI_EPROTO;
+    *report = (struct hv_report){
+        .present = true, .by = HV_BY_TOOLS, .sequence = kb, .total_kb = has_kb, .available_kb = kb};
+    return 0;
+}

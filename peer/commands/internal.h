@@ -26,6 +26,9 @@ bool cli_guests_unknown(struct cli_client *c);
 int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result);
 #define CLI_NO_HYPERVISOR "the hypervisor cannot be reached, so this host's guests aren't known"
 
+/* guest_notes.c: of an answer of `guests`, why their memory stays as it is, or they are off. */
+void cli_print_guest_notes(const msgpack_object *guests);
+
 /* env/env.c: calls a method that answers with an environment, and shows that. */
 int cli_env_show(struct cli_client *c, const struct args *a, const char *method,
                  const struct cli_params *p);

@@ -242,7 +242,8 @@ static const struct key keys[] = {
     K_WHOLE("forecast-after", forecast_after, 600, 1, 86400, "s",
             "How long load is watched before its forecast counts. Packing waits a fifth of this."),
     K_WHOLE("report-stale", report_stale, 20, 5, 3600, "s",
-            "Age at which a guest's report of its memory use no longer counts."),
+            "Age at which a guest's report of its memory use no longer counts. For Xen's guest "
+            "tools it is 5 minutes at least."),
     K_PART("Hosts that sleep"),
     K_WORD("sleep", sleep, "off", "off|poweroff|suspend",
            "Whether this host is switched off or suspended while it is empty and the domain "

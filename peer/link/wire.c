@@ -90,6 +90,7 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
         F_TEXT(hv_guest, disks[0].storage_id),
         F_BYTES(hv_guest, disks[0].id))),
     F_OR_NIL(hv_guest, report.present, F_TUPLE(
+        F_UINT(hv_guest, report.by, HV_BY_TOOLS),
         F_ANY(hv_guest, report.sequence),
         F_ANY(hv_guest, report.total_kb),
         F_ANY(hv_guest, report.available_kb),

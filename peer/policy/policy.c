@@ -152,6 +152,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->target_kb = g->target_kb;
     p->max_kb = g->max_kb;
     p->report = g->report.present;
+    p->by_tools = g->report.by == HV_BY_TOOLS;
     p->sequence = g->report.sequence;
     p->total_kb = g->report.total_kb;
     p->available_kb = g->report.available_kb;
@@ -591,6 +592,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
         put_number(w, "used_mib", MIB(v.used_kb));
         put_number(w, "memory_utilisation", v.memory_utilisation);
     }
+    policy_write_balloon(d, w, g);
     if (known && v.stuck)
         put_bool(w, "balloon_stuck", true);
     if (aged)

@@ -83,6 +83,8 @@ struct policy_guest {
     uint64_t current_kb, target_kb, max_kb;
     /* the guest has sent a well-formed report. The following fields are what it says itself. */
     bool report;
+    /* It is of other guest tools: rare, only new if it differs, and without swap and steal. */
+    bool by_tools;
     uint64_t sequence, total_kb, available_kb, swap_kb, steal_ms;
     bool running;
     bool frozen; /* a handover is under way, so the policy must not touch it */
@@ -355,7 +357,7 @@ const char *policy_saturated(const struct policy_load *l);
 /* ---- explaining ------------------------------------------------------------------------------ */
 
 struct policy_view {
-    bool measured, fresh_report;
+    bool measured, fresh_report, plausible_report;
     double used_pct, demand_pct, entitlement_pct, cpu_utilisation;
     double forecast_pct; /* the demand that is expected of it */
     vi_time watched;     /* how long it was measured for this, on earlier hosts, too */

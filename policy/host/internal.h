@@ -255,6 +255,7 @@ const struct policy_peer *policy_look_at(struct policy *p, vi_time now, const st
 bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
                  const struct policy_needs *needs, const struct vi_id *only);
 bool policy_seek_waits(struct policy *p, vi_time now);
+bool policy_report_plausible(const struct policy_guest *in);
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
                     const struct policy_guest *in);
 /* forecast.c: these take a guest's new demand, then all guests when they are measured. The last one

@@ -4,9 +4,12 @@
 
 #include "policy/host/internal.h"
 
+/* Guest tools look at the memory every two minutes at worst, and one look may find no change. */
+#define TOOLS_STALE (5 * VI_MIN)
+
 /* Is the report plausible? Its total can't be much more than the guest was given, and no more than
  * the total can be available. */
-static bool plausible(const struct policy_guest *in)
+bool policy_report_plausible(const struct policy_guest *in)
 {
     return in->report && in->total_kb > 0 && in->available_kb <= in->total_kb &&
            in->total_kb <= in->max_kb + in->max_kb / 8 && in->swap_kb <= (uint64_t)1 << 40;
@@ -88,10 +91,32 @@ static void judge_cpu(const struct policy *p, struct guest_state *g)
     if (!g->measured || g->entitlement <= 0)
         return;
     u = g->demand_pct / g->entitlement;
-    /* Without a report, a guest that uses its whole entitlement may want any amount more. */
-    g->cpu_above |=
-        u > p->cfg.range_high || (!g->report_good && g->used_pct >= g->entitlement * 0.98);
+    /* Without a report of steal, a guest that uses its whole entitlement may want any amount more.
+     */
+    g->cpu_above |= u > p->cfg.range_high ||
+                    ((!g->report_good || !g->has_steal) && g->used_pct >= g->entitlement * 0.98);
     g->cpu_below |= u < p->cfg.range_low;
+}
+
+/* The figure that guest tools have when a guest is first seen may be of any age. */
+static void take_report(const struct policy *p, vi_time now, struct guest_state *g,
+                        const struct policy_guest *in, bool first)
+{
+    vi_time stale = p->cfg.report_stale;
+    bool is_new = in->sequence != g->last_sequence || g->report_at == VI_NEVER;
+
+    if (in->by_tools) {
+        is_new = !first && (!g->in.report || in->sequence != g->last_sequence);
+        stale = stale > TOOLS_STALE ? stale : TOOLS_STALE;
+    }
+    if (in->report && is_new)
+        g->report_at = now;
+    if (in->report)
+        g->last_sequence = in->sequence;
+
+    g->has_steal = in->report && !in->by_tools;
+    g->report_good =
+        policy_report_plausible(in) && g->report_at != VI_NEVER && now - g->report_at <= stale;
 }
 
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
@@ -118,14 +143,8 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
             measure_cpu(g, at, in);
     }
     g->seen = true;
+    take_report(p, now, g, in, first);
     g->in = *in;
-    g->has_steal = in->report;
-    if (in->report && (in->sequence != g->last_sequence || g->report_at == VI_NEVER)) {
-        g->report_at = now;
-        g->last_sequence = in->sequence;
-    }
-    g->report_good =
-        plausible(in) && g->report_at != VI_NEVER && now - g->report_at <= p->cfg.report_stale;
     measure_memory(p, g, now);
     if (!first) {
         judge_cpu(p, g);

@@ -555,6 +555,7 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
         return false;
     v->measured = g->measured;
     v->fresh_report = g->report_good;
+    v->plausible_report = policy_report_plausible(&g->in);
     v->used_pct = g->used_pct;
     v->demand_pct = g->demand_pct;
     v->forecast_pct = g->lasting_pct;

@@ -148,7 +148,17 @@ static void count_io(struct sim_model *m, unsigned k, vi_time dt)
 static void report(struct sim_guest *g)
 {
     uint64_t used = g->cfg.load.used_kb;
+    if (g->cfg.load.reporter == SIM_HAS_TOOLS) {
+        char text[24];
+        int n = snprintf(text, sizeof text, "%llu",
+                         (unsigned long long)(used < g->current_kb ? g->current_kb - used : 0));
+        (void)hv_report_parse_tools(&g->report, text, (size_t)n, g->current_kb);
+    }
+    if (g->cfg.load.reporter != SIM_REPORTS)
+        return;
+
     g->report.present = true;
+    g->report.by = HV_BY_VIOLIN;
     g->report.sequence++;
     g->report.total_kb = g->current_kb;
     g->report.available_kb = used < g->current_kb ? g->current_kb - used : 0;

@@ -35,7 +35,10 @@ struct sim_host_config {
     uint32_t uplink_mib_s, disk_mib_s; /* 0: SIM_IO_MIB_S */
 };
 
+enum sim_reporter { SIM_REPORTS, SIM_HAS_TOOLS, SIM_IS_SILENT };
+
 struct sim_load {
+    enum sim_reporter reporter;
     double cpu;       /* percent of one CPU that the guest wants; only up to 100 × vcpus counts */
     uint64_t used_kb; /* memory that the guest needs */
     uint64_t dirty_kb_s;

@@ -48,6 +48,7 @@
  *   shared=/PATH[:VDEV]…   raw files on shared storage
  *   writes=N               blocks per second that the guest writes to random places of its disks
  *   cpu=PERCENT used=MIB dirty=MIB   its load; `dirty` is per second
+ *   reporter=violin|tools|none   who in the guest reports its memory
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described
  *   movable=no             the guest can't migrate
  *   on_poweroff=… on_reboot=… on_crash=…   destroy, restart or preserve

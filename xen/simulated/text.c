@@ -25,6 +25,7 @@ static const char *const actions[] = {"destroy", "restart", "preserve", NULL};
 static const char *const states[] = {"running", "paused", "suspended", "shutdown", NULL};
 static const char *const reasons[] = {"none",  "poweroff", "reboot", "suspend",
                                       "crash", "watchdog", NULL};
+static const char *const reporters[] = {"violin", "tools", "none", NULL};
 static const char *const types[] = {"pvh", "hvm", "pv", NULL};
 static const char *const io_keys[IO_KINDS] = {"sends", "receives", "disk-io"};
 
@@ -260,6 +261,11 @@ static int read_load(struct sim_load *l, const char *k, const char *v)
         l->cpu = d;
         return 0;
     }
+    if (!strcmp(k, "reporter")) {
+        int n = 0, err = read_choice(v, reporters, &n);
+        l->reporter = (enum sim_reporter)n;
+        return err;
+    }
     if (!strcmp(k, "used"))
         return read_mib(v, &l->used_kb);
     if (!strcmp(k, "dirty"))
@@ -410,6 +416,8 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
         (double)c->load.used_kb / 1024, (double)c->load.dirty_kb_s / 1024);
     if (c->load.writes)
         add(out, cap, &at, " writes=%" PRIu32, c->load.writes);
+    if (c->load.reporter != SIM_REPORTS)
+        add(out, cap, &at, " reporter=%s", reporters[c->load.reporter]);
     if (c->load.rest_s)
         add(out, cap, &at, " rest=%" PRIu32, c->load.rest_s);
     for (unsigned i = 0; i < IO_KINDS; i++)

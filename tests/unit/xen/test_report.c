@@ -80,6 +80,24 @@ static void test_too_long_and_none(void **unused)
     assert_int_equal(hv_report_parse(&r, NULL, 0), VI_EPROTO);
 }
 
+static void test_guest_tools(void **unused)
+{
+    static const char *const bad[] = {"",    "-1",   "12 kB",       " 12",
+                                      "1e6", "0x10", "68719476737", "18446744073709551617"};
+    struct hv_report r;
+    (void)unused;
+    assert_int_equal(hv_report_parse_tools(&r, "1234567", 6, 262144), 0);
+    assert_true(r.present && r.by == HV_BY_TOOLS);
+    assert_int_equal(r.available_kb, 123456);
+    assert_int_equal(r.total_kb, 262144);
+
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        assert_int_equal(hv_report_parse_tools(&r, bad[i], strlen(bad[i]), 262144), VI_EPROTO);
+        assert_false(r.present);
+    }
+    assert_int_equal(hv_report_parse_tools(&r, NULL, 0, 262144), VI_EPROTO);
+}
+
 static void test_names(void **unused)
 {
     (void)unused;
@@ -95,7 +113,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_good),  cmocka_unit_test(test_order_newline_and_later_words),
         cmocka_unit_test(test_bad),   cmocka_unit_test(test_too_long_and_none),
-        cmocka_unit_test(test_names),
+        cmocka_unit_test(test_names), cmocka_unit_test(test_guest_tools),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
