@@ -303,8 +303,7 @@ static int run_on_guest(struct agent_job *j, const char **why)
     case AGENT_SUSPEND:
         err = take_stream(j, &fd);
         return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, on_done, j);
-    case AGENT_FILE:
-        return h->ops->file ? h->ops->file(h, q->domid, &q->uuid, on_file, j) : VI_EUNSUPPORTED;
+    case AGENT_FILE: return h->ops->file(h, q->domid, &q->uuid, on_file, j);
     case AGENT_UNPAUSE: return h->ops->unpause(h, q->domid, &q->uuid, on_done, j);
     case AGENT_PAUSE: return h->ops->pause(h, q->domid, &q->uuid, on_done, j);
     case AGENT_RESUME: return h->ops->resume(h, q->domid, &q->uuid, on_done, j);

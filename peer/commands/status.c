@@ -138,13 +138,24 @@ int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result)
 static void print_guests(const msgpack_object *guests)
 {
     cli_table(guests, guest_fields, "");
+    cli_print_guest_notes(guests);
     cli_print_obstacles(guests->via.array.ptr, cli_length(guests), "name");
+}
+
+/* Scripts get guests in no environment, and those that are off, only if they ask for them. */
+static int ask_all_guests(struct cli_client *c, const struct args *a, msgpack_object *result)
+{
+    struct cli_params p;
+    cli_params_init(&p);
+    cli_put_number(&p, "unmanaged", !a->json || a->unmanaged);
+    cli_put_number(&p, "off", !a->json || a->off);
+    return cli_call(c, "guests", a->json && !a->unmanaged && !a->off ? NULL : &p, result);
 }
 
 static int do_guests(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err = cli_ask_guests(c, !a->json || a->unmanaged, &r);
+    int err = ask_all_guests(c, a, &r);
     if (err)
         return err;
     if (a->json)
@@ -160,6 +171,7 @@ static const struct cli_option guests_options[] = {
     CLI_FLAG("unmanaged", 0, unmanaged,
              "With `--json`, also list the guests that are in no environment. The table always has "
              "them."),
+    CLI_FLAG("off", 0, off, "With `--json`, also list the migrated guests that are off."),
     {0}};
 
 static const struct cli_option status_options[] = {

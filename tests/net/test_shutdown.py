@@ -91,7 +91,10 @@ def ended_for_good():
         migrate("brief", there, here)
     wait_for("host1 has it", lambda: "brief" in told(h1), 30)
     h1.sim("destroy brief")
-    wait_for("it is forgotten", lambda: "brief" not in told(h1), 30)
+    wait_for("it is off", lambda: any("brief is off" in e["text"] for e in h1.json("events")), 30)
+    assert "brief" in told(h1)  # nor by xendomains, whose file may name disks that it has left
+    h1.violin("guest", "forget", "brief")
+    assert "brief" not in told(h1)
 
 
 @test
@@ -117,7 +120,7 @@ def they_power_off():
     h1.start()
     lab.wait_members(2)
     assert running(h1) == [] and running(h2) == OURS
-    assert any("roamer is started again" in e["text"] for e in h2.json("events"))
+    wait_for("it is told", lambda: any("roamer is started again" in e["text"] for e in h2.json("events")), 30)
 
 
 @test

@@ -24,7 +24,7 @@ struct agent_client {
 struct job {
     struct machine *m;
     struct agent_client *c;
-    enum { ONE, HOST, LIST, DESCRIBE, MADE, ENV, FACTS, FENCE, IMAGE } kind;
+    enum { ONE, HOST, LIST, DESCRIBE, MADE, ENV, FACTS, FENCE, IMAGE, OWN_FILE } kind;
     union {
         hv_done *one;
         hv_host_done *host;
@@ -35,6 +35,7 @@ struct job {
         agent_facts_done *facts;
         agent_fence_done *fence;
         hv_image_done *image;
+        hv_file_done *file;
     } done;
     void *arg;
     int err;
@@ -103,6 +104,7 @@ static void answer(void *arg, bool gone)
     case ENV: answer_env(j); break;
     case FACTS: answer_facts(j); break;
     case FENCE: j->done.fence(j->arg, j->err, &j->fence); break;
+    case OWN_FILE: j->done.file(j->arg, j->err, j->why, "memory = 64\n"); break;
     case IMAGE: answer_image(j); break;
     }
     free(j);
@@ -162,6 +164,16 @@ static int op_describe(struct hypervisor *h, uint32_t domid, const struct vi_id 
     j->done.describe = done;
     if (g)
         sim_model_describe(j->m->guests, g, &j->d);
+    return soon(j, g ? 0 : VI_ENOTFOUND, "");
+}
+
+static int op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                   hv_file_done *done, void *arg)
+{
+    struct sim_guest *g;
+    struct job *j = on_guest(h, domid, uuid, NULL, arg, &g);
+    j->kind = OWN_FILE;
+    j->done.file = done;
     return soon(j, g ? 0 : VI_ENOTFOUND, "");
 }
 
@@ -351,6 +363,7 @@ static const struct hypervisor_ops ops = {.host = op_host,
                                           .can_create = op_can_create,
                                           .shutdown = op_shutdown,
                                           .image = op_image,
+                                          .file = op_file,
                                           .close = op_close};
 
 /* ---- the agent ---- */
