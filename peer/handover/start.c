@@ -198,7 +198,8 @@ static void begin(struct beginning *b)
     }
     guest.description_len = (size_t)n;
     if (b->small_only && !make_small(b, &guest, disk_why, sizeof disk_why)) {
-        places_too_large(b->d, &b->guest, &b->peer);
+        places_refused(b->d, &b->guest, &b->peer,
+                       "it has too many disks or settings for that host's older Violin");
         not_begun(b, VI_EUNSUPPORTED, disk_why);
         return;
     }

@@ -14,10 +14,11 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 
-#define LOOK_EVERY    (5 * VI_SEC)
-#define TOO_LARGE_FOR (10 * VI_MIN) /* a host may be upgraded meanwhile */
-#define XEN_4_17      0x0411        /* of the previous release, which was made for Debian 12 */
+#define LOOK_EVERY  (5 * VI_SEC)
+#define REFUSED_FOR (10 * VI_MIN) /* a host may be upgraded, or get storage, meanwhile */
+#define XEN_4_17    0x0411        /* of the previous release, which was made for Debian 12 */
 
 static const char older_release[] =
     "it runs an older release of Violin: upgrade that first, so that it can tell its Xen's version";
@@ -176,22 +177,28 @@ static bool slower_there(const struct hv_host *here, const struct hv_guest *g, u
     return hv_tsc_is_slow(&there, g->tsc_khz) && !hv_tsc_is_slow(&here->tsc, g->tsc_khz);
 }
 
-void places_too_large(struct daemon *d, const struct vi_id *guest, const struct vi_id *host)
+void places_refused(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
+                    const char *why)
 {
-    unsigned i = d->places->next_too_large++ % PLACES_TOO_LARGE;
-    d->places->too_large[i].guest = *guest;
-    d->places->too_large[i].host = *host;
-    d->places->too_large[i].until = daemon_now() + TOO_LARGE_FOR;
+    struct refusal *r = &d->places->refusals[d->places->next_refusal++ % PLACES_REFUSALS];
+
+    *r = (struct refusal){.guest = *guest, .host = *host, .until = daemon_now() + REFUSED_FOR};
+    (void)vi_text_add(r->why, sizeof r->why, "%s", why);
 }
 
-static bool is_too_large(const struct places *p, const struct vi_id *guest,
-                         const struct vi_id *host)
+static const char *refusal_of(const struct places *p, const struct vi_id *guest,
+                              const struct vi_id *host)
 {
-    for (unsigned i = 0; i < PLACES_TOO_LARGE && p->too_large[i].until; i++)
-        if (vi_id_equal(&p->too_large[i].guest, guest) &&
-            vi_id_equal(&p->too_large[i].host, host) && daemon_now() < p->too_large[i].until)
-            return true;
-    return false;
+    for (const struct refusal *r = p->refusals; r < p->refusals + PLACES_REFUSALS && r->until; r++)
+        if (vi_id_equal(&r->guest, guest) && vi_id_equal(&r->host, host) && daemon_now() < r->until)
+            return r->why;
+    return NULL;
+}
+
+void places_forget_refusals(struct daemon *d)
+{
+    memset(d->places->refusals, 0, sizeof d->places->refusals);
+    d->places->next_refusal = 0;
 }
 
 const char *places_unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
@@ -205,8 +212,8 @@ const char *places_unsuited(void *arg, const struct vi_id *guest, const struct v
         return NULL;
     if (places_is_older(d, host) && host_guest_protected(d, guest))
         return "it is protected, and that host has an older Violin";
-    if (is_too_large(d->places, guest, host))
-        return "it has too many disks or settings for that host's older Violin";
+    if (refusal_of(d->places, guest, host))
+        return refusal_of(d->places, guest, host);
     if (!suits(&g->cpu, &o, d->places->why, sizeof d->places->why))
         return d->places->why;
     *slow_clock = slower_there(host_machine(d), g, o.tsc);

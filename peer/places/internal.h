@@ -14,7 +14,7 @@ struct offered {
     uint8_t bytes[HV_OFFER_MAX], hash[HV_OFFER_HASH];
 };
 
-#define PLACES_TOO_LARGE 64
+#define PLACES_REFUSALS 64
 
 struct places {
     struct {
@@ -33,11 +33,12 @@ struct places {
         struct hv_offer offer;
     } offers[PLACES_OFFERS]; /* of other hosts */
     unsigned next_offer;
-    struct {
+    struct refusal {
         struct vi_id guest, host;
         vi_time until;
-    } too_large[PLACES_TOO_LARGE]; /* a ring */
-    unsigned next_too_large;
+        char why[POLICY_REASON];
+    } refusals[PLACES_REFUSALS]; /* a ring */
+    unsigned next_refusal;
     bool asks_offer;
     vi_time next_look;
     char why[POLICY_REASON];

@@ -120,9 +120,11 @@ void places_cpu_turn(struct daemon *d, vi_time now);
 const char *places_older_host(struct daemon *d);
 /* Is this member known to be such a one? */
 bool places_is_older(const struct daemon *d, const struct vi_id *host);
-/* That host's release has turned out to take no guest as large as this one. For a while
- * places_unsuited() says so, and the policy chooses among the others. */
-void places_too_large(struct daemon *d, const struct vi_id *guest, const struct vi_id *host);
+/* That host has refused the guest for a reason that only an operator can remove. For a while, or
+ * until it is forgotten, places_unsuited() says so, and the policy chooses among the others. */
+void places_refused(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
+                    const char *why);
+void places_forget_refusals(struct daemon *d);
 /* Of struct policy_config: can a guest of this host run on that one? */
 const char *places_unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
                             bool *slow_clock);

@@ -13,6 +13,7 @@
 #include "peer/handover/old_copies.h"
 #include "peer/host/witness.h"
 #include "peer/images/images.h"
+#include "xen/storage_id.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -418,6 +419,21 @@ void policy_turn(struct daemon *d, vi_time now)
     }
 }
 
+/* No summary says which storage a host sees, so the policy learns that from its refusals. */
+static bool lacks_shared_disk(struct daemon *d, const struct vi_id *guest, int err, const char *why)
+{
+    const struct hv_guest *g = err == VI_EREFUSED && why ? host_guest(d, guest) : NULL;
+    char begins[sizeof g->disks[0].vdev + sizeof "disk "];
+
+    for (unsigned i = 0; g && i < g->n_disks; i++) {
+        int n = snprintf(begins, sizeof begins, "disk %s", g->disks[i].vdev);
+        if (storage_id_of(&g->disks[i], NULL) && !strncmp(why, begins, (size_t)n) &&
+            (why[n] == ' ' || why[n] == ':'))
+            return true;
+    }
+    return false;
+}
+
 void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                         int err, const char *why, bool told)
 {
@@ -428,6 +444,10 @@ void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struc
                               .why = why,
                               .told = told,
                               .soon = err && images_awaited(why)};
+    if (told && lacks_shared_disk(d, guest, err, why)) {
+        places_refused(d, guest, peer, why);
+        ev.soon = true; /* another host is tried */
+    }
     if (ev.soon)
         d->orders->left_at = daemon_now(); /* a drain isn't stuck */
     policy_step(d->policy, daemon_now(), &ev);
