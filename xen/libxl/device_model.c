@@ -84,12 +84,21 @@ static bool has_users(void)
     return getpwnam(USERS) || getpwnam(ONE_USER);
 }
 
+/* The device model serves such a disk, and a restricted one can't open its file. */
+static bool has_qcow2(const libxl_domain_config *c)
+{
+    for (int i = 0; i < c->num_disks; i++)
+        if (c->disks[i].format == LIBXL_DISK_FORMAT_QCOW2)
+            return true;
+    return false;
+}
+
 void backend_dm_restrict(struct backend_op *op)
 {
     libxl_defbool *restricted = &op->config.b_info.dm_restrict;
 
-    op->restricts =
-        libxl_defbool_is_default(*restricted) && has_users() && !emulated_disk(&op->config);
+    op->restricts = libxl_defbool_is_default(*restricted) && has_users() &&
+                    !emulated_disk(&op->config) && !has_qcow2(&op->config);
     if (op->restricts)
         libxl_defbool_set(restricted, true);
 }

@@ -10,7 +10,6 @@
 
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
-#include "xen/libxl/storage.h"
 
 static bool is_writable(const libxl_device_disk *k)
 {
@@ -31,13 +30,10 @@ static bool has_device(struct backend *lx, const libxl_device_disk *k, struct vi
 static bool judge_direct(struct backend *lx, const libxl_device_disk *k, struct vi_id *id,
                          struct obstacles *o)
 {
-    const char *vdev = k->vdev ? k->vdev : "", *shared = storage_shared("", k->pdev_path);
+    const char *vdev = k->vdev ? k->vdev : "";
     bool qcow2 = k->format == LIBXL_DISK_FORMAT_QCOW2;
 
-    if (shared)
-        obstacles_add(o, "see violin-disks(7)",
-                      "disk %s can't migrate: it is on shared storage (%s)", vdev, shared);
-    else if (!qcow2 && k->format != LIBXL_DISK_FORMAT_RAW)
+    if (!qcow2 && k->format != LIBXL_DISK_FORMAT_RAW)
         obstacles_add(o, "shut it down, and make it raw or qcow2 with `qemu-img convert`",
                       "disk %s has the format %s", vdev, libxl_disk_format_to_string(k->format));
     else if (k->backend == LIBXL_DISK_BACKEND_TAP)
