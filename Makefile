@@ -56,6 +56,7 @@ help:
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
 	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'
 	@echo 'make check-disks a disk copied to another host while it is written to, in a kernel of its own in QEMU (some minutes)'
+	@echo 'make check-shared  shared disks on real NFS, LVM, multipath and DRBD, in a kernel of its own (a minute)'
 	@echo 'make check-disk-faults  read errors, write errors, failed flushes, full disks and stalls in each phase of a copy (3 minutes)'
 	@echo 'make check-disk-homes  LVM volumes, raw files and qcow2 move as they are while a guest writes to slow storage (5 minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
@@ -244,6 +245,11 @@ check-disk-homes: need-xen need-homes
 	$(Q)$(MAKE) $(BUILD)/tests/home_probe
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-homes "$(PYTHON) tests/xen/check_homes.py $(BUILD)/tests/home_probe $(FACTS)"
 
+# The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
+.PHONY: check-shared
+check-shared: need-disk-faults $(BUILD)/tests/shared_probe
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show shared "$(PYTHON) tests/disks/check_shared.py $(BUILD)"
+
 # Two real Xen hosts: a guest's disk moves with it, live, out and back, and all that can go wrong with that.
 .PHONY: check-xen-disks
 check-xen-disks: need-xen
@@ -328,6 +334,7 @@ check-long: need-all
 	$(Q)$(MAKE) mutants
 	$(Q)$(MAKE) check-disks
 	$(Q)$(MAKE) check-disk-homes
+	$(Q)$(MAKE) check-shared
 	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
 	$(Q)$(MAKE) check-many
 	$(Q)$(MAKE) check-crowd

@@ -305,6 +305,62 @@ static void the_record_is_bounded(void **state)
     }
 }
 
+static void see_a_shared_disk(void)
+{
+    struct hv_guest g = {.domid = 1, .uuid = uuid(0), .n_vifs = 1, .n_disks = 1};
+    strcpy(g.vifs[0].bridge, "vi-01020304");
+    g.disks[0] = (struct hv_disk){.kind = HV_DISK_SHARED, .storage_id = "raw,,,/dev/san/a"};
+    tenures_seen(&t, &g, 1);
+}
+
+static void begin_flush(void)
+{
+    struct fencing_domain d;
+    assert_true(tenures_flush_begin(&t, &d) && d.domid == 1);
+    assert_false(tenures_flush_is_due(&t));
+}
+
+static void the_watchdog_waits_for_a_flush(void **state)
+{
+    struct vi_id guest = uuid(0);
+    (void)state;
+    see_a_shared_disk();
+    give(2, 12);
+    pass(12 * VI_SEC);
+    assert_true(host.pauses[0] == 1 && host.fires[1] == 118 * VI_SEC);
+
+    begin_flush();
+    tenures_flush_ended(&t, &guest, false);
+    pass(VI_SEC);
+    begin_flush();
+    start_agent(); /* it knows from its record that the guest has such a disk */
+    assert_int_equal(host.fires[1], 118 * VI_SEC);
+
+    begin_flush();
+    tenures_flush_ended(&t, &guest, true);
+    assert_true(host.pauses[0] == 1 && !host.fires[1]);
+    start_agent();
+    assert_true(!host.fires[1] && !tenures_flush_is_due(&t));
+}
+
+static void a_flush_counts_only_if_the_guest_has_not_run_since(void **state)
+{
+    struct vi_id guest = uuid(0);
+    (void)state;
+    give(1, 1);
+    see_a_shared_disk();
+    pass(VI_SEC);
+    begin_flush();
+    give(1, 1);
+    pass(VI_SEC);
+
+    tenures_flush_ended(&t, &guest, true);
+    assert_true(host.fires[1]);
+    begin_flush();
+    tenures_flush_ended(&t, &guest, true);
+    assert_false(host.fires[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +373,8 @@ int main(void)
         cmocka_unit_test_setup(only_guests_of_environments_are_fenced, boot),
         cmocka_unit_test_setup(it_says_what_is_missing, boot),
         cmocka_unit_test_setup(no_guest_runs_unwatched, boot),
+        cmocka_unit_test_setup(the_watchdog_waits_for_a_flush, boot),
+        cmocka_unit_test_setup(a_flush_counts_only_if_the_guest_has_not_run_since, boot),
         cmocka_unit_test_setup(the_record_is_bounded, boot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
