@@ -274,18 +274,31 @@ static void free_all(struct daemon *d)
     daemon_close(d);
 }
 
+/* A table that couldn't be read must not pass for an empty one: guests that were given away would
+ * run again, and revoked hosts come back. So any failed read ends the start. */
+static int start(struct daemon *d, int link_fd, char *why, size_t cap)
+{
+    int err = open_all(d, link_fd, why, cap);
+    if (!err)
+        load_all(d);
+    if (!d->store || !store_unread(d->store))
+        return err;
+
+    snprintf(why, cap, "%s", store_error(d->store));
+    return store_unread(d->store);
+}
+
 static int run(struct peer *p, int link_fd)
 {
     struct daemon *d = p->d;
     char why[700] = "out of memory";
-    int err = open_all(d, link_fd, why, sizeof why);
+    int err = start(d, link_fd, why, sizeof why);
     if (err) {
         vi_log_fatal(why);
         service_failed(d, why);
         return err == VI_ENOTFOUND || err == VI_EINVAL || err == VI_EVERSION ? EXIT_CONFIGURATION
                                                                              : 1;
     }
-    load_all(d);
     uv_signal_start(&p->sigterm, on_signal, SIGTERM);
     uv_signal_start(&p->sigint, on_signal, SIGINT);
     uv_signal_start(&p->sighup, on_signal, SIGHUP);

@@ -68,6 +68,10 @@ int authority_open(struct daemon *d, char *why, size_t cap)
     authority = trust_own_key(d->keyring->trust, &d->me.cert.authority, NULL);
     if (authority)
         memcpy(d->me.authority, authority, CERT_KEY);
+    if (cert_verify(&d->me.cert, d->me.authority, d->me.cert.not_before) == VI_EAUTH)
+        return identity_bad_cert(d->cfg.state_dir, "cert",
+                                 "is damaged, or `authority.pub` is: its signature is wrong", why,
+                                 cap);
     d->authority->enforce = true;
     authority_issue_recover(d);
     return 0;
@@ -79,7 +83,7 @@ void authority_free(struct daemon *d)
         return;
     if (d->authority->waiting)
         rpc_error(d->authority->waiting, VI_ECANCELED, "the peer is stopping");
-    keyring_free(d->keyring);
+    keyring_free(&d->authority->ring);
     free(d->authority);
     d->authority = NULL;
 }
@@ -291,7 +295,8 @@ bool authority_authority(struct daemon *d, uint8_t secret[64])
 {
     uint8_t pk[CERT_KEY];
     size_t len;
-    if (identity_read_file(d->cfg.state_dir, "authority", secret, 64, &len) || len != 64)
+    if (identity_read_file(d->cfg.state_dir, "authority", secret, 64, &len) || len != 64 ||
+        !identity_key_whole(secret))
         return false;
     crypto_sign_ed25519_sk_to_pk(pk, secret);
     if (memcmp(pk, trust_newest(d->keyring->trust), CERT_KEY) == 0)

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "peer/base/err.h"
 
@@ -15,6 +17,8 @@ struct store {
     char error[900];
     char path[512];
     unsigned fail_after;
+    int cause;  /* of the last failure, as store_open_whole() returns it */
+    int unread; /* the cause of the last read that failed; 0: none did */
 };
 
 static const char schema[] = "CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;"
@@ -40,19 +44,53 @@ static const char *advice(int code)
     case SQLITE_PERM: return "it can't be written; give it to the peer's user";
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
-        return "it is damaged; restore a copy, or move it away to begin anew (guests under way are "
-               "then shown as undecided)";
+        return "it is damaged; move its folder away and use `violin restore`, or without a backup "
+               "move the file away to begin anew (guests under way are then shown as undecided). "
+               "Never put a plain copy in its place";
     case SQLITE_IOERR: return "input/output error; is the disk full or broken?";
     case SQLITE_BUSY: return "another process holds it";
     default: return sqlite3_errstr(code);
     }
 }
 
+static bool needs_a_person(int code)
+{
+    code &= 0xff;
+    return code == SQLITE_READONLY || code == SQLITE_CANTOPEN || code == SQLITE_PERM ||
+           code == SQLITE_CORRUPT || code == SQLITE_NOTADB;
+}
+
+static int failed_with(struct store *s, const char *what, int code)
+{
+    /* The statements are right, so a table or a row that they don't find is lost. */
+    if (code == SQLITE_ERROR || code == SQLITE_ROW || code == SQLITE_DONE)
+        code = SQLITE_CORRUPT;
+    snprintf(s->error, sizeof s->error, "%s: %s: %s", s->path, what, advice(code));
+    s->cause = needs_a_person(code) ? VI_EINVAL : VI_EIO;
+    return VI_EIO;
+}
+
 static int failed(struct store *s, const char *what)
 {
     int code = s->db ? sqlite3_extended_errcode(s->db) : SQLITE_NOMEM;
-    snprintf(s->error, sizeof s->error, "%s: %s: %s", s->path, what, advice(code));
+    if (code != SQLITE_ERROR)
+        return failed_with(s, what, code);
+
+    snprintf(s->error, sizeof s->error, "%s: %s: %s", s->path, what, sqlite3_errmsg(s->db));
+    s->cause = VI_EIO;
     return VI_EIO;
+}
+
+static int read_failed(struct store *s)
+{
+    failed_with(s, "can't be read", sqlite3_extended_errcode(s->db));
+    s->unread = s->cause;
+    return VI_EIO;
+}
+
+int store_unread(const struct store *s)
+{
+    return s->unread;
 }
 
 static int exec(struct store *s, const char *sql)
@@ -67,7 +105,7 @@ static sqlite3_stmt *prepare(struct store *s, const char *sql)
 {
     sqlite3_stmt *st = NULL;
     if (sqlite3_prepare_v2(s->db, sql, -1, &st, NULL) != SQLITE_OK) {
-        failed(s, "can't be read");
+        read_failed(s);
         return NULL;
     }
     return st;
@@ -147,11 +185,11 @@ static int each_row(struct store *s, sqlite3_stmt *st,
         size_t len;
         bool has_id = column_id(st, 0, &id);
         if (!column_blob(s, st, 1, &value, &len))
-            return failed(s, "can't be read");
+            return read_failed(s);
         if (has_id && !each(arg, &id, value, len))
             return 0;
     }
-    return r == SQLITE_DONE ? 0 : failed(s, "can't be read");
+    return r == SQLITE_DONE ? 0 : read_failed(s);
 }
 
 /* ---- opening ---- */
@@ -163,7 +201,7 @@ static int64_t user_version(struct store *s)
     if (st && sqlite3_step(st) == SQLITE_ROW)
         v = sqlite3_column_int64(st, 0);
     else
-        failed(s, "can't be read");
+        read_failed(s);
     sqlite3_finalize(st);
     return v;
 }
@@ -200,8 +238,10 @@ static int read_journal_id(struct store *s)
 {
     sqlite3_stmt *st = prepare(s, "SELECT value FROM meta WHERE name = 'journal'");
     bool ok = st && sqlite3_step(st) == SQLITE_ROW && column_id(st, 0, &s->journal_id);
+    if (!ok)
+        failed_with(s, "has no journal id", sqlite3_extended_errcode(s->db));
     sqlite3_finalize(st);
-    return ok ? 0 : failed(s, "has no journal id");
+    return ok ? 0 : VI_EIO;
 }
 
 static int set_up(struct store *s)
@@ -223,6 +263,7 @@ static int set_up(struct store *s)
             s->error, sizeof s->error,
             "%s: written by a later violin (format %lld, this one knows %d); install that version",
             s->path, (long long)v, STORE_VERSION);
+        s->cause = VI_EVERSION;
         return VI_EVERSION;
     }
     if (v == 0)
@@ -230,28 +271,89 @@ static int set_up(struct store *s)
     return err ? err : read_journal_id(s);
 }
 
-struct store *store_open(const char *dir, char *why, size_t cap)
+/* Reads every page, so that no damage waits for the day on which its table is needed. */
+static int check_pages(struct store *s)
+{
+    sqlite3_stmt *st = prepare(s, "PRAGMA integrity_check(1)");
+    const unsigned char *said = NULL;
+    int err = 0;
+    if (st && sqlite3_step(st) == SQLITE_ROW)
+        said = sqlite3_column_text(st, 0);
+    if (!said)
+        err = read_failed(s);
+    else if (strcmp((const char *)said, "ok") != 0)
+        err = failed_with(s, "can't be read", SQLITE_CORRUPT);
+    sqlite3_finalize(st);
+    return err;
+}
+
+/* SQLite takes an empty file for a new database. With a rollback journal beside it, it is one. */
+static bool was_emptied(const struct store *s)
+{
+    char journal[sizeof s->path + 16];
+    struct stat st;
+    snprintf(journal, sizeof journal, "%s-journal", s->path);
+    return stat(s->path, &st) == 0 && st.st_size == 0 && access(journal, F_OK) < 0;
+}
+
+static int open_file(struct store *s)
+{
+    if (sqlite3_open_v2(s->path, &s->db,
+                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
+                        NULL) != SQLITE_OK)
+        return failed(s, "can't be opened");
+    return set_up(s);
+}
+
+static int open_whole(struct store *s)
+{
+    int err;
+    if (was_emptied(s))
+        return failed_with(s, "is empty", SQLITE_CORRUPT);
+
+    err = open_file(s);
+    if (err && was_emptied(s)) /* it was just made, on a full disk for example */
+        (void)unlink(s->path);
+    return err ? err : check_pages(s);
+}
+
+static int open_with(int (*how)(struct store *), struct store **out, const char *dir, char *why,
+                     size_t cap)
 {
     struct store *s = calloc(1, sizeof *s);
+    int err;
+    *out = NULL;
     if (!s) {
         snprintf(why, cap, "out of memory");
-        return NULL;
+        return VI_ENOMEM;
     }
     if ((size_t)snprintf(s->path, sizeof s->path, "%s/violin.db", dir) >= sizeof s->path) {
         snprintf(why, cap, "state-dir: the path is too long");
         free(s);
-        return NULL;
+        return VI_EINVAL;
     }
-    if (sqlite3_open_v2(s->path, &s->db,
-                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
-                        NULL) != SQLITE_OK) {
-        failed(s, "can't be opened");
-    } else if (!set_up(s)) {
-        return s;
+
+    s->cause = VI_EIO;
+    if (!how(s)) {
+        *out = s;
+        return 0;
     }
     snprintf(why, cap, "%s", s->error);
+    err = s->cause;
     store_close(s);
-    return NULL;
+    return err;
+}
+
+struct store *store_open(const char *dir, char *why, size_t cap)
+{
+    struct store *s;
+    (void)open_with(open_file, &s, dir, why, cap);
+    return s;
+}
+
+int store_open_whole(struct store **s, const char *dir, char *why, size_t cap)
+{
+    return open_with(open_whole, s, dir, why, cap);
 }
 
 void store_close(struct store *s)
@@ -384,7 +486,7 @@ int store_get(struct store *s, enum store_kind kind, const struct vi_id *key, vo
     if (r == SQLITE_DONE)
         err = VI_ENOTFOUND;
     else if (r != SQLITE_ROW || !column_blob(s, st, 0, &have, len))
-        err = failed(s, "can't be read");
+        err = read_failed(s);
     else if (*len > cap)
         err = VI_EFULL;
     else if (*len)
@@ -434,9 +536,13 @@ int64_t store_number(struct store *s, const char *name, int64_t otherwise)
     sqlite3_stmt *st = prepare(s, "SELECT value FROM meta WHERE name = 'n.' || ?");
     int64_t v = otherwise;
     if (st) {
+        int r;
         sqlite3_bind_text(st, 1, name, -1, SQLITE_STATIC);
-        if (sqlite3_step(st) == SQLITE_ROW)
+        r = sqlite3_step(st);
+        if (r == SQLITE_ROW)
             v = sqlite3_column_int64(st, 0);
+        else if (r != SQLITE_DONE)
+            read_failed(s);
     }
     sqlite3_finalize(st);
     return v;
@@ -495,7 +601,7 @@ static int each_history(struct store *s, sqlite3_stmt *st,
             break;
     }
     sqlite3_finalize(st);
-    return r == SQLITE_DONE || r == SQLITE_ROW ? 0 : failed(s, "can't be read");
+    return r == SQLITE_DONE || r == SQLITE_ROW ? 0 : read_failed(s);
 }
 
 int store_history_each(struct store *s, unsigned limit,

@@ -24,6 +24,12 @@ struct store;
 /* Opens dir/violin.db, and makes or upgrades it if necessary. A database of a newer version is
  * refused. Returns NULL with a sentence in why if it fails. */
 struct store *store_open(const char *dir, char *why, size_t cap);
+/* The same for whoever opens it first: also refuses a file that is empty or damaged anywhere.
+ * Returns VI_EVERSION or VI_EINVAL if only a person can mend it, and another error if it may
+ * pass. */
+int store_open_whole(struct store **s, const char *dir, char *why, size_t cap);
+/* Has any read failed since the store was opened? 0, or an error as of store_open_whole(). */
+int store_unread(const struct store *s);
 void store_close(struct store *s);
 const char *store_error(const struct store *s);
 /* Writes a copy of the whole database into the new file `to`, while others may use it. */

@@ -1,7 +1,10 @@
 /* `violin leftovers`: what must stay on a host from which Violin is removed. The Debian package
  * asks this while it still has the program, and keeps such folders when it is purged. */
 #include <dirent.h>
+#include <errno.h>
+#include <grp.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/store.h"
@@ -42,16 +45,12 @@ static bool count(void *arg, const struct vi_id *key, const void *value, size_t 
 }
 
 /* Guests that Violin made, running or not: without these records nobody starts them again. */
-static int kept_guests(const struct config *c, unsigned *n)
+static int count_kept(const struct config *c, unsigned *n)
 {
-    char path[CONFIG_TEXT + 16], why[600];
+    char why[900];
     struct store *s;
     int err;
-    snprintf(path, sizeof path, "%s/violin.db", c->state_dir);
-    if (access(path, F_OK))
-        return CLI_OK;
-    s = store_open(c->state_dir, why, sizeof why);
-    if (!s) {
+    if (store_open_whole(&s, c->state_dir, why, sizeof why)) {
         fprintf(stderr, "violin: %s\n", why);
         return CLI_FAILED;
     }
@@ -60,6 +59,27 @@ static int kept_guests(const struct config *c, unsigned *n)
         fprintf(stderr, "violin: %s\n", store_error(s));
     store_close(s);
     return err ? CLI_FAILED : CLI_OK;
+}
+
+/* The state folder belongs to the peer's user, who faces the network. With that user's rights, a
+ * link that stands there leads to nothing that is root's. */
+static int kept_guests(const struct config *c, unsigned *n)
+{
+    char path[CONFIG_TEXT + 16];
+    bool root = geteuid() == 0;
+    struct stat st;
+    int status = CLI_FAILED;
+    snprintf(path, sizeof path, "%s/violin.db", c->state_dir);
+    if (access(path, F_OK))
+        return CLI_OK;
+
+    if (root &&
+        (stat(c->state_dir, &st) || setgroups(0, NULL) || setegid(st.st_gid) || seteuid(st.st_uid)))
+        fprintf(stderr, "violin: %s can't be read as its owner: %s\n", c->state_dir,
+                strerror(errno));
+    else
+        status = count_kept(c, n);
+    return root && (seteuid(0) || setegid(0)) ? CLI_FAILED : status;
 }
 
 static int do_leftovers(const struct cli_context *x, struct args *a)

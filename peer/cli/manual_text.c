@@ -72,7 +72,7 @@ const struct manual_section manual_after[] = {
                     "1\tIt was refused, or it failed. A line on standard error says why.\n"
                     "2\tThe command line is wrong. Nothing was changed.\n"
                     "3\tNo peer answers at the control socket.\n"
-                    "78\tThe configuration can't work."},
+                    "78\tThe configuration can't work, or a file in the state folder is damaged."},
     {"Signals",
      "SIGTERM and SIGINT end `violin peer` in order: first the peer, then the agent. Guests go on "
      "running. SIGHUP does what `violin config reload` does."},

@@ -161,13 +161,13 @@ struct services *daemon_services_new(void)
 int daemon_open(struct daemon *d, char *why, size_t cap)
 {
     int err = identity_load(&d->me, d->cfg.state_dir, why, cap);
-    if (err)
-        return err;
+    if (err) /* no second try mends a key or a certificate */
+        return VI_EINVAL;
     d->services->events = events_new((unsigned)d->cfg.events_kept);
     if (!d->services->events)
         return VI_ENOMEM;
-    d->store = store_open(d->cfg.state_dir, why, cap);
-    return d->store ? daemon_journal_open(d, why, cap) : VI_EIO;
+    err = store_open_whole(&d->store, d->cfg.state_dir, why, cap);
+    return err ? err : daemon_journal_open(d, why, cap);
 }
 
 int daemon_rpc_open(struct daemon *d, const struct rpc_entry *methods, char *why, size_t cap)

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 
@@ -59,12 +60,39 @@ int identity_read_file(const char *dir, const char *name, void *data, size_t cap
     return n < 0 ? VI_EIO : 0;
 }
 
-bool identity_exists(const char *dir)
+/* Returns 0, or errno of access(). */
+static int lacks(const char *dir, const char *name, int mode)
 {
     char path[512];
-    if ((size_t)snprintf(path, sizeof path, "%s/cert", dir) >= sizeof path)
-        return false;
-    return access(path, F_OK) == 0;
+    if ((size_t)snprintf(path, sizeof path, "%s/%s", dir, name) >= sizeof path)
+        return ENAMETOOLONG;
+    return access(path, mode) == 0 ? 0 : errno;
+}
+
+bool identity_exists(const char *dir)
+{
+    return !lacks(dir, "cert", F_OK);
+}
+
+int identity_bad_cert(const char *dir, const char *name, const char *what, char *why, size_t cap)
+{
+    snprintf(why, cap, "%s/%s: %s; remove `cert` from that folder and use %s, which keeps the keys",
+             dir, name, what,
+             lacks(dir, "authority", F_OK) ? "`violin join TOKEN`"
+                                           : "`violin init --domain NAME` with the domain's name");
+    return VI_EINVAL;
+}
+
+/* A file that was copied back as root isn't damaged. */
+static int check_rights(const char *dir, char *why, size_t cap)
+{
+    static const char *const names[] = {"", "key", "cert", "authority.pub", "delegation"};
+    for (unsigned i = 0; i < ARRAY_SIZE(names); i++)
+        if (lacks(dir, names[i], i ? R_OK : R_OK | X_OK) == EACCES)
+            return complain(why, cap, dir, names[i],
+                            "Permission denied; it must belong to the peer's user, and only that "
+                            "user and root can read it");
+    return 0;
 }
 
 static void derive(struct identity *me)
@@ -114,18 +142,27 @@ static int load_cert(struct identity *me, const char *dir, char *why, size_t cap
     size_t len;
     int err = identity_read_file(dir, "authority.pub", me->authority, 32, &len);
     if (err || len != 32)
-        return complain(why, cap, dir, "authority.pub", "can't be read; restore it or join again");
+        return identity_bad_cert(dir, "authority.pub", "can't be read or is damaged", why, cap);
     err = identity_read_file(dir, "cert", buf, sizeof buf, &len);
     if (!err)
         err = cert_decode(&me->cert, buf, len);
     if (err || memcmp(me->cert.ed, me->ed_pk, 32) || memcmp(me->cert.x, me->x_pk, 32))
-        return complain(why, cap, dir, "cert",
-                        "is damaged or belongs to another key; restore it or join again");
+        return identity_bad_cert(dir, "cert", "is damaged or belongs to another key", why, cap);
     err = identity_read_file(dir, "delegation", buf, sizeof buf, &len);
-    if (!err && cert_delegation_decode(&me->delegation, buf, len))
-        return complain(why, cap, dir, "delegation", "is damaged; restore or remove it");
+    if (err ? err != VI_ENOTFOUND : cert_delegation_decode(&me->delegation, buf, len) != 0)
+        return complain(why, cap, dir, "delegation", "can't be read or is damaged; remove it");
     me->has_delegation = !err;
     return 0;
+}
+
+bool identity_key_whole(const uint8_t secret[64])
+{
+    uint8_t pk[CERT_KEY], again[64];
+    bool whole;
+    crypto_sign_seed_keypair(pk, again, secret);
+    whole = sodium_memcmp(again, secret, sizeof again) == 0;
+    sodium_memzero(again, sizeof again);
+    return whole;
 }
 
 int identity_load_key(struct identity *me, const char *dir)
@@ -136,7 +173,8 @@ int identity_load_key(struct identity *me, const char *dir)
     memset(me, 0, sizeof *me);
     if (err == VI_ENOTFOUND)
         return err;
-    if (err || len != sizeof k || memcmp(k.magic, key_magic, sizeof k.magic))
+    if (err || len != sizeof k || memcmp(k.magic, key_magic, sizeof k.magic) ||
+        !identity_key_whole(k.ed_sk))
         return VI_EIO;
     memcpy(me->ed_sk, k.ed_sk, sizeof k.ed_sk);
     memcpy(me->x_sk, k.x_sk, sizeof k.x_sk);
@@ -149,8 +187,8 @@ int identity_load(struct identity *me, const char *dir, char *why, size_t cap)
 {
     int err;
     memset(me, 0, sizeof *me);
-    if (access(dir, F_OK) == 0 && access(dir, R_OK | X_OK) < 0)
-        return complain(why, cap, dir, "", strerror(errno));
+    if (check_rights(dir, why, cap))
+        return VI_EIO;
     if (!identity_exists(dir)) {
         snprintf(why, cap,
                  "%s: this host is in no domain yet; run `violin init --domain NAME` on the first "
@@ -161,7 +199,8 @@ int identity_load(struct identity *me, const char *dir, char *why, size_t cap)
     err = identity_load_key(me, dir);
     if (err)
         return complain(why, cap, dir, "key",
-                        "can't be read or is damaged; restore it or join again");
+                        "can't be read or is damaged; move its folder away and use `violin "
+                        "restore`, or without a backup use `violin join --new TOKEN`");
     err = load_cert(me, dir, why, cap);
     memcpy(me->name, me->cert.host, sizeof me->name);
     return err;

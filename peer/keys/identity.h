@@ -41,6 +41,10 @@ int identity_load(struct identity *me, const char *dir, char *why, size_t cap);
 int identity_save(const struct identity *me, const char *dir, char *why, size_t cap);
 /* Is there an identity already? */
 bool identity_exists(const char *dir);
+/* Do the two halves of an Ed25519 secret key fit each other? */
+bool identity_key_whole(const uint8_t secret[64]);
+/* Says in why what is wrong with that file, and how to get a new certificate. Returns VI_EINVAL. */
+int identity_bad_cert(const char *dir, const char *name, const char *what, char *why, size_t cap);
 
 /* Replaces one file of the state folder as a whole and durably, with mode 0600 and the folder's
  * owner. */

@@ -52,6 +52,9 @@ static void count_route(struct routes *r, const struct mesh_addr *to)
         /* The system prefers an IPv6 address that changes every day, and that isn't in the list. */
         if (!interface_has(a, &from) && (from.family == 4 || !interface_on_link(a, &from)))
             continue;
+        /* Docker's bridge has the same address on every host, so no member is there. */
+        if (interface_has(a, to) && a->rank != INTERFACE_OUTWARD)
+            return;
         if (interface_on_link(a, to) || !interface_has(a, &r->outside[to->family == 6]))
             a->near++;
         else
@@ -136,8 +139,10 @@ static void follow_routes(struct daemon *d, vi_time now)
     if (now < d->net->next_routes)
         return;
     d->net->next_routes = now + ROUTES_EVERY;
-    if (find_outside(d))
-        (void)mesh_step(mesh_io_core(d->mesh), now, &ev);
+    if (!find_outside(d))
+        return;
+    (void)mesh_step(mesh_io_core(d->mesh), now, &ev);
+    d->net->next_address = 0; /* the network may have come only now */
 }
 
 static void found_by_itself(struct daemon *d, const struct mesh_addr *towards, struct mesh_addr *a)

@@ -222,7 +222,9 @@ const struct interface_address *interfaces_choose(const struct interface_address
         if (a[i].near && (!near || a[i].near > near->near))
             near = &a[i];
     }
-    if (now && (now->near || !near))
+    /* An address that was only taken for want of a better one goes, unless a peer is reached by it.
+     */
+    if (now && (now->near || (!near && (now->far || now->rank <= best->rank))))
         return now;
     return near ? near : best;
 }

@@ -62,8 +62,7 @@ static int copy_store(const struct setup *s, char *why, size_t cap)
     int err;
     snprintf(to, sizeof to, "%s/" COPY_NAME, s->state_dir);
     (void)unlink(to);
-    from = store_open(s->state_dir, why, cap);
-    if (!from)
+    if (store_open_whole(&from, s->state_dir, why, cap))
         return VI_EIO;
     err = store_copy(from, to);
     if (err)

@@ -193,10 +193,22 @@ int setup_found(const struct setup *s, const char *domain, const char *host,
     return err;
 }
 
+/* A host that has only lost its certificate must not lose the domain's key, too. */
+static void find_authority(const struct setup *s, uint8_t secret[64])
+{
+    uint8_t pk[CERT_KEY];
+    size_t len;
+    if (!identity_read_file(s->state_dir, "authority", secret, 64, &len) && len == 64 &&
+        identity_key_whole(secret))
+        fprintf(stderr, "using the authority's key in %s\n", s->state_dir);
+    else
+        crypto_sign_keypair(pk, secret);
+}
+
 int setup_init(const struct setup *s, const char *domain, const char *host)
 {
     struct identity me;
-    uint8_t authority_sk[64], pk[CERT_KEY];
+    uint8_t authority_sk[64];
     char why[600] = "", id[VI_ID_TEXT];
     int err;
     if (!cert_name_ok(domain)) {
@@ -206,7 +218,7 @@ int setup_init(const struct setup *s, const char *domain, const char *host)
     }
     if (identity_exists(s->state_dir))
         return setup_again(s, domain, host, NULL);
-    crypto_sign_keypair(pk, authority_sk);
+    find_authority(s, authority_sk);
     err = setup_found(s, domain, host, authority_sk, why, sizeof why);
     sodium_memzero(authority_sk, sizeof authority_sk);
     if (!err)

@@ -142,7 +142,8 @@ static void on_child_exit(uv_process_t *p, int64_t status, int sig)
         s->peer_ready = false;
     uv_timer_stop(&c->timer);
     uv_close((uv_handle_t *)p, process_closed);
-    if (sig) /* also while stopping, because a crash is a crash */
+    /* also while stopping, because a crash is a crash */
+    if (sig && !(s->stopping && sig == SIGTERM))
         vi_log(VI_LOG_WARN, "supervisor", "the %s died of signal %d", c->name, sig);
     if (s->stopping)
         return;
@@ -154,7 +155,7 @@ static void on_child_exit(uv_process_t *p, int64_t status, int sig)
         s->no_hooks = !sig && status == EXIT_CONFIGURATION;
     else if (!sig && status == EXIT_CONFIGURATION) {
         vi_log(VI_LOG_ERROR, "supervisor",
-               "the configuration can't work, so the peer ends; the reason is above");
+               "starting again would not help, so the peer ends; the reason is above");
         begin_stop(s, EXIT_CONFIGURATION);
     } else if (!s->was_ready && systemd_listens()) {
         /* The unit must not seem to run. systemd tries again. */
