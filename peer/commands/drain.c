@@ -153,6 +153,7 @@ static void say_stuck(struct cli_client *c, const msgpack_object *r)
             n ? names : "guests that aren't known");
     print_commands(c, host);
     fprintf(stderr, "The draining goes on until `violin undrain`.\n");
+    fprintf(stderr, "`violin guests` on %s shows all that keeps a guest there.\n", host);
 }
 
 static int is_empty(const msgpack_object *r)

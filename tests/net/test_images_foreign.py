@@ -78,5 +78,18 @@ def members_have_all():
     assert listed(e2) == set(hashes.values())
 
 
+@test
+def password_stays():
+    """a guest goes to the other domain without its console's password"""
+    guest = lab.guest(e1, "s3", None, e1.json("env", "show", "shared")["bridge"], vncpasswd="opensesame",
+                      memory=64, maxmem=64, used=32)
+    stored = lambda h: open(os.path.join(h.dir, "sim", "guests", guest["uuid"])).read()
+    assert "opensesame" in stored(e1)
+    wait_for("it is listed", lambda: any(g["name"] == "s3" for g in e1.json("guests")), 30)
+    e1.violin("env", "move", "shared", "venus", check=False, timeout=180)
+    wait_for("it is there", lambda: lab.where("s3") == [v], 180)
+    assert "name=s3" in stored(v) and "opensesame" not in stored(v)
+
+
 with lab:
     main()

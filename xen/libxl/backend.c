@@ -387,6 +387,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     backend_destroy_unfinished(lx);
     backend_reboot_leftovers(lx);
     backend_look_through(lx);
+    lx->looked_at -= BACKEND_LOOK_AGAIN; /* guests' own files are only known after the first list */
     return &lx->base;
 fail:
     backend_close(&lx->base);

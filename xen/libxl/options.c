@@ -14,7 +14,7 @@
 #define SCRIPTS       "/etc/xen/scripts/"
 
 /* The description says how many network cards and disks a guest has. A device of another kind is
- * there if a line names it. */
+ * there if a line gives its `devid`. */
 static const struct device {
     const char *list, *name;
     bool told;
@@ -344,11 +344,11 @@ static const struct option *meant(const char *name, unsigned *number)
     return o && o->form != OPTION_STORE ? o : NULL; /* `vm-data` itself has no value */
 }
 
-/* Adds the device of an option, if the description doesn't count those of its kind and it is the
+/* Adds the device of a `devid`, if the description doesn't count those of its kind and it is the
  * next one. */
 static void add_device(const struct coming *c, const struct option *o, unsigned number)
 {
-    for (size_t i = 0; i < DEVICES; i++) {
+    for (size_t i = 0; i < DEVICES && strcmp(o->name, "devid") == 0; i++) {
         const char *key = devices[i].list;
         json_t *list = json_object_get(c->root, key);
         if (devices[i].told || strncmp(o->path, key, strlen(key)) != 0 ||

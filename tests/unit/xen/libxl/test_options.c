@@ -320,6 +320,7 @@ static void test_hostile(void **unused)
                                       "pvshim_path=/usr/lib/xen/boot/xen-shim\n",
                                       "vfb0.vnclisten=0.0.0.0\n",
                                       "vfb1.devid=0\n",
+                                      "vfb0.vnc=1\n",
                                       "vfb0.sdl=1\n",
                                       "vif0.vifname=wg0\n",
                                       "vif1.mtu=9000\n",
