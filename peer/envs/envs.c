@@ -98,10 +98,12 @@ static void open_env(struct daemon *d, struct env *e)
     }
 }
 
-/* Does this host have guests of it, as far as it knows? Their network must not vanish. */
+/* Does this host have guests of it, as far as it knows? Their network must not vanish, nor a LAN
+ * that it can carry to guests elsewhere. */
 static bool has_guests(struct daemon *d, const struct env *e)
 {
-    return !host_guests(d)->known || e->local_guests > e->lan.guests;
+    return !host_guests(d)->known || e->local_guests > e->lan.guests ||
+           (e->lan.near && e->lan.others_lack);
 }
 
 void envs_turn(struct daemon *d, vi_time now)

@@ -116,6 +116,13 @@ static bool trouble(struct daemon *d, const struct env *e, char *out, size_t cap
 {
     char bridge[ENV_BRIDGE_MAX], first[ENV_BRIDGE_MAX];
     const struct env *meant;
+    if (e->removed && e->lan.near && e->lan.others_lack) {
+        snprintf(out, cap,
+                 "environment %s was removed, but guests on other hosts still need its LAN: shut "
+                 "them down, and it goes",
+                 e->def.name);
+        return true;
+    }
     if (e->removed) {
         snprintf(out, cap,
                  "environment %s was removed, but %s is still in it on this host: shut down this "

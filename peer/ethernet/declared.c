@@ -256,7 +256,8 @@ static void tell_switch(struct declared *b, struct env *e)
     e->lan.carries = carries;
 }
 
-static void count_others(const struct declared *b, struct env *e)
+/* A host asks for the LAN sooner than the gossip tells that it takes part. */
+static void count_others(const struct declared *b, struct env *e, vi_time now)
 {
     unsigned far = 0;
     for (unsigned i = 0; i < e->n_participants; i++) {
@@ -264,13 +265,15 @@ static void count_others(const struct declared *b, struct env *e)
         far += h && h->place == CARRY_FAR;
     }
     e->lan.others_lack = far > 0;
+    for (const struct carry_host *h = b->carry.host; h < b->carry.host + b->carry.n; h++)
+        e->lan.others_lack |= h->place == CARRY_FAR && now - h->heard < CARRY_SILENT;
     e->lan.others_have = far < e->n_participants;
 }
 
 static void carry_turn(struct declared *b, struct env *e, vi_time now)
 {
     if (now >= b->carry.next || b->carry.changed)
-        count_others(b, e);
+        count_others(b, e, now);
     if (carry_tick(&b->carry, now) && envs_takes_part(e))
         for (unsigned i = 0; i < e->n_participants; i++)
             say(b, &e->participants[i]);

@@ -221,5 +221,24 @@ def another_name():
     both_ways(mail, MAIL)
 
 
+@test
+def removed_by_a_host_that_was_cut_off():
+    """a guest on a host without the LAN keeps it"""
+    h1.violin("env", "create", "again", "--bridge", "xenbr0")
+    becomes(h2, "direct", "again")
+    becomes(h3, "apart", "again")
+    assert migrate("web", h1, h3).startswith("vi-")
+    both_ways(web, WEB)
+    for host in (h1, h2):
+        wait_for("it knows", lambda: "host3" in host.json("env", "show", "again")["hosts"], 30)
+    h1.link(False)  # so it no longer hears of that guest, and the others do
+    wait_for("it is removed", lambda: h1.violin("env", "remove", "again"), 120)
+    h1.link(True)
+    wait_for("host2 keeps it", lambda: [w for w in h2.status()["warnings"] if "still need its LAN" in w], 120)
+    both_ways(web, WEB)
+    h3.sim("destroy web")
+    wait_for("it goes", lambda: not h2.json("env", "list") and not h3.json("env", "list"), 90)
+
+
 with lab:
     main()
