@@ -186,7 +186,7 @@ static inline void two_hosts_close(struct two_hosts *t)
 /* The source has the file below its root, and the destination has fetched it. A device stays. */
 static inline void stand_in(struct two_hosts *t, char **path)
 {
-    char name[PATH_MAX], *there;
+    char name[64], *there;
     uint8_t hash[16];
     char hex[2 * sizeof hash + 1];
 
