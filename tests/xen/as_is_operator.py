@@ -45,12 +45,15 @@ class Operator:
             assert "restart" not in said, said
         each(self.lab.hosts, paste)
 
-    def follows_advice(self, host, guest, environment):
+    def follows_advice(self, host, guest, environment, shared):
         """Does what `violin guests` asks for. Returns the settings that it has asked for."""
         wait_for(f"{guest} is listed", lambda: guest in host.violin("guests"))
         said = self.types(host, "violin guests")
-        lines = re.findall(r"^\s*([a-z-]+ \+?= .*)$", said, re.M)
-        bridges = set(re.findall(r"violin env create NAME --bridge ([\w.-]*\w)", said))
+        lines = re.findall(r"^[a-z-]+ \+= .*$", said, re.M)
+        if shared:  # one host can't know that, and `violin guests` names both settings
+            assert "`disk-shared`" in said, said
+            lines = [line.replace("disk-adopt", "disk-shared") for line in lines]
+        bridges = set(re.findall(r"violin env create NAME --bridge ([\w.-]*\w)", " ".join(said.split())))
         assert len(bridges) == 1, said
 
         if lines:

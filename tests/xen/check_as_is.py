@@ -39,12 +39,12 @@ def kernel_in_boot(words):
     return f"kernel = '/boot/vmlinuz-guest'\nramdisk = '/boot/initrd.img-guest'\nextra = '{CMDLINE} {words}'"
 
 
-def drains(name, address, devices):
+def drains(name, address, devices, shared=False):
     """Installs Violin, and empties host1 as an operator does it, while the guest writes and its connection goes on."""
     operator, connection = Operator(lab, name), Connection(lab.machine, address)
     file = h1.sh(f"cat /etc/xen/{name}.cfg")
     operator.installs()
-    allowed = operator.follows_advice(h1, name, "office")
+    allowed = operator.follows_advice(h1, name, "office", shared)
 
     began = time.monotonic()
     operator.types(h1, "violin drain host1 --wait")
@@ -196,7 +196,7 @@ vif = [ 'mac=00:16:3e:00:00:14,bridge=xenbr0' ]""", "xvda")
 def shared_moves():
     """it leaves live without a copy, and reboots; then it is protected, and outlives a power cut"""
     name, address, disk = "books", "192.168.77.14", Disk("volume", "/dev/san/books")
-    operator, figures = drains(name, address, ["xvda"])
+    operator, figures = drains(name, address, ["xvda"], shared=True)
     hashes = rests(h2, name, ["xvda"])
     disk.holds(h2, sums(h2, name, ["xvda"])["xvda"])
     figures.update(reboots(name, address, hashes))
