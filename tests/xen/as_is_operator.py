@@ -74,28 +74,28 @@ def all_say(host, name, script, devices, pattern):
 
     def said():
         since = host.guest_log(name).partition(mark)[2]
-        found = [re.search(rf"{d}: {pattern}\r?\n", since) for d in devices]
+        found = [re.search(rf"{d}: {pattern}", since) for d in devices]
         return all(found) and {d: m.groups() for d, m in zip(devices, found)}
     return wait_for(f"{name}: {script}", said, 600)
 
 
 def verified(host, name, devices):
     """The guest reads each block that it has ever written, and compares it. Returns how many blocks there are."""
-    said = all_say(host, name, "kill -USR1 $(pidof blocks)", devices, r"verified (\d+) (\d+) (\d+) \w+")
+    said = all_say(host, name, "kill -USR1 $(pidof blocks)", devices, r"verified (\d+) (\d+) (\d+) \w{16}")
     assert all((bad, errors) == ("0", "0") for _, bad, errors in said.values()), f"blocks, bad ones, errors: {said}"
     return sum(int(n) for n, _, _ in said.values())
 
 
 def rests(host, name, devices):
     """The guest stops writing, and flushes. Returns for each device a hash of what it holds."""
-    return {d: h for d, (h,) in all_say(host, name, "kill -USR2 $(pidof blocks)", devices, r"rests (\w+)").items()}
+    return {d: h for d, (h,) in all_say(host, name, "kill -USR2 $(pidof blocks)", devices, r"rests (\w{16})").items()}
 
 
 def begins_with(host, name, hashes, starts=0):
     """Waits until the guest has started more often than `starts` here, and finds on its disks what they held."""
     def begun():
         log = host.guest_log(name)
-        found = {d: re.findall(rf"{d}: begins \d+ (\d+) (\d+) (\w+)\r?\n", log)[starts:] for d in hashes}
+        found = {d: re.findall(rf"{d}: begins \d+ (\d+) (\d+) (\w{{16}})", log)[starts:] for d in hashes}
         return all(found.values()) and found
     for device, ((written, bad, digest), *_) in wait_for(f"{name} boots on {host.name}", begun, 900, 10).items():
         assert int(written) > 0 and (bad, digest) == ("0", hashes[device]), (device, written, bad, digest, hashes)

@@ -20,7 +20,7 @@ def fact(f):
 def follows(earlier):
     """earlier: a fact; None for hosts that have never run."""
     def mark(f):
-        f.earlier = earlier
+        f.earlier, f.source = earlier, inspect.getsource(f)  # read now: its file may be edited while it runs
         return f
     return mark
 
@@ -202,7 +202,7 @@ class Scenes:
     def saved(self, f):
         chain, e = [], f
         while e:
-            chain.append(inspect.getsource(e))
+            chain.append(e.source)
             e = e.earlier
         return Saved(os.path.join(self.lab.run, "saved", f.__name__), chain)
 
