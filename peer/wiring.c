@@ -231,6 +231,17 @@ static bool is_moving(const struct daemon *d, const struct vi_id *guest)
            envmove_is_moving(d, guest);
 }
 
+static bool clears_up(const struct daemon *d)
+{
+    struct handover_view v;
+    unsigned pos = 0;
+
+    while (handover_next(d->handovers, &pos, &v))
+        if (v.state == HANDOVER_SOURCE_DESTROYING)
+            return true;
+    return false;
+}
+
 static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
     envs_pin_apart(d, guests, n);
@@ -250,6 +261,7 @@ static const struct host_hooks host_hooks = {
     .promised = {by_handovers, envmove_room_leased, provision_room_promised},
     .disk_room_promised = disk_room_promised,
     .is_moving = is_moving,
+    .clears_up = clears_up,
     .given = guests_disowned,
 };
 

@@ -59,6 +59,8 @@ struct host_hooks {
     unsigned (*promised[HOST_PROMISERS])(const struct daemon *d, uint64_t *kb, double *pct);
     uint64_t (*disk_room_promised)(const struct daemon *d, const struct vi_id *but);
     bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
+    /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. */
+    bool (*clears_up)(const struct daemon *d);
     /* The guest belongs to another host, which this host didn't know any more. */
     void (*given)(struct daemon *d, const struct vi_id *guest);
 };

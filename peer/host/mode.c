@@ -142,5 +142,6 @@ bool host_drained(const struct daemon *d)
     uint64_t kb;
     double pct;
     return d->host->draining && d->host->hv_there && d->host->guests.known && d->host->recovered &&
-           !d->host->env_guests && !host_promised(d, HOST_BY_ANY, &kb, &pct) && !kb;
+           !d->host->env_guests && !host_promised(d, HOST_BY_ANY, &kb, &pct) && !kb &&
+           !d->host->hooks->clears_up(d);
 }
