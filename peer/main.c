@@ -9,6 +9,7 @@
  *   violin hooks         runs the operator's hooks on events, without privileges
  *   violin stream-check  checks a migration stream; the agent starts it
  *   violin soft-reset    lets a guest go on after its kexec; the agent starts it
+ *   violin pygrub        lends a guest's disk to pygrub; libxl starts it
  *   anything else        a command of the table in peer/cli/ */
 #include <errno.h>
 #include <fcntl.h>
@@ -211,6 +212,8 @@ static int dispatch(const struct cli_context *x, int argc, char **argv)
         return stream_check_main(0, 1, argc == 2 && !strcmp(argv[1], STREAM_CHECK_HOLD));
     if (!strcmp(command, "soft-reset") && argc == 2)
         return hypervisor_libxl_soft_reset_main(argv[1]);
+    if (!strcmp(command, "pygrub") && argc > 2)
+        return hypervisor_libxl_pygrub_main(argc - 1, argv + 1);
     return cli_run(x, argc, argv);
 }
 

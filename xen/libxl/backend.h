@@ -15,7 +15,7 @@ struct hypervisor_libxl_config {
     /* The bridge for interfaces that lead out of the environment, of guests that are made here.
      * NULL: guests can't have any. */
     const char *outside_bridge;
-    const char *self; /* has `stream-check` and `soft-reset`; NULL: /proc/self/exe */
+    const char *self; /* has `stream-check`, `soft-reset` and `pygrub`; NULL: /proc/self/exe */
     const char *user; /* the user that stream-check runs as; NULL or unknown: `nobody` */
     /* Folder for a guest's configuration while the guest reboots, so that the guest isn't lost if
      * the agent crashes in between. NULL: the configuration isn't kept. */
@@ -43,5 +43,9 @@ bool hypervisor_libxl_dom0_has_all(uint64_t least_kb);
 /* The child process `violin soft-reset DOMID`. It resets an HVM guest that has asked for that, and
  * leaves it paused. Returns the exit status. */
 int hypervisor_libxl_soft_reset_main(const char *domid);
+
+/* The child process `violin pygrub`. argv is the command line of Xen's pygrub, which ends with the
+ * disk. Returns only if it fails, with the exit status. */
+int hypervisor_libxl_pygrub_main(int argc, char **argv);
 
 #endif

@@ -9,9 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/file.h"
+#include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 #include "xen/libxl/options.h"
 
@@ -144,33 +147,68 @@ void backend_boot_restrict(void)
         setenv("LIBXL_BOOTLOADER_USER", "nobody", 0);
 }
 
-/* Opens a file of this host's Xen, such as bin/pygrub. libxl doesn't tell where it looks for them,
+/* Finds a file of this host's Xen, such as bin/pygrub. libxl doesn't tell where it looks for them,
  * so these are the places of Debian, and of Xen's own build. */
-static FILE *open_of_xen(const struct backend *lx, const char *name)
+static bool find_of_xen(const struct backend *lx, const char *name, char path[PATH_MAX])
 {
-    char debian[32], path[PATH_MAX];
+    char debian[32];
     const char *const folders[] = {debian, "/usr/lib/xen", "/usr/libexec/xen", "/usr/local/lib/xen",
                                    "/usr/local/libexec/xen"};
-    FILE *f = NULL;
 
     snprintf(debian, sizeof debian, "/usr/lib/xen-%u.%u", lx->xen >> 8, lx->xen & 0xff);
-    for (size_t i = 0; !f && i < ARRAY_SIZE(folders); i++) {
-        snprintf(path, sizeof path, "%s%s/%s", lx->root, folders[i], name);
-        f = fopen(path, "re");
+    for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
+        snprintf(path, PATH_MAX, "%s%s/%s", lx->root, folders[i], name);
+        if (access(path, R_OK) == 0)
+            return true;
     }
-    return f;
+    return false;
+}
+
+/* libxl can't put words before a boot loader's own, so this script starts `violin pygrub`. Its name
+ * is pygrub's, so that the guest's configuration still means that. */
+static bool write_pygrub_script(const struct backend *lx, char path[PATH_MAX])
+{
+    char self[PATH_MAX] = "", pygrub[PATH_MAX], text[3 * PATH_MAX], *upgraded;
+
+    if (!lx->state_folder || !find_of_xen(lx, "bin/" PYGRUB, pygrub))
+        return false;
+    if (readlink(lx->self, self, sizeof self - 1) < 0)
+        snprintf(self, sizeof self, "%s", lx->self);
+    if ((upgraded = strstr(self, " (deleted)")))
+        *upgraded = '\0';
+
+    snprintf(path, PATH_MAX, "%s/" PYGRUB, lx->state_folder);
+    snprintf(text, sizeof text, "#!/bin/sh\nexec '%s' pygrub '%s' \"$@\"\n", self, pygrub);
+    return !strchr(self, '\'') && file_replace(path, text, strlen(text), 0) == 0 &&
+           chmod(path, S_IRWXU) == 0 && access(path, X_OK) == 0;
+}
+
+void backend_boot_lend_disk(const struct backend *lx, libxl_domain_config *c)
+{
+    char path[PATH_MAX], *script;
+
+    if (!has_loader(c) || !option_means_pygrub(c->b_info.bootloader))
+        return;
+    if (!write_pygrub_script(lx, path) || !(script = strdup(path))) {
+        vi_log(VI_LOG_WARN, "xen",
+               "pygrub may be unable to read the disk of %s: no script can be run from `agent-dir`",
+               c->c_info.name);
+        return;
+    }
+    free(c->b_info.bootloader);
+    c->b_info.bootloader = script;
 }
 
 /* A Xen from before XSA-443 ignores backend_boot_restrict(), and its pygrub has no --runas. */
 static const char *why_no_pygrub(const struct backend *lx)
 {
     bool drops_root = false;
-    char line[256];
+    char line[256], path[PATH_MAX];
     FILE *f;
 
     if (!allowed_has(&lx->allowed.boot_loaders, PYGRUB))
         return "it boots by pygrub: add `pygrub` to `boot-loaders` on this host, too";
-    f = open_of_xen(lx, "bin/" PYGRUB);
+    f = find_of_xen(lx, "bin/" PYGRUB, path) ? fopen(path, "re") : NULL;
     if (!f)
         return "it boots by pygrub, which this host's Xen doesn't have";
 
@@ -182,16 +220,13 @@ static const char *why_no_pygrub(const struct backend *lx)
 
 static bool lacks_shim(const struct backend *lx, const libxl_domain_config *c)
 {
-    FILE *f;
+    char path[PATH_MAX];
 
     if (c->c_info.type != LIBXL_DOMAIN_TYPE_PVH ||
         libxl_defbool_is_default(c->b_info.u.pvh.pvshim) ||
         !libxl_defbool_val(c->b_info.u.pvh.pvshim))
         return false;
-    f = open_of_xen(lx, "boot/xen-shim");
-    if (f)
-        fclose(f);
-    return !f;
+    return !find_of_xen(lx, "boot/xen-shim", path);
 }
 
 static const char *why_no_boot(const struct backend *lx, const struct hv_description *d,

@@ -322,6 +322,8 @@ int backend_boot_build(struct backend *lx, const struct hv_description *d, libxl
                        char *why, size_t cap);
 /* From now on libxl runs boot loaders without privileges in this process. */
 void backend_boot_restrict(void);
+/* Call it before libxl makes the guest. If it boots by pygrub, that can then read its disk. */
+void backend_boot_lend_disk(const struct backend *lx, libxl_domain_config *c);
 
 /* ---- console.c: screens and serial ports */
 /* Takes out of c what only holds on this host. */

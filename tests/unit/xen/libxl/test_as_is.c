@@ -131,6 +131,32 @@ static void test_pygrub_has_no_privileges(void **state)
     assert_non_null(getenv("LIBXL_BOOTLOADER_RESTRICT"));
 }
 
+/* This program stands in for violin, and a script for pygrub. */
+static void test_pygrub_can_read_its_disk(void **state)
+{
+    struct world *w = *state;
+    struct backend lx = {.xen = w->t->to->xen, .self = (char[]){"/proc/self/exe"}};
+    char path[PATH_MAX], sector[513], command[3 * PATH_MAX];
+    if (access("/dev/loop-control", W_OK))
+        skip();
+    memcpy(lx.root, w->t->to->root, sizeof lx.root);
+    lx.state_folder = lx.root;
+    snprintf(sector, sizeof sector, "%-512s", "boot me");
+    put_file(&lx, "/disk", sector);
+    put_file(&lx, PYGRUB,
+             "#!/bin/sh\n[ \"$1 $(stat -c '%u %a %F' $2)\" = '--runas=4711 4711 400 block special "
+             "file' ] && grep -q 'boot me' $2 && [ $(blockdev --getro $2) = 1 ]\n");
+    snprintf(path, sizeof path, "%s" PYGRUB, lx.root);
+    assert_int_equal(chmod(path, 0700), 0);
+
+    start(w, "pv", "'bootloader':'pygrub'," PV, "");
+    backend_boot_lend_disk(&lx, &w->c);
+    assert_string_equal(strrchr(w->c.b_info.bootloader, '/'), "/pygrub");
+    snprintf(command, sizeof command, "%s --runas=4711 %s/disk", w->c.b_info.bootloader, lx.root);
+    assert_int_equal(system(command), 0);
+    assert_int_equal(access("/dev/shm/disk", F_OK), -1);
+}
+
 static void test_shim(void **state)
 {
     struct world *w = *state;
@@ -253,13 +279,21 @@ static void test_script(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
-int main(void)
+int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_all_at_once),   TEST(test_pause),
-        TEST(test_pygrub),        TEST(test_pygrub_has_no_privileges),
-        TEST(test_shim),          TEST(test_files),
-        TEST(test_vnc),           TEST(test_password_stays_in_the_domain),
-        TEST(test_other_screens), TEST(test_script)};
+    const struct CMUnitTest tests[] = {TEST(test_all_at_once),
+                                       TEST(test_pause),
+                                       TEST(test_pygrub),
+                                       TEST(test_pygrub_has_no_privileges),
+                                       TEST(test_shim),
+                                       TEST(test_files),
+                                       TEST(test_vnc),
+                                       TEST(test_password_stays_in_the_domain),
+                                       TEST(test_other_screens),
+                                       TEST(test_script),
+                                       TEST(test_pygrub_can_read_its_disk)};
+
+    if (argc > 2 && strcmp(argv[1], "pygrub") == 0)
+        return hypervisor_libxl_pygrub_main(argc - 2, argv + 2);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

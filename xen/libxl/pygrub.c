@@ -1,0 +1,80 @@
+/* The child process `violin pygrub PROGRAM ARGUMENT… DISK`, which libxl starts in pygrub's place.
+ *
+ * With --runas=USER, pygrub opens the guest's disk only after it has become that user, who may read
+ * no disk of this host. So it gets a device node of its own for this one disk. The node is in a
+ * mount namespace of this process: nobody else sees it, and nothing is left after a crash. */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/loop.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "xen/libxl/backend.h"
+
+#define RUN_AS     "--runas="
+#define FOLDER     "/dev/shm" /* every host has it, and pygrub needs nothing that is in it */
+#define NODE       FOLDER "/disk"
+#define LOOP_TRIES 16
+
+/* Returns a read-only loop device on the file, or -1. It ends when it is closed. */
+static int loop_over(int file)
+{
+    struct loop_config c = {.fd = (unsigned)file,
+                            .info.lo_flags = LO_FLAGS_READ_ONLY | LO_FLAGS_AUTOCLEAR};
+    int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
+    char path[32];
+
+    for (int i = 0; control >= 0 && i < LOOP_TRIES; i++) { /* others take free numbers, too */
+        snprintf(path, sizeof path, "/dev/loop%d", ioctl(control, LOOP_CTL_GET_FREE));
+        int loop = open(path, O_RDONLY); /* pygrub inherits it, so it lasts as long */
+        if (loop < 0 || ioctl(loop, LOOP_CONFIGURE, &c) == 0)
+            return loop;
+        close(loop);
+    }
+    return -1;
+}
+
+/* Makes NODE. False: errno says why not. */
+static bool lend(const char *disk, uid_t user)
+{
+    int fd = open(disk, O_RDONLY | O_CLOEXEC);
+    struct stat st;
+
+    if (fd < 0 || fstat(fd, &st))
+        return false;
+    if (!S_ISBLK(st.st_mode) && ((fd = loop_over(fd)) < 0 || fstat(fd, &st)))
+        return false;
+
+    /* The guest's writes have gone past this host's cache, which may still have its old kernel. */
+    return ioctl(fd, BLKFLSBUF) == 0 && unshare(CLONE_NEWNS) == 0 &&
+           mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0 &&
+           mount("pygrub", FOLDER, "tmpfs", MS_NOSUID | MS_NOEXEC, "mode=0700") == 0 &&
+           mknod(NODE, S_IFBLK | S_IRUSR, st.st_rdev) == 0 && chown(NODE, user, (gid_t)-1) == 0;
+}
+
+int hypervisor_libxl_pygrub_main(int argc, char **argv)
+{
+    char node[] = NODE;
+    char **disk = &argv[argc - 1];
+
+    for (char **word = argv + 1; word < disk; word++) {
+        if (strncmp(*word, RUN_AS, strlen(RUN_AS)) != 0)
+            continue;
+        if (!lend(*disk, (uid_t)strtoul(*word + strlen(RUN_AS), NULL, 10))) {
+            fprintf(stderr, "violin: %s can't be lent to pygrub: %s\n", *disk, strerror(errno));
+            return EXIT_FAILURE;
+        }
+        *disk = node;
+        break;
+    }
+
+    execv(argv[0], argv);
+    fprintf(stderr, "violin: %s: %s\n", argv[0], strerror(errno));
+    return EXIT_FAILURE;
+}
