@@ -232,6 +232,19 @@ static bool values_add(struct values *v, uint32_t i)
     return false;
 }
 
+/* Nobody can ask for them after the good-bye. */
+void gossip_send_own_records(struct gossip *g, uint32_t to)
+{
+    struct values v = {.g = g, .to = to, .left = 1};
+    const struct vi_id *self = gossip_id(&g->m[GOSSIP_SELF]);
+
+    for (uint32_t i = g->store.newest; i != GOSSIP_NONE && g->store.e[i].kind;
+         i = g->store.e[i].next)
+        if (vi_id_equal(&g->store.e[i].origin, self) && !values_add(&v, i))
+            break;
+    values_flush(&v);
+}
+
 /* ---- an interval ----------------------------------------------------------------------------- */
 
 /* In a large domain hundreds of records may change at once. Fewer summaries are exchanged then. */

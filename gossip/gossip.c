@@ -174,6 +174,7 @@ static void leave_tick(struct gossip *g)
         uint8_t buf[GOSSIP_DATAGRAM_MAX];
         struct gossip_out o;
 
+        gossip_send_own_records(g, to[k]);
         gossip_begin(g, &o, buf, GOSSIP_GOSSIP);
         gossip_put_about(g, &o, GOSSIP_SELF);
         gossip_piggyback(g, &o, to[k]);

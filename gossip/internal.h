@@ -324,6 +324,7 @@ void gossip_store_drop_over(struct gossip *g);
 int gossip_store_set_summary(struct gossip *g, const uint8_t *bytes, size_t len);
 
 /* exchange.c */
+void gossip_send_own_records(struct gossip *g, uint32_t to); /* the newest, in one datagram */
 void gossip_store_tick(struct gossip *g);
 int gossip_refresh(struct gossip *g, const struct vi_id *id);
 void gossip_on_digest(struct gossip *g, uint32_t from, struct gossip_cur *c);

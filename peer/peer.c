@@ -102,6 +102,7 @@ static void stop(struct peer *p)
         return;
     if (!p->goodbye_until) {
         p->goodbye_until = daemon_now() + GOODBYE_MOST;
+        envs_leave(d);
         federation_leave(d);
         net_gossip_leave(d);
     }

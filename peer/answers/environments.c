@@ -174,6 +174,39 @@ static bool names_one(struct daemon *d, struct rpc_call *call, const char *name)
     return false;
 }
 
+static void write_absent(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct vi_writer *w = arg;
+    char id[VI_ID_TEXT];
+    vi_open_map(w);
+    put_text(w, "host", h->name);
+    put_text(w, "id", vi_id_format(&h->id, id));
+    put_text(w, "environment", e->def.name);
+    vi_close(w);
+}
+
+void answers_do_absent(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
+    (void)params;
+    if (!w)
+        return;
+    vi_open_array(w);
+    if (envs_absent(d, write_absent, w))
+        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    vi_close(w);
+    rpc_end(call);
+}
+
+/* To give up an existing bridge ends no guest. */
+static bool waits_for_absent(struct daemon *d, const char *name, char *why, size_t cap)
+{
+    const struct env *e = envs_by_name(d, name);
+    return e && !e->def.bridge[0] && !strcmp(e->def.home, d->me.cert.domain) &&
+           envs_say_absent(d, e, why, cap);
+}
+
 void answers_do_env_remove(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     char name[128], why[300] = "";
@@ -182,7 +215,8 @@ void answers_do_env_remove(void *arg, struct rpc_call *call, struct vi_reader *p
     if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
         !rpc_param_uint(call, *params, "force", 1, &force) || !names_one(arg, call, name))
         return;
-    err = envs_remove(arg, name, why, sizeof why);
+    err = waits_for_absent(arg, name, why, sizeof why) ? VI_ESTATE
+                                                       : envs_remove(arg, name, why, sizeof why);
     if (err == VI_ESTATE) /* it has guests; those that Violin made are removed first */
         provision_remove(arg, call, name, force == 1);
     else if (err)

@@ -78,4 +78,7 @@ void cli_print_obstacles(const msgpack_object *guests, uint32_t n, const char *n
 /* What to say after a guest's name. False: it migrates live. */
 bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap);
 
+/* revoke.c: names what is on the host, and asks a person. CLI_OK: go on. */
+int cli_before_revoke(struct cli_client *c, const struct args *a);
+
 #endif

@@ -94,7 +94,10 @@ static int do_revoke(struct cli_client *c, struct args *a)
     struct cli_params p;
     msgpack_object r;
     char id[64];
-    int err;
+    int err = cli_before_revoke(c, a);
+    if (err)
+        return err;
+
     cli_params_init(&p);
     cli_put(&p, "host", a->arg[0]);
     if (a->why)
@@ -191,7 +194,9 @@ static const struct cli_option invite_options[] = {
               "How long it is valid, like 90s, 30m, 1h or 7d; the default is 1h."),
     {0}};
 static const struct cli_option revoke_options[] = {
-    CLI_VALUE("why", 'w', "TEXT", why, "The reason, for people; at most 120 bytes."), {0}};
+    CLI_VALUE("why", 'w', "TEXT", why, "The reason, for people; at most 120 bytes."),
+    CLI_FLAG("yes", 'y', yes, "Don't ask, even if guests or disks are on the host."),
+    {0}};
 static const struct cli_option delegate_options[] = {
     CLI_VALUE("ttl", 't', "TIME", ttl, "How long it holds, like 12h or 90d; the default is 365d."),
     {0}};
@@ -235,7 +240,9 @@ const struct cli_command cli_keys_commands[] = {
      .what = "Revoke a host's key, for good.",
      .text = "Every peer that hears of it ends its sessions with the host and refuses it from then "
              "on. The host can join again with new keys, even under the same name. This host needs "
-             "the authority's key, or the capability `revoke`.",
+             "the authority's key, or the capability `revoke`.\n"
+             "The command first names the guests and true copies of disks that are on the host. If "
+             "there are any, it asks at a terminal.",
      .options = revoke_options,
      .ask = do_revoke},
     {.name = "revocations",

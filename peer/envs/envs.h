@@ -128,6 +128,19 @@ void envs_participants(struct daemon *d);
 /* The same after a change of a member or its list. In a large domain it waits for further changes.
  */
 void envs_participants_changed(struct daemon *d);
+/* Before the good-bye: a host whose last guest has just left must not be missed for it. */
+void envs_leave(struct daemon *d);
+
+struct absent_host {
+    struct vi_id id;
+    char name[CERT_NAME_MAX + 1];
+};
+typedef void envs_absent_each(void *arg, const struct absent_host *h, const struct env *e);
+/* Calls `each` for every member that isn't alive, with every environment that it last took part in.
+ * Returns 0 or the store's error. */
+int envs_absent(struct daemon *d, envs_absent_each *each, void *arg);
+/* May such a host have guests of e? Then why names it, and what to do. */
+bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
 
 /* ---- a new list of guests: see struct host_hooks ---- */
 /* Records an event for each guest that has come or gone. */

@@ -92,6 +92,12 @@ void envs_participants_changed(struct daemon *d)
         d->envs->participants_due = daemon_now() + GATHER;
 }
 
+static bool is_stored(struct daemon *d, const struct vi_id *key)
+{
+    size_t len;
+    return store_get(d->store, STORE_TAKES_PART, key, NULL, 0, &len) != VI_ENOTFOUND;
+}
+
 /* Stores the list of another host that has an environment in common with this one. So after a
  * restart its frames are accepted at once, not only when its list arrives by gossip again. In a
  * large domain only environments count in which this host takes part. */
@@ -107,7 +113,9 @@ void envs_list_came(struct daemon *d, const struct gossip_record *r)
         const struct env *e = find(&tags, t.envs[i]);
         common = e && (!gossip_is_large(d->gossip) || envs_takes_part(e));
     }
-    if (common && store_put(d->store, STORE_TAKES_PART, &r->key, r->bytes, r->len))
+    /* A list that is stored must not stay behind: it says what an absent host may have. */
+    if ((common || (t.n && !gossip_is_large(d->gossip)) || is_stored(d, &r->key)) &&
+        store_put(d->store, STORE_TAKES_PART, &r->key, r->bytes, r->len))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
     if (common)
         envs_participants(d);
@@ -181,4 +189,12 @@ void envs_publish(struct daemon *d)
         return; /* the first list of guests comes soon, and others would take this host for empty */
     for (unsigned list = 0; list < ENV_LISTS; list++)
         publish_list(d, list);
+}
+
+void envs_leave(struct daemon *d)
+{
+    for (unsigned i = 0; i < envs_places(d); i++)
+        envs_at(d, i)->lingers_until = 0;
+    if (host_guests(d)->known)
+        envs_publish(d);
 }

@@ -213,7 +213,7 @@ static void answer(struct rpc_call *call, const char *host, const struct drainwo
         put_bool(w, "stuck", true);
     put_uint(w, "guests_here", x->guests);
     write_list(w, "guests", x);
-    if (x->drained && left) {
+    if (left) {
         put_uint(w, "left_here", left->guests);
         write_list(w, "left", left);
     }
@@ -295,6 +295,7 @@ struct asking {
     struct rpc_call *call;
     struct vi_id id;
     char host[CERT_NAME_MAX + 1];
+    bool left; /* is wanted even if the host isn't drained */
     struct drainword said;
 };
 
@@ -319,7 +320,8 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
     struct asking *q = arg;
     if (!err)
         err = drainword_decode(&q->said, body, len);
-    if (!err && q->said.drained && !ask(q, &(struct drainword_order){.what = DRAIN_LEFT}, on_left))
+    if (!err && (q->said.drained || q->left) &&
+        !ask(q, &(struct drainword_order){.what = DRAIN_LEFT}, on_left))
         return;
 
     if (!err)
@@ -338,13 +340,14 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
 }
 
 static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id *to,
-                    const struct drainword_order *o)
+                    const struct drainword_order *o, bool left)
 {
     struct asking *q = calloc(1, sizeof *q);
     if (q) {
         q->d = d;
         q->call = call;
         q->id = *to;
+        q->left = left;
         snprintf(q->host, sizeof q->host, "%s", net_member_name(d, to));
         if (!ask(q, o, on_answered))
             return;
@@ -361,21 +364,23 @@ static void ordered(struct daemon *d, struct rpc_call *call, struct vi_reader pa
     char host[DAEMON_NAME];
     struct vi_id id;
     const char *name;
-    if (!rpc_param_name(call, params, "host", host, sizeof host))
+    uint64_t with_left = 0;
+    if (!rpc_param_name(call, params, "host", host, sizeof host) ||
+        !rpc_param_uint(call, params, "left", 1, &with_left))
         return;
     name = strncmp(host, "host:", 5) ? host : host + 5;
     if (name[0] && strcmp(name, d->me.name) != 0) {
         if (net_member_by_name(d, call, name, &id))
             return;
         if (!vi_id_equal(&id, &d->me.id)) {
-            pass_on(d, call, &id, o);
+            pass_on(d, call, &id, o, with_left);
             return;
         }
     }
     obey(d, o, NULL);
     fill(d, &w);
     policy_drain_left(d, &left);
-    answer(call, d->me.name, &w, &left);
+    answer(call, d->me.name, &w, w.drained || with_left ? &left : NULL);
 }
 
 void policy_do_drain(void *arg, struct rpc_call *call, struct vi_reader *params)

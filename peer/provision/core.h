@@ -136,6 +136,8 @@ struct provision_hooks {
     /* The environment's rules, and where its guests are; NULL: it has none. The pointer is valid
      * until the next call. The hook may be NULL. */
     const struct policy_rules *(*rules)(void *arg, const struct vi_id *env);
+    /* A host's name, valid until the next call. May be NULL. */
+    const char *(*name)(void *arg, const struct vi_id *host);
 };
 
 struct provision_config {
@@ -229,6 +231,9 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
                     size_t cap);
+/* The START or STOP that has just begun can't reach all hosts. It does what it can, and then fails
+ * with this sentence. */
+void provision_order_partial(struct provision *m, const struct vi_id *id, const char *why);
 
 struct provision_item_view {
     unsigned number;

@@ -72,6 +72,15 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
     return 0;
 }
 
+void provision_order_partial(struct provision *m, const struct vi_id *id, const char *why)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+        if (m->job[i].used && vi_id_equal(&m->job[i].id, id)) {
+            m->job[i].err = VI_ETIMEDOUT;
+            provision_say(m->job[i].why, why);
+        }
+}
+
 /* ---- looking ---- */
 
 static bool is_done(const struct provision_job *j, enum provision_state s)
@@ -196,7 +205,7 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
 {
     if (j->kind == PROVISION_REMOVE && !j->force && any_runs(j))
         they_run(m, j);
-    else if (j->kind == PROVISION_LOOK)
+    else if (j->kind == PROVISION_LOOK || (j->n == 0 && j->err))
         provision_job_over(m, j, j->err, j->why);
     else if (j->n == 0 && j->kind != PROVISION_REMOVE)
         provision_job_over(
@@ -209,9 +218,29 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
     }
 }
 
+static void give_up_on(struct provision *m, vi_time now, struct provision_job *j,
+                       const struct vi_id *silent)
+{
+    bool ends = j->kind == PROVISION_REMOVE || j->kind == PROVISION_LOOK;
+    char why[PROVISION_WHY];
+    snprintf(why, sizeof why, "%.40s may have guests of it and doesn't answer%s",
+             m->cfg.hooks.name ? m->cfg.hooks.name(m->cfg.hooks.arg, silent) : "a host",
+             ends ? ", so nothing was done; see `violin members`"
+                  : "; its guests are left as they are");
+    if (ends) {
+        provision_job_over(m, j, VI_ETIMEDOUT, why);
+        return;
+    }
+
+    provision_say(j->why, why);
+    j->err = VI_ETIMEDOUT;
+    all_listed(m, now, j);
+}
+
 static void looking(struct provision *m, vi_time now, struct provision_job *j)
 {
-    unsigned silent = 0, asking = 0;
+    const struct vi_id *silent = NULL;
+    unsigned asking = 0;
     for (unsigned i = 0; i < j->n_hosts; i++)
         asking += j->host[i].token != 0;
     for (unsigned i = 0; i < j->n_hosts; i++) {
@@ -220,22 +249,12 @@ static void looking(struct provision *m, vi_time now, struct provision_job *j)
             look(m, now, j, h);
             asking += h->token != 0;
         }
-        silent += !h->listed;
+        silent = h->listed ? silent : &h->h.id;
     }
-    if (silent == 0)
+    if (!silent)
         all_listed(m, now, j);
-    else if (now - j->since > LOOK_MOST) {
-        if (j->kind == PROVISION_REMOVE || j->kind == PROVISION_LOOK)
-            provision_job_over(m, j, VI_ETIMEDOUT,
-                               "a host that may have guests of it doesn't answer, so nothing was "
-                               "done; see `violin members`");
-        else {
-            provision_say(j->why, "a host that may have guests of it doesn't answer; its guests "
-                                  "are left as they are");
-            j->err = VI_ETIMEDOUT;
-            all_listed(m, now, j);
-        }
-    }
+    else if (now - j->since > LOOK_MOST)
+        give_up_on(m, now, j, silent);
 }
 
 /* ---- setting ---- */

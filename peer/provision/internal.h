@@ -64,4 +64,8 @@ void provision_disk_as_images(struct hv_description *desc, const struct guest_di
 void provision_disk_load(struct daemon *d);
 void provision_disk_turn(struct daemon *d, vi_time now);
 
+/* provision.c: may e have guests on a host that no job can ask? Then why says which, and what to
+ * do. */
+bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap);
+
 #endif

@@ -149,6 +149,25 @@ static unsigned hosts(void *arg, const struct vi_id *id, struct vi_id *out, unsi
     return n;
 }
 
+static const char *host_name(void *arg, const struct vi_id *host)
+{
+    return net_member_name(arg, host);
+}
+
+bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    struct gossip_member m;
+    for (unsigned i = 0; i < e->n_participants; i++)
+        if (!gossip_member_find(d->gossip, &e->participants[i], &m)) {
+            snprintf(why, cap,
+                     "%.40s of another domain has guests of it, or had them a moment ago: bring "
+                     "them back with `violin env move` there",
+                     net_member_name(d, &e->participants[i]));
+            return true;
+        }
+    return envs_say_absent(d, e, why, cap);
+}
+
 /* ---- opening ---- */
 
 int provision_open(struct daemon *d, char *why, size_t cap)
@@ -162,6 +181,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .candidates = candidates,
                                        .rules = places_rules_of,
                                        .hosts = hosts,
+                                       .name = host_name,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);
     if (d->provision)

@@ -21,6 +21,7 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
+#include "peer/base/epoch.h"
 
 #define TURN (4 * VI_MIN)
 /* if two hosts saw migrations within this time, it may be the same one */
@@ -98,8 +99,9 @@ void policy_budget_watch(struct policy *p, vi_time now, const struct policy_rule
         /* The place in the previous snapshot. */
         const struct policy_place *q = &seen->place[i], *o = policy_place_of(p, &q->guest);
         uint64_t moves = o && o->epoch && q->epoch > o->epoch ? q->epoch - o->epoch : 0;
-        for (; moves > 0 && moves < HOUR_SLOTS; moves--)
-            /* a larger difference can't be a count of migrations */
+        /* A larger difference can't be a count of migrations. No guest migrates so often between
+         * two looks as a takeover leaps, and a takeover is no migration. */
+        for (moves = moves < HOUR_SLOTS ? moves % EPOCH_LEAP : 0; moves > 0; moves--)
             policy_budget_spent(p, now, &q->env, now);
     }
     for (unsigned i = 0; i < p->top; i++) {

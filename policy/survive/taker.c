@@ -4,9 +4,8 @@
 #include <string.h>
 
 #include "policy/survive/internal.h"
+#include "peer/base/epoch.h"
 
-/* A handover that the dead owner began may have used the next two epochs. */
-#define EPOCH_LEAP 3
 /* After so many leases without its owner, a stake gives way to a new register of its guest. If the
  * guest is kept, it goes anyway: the owner may have lost its store, and else invites it again. */
 #define STALE_LEASES 3

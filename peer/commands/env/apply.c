@@ -20,6 +20,7 @@ struct plan {
     bool shares, strict, priority;     /* the environment's own differ from the file's */
     bool protection;                   /* so does its protection */
     double has_shares, has_priority;
+    char unsure[200]; /* which host may have further guests, and can't be asked */
 };
 
 static bool is_running(const msgpack_object *guest)
@@ -54,6 +55,8 @@ static void look_at(struct plan *n, const msgpack_object *job, const struct envf
     const msgpack_object *guests = cli_get(job, "guests");
     uint32_t all = cli_length(guests);
     bool head = false;
+    if (!cli_get_text(job, "unsure", n->unsure, sizeof n->unsure))
+        n->unsure[0] = 0;
     for (uint32_t i = 0; i < all; i++)
         head |= cli_is_true(&guests->via.array.ptr[i], "head");
     for (unsigned number = 0; number <= GUESTS_MOST; number++) /* the answer has no order */
@@ -232,6 +235,16 @@ static int ask_check(struct cli_client *c, const struct envfile *f, const struct
     return cli_call(c, "env.make", &p, &r);
 }
 
+/* Guests that seem to be missing may be on a host that can't be asked. */
+static bool too_unsure(const struct plan *n, const struct envfile *f)
+{
+    bool missing = n->missing || n->head;
+    if (n->unsure[0])
+        fprintf(stderr, "violin: %s: %s%s\n", f->name,
+                missing ? "nothing was done, since guests might be made twice: " : "", n->unsure);
+    return n->unsure[0] && missing;
+}
+
 static int apply_file(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
     struct cli_params p;
@@ -250,7 +263,7 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         if (err)
             return err;
         look_at(&n, &job, f);
-        err = look_at_env(c, &n, f);
+        err = too_unsure(&n, f) ? CLI_FAILED : look_at_env(c, &n, f);
         if (err)
             return err;
     }
@@ -287,6 +300,8 @@ static int compare(struct cli_client *c, const struct args *a, const struct envf
         err = cli_run_job(c, a, "env.look", &p, job);
     if (!err)
         look_at(&n, job, f);
+    if (!err && too_unsure(&n, f))
+        err = CLI_FAILED;
     *same = !err && !changes(&n);
     return err;
 }

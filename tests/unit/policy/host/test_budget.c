@@ -10,6 +10,7 @@
 #include "peer/base/err.h"
 #include "policy/host/internal.h"
 #include "tests/sim/balance/policy_host.h"
+#include "peer/base/epoch.h"
 
 static struct policy_host h;
 static struct policy_place place[40];
@@ -64,6 +65,20 @@ static void test_others_count(void **unused)
     h.now += VI_HOUR;
     ph_evaluate(&h);
     assert_null(refused());
+}
+
+static void test_takeovers_are_free(void **unused)
+{
+    unsigned left;
+    (void)unused;
+    hosts(2);
+    ph_open(&h);
+    ph_evaluate(&h);
+    left = policy_moves_left(h.p, h.now, &h.env[0].id);
+    place[0].epoch += EPOCH_LEAP;
+    place[1].epoch += EPOCH_LEAP + 1; /* and then it has migrated */
+    ph_evaluate(&h);
+    assert_int_equal(policy_moves_left(h.p, h.now, &h.env[0].id), left - 1);
 }
 
 /* One that is seen for the first time may have moved before: that is no move of now, and a nonsense
@@ -216,6 +231,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_others_count, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_takeovers_are_free, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_first_sight, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_heard_of, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_asked_of_others, set_up, tear_down),

@@ -1,0 +1,107 @@
+/* What `violin revoke` says before it cuts a host off for good: the guests and true copies that go
+ * with it. Only a person is asked. A script goes on, or a stolen host could stop it by lying. */
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "peer/commands/internal.h"
+
+#define ID_LEAST 8 /* digits by which a host can be named */
+
+static bool is_meant(const msgpack_object *o, const char *name_key, const char *who)
+{
+    char id[64] = "";
+    (void)cli_get_text(o, "id", id, sizeof id);
+    return cli_text_is(o, name_key, who) ||
+           (strlen(who) >= ID_LEAST && !strncasecmp(id, who, strlen(who)));
+}
+
+static bool find_living(struct cli_client *c, const char *who, char *id, size_t cap)
+{
+    msgpack_object r;
+    if (cli_call_quietly(c, "members", NULL, &r))
+        return false;
+    for (uint32_t i = 0; i < cli_length(&r); i++) {
+        const msgpack_object *m = &r.via.array.ptr[i];
+        if (is_meant(m, "name", who) &&
+            (cli_text_is(m, "state", "alive") || cli_text_is(m, "state", "suspect")))
+            return cli_get_text(m, "id", id, cap);
+    }
+    return false;
+}
+
+/* what: NULL if each entry says it. Returns how many there are. */
+static unsigned name_all(const msgpack_object *r, const char *list, const char *count,
+                         const char *what)
+{
+    const msgpack_object *all = cli_get(r, list);
+    unsigned n = (unsigned)cli_get_number(r, count, 0);
+    for (uint32_t i = 0; i < cli_length(all); i++) {
+        char name[80] = "", why[256] = "";
+        (void)cli_get_text(&all->via.array.ptr[i], "name", name, sizeof name);
+        (void)cli_get_text(&all->via.array.ptr[i], "why_here", why, sizeof why);
+        fprintf(stderr, "  %s: %s\n", name, what ? what : why);
+    }
+    if (n > cli_length(all))
+        fprintf(stderr, "  and %u more\n", n - cli_length(all));
+    return n;
+}
+
+static bool living_has_some(struct cli_client *c, const char *who, const char *id)
+{
+    struct cli_params p;
+    msgpack_object r;
+    bool tells;
+    cli_one_param(&p, "host", id);
+    cli_put_number(&p, "left", 1);
+    if (cli_call_quietly(c, "drain.show", &p, &r)) {
+        fprintf(stderr, "violin: %s doesn't tell which guests and disks it has\n", who);
+        return true;
+    }
+
+    tells = cli_get(&r, "left_here") != NULL;
+    if (tells && cli_get_number(&r, "guests_here", 0) + cli_get_number(&r, "left_here", 0) < 1)
+        return false;
+    fprintf(stderr, "violin: these are on %s, and leave the domain with it:\n", who);
+    name_all(&r, "guests", "guests_here", "a guest of an environment");
+    name_all(&r, "left", "left_here", NULL);
+    if (!tells)
+        fprintf(stderr, "  any guests that are off, and their disks: it doesn't tell of these\n");
+    return true;
+}
+
+static bool absent_has_some(struct cli_client *c, const char *who)
+{
+    msgpack_object r;
+    unsigned n = 0;
+    if (cli_call_quietly(c, "absent", NULL, &r))
+        return false;
+    for (uint32_t i = 0; i < cli_length(&r); i++) {
+        char name[80] = "";
+        if (!is_meant(&r.via.array.ptr[i], "host", who))
+            continue;
+        if (n++ == 0)
+            fprintf(stderr, "violin: %s is absent, and may have guests and their only disks:\n",
+                    who);
+        (void)cli_get_text(&r.via.array.ptr[i], "environment", name, sizeof name);
+        fprintf(stderr, "  of the environment %s\n", name);
+    }
+    return n > 0;
+}
+
+int cli_before_revoke(struct cli_client *c, const struct args *a)
+{
+    char id[64], answer[16] = "";
+    const char *who = a->arg[0];
+    bool some =
+        find_living(c, who, id, sizeof id) ? living_has_some(c, who, id) : absent_has_some(c, who);
+    if (!some || a->yes || a->json || !isatty(0) || !isatty(2))
+        return CLI_OK;
+
+    fprintf(stderr, "Revoke %s for good? [y/N] ", who);
+    if (fgets(answer, sizeof answer, stdin) &&
+        (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n")))
+        return CLI_OK;
+    fprintf(stderr, "violin: nothing was done\n");
+    return CLI_FAILED;
+}

@@ -1,0 +1,108 @@
+/* Hosts that took part in an environment when they were last heard, and can't be asked now. They
+ * may have guests of it, running or not. The gossip forgets a host that has left, and all of them
+ * at a restart, so the lists in the store count, too. */
+#include "peer/envs/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+struct search {
+    struct daemon *d;
+    envs_absent_each *each;
+    void *arg;
+};
+
+static void name_of(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
+{
+    struct gossip_member m;
+    struct cert c;
+    bool kept = !gossip_member_find(d->gossip, host, &m) && d->keyring->kept(d, host, &c);
+    snprintf(out, CERT_NAME_MAX + 1, "%s", kept ? c.host : net_member_name(d, host));
+}
+
+static bool is_absent(struct daemon *d, const struct vi_id *host)
+{
+    struct gossip_member m;
+    if (vi_id_equal(host, &d->me.id) || keyring_revoked(d->keyring, host))
+        return false;
+    return !gossip_member_find(d->gossip, host, &m) ||
+           (m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT);
+}
+
+static void go_through(const struct search *s, const struct env_takes_part *t)
+{
+    struct absent_host h;
+    cert_peer_id(&h.id, t->key);
+    if (!t->n || !is_absent(s->d, &h.id))
+        return;
+
+    name_of(s->d, &h.id, h.name);
+    for (unsigned i = 0; i < envs_places(s->d); i++) {
+        const struct env *e = envs_at(s->d, i);
+        for (unsigned k = 0; e->used && k < t->n; k++)
+            if (!memcmp(t->envs[k], e->def.id.b, ENV_TAG_SIZE))
+                s->each(s->arg, &h, e);
+    }
+}
+
+static bool stored(void *arg, const struct vi_id *key, const void *value, size_t len)
+{
+    const struct search *s = arg;
+    struct env_takes_part t;
+    struct gossip_record r;
+    if (!gossip_record_get(s->d->gossip, ENV_RECORD_TAKES_PART, key, &r) &&
+        !gossip_record_get(s->d->gossip, ENV_RECORD_ALSO_TAKES_PART, key, &r) &&
+        !env_takes_part_decode(&t, value, len))
+        go_through(s, &t);
+    return true;
+}
+
+int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
+{
+    struct search s = {d, each, arg};
+    struct env_takes_part t;
+    struct gossip_record r;
+    size_t pos = 0;
+    while (gossip_record_next(d->gossip, &pos, &r))
+        if ((r.kind == ENV_RECORD_TAKES_PART || r.kind == ENV_RECORD_ALSO_TAKES_PART) &&
+            is_absent(d, &r.origin) && !env_takes_part_decode(&t, r.bytes, r.len))
+            go_through(&s, &t);
+    return store_each(d->store, STORE_TAKES_PART, stored, &s);
+}
+
+/* ---- in a sentence ---- */
+
+struct counted {
+    const struct env *env;
+    unsigned n;
+    struct absent_host first;
+};
+
+static void count(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct counted *c = arg;
+    if (e == c->env && c->n++ == 0)
+        c->first = *h;
+}
+
+bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    struct counted c = {.env = e};
+    char id[VI_ID_TEXT], more[32] = "";
+    if (envs_absent(d, count, &c)) {
+        snprintf(why, cap, "%s", store_error(d->store));
+        return true;
+    }
+    if (!c.n)
+        return false;
+
+    if (c.n > 1)
+        snprintf(more, sizeof more, ", like %u more,", c.n - 1);
+    snprintf(why, cap,
+             "%.32s%s is absent and may have guests of it: bring it back, or use `violin revoke "
+             "%.8s` if it is gone for good",
+             c.first.name, more, vi_id_format(&c.first.id, id));
+    return true;
+}
