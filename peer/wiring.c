@@ -9,6 +9,7 @@
 
 #include "peer/answers/answers.h"
 #include "peer/base/err.h"
+#include "peer/envmove/quota.h"
 #include "peer/protect/protect.h"
 #include "peer/shared/shared.h"
 #include "peer/standby/standby.h"
@@ -33,11 +34,9 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
                     size_t len, uint8_t *out)
 {
     struct daemon *d = arg;
-    if (!federation_may_ask(d, from, method))
-        return VI_EREFUSED;
     switch (method) {
     case CALL_DECLARE: return federation_declared(d, from) ? 0 : VI_ENOTFOUND;
-    case CALL_REDIRECT: federation_redirected(d, body, len); return 0;
+    case CALL_REDIRECT: federation_redirected(d, from, body, len); return 0;
     case CALL_LOAD: return policy_answer_probe(d, from, body, len, out);
     case CALL_CONNECT: return net_dial_connect(d, from, body, len);
     case CALL_SPLICE: return net_dial_splice(d, from, body, len);
@@ -47,6 +46,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_DISK_LACKS: return handover_disk_lacks(d, body, len, out);
     case CALL_DISK_COPY: return disks_copy_answer(d, body, len, out);
     case CALL_ENVMOVE: return envmove_answer_peer(d, from, body, len, out);
+    case CALL_QUOTA: return quotas_answer(d, body, len, out);
     case CALL_ENVMAKE: return provision_answer_peer(d, from, body, len, out);
     case CALL_TAKE_IN: return places_rules_ordered(d, from, body, len);
     case CALL_GUEST: return places_rules_named(d, body, len, out);
@@ -120,7 +120,6 @@ static void member(struct daemon *d, const struct gossip_effect *fx)
 }
 
 static const struct net_hooks net_hooks = {
-    .admits = federation_admits,
     .message = message,
     .question = question,
     .expects = expects_stream,
@@ -137,6 +136,7 @@ static const struct net_hooks net_hooks = {
     .sleeps = sleep_announced,
     .foreign = {.mortal_kind = FEDERATION_RECORD_PRESENCE,
                 .mortal_life = FEDERATION_FORGET,
+                .sender = federation_sender,
                 .any = federation_any,
                 .name = federation_name,
                 .key_of = federation_key_of,
@@ -313,8 +313,14 @@ static void arrived(struct daemon *d, const struct handover_guest *g, const stru
     policy_arrived(d, g, from);
 }
 
+static void describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
+{
+    guests_describe(d, guest, out);
+    quotas_describe(d, guest, out);
+}
+
 static const struct handover_hooks handover_hooks = {
-    .describe = guests_describe,
+    .describe = describe,
     .admit = policy_admit,
     .allows = protect_allows,
     .arrived = arrived,

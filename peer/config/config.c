@@ -272,6 +272,9 @@ static const struct key keys[] = {
     K_PART("Environments that move to another domain"),
     K_WHOLE("env-cooldown", env_cooldown, 600, 0, 86400, "s",
             "How long an environment stays at least in the domain to which it moved."),
+    K_WHOLE("foreign-disk-size", foreign_disk_size, 0, 0, 1 << 30, "MiB",
+            "How much room the disks of one other domain's guests may take on this host. 0 means "
+            "half of the room for disks."),
     K_WHOLE("env-moves-at-once", env_moves_at_once, 4, 1, 64, NULL,
             "How many guests of one environment migrate to another domain at the same time."),
     K_LIST(

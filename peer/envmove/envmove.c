@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/envmove/quota.h"
 #include "peer/base/log.h"
 
 static void step(struct daemon *d, struct envmove_event *ev)
@@ -73,6 +74,13 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
         out->limits.pct = f->trust.limits.cpu_pct;
     }
     return true;
+}
+
+static bool allows(void *arg, const struct vi_id *id, const struct vi_id *domain)
+{
+    const struct env *e = envs_by_id(arg, id);
+    const struct federation_domain *f = domain_of(arg, domain);
+    return e && f && env_allows(&e->def, f->trust.with.domain);
 }
 
 /* Does a host of this domain take part in an environment of that home domain? Such hosts are looked
@@ -201,6 +209,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
     }
     survey_look(d->policy, daemon_now(), d->envmove->leased_kb, promised_pct, guests, n, env_id,
                 home, out);
+    out->of_home.kb += quotas_granted_kb(d, home);
 }
 
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, double leased_pct,
@@ -242,6 +251,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
                                      .kin = kin,
                                      .representative = representative,
                                      .env = env,
+                                     .allows = allows,
                                      .hosts = hosts,
                                      .domains = domains,
                                      .look = look,
@@ -264,9 +274,11 @@ int envmove_open(struct daemon *d, char *why, size_t cap)
     struct envmove_config c;
     configured(d, &c);
     d->envmove = calloc(1, sizeof *d->envmove);
-    if (d->envmove)
+    if (d->envmove) {
         d->envmove->core = envmoves_new(&c, &d->rng, daemon_now());
-    if (!d->envmove || !d->envmove->core) {
+        d->envmove->quotas = quotas_new();
+    }
+    if (!d->envmove || !d->envmove->core || !d->envmove->quotas) {
         snprintf(why, cap, "out of memory");
         return VI_ENOMEM;
     }
@@ -275,8 +287,10 @@ int envmove_open(struct daemon *d, char *why, size_t cap)
 
 void envmove_free(struct daemon *d)
 {
-    if (d->envmove)
+    if (d->envmove) {
         envmoves_free(d->envmove->core);
+        free(d->envmove->quotas);
+    }
     free(d->envmove);
     d->envmove = NULL;
 }
@@ -453,6 +467,7 @@ void envmove_turn(struct daemon *d, vi_time now)
     if (!host_recovered(d))
         return; /* the journal isn't read yet */
     envmoves_set_automatic(d->envmove->core, !strcmp(d->cfg.mode, "auto"));
+    quotas_turn(d, now);
     if (now >= d->envmove->warn_at)
         warn(d, now);
     if (rep.on != d->envmove->represents) {
@@ -500,9 +515,14 @@ bool envmove_is_moving(const struct daemon *d, const struct vi_id *guest_id)
 int envmove_admit(struct daemon *d, const struct vi_id *guest_id, const struct vi_id *from,
                   struct policy_needs *needs, uint64_t *kb, double *pct, bool *leased)
 {
-    struct cert c;
-    return survey_admit(d->envmove->core, daemon_now(), guest_id, from, net_foreign(d, from, &c),
+    return survey_admit(d->envmove->core, daemon_now(), guest_id, from, !net_is_member(d, from),
                         needs, kb, pct, leased);
+}
+
+bool envmove_room_of(const struct daemon *d, const struct vi_id *guest_id,
+                     const struct vi_id *env_id, uint64_t *kb)
+{
+    return envmove_lease_in(d->envmove->core, guest_id, env_id, kb);
 }
 
 void envmove_evaluated(struct daemon *d)

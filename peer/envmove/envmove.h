@@ -31,6 +31,9 @@ bool envmove_is_moving(const struct daemon *d, const struct vi_id *guest_id);
  * a guest of another domain without a lease. */
 int envmove_admit(struct daemon *d, const struct vi_id *guest_id, const struct vi_id *from,
                   struct policy_needs *needs, uint64_t *kb, double *pct, bool *leased);
+/* The memory that is kept for a guest of that environment. False: none is. */
+bool envmove_room_of(const struct daemon *d, const struct vi_id *guest, const struct vi_id *env,
+                     uint64_t *kb);
 unsigned envmove_room_leased(const struct daemon *d, uint64_t *kb, double *pct);
 /* Before an evaluation of the policy: remembers what leases keep, as the policy counts it. */
 void envmove_snapshot(struct daemon *d);

@@ -157,6 +157,22 @@ static void say_settings(struct daemon *d, const struct env_definition *had,
                         def->name, def->shares, def->strict ? "strict" : "not strict"));
 }
 
+/* The environment that has a bridge's name first keeps it. */
+static bool bridge_is_taken(struct daemon *d, const struct env_definition *def)
+{
+    char bridge[ENV_BRIDGE_MAX];
+
+    if (def->removed || envs_by_id(d, &def->id) ||
+        !envs_by_bridge(d, env_bridge_name(&def->id, bridge)))
+        return false;
+    daemon_warn(
+        d, WARN_GUEST,
+        "environment %s can't be used on this host: another environment has the same bridge "
+        "name %s. Remove this environment and create it again to get another one",
+        def->name, bridge);
+    return true;
+}
+
 static void take_definition(struct daemon *d, const struct env_definition *def)
 {
     struct env *e = envs_by_id(d, &def->id);
@@ -175,14 +191,9 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         envs_participants(d); /* other domains may be allowed now, or no longer */
         return;
     }
-    if (envs_by_bridge(d, env_bridge_name(&def->id, bridge))) {
-        daemon_warn(
-            d, WARN_GUEST,
-            "environment %s can't be used on this host: another environment has the same bridge "
-            "name %s. Remove this environment and create it again to get another one",
-            def->name, bridge);
+    if (bridge_is_taken(d, def))
         return;
-    }
+    env_bridge_name(&def->id, bridge);
     for (unsigned i = 0; i < ENV_MAX; i++) {
         if (envs_at(d, i)->used)
             continue;
@@ -233,6 +244,8 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
         e->removed = true; /* the store keeps the definition, for a restart */
         return;
     }
+    if (bridge_is_taken(d, &def)) /* it isn't stored, or it might come first at the next start */
+        return;
     /* Another domain doesn't repeat for ever that it has removed an environment, so the store
      * doesn't keep that either. */
     if (def.removed && strcmp(def.home, d->me.cert.domain)
@@ -252,15 +265,26 @@ uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len)
     return def.version < CHANGE_COUNTS ? 1 : CHANGE_COUNTS - def.version % CHANGE_COUNTS;
 }
 
+struct loading {
+    struct daemon *d;
+    bool own; /* this domain's environments are loaded, or the others */
+};
+
 static bool stored_definition(void *arg, const struct vi_id *key, const void *value, size_t len)
 {
-    struct daemon *d = arg;
+    const struct loading *l = arg;
+    struct daemon *d = l->d;
     static struct env_definition def;
     struct cert c;
     struct vi_id signer;
     int err;
-    if (env_definition_decode(&def, value, len) || cert_decode(&c, def.cert, def.cert_len))
+    if (env_definition_decode(&def, value, len) || cert_decode(&c, def.cert, def.cert_len) ||
+        l->own != !strcmp(def.home, d->me.cert.domain))
         return true;
+    if (bridge_is_taken(d, &def)) {
+        (void)store_delete(d->store, STORE_RECORD, key);
+        return true;
+    }
     cert_peer_id(&signer, c.ed);
     err = net_gossip_record(d, ENV_RECORD_DEFINITION, key, &signer, def.version, value, len);
     if (!err)
@@ -273,7 +297,9 @@ static bool stored_definition(void *arg, const struct vi_id *key, const void *va
 void envs_load(struct daemon *d)
 {
     envs_load_lists(d);
-    (void)store_each(d->store, STORE_RECORD, stored_definition, d);
+    /* Release 0.2 also stored a definition whose bridge was taken. */
+    (void)store_each(d->store, STORE_RECORD, stored_definition, &(struct loading){d, true});
+    (void)store_each(d->store, STORE_RECORD, stored_definition, &(struct loading){d, false});
 }
 
 int envs_may_sign(const struct daemon *d, char *why, size_t cap)
@@ -299,6 +325,10 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
         snprintf(why, cap, "%s was removed, and stays only until its guests on this host are gone",
                  def->name);
         return VI_ESTATE;
+    }
+    if (bridge_is_taken(d, def)) {
+        snprintf(why, cap, "its bridge would have the name of another one: choose another name");
+        return VI_EEXIST;
     }
     if (cert_encode(&d->me.cert, def->cert, sizeof def->cert, &len))
         return VI_EINVAL;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/net/senders.h"
 #include "peer/base/log.h"
 
 /* ---- tables ---- */
@@ -245,48 +246,26 @@ bool federation_refuses(void *arg, const struct vi_id *peer, const struct cert *
                : federation_sessions(d, peer, NULL) >= FEDERATION_ASKERS;
 }
 
-bool federation_admits(struct daemon *d, const struct vi_id *from, unsigned channel)
+unsigned federation_sender(struct daemon *d, const struct vi_id *peer, const struct cert *c,
+                           unsigned asked)
 {
-    struct cert c;
-    const struct federation_domain *f;
-    if (!net_foreign(d, from, &c))
-        return true;
-    f = federation_find(d, c.domain);
-    if (!f)
-        return false;
-    switch (channel) {
-    case MESH_CHANNEL_FEDERATION: return true;
-    case MESH_CHANNEL_SWITCH: return federation_takes_part(d, from);
-    /* A guest that arrives needs a lease, and those that leave are our own. A handover that is
-     * decided must come to its end even if the environment is denied meanwhile: otherwise both
-     * copies of the guest would wait for ever. */
-    case MESH_CHANNEL_HANDOVER: return federation_takes_part(d, from) || handover_owes(d, from);
-    case MESH_CHANNEL_ENVMOVE: return true; /* each message is judged by its content */
-    case MESH_CHANNEL_CALL: return true;    /* federation_may_ask() judges the method */
-    default: return false;
-    }
+    const struct federation_domain *f = federation_find(d, c->domain);
+    unsigned is = SENDER_FEDERATED;
+
+    if (!f || federation_gone(d, peer))
+        return 0;
+    if (asked & (SENDER_PARTNER | SENDER_BRINGER) && federation_takes_part(d, peer))
+        is |= SENDER_PARTNER | (f->trust.limits.guests ? SENDER_BRINGER : 0);
+    if (asked & SENDER_OWED && handover_owes(d, peer))
+        is |= SENDER_OWED;
+    return is;
 }
 
 bool federation_has_ways(struct daemon *d, const struct vi_id *peer)
 {
     struct cert c;
-    return !net_foreign(d, peer, &c) ||
+    return (!net_foreign(d, peer, &c) && !net_is_foreign(d, peer)) ||
            (!federation_gone(d, peer) && federation_takes_part(d, peer));
-}
-
-bool federation_may_ask(struct daemon *d, const struct vi_id *from, unsigned method)
-{
-    struct cert c;
-    const struct federation_domain *f;
-    if (!net_foreign(d, from, &c))
-        return true;
-    f = federation_find(d, c.domain);
-    return f && (method == CALL_REDIRECT ||
-                 ((method == CALL_LOAD || method == CALL_CPU || method == CALL_OFFERS) &&
-                  f->trust.limits.guests > 0 && federation_takes_part(d, from)) ||
-                 ((method == CALL_IMAGE_FIND || method == CALL_IMAGE_SEND ||
-                   method == CALL_GUEST_FILE) &&
-                  federation_takes_part(d, from))); /* their folders judge which image or file */
 }
 
 bool federation_key_of(const struct daemon *d, const struct vi_id *peer, uint8_t pk[32])

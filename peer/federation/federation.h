@@ -41,10 +41,9 @@ const char *federation_refuses_env(struct daemon *d, const struct env *e, const 
 
 /* Must there be no session with this peer? As mesh_config.refuse. */
 bool federation_refuses(void *arg, const struct vi_id *peer, const struct cert *c);
-/* May this peer use that channel? */
-bool federation_admits(struct daemon *d, const struct vi_id *from, unsigned channel);
-/* May this peer ask that question? method is an enum call_method. */
-bool federation_may_ask(struct daemon *d, const struct vi_id *from, unsigned method);
+/* As net_foreign.sender. */
+unsigned federation_sender(struct daemon *d, const struct vi_id *peer, const struct cert *c,
+                           unsigned asked);
 /* May this host relay for this peer? */
 bool federation_has_ways(struct daemon *d, const struct vi_id *peer);
 
@@ -90,7 +89,8 @@ void federation_member_changed(struct daemon *d);
 /* CALL_DECLARE: a member says that it represents the domain. false: it is no member. */
 bool federation_declared(struct daemon *d, const struct vi_id *from);
 /* CALL_REDIRECT: another domain's host tells who represents that domain. */
-void federation_redirected(struct daemon *d, const uint8_t *body, size_t len);
+void federation_redirected(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                           size_t len);
 /* A message of another representative's gossip. */
 void federation_message(struct daemon *d, const struct vi_id *from, const uint8_t *data,
                         size_t len);

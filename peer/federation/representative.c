@@ -269,7 +269,56 @@ static void redirect(struct daemon *d, const struct vi_id *to)
         mesh_io_forget(d->mesh, to); /* it has no other reason for a session */
 }
 
-void federation_redirected(struct daemon *d, const uint8_t *body, size_t len)
+static bool is_seed(const struct seed *s, const struct vi_id *host)
+{
+    struct vi_id id;
+    cert_peer_id(&id, s->ed);
+    return vi_id_equal(&id, host);
+}
+
+/* Is it a host at which this one looks for that domain's representative? */
+static bool leads_to(const struct federation_domain *f, const struct vi_id *host)
+{
+    bool does = f->view.version && is_seed(&f->view.rep, host);
+    for (unsigned k = 0; k < f->trust.with.seeds; k++)
+        does |= is_seed(&f->trust.with.seed[k], host);
+    return does;
+}
+
+static bool was_asked(struct daemon *d, const struct federation_domain *f, const struct vi_id *host)
+{
+    struct gossip_member m;
+    bool was = leads_to(f, host) || gossip_member_find(d->federation->gossip, host, &m);
+    for (unsigned i = 0; i < FEDERATION_REDIRECTS; i++)
+        was |= vi_id_equal(&d->federation->redirect[i], host);
+    return was;
+}
+
+/* A redirection gives the mesh a key and an address. So it must not be about a host that is known
+ * to be of another domain than its sender. */
+static bool is_believed(struct daemon *d, const struct vi_id *from, const struct vi_id *about)
+{
+    const struct federation_host *known = federation_host_of(d, about);
+    struct gossip_member m;
+    struct cert c, its;
+    const struct federation_domain *f =
+        net_foreign(d, from, &c) ? federation_find(d, c.domain) : NULL;
+
+    if (!f || !was_asked(d, f, from) || net_is_member(d, about) ||
+        (known && strcmp(known->cert.domain, c.domain)))
+        return false;
+    if (gossip_member_find(d->federation->gossip, about, &m) &&
+        !cert_decode(&its, m.cert, m.cert_len) && strcmp(its.domain, c.domain))
+        return false;
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
+        if (d->federation->domain[i].used && &d->federation->domain[i] != f &&
+            leads_to(&d->federation->domain[i], about))
+            return false;
+    return true;
+}
+
+void federation_redirected(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                           size_t len)
 {
     struct federation *f = d->federation;
     struct vi_id *old = &f->redirect[f->next_redirect];
@@ -291,6 +340,8 @@ void federation_redirected(struct daemon *d, const uint8_t *body, size_t len)
     if (vi_read_end(&r) || mesh_addr_parse(&a, s.addr))
         return;
     cert_peer_id(&id, s.ed);
+    if (!is_believed(d, from, &id))
+        return;
     for (unsigned i = 0; i < FEDERATION_REDIRECTS; i++)
         if (vi_id_equal(&f->redirect[i], &id)) {
             seed_one(d, &s);

@@ -94,7 +94,7 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
         admitted(w, err, why);
     else if (!guest->n_disks)
         ask_hypervisor(w);
-    else if (handover_disk_admit(d, guest, on_disks_admitted, w))
+    else if (handover_disk_admit(d, peer, guest, on_disks_admitted, w))
         admitted(w, VI_EUNSUPPORTED, "disk management is not available on this host");
 }
 

@@ -64,18 +64,28 @@ int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
 static const char *wish_of(const struct daemon *d, const struct vi_id *peer,
                            const struct handover_disk *k)
 {
-    return net_is_foreign(d, peer) ? "" : k->wish;
+    return net_is_member(d, peer) ? k->wish : "";
 }
 
 struct admitting {
     struct daemon *d;
+    struct vi_id peer;
     struct handover_guest guest;
     disks_admitted *done;
     void *arg;
 };
 
-static int admit_one(struct daemon *d, const struct handover_disk *k, uint64_t *sectors,
-                     struct vi_id *base, char *why, size_t cap)
+/* Another domain can work out the ids of disks that Violin has made for a guest. So it gets the
+ * contents of such a copy only if it knows the handover that took the disk away. */
+static bool may_build_on(const struct daemon *d, const struct vi_id *peer,
+                         const struct disk_record *r, const struct handover_disk *k)
+{
+    return net_is_member(d, peer) || r->below[0] ||
+           (vi_id_equal(&r->by, &k->since) && !vi_id_equal(&r->by, &r->id));
+}
+
+static int admit_one(struct daemon *d, const struct vi_id *peer, const struct handover_disk *k,
+                     uint64_t *sectors, struct vi_id *base, char *why, size_t cap)
 {
     const struct disk_info *here = host_disk(d, &k->id);
     bool adopted = here && here->record.below[0];
@@ -86,27 +96,32 @@ static int admit_one(struct daemon *d, const struct handover_disk *k, uint64_t *
                  here->record.name);
         return VI_EEXIST;
     }
+    if (here && here->record.kind == DISK_STANDBY && !net_is_member(d, peer)) {
+        snprintf(why, cap, "a protected guest of this domain has a disk with the same id");
+        return VI_EEXIST;
+    }
     if (adopted && here->record.sectors != k->sectors) {
         snprintf(why, cap,
                  "the old copy of its disk there has another size: `violin disk remove %s`",
                  here->record.name);
         return VI_EUNSUPPORTED;
     }
-    if (here && here->record.sectors == k->sectors) /* hashes find the differences of any copy */
+    /* Hashes find the differences of any copy. */
+    if (here && here->record.sectors == k->sectors && may_build_on(d, peer, &here->record, k))
         *base = k->since;
     /* The agent finds out whether a home has room, when it makes the copy. */
-    if (!adopted && (here ? here->record.kind != DISK_STANDBY : !k->wish[0]))
+    if (!adopted && (here ? here->record.kind != DISK_STANDBY : !wish_of(d, peer, k)[0]))
         *sectors += k->sectors;
     return 0;
 }
 
-static int judge(struct daemon *d, const struct handover_guest *g,
+static int judge(struct daemon *d, const struct vi_id *peer, const struct handover_guest *g,
                  struct vi_id bases[HANDOVER_DISKS], char *why, size_t cap)
 {
     uint64_t sectors = 0, promised = host_disk_room_promised(d, NULL);
     int err = 0;
     for (unsigned i = 0; !err && i < g->n_disks; i++)
-        err = admit_one(d, &g->disks[i], &sectors, &bases[i], why, cap);
+        err = admit_one(d, peer, &g->disks[i], &sectors, &bases[i], why, cap);
     if (err)
         return err;
     if (host_disks(d)->n + g->n_disks > DISKS_MAX) {
@@ -135,19 +150,20 @@ static void on_listed(void *arg, int err)
     struct vi_id bases[HANDOVER_DISKS] = {0};
     char why[HANDOVER_WHY] = "disk management is not available on this host";
     if (!err)
-        err = judge(a->d, &a->guest, bases, why, sizeof why);
+        err = judge(a->d, &a->peer, &a->guest, bases, why, sizeof why);
     a->done(a->arg, err, err ? why : "", bases);
     free(a);
 }
 
-int handover_disk_admit(struct daemon *d, const struct handover_guest *g, disks_admitted *done,
-                        void *arg)
+int handover_disk_admit(struct daemon *d, const struct vi_id *peer, const struct handover_guest *g,
+                        disks_admitted *done, void *arg)
 {
     struct admitting *a = malloc(sizeof *a);
     int err;
     if (!a)
         return VI_ENOMEM;
     a->d = d;
+    a->peer = *peer;
     a->guest = *g;
     a->done = done;
     a->arg = arg;

@@ -286,6 +286,8 @@ static void do_restore(struct daemon *d, const struct handover_effect *fx, struc
     }
     t->fd = -1;
     take_rest(&w->description, fx->guest);
+    if (!net_is_member(d, &fx->peer)) /* only that was held against its lease */
+        w->description.wanted_kb = at_most(w->description.wanted_kb, w->description.target_kb);
     err = host_hypervisor(d)->ops->restore(host_hypervisor(d), &w->description, fd, on_restored, w);
     if (err)
         hv_ended(w, err, "this host's hypervisor can't be reached");

@@ -144,8 +144,8 @@ int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
 typedef void disks_admitted(void *arg, int err, const char *why,
                             const struct vi_id bases[HANDOVER_DISKS]);
 /* Calls done later, never before it returns; not at all if it returns an error. */
-int handover_disk_admit(struct daemon *d, const struct handover_guest *g, disks_admitted *done,
-                        void *arg);
+int handover_disk_admit(struct daemon *d, const struct vi_id *peer, const struct handover_guest *g,
+                        disks_admitted *done, void *arg);
 
 /* salvage.c */
 /* The handover that is about to begin may leave behind what its disks can't give. */

@@ -53,8 +53,7 @@ static bool takes_part(const struct env *e, const struct vi_id *peer)
 static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t hash[IMAGE_HASH])
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
-    struct cert c;
-    if (!net_foreign(d, peer, &c))
+    if (net_is_member(d, peer))
         return true;
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);

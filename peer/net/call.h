@@ -17,7 +17,7 @@
 #define CALL_TRIES    4
 #define CALL_LATER    (CALL_BODY_MAX + 1)
 
-/* The numbers are the protocol's. peer/wiring.c says who answers. */
+/* The numbers are the protocol's. senders.c says who may ask, and peer/wiring.c who answers. */
 enum call_method {
     CALL_LOAD = 1,         /* how loaded are you, and would this guest fit? (policy/) */
     CALL_DECLARE = 2,      /* told: I represent our domain (gossip/representative.h) */
@@ -34,6 +34,7 @@ enum call_method {
     CALL_HISTORY = 15,     /* what did this guest want, and where? (policy/host/history.h) */
     CALL_RENEW = 16,       /* renew this certificate (authority/renew.c) */
     CALL_REVOKED = 17,     /* told: the statement that revokes a key */
+    CALL_QUOTA = 18,       /* what do that domain's guests hold at your host? (envmove/quota.c) */
     CALL_IMAGE_FIND = 24,  /* have you got this image? (images/image.h) */
     CALL_IMAGE_SEND = 25,  /* send me these chunks of it */
     CALL_IMAGE_LACKS = 26, /* how many of these images do you lack? */

@@ -176,4 +176,9 @@ bool net_reach_may_relay(void *arg, const struct vi_id *from, const struct vi_id
 /* Makes this seed a preferred relay. */
 void net_reach_seed(struct daemon *d, const struct vi_id *seed);
 
+/* ---- gate.c: may the sender send that? A call gets 0 or its error. */
+bool net_gate_channel(struct daemon *d, const struct vi_id *from, unsigned channel);
+int net_gate_call(struct daemon *d, const struct vi_id *from, unsigned method);
+void net_gate_turn(struct daemon *d);
+
 #endif

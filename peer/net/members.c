@@ -150,6 +150,7 @@ static void warn(struct daemon *d, bool aside)
 void net_members_turn(struct daemon *d, vi_time now)
 {
     struct gossip_gauges g;
+    net_gate_turn(d);
     if (now < d->net->next_standing)
         return;
     d->net->next_standing = now + STANDING_EVERY;
@@ -286,6 +287,16 @@ void net_free_members(struct daemon *d)
 struct doubts *net_doubts(const struct daemon *d)
 {
     return d->net->doubts;
+}
+
+bool net_is_member(const struct daemon *d, const struct vi_id *peer)
+{
+    struct mesh_peer_info p;
+    struct gossip_member m;
+
+    if (mesh_peer_find(mesh_io_core(d->mesh), peer, &p) && p.cert)
+        return net_ours(d, p.cert);
+    return gossip_member_find(d->gossip, peer, &m);
 }
 
 bool net_is_foreign(const struct daemon *d, const struct vi_id *peer)

@@ -22,7 +22,7 @@ static void on_deliver(void *arg, const struct vi_id *from, unsigned channel, co
                        size_t len)
 {
     struct daemon *d = arg;
-    if (!d->net->hooks->admits(d, from, channel))
+    if (!net_gate_channel(d, from, channel))
         return;
     if (channel == MESH_CHANNEL_GOSSIP)
         net_gossip_message(d, from, data, len);
@@ -102,6 +102,9 @@ static int answer(void *arg, const struct vi_id *from, unsigned method, const ui
                   size_t len, uint8_t *out)
 {
     struct daemon *d = arg;
+    int err = net_gate_call(d, from, method);
+    if (err)
+        return err;
     return method == CALL_ECHO      ? net_check_answer(d, from, body, len, out)
            : method == CALL_CHECKUP ? net_checkup_answer(d, from, body, len, out)
                                     : d->net->hooks->question(d, from, method, body, len, out);

@@ -20,6 +20,9 @@ struct net_foreign {
     /* Records of mortal_kind are forgotten if nobody repeats them for mortal_life. */
     uint8_t mortal_kind;
     vi_time mortal_life;
+    /* What is this host of another domain? A mask of enum sender, of which only `asked` counts. */
+    unsigned (*sender)(struct daemon *d, const struct vi_id *peer, const struct cert *c,
+                       unsigned asked);
     /* Is this domain federated with any other? */
     bool (*any)(const struct daemon *d);
     /* "host.domain", or NULL if no host of another domain is known by that id. */
@@ -38,8 +41,6 @@ struct net_foreign {
 /* What net/ asks of the folders above it, and tells them. The cores call the functions that take a
  * `void *d` directly; it is the struct daemon. */
 struct net_hooks {
-    /* May this peer use that channel? All messages are checked. */
-    bool (*admits)(struct daemon *d, const struct vi_id *from, unsigned channel);
     /* A message on another channel than the gossip's and the questions'. */
     void (*message)(struct daemon *d, const struct vi_id *from, unsigned channel,
                     const uint8_t *data, size_t len);
@@ -109,6 +110,9 @@ uint32_t net_caps_of(const struct daemon *d, const struct vi_id *peer);
 bool net_ours(const struct daemon *d, const struct cert *c);
 /* Is there a session with this peer, and is it of another domain? Then c is its certificate. */
 bool net_foreign(struct daemon *d, const struct vi_id *peer, struct cert *c);
+/* Is it known to be of this domain? Ask this before trusting a host: one whose session has just
+ * ended is neither foreign nor a member. */
+bool net_is_member(const struct daemon *d, const struct vi_id *peer);
 /* Is it a known host of another domain, with or without a session? */
 bool net_is_foreign(const struct daemon *d, const struct vi_id *peer);
 /* Forgets a member and ends its session. */

@@ -2,14 +2,18 @@
 #include "peer/policy/internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/envmove/quota.h"
 #include "peer/ethernet/ethernet.h"
 #include "peer/host/witness.h"
 #include "xen/storage_id.h"
 
 /* After that the latest figures count, however old they are. The source waits for 10 s. */
 #define LOOK_MOST (5 * VI_SEC)
+/* Xen and libxl count a guest's memory a little differently. */
+#define LEASE_SLACK_KB 4096
 
 /* Are all environments of the guest's interfaces here? Another domain's guest may have interfaces
  * only in the environment for which that domain has asked. */
@@ -17,8 +21,7 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
                              const struct vi_id *from, vi_time offered,
                              const struct hv_description *desc, char why[HANDOVER_WHY])
 {
-    struct cert c;
-    bool foreign = net_foreign(d, from, &c);
+    bool foreign = !net_is_member(d, from);
     for (unsigned i = 0; i < desc->n_vifs || i == 0; i++) {
         const struct env *e = envs_by_id(d, &desc->vifs[i].environment);
         if (!e || (foreign && !vi_id_equal(&e->def.id, &g->env))) {
@@ -34,6 +37,35 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
             return VI_EAGAIN;
     }
     return 0;
+}
+
+/* A host of another domain gets no more than that domain has asked for, and only for an environment
+ * that may be there. */
+static bool foreign_may(struct daemon *d, const struct handover_guest *g, const struct vi_id *from,
+                        const struct hv_description *desc, char why[HANDOVER_WHY])
+{
+    const struct env *e = envs_by_id(d, &g->env);
+    const char *fault = NULL;
+    uint64_t sectors = 0, kb = 0;
+    struct cert c;
+
+    if (!e || !net_foreign(d, from, &c) || !env_allows(&e->def, c.domain))
+        fault = "its environment may not be in the domain that it comes from";
+    else if (!envmove_room_of(d, &g->uuid, &g->env, &kb))
+        fault = "its domain has asked for room in another environment";
+    else if (desc->target_kb > kb + LEASE_SLACK_KB)
+        fault = "it has more memory than its domain has asked for; try again";
+    else if (storage_count(desc->disks, desc->n_disks))
+        fault = "a guest of another domain gets no disk on shared storage";
+    if (fault) {
+        snprintf(why, HANDOVER_WHY, "%s", fault);
+        return false;
+    }
+
+    for (unsigned i = 0; i < g->n_disks; i++)
+        sectors += g->disks[i].sectors;
+    return !strcmp(e->def.home, d->me.cert.domain) ||
+           quotas_disks_fit(d, e->def.home, sectors, why, HANDOVER_WHY);
 }
 
 int policy_admit(struct daemon *d, const struct handover_guest *g, const struct vi_id *from,
@@ -59,10 +91,8 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
                  "the guest is of another domain, which has not asked for room for it first");
         return VI_EREFUSED;
     }
-    if (net_is_foreign(d, from) && storage_count(desc->disks, desc->n_disks)) {
-        snprintf(why, HANDOVER_WHY, "a guest of another domain gets no disk on shared storage");
+    if (!net_is_member(d, from) && !foreign_may(d, g, from, desc, why))
         return VI_EREFUSED;
-    }
     if (!handover_disks_agree(desc, g)) {
         snprintf(why, HANDOVER_WHY, "its description and its offer name different disks");
         return VI_EREFUSED;

@@ -8,6 +8,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/envmove/quota.h"
 #include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/handover/old_copies.h"
@@ -151,7 +152,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
     p->current_kb = g->current_kb;
     p->target_kb = g->target_kb;
-    p->max_kb = g->max_kb;
+    p->max_kb = quotas_max_kb(d, g);
     p->report = g->report.present;
     p->by_tools = g->report.by == HV_BY_TOOLS;
     p->sequence = g->report.sequence;
@@ -345,6 +346,13 @@ static const char *reason_of(struct daemon *d, const struct vi_id *guest)
     return "the policy's decision";
 }
 
+/* The policy sets weights, and leaves the cap that a guest was given. */
+static uint32_t cap_of(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct hv_guest *g = host_guest(d, guest);
+    return g ? g->cap : 0;
+}
+
 static void perform(struct daemon *d, vi_time now, const struct policy_effect *fx)
 {
     char why[HANDOVER_WHY] = "";
@@ -356,7 +364,7 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         break;
     case POLICY_FX_SCHED:
         (void)host_hypervisor(d)->ops->set_sched(host_hypervisor(d), fx->domid, &fx->guest,
-                                                 fx->weight, 0, on_done, d);
+                                                 fx->weight, cap_of(d, &fx->guest), on_done, d);
         host_look_again(d);
         break;
     case POLICY_FX_PROBE: probe(d, now, fx); break;
@@ -492,10 +500,9 @@ int policy_answer_probe(struct daemon *d, const struct vi_id *from, const uint8_
 {
     uint64_t kb;
     double pct;
-    struct cert c;
     (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
-    return policy_probe_answer(d->policy, daemon_now(), net_foreign(d, from, &c) ? NULL : from,
-                               body, len, kb, pct, host_arrivals(d), out);
+    return policy_probe_answer(d->policy, daemon_now(), net_is_member(d, from) ? from : NULL, body,
+                               len, kb, pct, host_arrivals(d), out);
 }
 
 /* ---- shown ---- */

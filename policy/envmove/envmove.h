@@ -104,6 +104,8 @@ struct envmove_hooks {
      * known. */
     bool (*representative)(void *arg, const struct vi_id *domain, struct vi_id *peer);
     bool (*env)(void *arg, const struct vi_id *env, struct envmove_env *out);
+    /* May the environment be in that other domain? NULL: in any. */
+    bool (*allows)(void *arg, const struct vi_id *env, const struct vi_id *domain);
     /* Lists living hosts of our domain, this one included. With `env`: those that have guests of
      * it. Without: first those that may have guests of the domain `home` (if that isn't NULL), then
      * those with the most room. */
@@ -247,6 +249,12 @@ unsigned envmove_leased(const struct envmoves *s, uint64_t *kb, double *pct);
  * without one. */
 bool envmove_lease_of(const struct envmoves *s, vi_time now, const struct vi_id *guest,
                       const struct vi_id *from, uint64_t *kb, double *pct);
+/* The same for a guest of that environment, whoever offers it. */
+bool envmove_lease_in(const struct envmoves *s, const struct vi_id *guest, const struct vi_id *env,
+                      uint64_t *kb);
+/* Adds the leases of that home domain's guests that aren't here yet. */
+void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
+                           struct envmove_limits *add);
 /* Is this guest in a move for which its host has given a grant? Then nothing else may migrate
  * it. */
 bool envmove_holds(const struct envmoves *s, const struct vi_id *guest);

@@ -374,8 +374,6 @@ void envmove_lease_tick(struct envmoves *s, vi_time now);
 void envmove_lease_came(struct envmoves *s, vi_time now, const struct vi_id *guest);
 bool envmove_lease_persisted(struct envmoves *s, vi_time now, const struct vi_id *key, int err);
 int envmove_lease_recover(struct envmoves *s, vi_time now, const struct envmove_lease *e);
-void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
-                           struct envmove_limits *add);
 
 /* wire.c */
 /* A flag in LOOK's move field. It says that the sender understands what SEEN can tell of guests

@@ -123,6 +123,19 @@ bool envmove_lease_of(const struct envmoves *s, vi_time now, const struct vi_id 
     return false;
 }
 
+bool envmove_lease_in(const struct envmoves *s, const struct vi_id *guest, const struct vi_id *env,
+                      uint64_t *kb)
+{
+    for (unsigned i = 0; i < ENVMOVE_LEASES; i++) {
+        const struct envmove_lease *e = &s->lease[i];
+        if (e->used && vi_id_equal(&e->guest, guest) && vi_id_equal(&e->env, env)) {
+            *kb = e->kb;
+            return true;
+        }
+    }
+    return false;
+}
+
 void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
                            struct envmove_limits *add)
 {

@@ -401,6 +401,8 @@ static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
         return "the environment isn't known there yet, or may not be there; try again in a moment";
     if (!env->allowed)
         return "the environment may not be here";
+    if (s->cfg.hooks.allows && !s->cfg.hooks.allows(s->cfg.hooks.arg, &m->plan.env, domain))
+        return "the environment may not be in your domain";
     if (!env->at_home && env->limits.guests < m->plan.n)
         return "more than this domain takes in of its home domain's guests";
     return NULL;

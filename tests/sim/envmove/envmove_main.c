@@ -59,6 +59,8 @@ static void look_at_hostile(void)
         }
         rooms = of_host > rooms ? of_host : rooms; /* of one that represents it; there may be two */
     }
+    if (ew->forbidden && rooms + leases)
+        ew_bad("a domain has room in an environment that may not be there");
     if (rooms > ENVMOVE_ROOMS_EACH)
         ew_bad("a domain has %u rooms kept for it", rooms);
     if (leases > 2 * ENVMOVE_ROOMS_EACH * ew->limits[1])
@@ -179,6 +181,7 @@ static const char *play(uint64_t seed, bool trace)
     ew->trace = trace;
     to = 1 + vi_rng_below(&ew->rng, ew->n_domains - 1);
     ew_turn(ew->now + 2 * VI_SEC);
+    ew->forbidden = seed % 21 == 10;
     if (seed % 7 == 3)
         hostile();
     else if (seed % 5 == 4)

@@ -292,12 +292,19 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, doub
     return VI_EFULL;
 }
 
+static bool allows(void *arg, const struct vi_id *id, const struct vi_id *domain)
+{
+    (void)arg, (void)id, (void)domain;
+    return !ew->forbidden;
+}
+
 void ew_hooks(struct envmove_hooks *h, unsigned n)
 {
     *h = (struct envmove_hooks){.arg = (void *)(uintptr_t)n,
                                 .kin = kin,
                                 .representative = representative,
                                 .env = env,
+                                .allows = allows,
                                 .hosts = hosts,
                                 .domains = domains,
                                 .look = look,

@@ -88,6 +88,7 @@ struct ew {
     struct ew_host host[EW_HOSTS];
     struct ew_guest guest[EW_GUESTS];
     struct ew_env env[EW_ENVS];
+    bool forbidden;              /* the environments may not be in the domain that asks */
     unsigned limits[EW_DOMAINS]; /* guests that a domain takes in of each other one */
     unsigned rep[EW_DOMAINS];
     vi_time representative_changes[EW_DOMAINS];
