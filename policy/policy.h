@@ -3,6 +3,7 @@
 #define POLICY_POLICY_H
 
 #include "policy/envmove/envmove.h"
+#include "policy/envmove/quota.h"
 #include "policy/envmove/survey.h"
 #include "policy/handover/handover.h"
 #include "policy/host/history.h"

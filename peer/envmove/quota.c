@@ -10,8 +10,6 @@
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/envmove/internal.h"
-#include "peer/net/gather.h"
-#include "policy/envmove/quota.h"
 
 #define ROUND_EVERY  (2 * VI_SEC)
 #define HOSTS_MOST   512

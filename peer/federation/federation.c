@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/net/senders.h"
 #include "peer/base/log.h"
 
 /* ---- tables ---- */

@@ -170,7 +170,7 @@ static bool is_destination_or_owner(struct daemon *d, const struct vi_id *peer,
 int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                        uint8_t *out)
 {
-    bool foreign = net_is_foreign(d, from);
+    bool foreign = !net_is_member(d, from);
     const struct file_job *j;
     char text[XL_FILE_SIZE];
     struct file_question q;
@@ -218,7 +218,7 @@ static void on_page(void *arg, int err, const uint8_t *body, size_t len)
     }
 
     if (!taken)
-        store(j->d, &j->guest, j->pages->text, !net_is_foreign(j->d, &j->peer));
+        store(j->d, &j->guest, j->pages->text, net_is_member(j->d, &j->peer));
     fetch_ended(j, taken);
 }
 

@@ -285,11 +285,11 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
         return;
     }
     b->description = *desc;
-    if (net_is_foreign(b->d, &b->peer))
+    if (!net_is_member(b->d, &b->peer))
         hv_options_drop_passwords(b->description.options);
     if (!storage_count(desc->disks, desc->n_disks))
         on_writers(b, NULL);
-    else if (net_is_foreign(b->d, &b->peer))
+    else if (!net_is_member(b->d, &b->peer))
         not_begun(b, VI_EUNSUPPORTED,
                   "it has a disk on shared storage, so it stays in this domain");
     else if (shared_writers_ask(b->d, desc, on_writers, b))

@@ -14,6 +14,7 @@
 #include "peer/net/mesh_io.h"
 #include "peer/net/names.h"
 #include "peer/net/roll.h"
+#include "peer/net/senders.h"
 
 /* Hosts of other domains. net/ stands below federation/, which knows them, and so asks it here. */
 struct net_foreign {

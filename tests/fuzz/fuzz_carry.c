@@ -6,11 +6,12 @@
 
 #include "overlay/switch/carry.h"
 
+static struct carry c;
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct vi_id from = {.b = {1}};
-    static struct carry c;
     struct vi_id peers[SWITCH_PEERS];
     struct carry_message m;
     if (carry_decode(&m, data, size))

@@ -3,7 +3,7 @@
 from harness import main, test
 from lab import Lab, wait_for
 
-OURS, THEIRS = "ours106873", "theirs109355"  # found by search
+OURS, THEIRS = "ours45007", "theirs73290"  # found by search
 lab = Lab(hosts=2)
 here, there = lab.hosts
 

@@ -276,7 +276,7 @@ def adopts():
     h1.create("own", bridge(), "00:16:3e:09:00:20", 96, 96, "writes=xvda:5", disks=["/dev/loop7"])
     wait_for("it writes", lambda: len(writes(h1, "own")) > 3, 300)
     g = wait_for("it reports", lambda: reported(h1, "own"))
-    assert not g["movable"] and "violin disk adopt" in g["why_not"], g
+    assert not g["movable"] and "disk-adopt" in str(g["obstacles"]), g
     busy = h1.violin(f"disk adopt own {raw}", check=False)
     assert not kinds("own"), busy
     table = rests(h1, "own")

@@ -180,11 +180,6 @@ static int await_disk(struct waiting *w, const char *backend)
     return err;
 }
 
-static int await_backend(void *waiting, const struct disk_backend *b)
-{
-    return await_disk(waiting, b->path);
-}
-
 int ring_await(uint32_t domid, const char *backend, char *why, size_t cap)
 {
     struct waiting w = {.xs = xs_open(0),
@@ -197,7 +192,7 @@ int ring_await(uint32_t domid, const char *backend, char *why, size_t cap)
     int err = said(&w, VI_EIO, "xenstore or /dev/xen/gntdev doesn't answer");
 
     if (w.xs && w.grants)
-        err = backend ? await_disk(&w, backend) : backends_each(w.xs, domid, await_backend, &w);
+        err = await_disk(&w, backend);
 
     if (w.paused)
         unpause(&w);
@@ -208,9 +203,4 @@ int ring_await(uint32_t domid, const char *backend, char *why, size_t cap)
     if (w.xs)
         xs_close(w.xs);
     return err;
-}
-
-int ring_await_guest(uint32_t domid, char *why, size_t cap)
-{
-    return ring_await(domid, NULL, why, cap);
 }

@@ -13,8 +13,6 @@
 /* Returns when all that the guest asked of this disk before the call is done. `backend` is the
  * disk's place in xenstore. A guest that keeps its rings busy is paused until they are empty. */
 int ring_await(uint32_t domid, const char *backend, char *why, size_t cap);
-/* The same for all of its disks. */
-int ring_await_guest(uint32_t domid, char *why, size_t cap);
 
 /* Is the guest paused for that, or was it a moment ago? Then it counts as running. */
 bool ring_pauses(uint32_t domid);

@@ -220,9 +220,10 @@ static void wish_at(const char *entry, char out[HOME_WISH])
     home_wish_encode(&w, out);
 }
 
+static struct result served;
+
 static int copy(const struct vi_id *h, const struct vi_id *id, bool base, struct result *r)
 {
-    static struct result served;
     struct disks *a = hosts[0], *b = hosts[1];
     int line[2], hashes[2] = {-1, -1};
 

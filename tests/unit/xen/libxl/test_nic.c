@@ -12,7 +12,7 @@
 
 static void is_on(const char *bridge, const char *script, const char *expected)
 {
-    static struct backend_static st;
+    struct backend_static st = {0};
     libxl_device_nic nic = {.bridge = (char *)(uintptr_t)bridge,
                             .script = (char *)(uintptr_t)script};
     libxl_domain_config c = {.nics = &nic, .num_nics = 1};
