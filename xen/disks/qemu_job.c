@@ -22,12 +22,13 @@
 #include "xen/disks/qmp.h"
 #include "xen/disks/user.h"
 
-#define WHY        160
-#define NODE       64
-#define PIECE      (256 << 10)
-#define LOOK_US    100000
-#define ASK_EVERY  VI_SEC
-#define ENDS_LOOKS 100
+#define WHY           160
+#define NODE          64
+#define PIECE         (256 << 10)
+#define LOOK_US       100000
+#define ASK_EVERY     VI_SEC
+#define ENDS_LOOKS    100
+#define BEGINS_WITHIN (15 * VI_SEC)
 
 enum { QEMU_END, OUR_END };
 
@@ -215,8 +216,55 @@ int qemu_job_new(struct qemu_job **out, const struct disk_source *from, char *wh
     return err;
 }
 
+/* A job that has measured its work, or has failed, has run. */
+static bool has_begun(const struct qemu_job *j, struct qmp *q)
+{
+    char why[WHY];
+    const char *id, *status;
+    json_int_t total;
+    bool has = false;
+    json_t *jobs = qmp_ask(q, "query-jobs", NULL, -1, why, sizeof why);
+
+    for (size_t i = 0; i < json_array_size(jobs); i++)
+        if (!json_unpack(json_array_get(jobs, i), "{s:s, s:s, s:I}", "id", &id, "status", &status,
+                         "total-progress", &total) &&
+            !strcmp(id, j->name))
+            has = total > 0 || !strcmp(status, "ready") || !strcmp(status, "concluded");
+    json_decref(jobs);
+    return has;
+}
+
+struct start {
+    struct qemu_job *job;
+    struct qmp *monitor;
+};
+
+/* QEMU 7.2 crashes if a write comes after blockdev-mirror, and before the job has run in the disk's
+ * thread: mirror_run() makes the bitmap that such a write needs. So the guest is held meanwhile. */
+static int start_held(void *start, char *why, size_t cap)
+{
+    const struct qemu_job *j = ((struct start *)start)->job;
+    struct qmp *q = ((struct start *)start)->monitor;
+    vi_time until = vi_clock_boottime() + BEGINS_WITHIN;
+    int err = order(q, "blockdev-mirror",
+                    json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:b}", "job-id", j->name, "device",
+                              j->node, "target", j->name, "sync", "full", "copy-mode",
+                              "write-blocking", "buf-size", 4 * PIECE, "auto-dismiss", false),
+                    -1, why, cap);
+
+    while (!err && !has_begun(j, q)) {
+        if (vi_clock_boottime() > until) {
+            snprintf(why, cap, "the guest's QEMU doesn't begin the copy");
+            return VI_ETIMEDOUT;
+        }
+        usleep(LOOK_US / 10);
+    }
+    return err;
+}
+
 static int start_mirror(struct qemu_job *j, struct qmp *q, char *why, size_t cap)
 {
+    const struct disk_user *user = j->from->user;
     int err = order(q, "getfd", json_pack("{s:s}", "fdname", j->name), j->pair[QEMU_END], why, cap);
 
     if (!err)
@@ -224,13 +272,7 @@ static int start_mirror(struct qemu_job *j, struct qmp *q, char *why, size_t cap
                     json_pack("{s:s, s:s, s:s, s:{s:s, s:s}}", "driver", "nbd", "node-name",
                               j->name, "discard", "unmap", "server", "type", "fd", "str", j->name),
                     -1, why, cap);
-    if (!err)
-        err = order(q, "blockdev-mirror",
-                    json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:b}", "job-id", j->name, "device",
-                              j->node, "target", j->name, "sync", "full", "copy-mode",
-                              "write-blocking", "buf-size", 4 * PIECE, "auto-dismiss", false),
-                    -1, why, cap);
-    return err;
+    return err ? err : user->of->hold(user, start_held, &(struct start){j, q}, why, cap);
 }
 
 /* The other host sends them all before it lets go of its stream. */

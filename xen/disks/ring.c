@@ -72,12 +72,12 @@ bool ring_pauses(uint32_t domid)
 }
 
 /* Xen counts pauses, so this neither ends nor is ended by somebody else's. */
-static void try_pause(struct waiting *w)
+static void try_pause(struct waiting *w, int (*lock)(pthread_mutex_t *))
 {
     char text[12];
     int len = snprintf(text, sizeof text, "%u", w->domid);
 
-    if (!w->xc || pthread_mutex_trylock(&pausing))
+    if (!w->xc || lock(&pausing))
         return;
     note_latest(w->domid, w->began + GIVE_UP_AFTER + PAUSE_LINGERS);
     w->paused =
@@ -151,7 +151,7 @@ static int await_queue(struct waiting *w, const char *folder)
             err =
                 said(w, VI_ETIMEDOUT, "this host's storage doesn't complete the guest's requests");
         else if (waited > PAUSE_AFTER && !w->paused)
-            try_pause(w);
+            try_pause(w, pthread_mutex_trylock);
         usleep(LOOK_US);
     }
     (void)xengnttab_unmap(w->grants, ring, 1);
@@ -180,27 +180,53 @@ static int await_disk(struct waiting *w, const char *backend)
     return err;
 }
 
+static int begin(struct waiting *w, uint32_t domid, char *why, size_t cap)
+{
+    *w = (struct waiting){.xs = xs_open(0),
+                          .grants = xengnttab_open(NULL, 0),
+                          .xc = xc_interface_open(NULL, NULL, 0),
+                          .domid = domid,
+                          .began = vi_clock_boottime(),
+                          .why = why,
+                          .cap = cap};
+    return w->xs && w->grants ? 0 : said(w, VI_EIO, "xenstore or /dev/xen/gntdev doesn't answer");
+}
+
+static void end(struct waiting *w)
+{
+    if (w->paused)
+        unpause(w);
+    if (w->xc)
+        xc_interface_close(w->xc);
+    if (w->grants)
+        xengnttab_close(w->grants);
+    if (w->xs)
+        xs_close(w->xs);
+}
+
 int ring_await(uint32_t domid, const char *backend, char *why, size_t cap)
 {
-    struct waiting w = {.xs = xs_open(0),
-                        .grants = xengnttab_open(NULL, 0),
-                        .xc = xc_interface_open(NULL, NULL, 0),
-                        .domid = domid,
-                        .began = vi_clock_boottime(),
-                        .why = why,
-                        .cap = cap};
-    int err = said(&w, VI_EIO, "xenstore or /dev/xen/gntdev doesn't answer");
+    struct waiting w;
+    int err = begin(&w, domid, why, cap);
 
-    if (w.xs && w.grants)
+    if (!err)
         err = await_disk(&w, backend);
+    end(&w);
+    return err;
+}
 
-    if (w.paused)
-        unpause(&w);
-    if (w.xc)
-        xc_interface_close(w.xc);
-    if (w.grants)
-        xengnttab_close(w.grants);
-    if (w.xs)
-        xs_close(w.xs);
+int ring_hold(uint32_t domid, const char *backend, disk_user_step *step, void *arg, char *why,
+              size_t cap)
+{
+    struct waiting w;
+    int err = begin(&w, domid, why, cap);
+
+    if (!err) {
+        try_pause(&w, pthread_mutex_lock);
+        err = w.paused ? await_disk(&w, backend) : said(&w, VI_EIO, "the guest can't be paused");
+    }
+    if (!err)
+        err = step(arg, why, cap);
+    end(&w);
     return err;
 }

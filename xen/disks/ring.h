@@ -10,9 +10,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "xen/disks/user.h"
+
 /* Returns when all that the guest asked of this disk before the call is done. `backend` is the
  * disk's place in xenstore. A guest that keeps its rings busy is paused until they are empty. */
 int ring_await(uint32_t domid, const char *backend, char *why, size_t cap);
+/* Pauses the guest, and calls `step` while this disk has no request. */
+int ring_hold(uint32_t domid, const char *backend, disk_user_step *step, void *arg, char *why,
+              size_t cap);
 
 /* Is the guest paused for that, or was it a moment ago? Then it counts as running. */
 bool ring_pauses(uint32_t domid);

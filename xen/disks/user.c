@@ -115,4 +115,9 @@ static bool has_driver(const struct disk_user *u)
     return has;
 }
 
-const struct disk_users disk_users_of_xen = {find, await, has_driver};
+static int hold(const struct disk_user *u, disk_user_step *step, void *arg, char *why, size_t cap)
+{
+    return ring_hold(u->domid, u->backend, step, arg, why, cap);
+}
+
+const struct disk_users disk_users_of_xen = {find, await, has_driver, hold};

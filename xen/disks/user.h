@@ -15,6 +15,8 @@ struct disk_user {
     char monitor[DISK_PATH]; /* the socket of the guest's QEMU; "": it has none */
 };
 
+typedef int disk_user_step(void *arg, char *why, size_t cap);
+
 /* How they are found. Any thread may call these, and they block. */
 struct disk_users {
     /* Finds the guest that may write to path. VI_ENOTFOUND: there is none. VI_ESTATE: there are
@@ -24,6 +26,8 @@ struct disk_users {
     int (*await)(const struct disk_user *u, char *why, size_t cap);
     /* Does it use its paravirtual driver? An HVM guest may use an emulated disk instead. */
     bool (*has_driver)(const struct disk_user *u);
+    /* Calls `step` while it has no request under way, and can make none. Returns step's result. */
+    int (*hold)(const struct disk_user *u, disk_user_step *step, void *arg, char *why, size_t cap);
 };
 
 extern const struct disk_users disk_users_of_xen;

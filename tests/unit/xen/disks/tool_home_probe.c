@@ -145,7 +145,16 @@ static bool has_driver(const struct disk_user *u)
     return !u->device[0];
 }
 
-static const struct disk_users users = {find, await, has_driver};
+static int hold(const struct disk_user *u, disk_user_step *step, void *arg, char *why, size_t cap)
+{
+    (void)u;
+    pthread_rwlock_wrlock(&guest.ring);
+    int err = step(arg, why, cap);
+    pthread_rwlock_unlock(&guest.ring);
+    return err;
+}
+
+static const struct disk_users users = {find, await, has_driver, hold};
 
 /* ---- the move */
 
