@@ -85,11 +85,11 @@ static void add_path(char *out, const char *path)
         ADD(out, "%s%c", *path == '\'' || *path == '\\' ? "\\" : "", *path);
 }
 
-static void add_disk(char *out, const struct hv_disk *k, const char *path,
+static void add_disk(char *out, const struct hv_disk *k, const char *path, bool qcow2,
                      const struct xl_piece *spec)
 {
     if (path[0]) {
-        ADD(out, "    'format=raw, vdev=%s, access=%s, %starget=", k->vdev,
+        ADD(out, "    'format=%s, vdev=%s, access=%s, %starget=", qcow2 ? "qcow2" : "raw", k->vdev,
             k->readonly ? "ro" : "rw", spec && names(*spec, "cdrom") ? "devtype=cdrom, " : "");
         add_path(out, path);
         ADD(out, "',\n");
@@ -145,7 +145,8 @@ static void add_present(char *out, const char *text, const struct hv_description
 
     ADD(out, "disk = [\n");
     for (unsigned i = 0; i < d->n_disks; i++)
-        add_disk(out, &d->disks[i], at->disk[i], spec_of_disk(&disks, d->disks[i].vdev));
+        add_disk(out, &d->disks[i], at->disk[i], at->qcow2[i],
+                 spec_of_disk(&disks, d->disks[i].vdev));
     ADD(out, "]\nvif = [\n");
     for (unsigned i = 0; i < d->n_vifs; i++)
         add_vif(out, d->vifs[i].mac, at->bridge[i], i < vifs.n ? &vifs.spec[i] : NULL);

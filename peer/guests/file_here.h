@@ -11,6 +11,7 @@
 struct here_places {
     char kernel[HERE_PATH], ramdisk[HERE_PATH];
     char disk[HV_DISKS_MAX][HERE_PATH];
+    bool qcow2[HV_DISKS_MAX];
     char bridge[HV_VIFS_MAX][16];
 };
 

@@ -215,8 +215,11 @@ static void find_places(struct daemon *d, const struct hv_description *desc, str
     for (unsigned i = 0; i < desc->n_disks; i++) {
         const struct hv_disk *k = &desc->disks[i];
         const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
+        at->qcow2[i] = copy && disk_is_qcow2(&copy->record);
+        /* A disk at its home has a device only while Violin has started its guest. */
         if (copy && copy->record.kind == DISK_TRUE)
-            snprintf(at->disk[i], HERE_PATH, "%s", copy->device);
+            snprintf(at->disk[i], HERE_PATH, "%s",
+                     disk_is_at_home(&copy->record) ? copy->record.below : copy->device);
         else if (k->kind == HV_DISK_IMAGE)
             image_path(d, k->hash, at->disk[i]);
     }

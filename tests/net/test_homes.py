@@ -85,6 +85,9 @@ def a_host_without_that_folder_keeps_it_in_its_own():
     first = os.stat(os.path.join(h1.dir, "xen", files_on(h1)[0])).st_ino
     migrate(h2, h3)
     assert files_on(h3) == []
+    open(h1.dir + "/xen/web/root.img", "x").close()
+    assert "has taken its name" in migrate(h3, h1, check=False).stderr
+    os.remove(h1.dir + "/xen/web/root.img")
     migrate(h3, h1)
     wait_for("it has its name again", lambda: files_on(h1) == ["web/root.img"], 30)
     assert os.stat(h1.dir + "/xen/web/root.img").st_ino == first

@@ -224,7 +224,8 @@ static int file_fits(const char *path, uint64_t sectors)
 static int try_place(struct disk_home *h, uint64_t sectors, uint64_t used,
                      const struct home_entries *entries)
 {
-    if (!home_ok(h) || home_allowed(h, entries))
+    if (!home_ok(h) || home_allowed(h, entries) ||
+        (is_in_file(h->kind) && home_is_delicate(h->path)))
         return VI_ENOTFOUND;
     used += used / THIN_SLACK;
     if (is_in_file(h->kind))

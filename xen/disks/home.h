@@ -40,6 +40,9 @@ bool home_decode(struct disk_home *h, const char *text);
 /* out is "" if there is nothing to wish for, or if it doesn't fit. */
 void home_wish_encode(const struct home_wish *w, char out[HOME_WISH]);
 bool home_wish_decode(struct home_wish *w, const char *text);
+/* Might a program of this host run or obey a file at that path? Then no disk arrives there, since
+ * another host chooses its bytes. */
+bool home_is_delicate(const char *path);
 /* What a path's spelling says: /dev/mapper/vg-a--b is the volume /dev/vg/a-b. */
 bool home_of_spelling(struct disk_home *h, const char *path, bool qcow2);
 /* What root names in `disk-adopt` to allow it: its folder or group, or a device itself. */

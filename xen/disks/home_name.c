@@ -1,6 +1,7 @@
 /* The names of homes, and a wish as text: "KIND USED PATH", with %XX for bytes that aren't
  * printable ASCII. See home.h. Pure. */
 #include <ctype.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -147,6 +148,19 @@ bool home_wish_decode(struct home_wish *w, const char *text)
 }
 
 /* ---- paths */
+
+bool home_is_delicate(const char *path)
+{
+    static const char *const patterns[] = {
+        "*/.*",    "*/bin/*", "*/sbin/*",     "*.d/*",  "/etc/*",  "/usr/*",
+        "/lib*/*", "/boot/*", "/var/spool/*", "/run/*", "/proc/*", "/sys/*",
+        "*.cfg",   "*.conf",  "*.sh",         "*.py",   "*.so"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(patterns); i++)
+        if (!fnmatch(patterns[i], path, 0))
+            return true;
+    return false;
+}
 
 /* LVM joins group and volume by a dash, and doubles the dashes within them. */
 static bool unmangle(const char *name, char out[DISK_PATH])

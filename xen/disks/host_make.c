@@ -456,6 +456,27 @@ static int check_new(struct disk_job *j, const char *path, const struct stat *st
     return is ? said(j, VI_EEXIST, "it is one of this host's disks already") : 0;
 }
 
+/* A disk that a guest has used directly has a record once that guest was described. If it has never
+ * moved, the operator's name for it takes that record's place. */
+static void forget_found(struct disk_job *j, const char *path, const struct stat *st)
+{
+    struct disk_store *s = j->host->store;
+    const struct disk_record *r;
+    struct stat one;
+    char why[DISK_WHY];
+
+    for (unsigned i = 0; (r = disk_store_at(s, i)); i++)
+        if (disk_is_at_home(r) && vi_id_is_zero(&r->by) && !stat(r->below, &one) &&
+            disk_is_same(st, &one) && !check_free(j, path, st)) {
+            struct vi_id id = r->id;
+            if (!disk_store_remove(s, &id, why, sizeof why)) {
+                disk_found_forget(j->host, &id);
+                disk_host_lost_device(j->host, &id);
+            }
+            return;
+        }
+}
+
 static int check_format(struct disk_job *j, const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC), err = fd < 0 ? 0 : check_raw(j, fd);
@@ -472,6 +493,8 @@ static void adopt_work(struct disk_job *j)
     j->err = resolve(j, real);
     if (!j->err)
         j->err = check_kind(j, real, &st);
+    if (!j->err)
+        forget_found(j, real, &st);
     if (!j->err)
         j->err = check_new(j, real, &st);
     if (!j->err)

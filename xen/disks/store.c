@@ -427,6 +427,10 @@ static int check_there(struct disk_store *s, const struct disk_record *there,
         return store_said(why, cap, VI_EINVAL, there ? there : as,
                           "the old copy here is gone or has another size");
 
+    if (there && as->kind == DISK_ARRIVING && store_home_is_taken(there))
+        return store_said(why, cap, VI_EEXIST, there,
+                          "something else has taken its name there; rename that");
+
     /* Its guest has migrated, but may still be here. */
     return there && there->kind == DISK_OLD ? store_let_go(s, there, why, cap) : 0;
 }

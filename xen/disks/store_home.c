@@ -138,6 +138,12 @@ int store_home_choose(struct disk_store *s, struct disk_record *r, const struct 
     return store_said(why, cap, VI_EEXIST, r, "the name for its copy is taken there; try again");
 }
 
+bool store_home_is_taken(const struct disk_record *r)
+{
+    return disk_is_at_home(r) && strcmp(r->below, r->home.path) != 0 &&
+           home_exists(r->home.kind, r->home.path);
+}
+
 /* After a boot, a partition's name may be another one's. A standby copy has no device, and so no
  * server for qcow2. */
 bool store_home_reuse(struct disk_record *r)

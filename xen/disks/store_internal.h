@@ -54,6 +54,8 @@ int store_let_go(const struct disk_store *s, const struct disk_record *r, char *
 /* Gives the record of a new copy its home, and the name under which it arrives there. */
 int store_home_choose(struct disk_store *s, struct disk_record *r, const struct disk_placing *p,
                       char *why, size_t cap);
+/* Has something else the name that a copy which is set aside would get back? */
+bool store_home_is_taken(const struct disk_record *r);
 /* Can the old copy at a home be built on? If not, the record gives it up. */
 bool store_home_reuse(struct disk_record *r);
 /* Makes the volume or file if it is missing. */

@@ -120,6 +120,7 @@ void backend_static_read(struct backend *lx, const struct backend_dom *dom, libx
     char options[HV_OPTIONS_MAX];
 
     memset(st, 0, sizeof *st);
+    backend_spell_plainly(c);
     st->type = type_of(c);
     st->vcpus = vcpus_of(&c->b_info);
     st->max_kb = c->b_info.max_memkb;
@@ -138,6 +139,7 @@ int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_con
     const char *fault;
 
     memset(d, 0, sizeof *d);
+    backend_spell_plainly(c);
     judge(lx, domid, c, d->options, &obstacles);
     obstacles_first(&obstacles, why, cap);
     if (obstacles_any(&obstacles))

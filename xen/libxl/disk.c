@@ -36,6 +36,11 @@ static bool judge_direct(struct backend *lx, const libxl_device_disk *k, struct 
     if (!qcow2 && k->format != LIBXL_DISK_FORMAT_RAW)
         obstacles_add(o, "shut it down, and make it raw or qcow2 with `qemu-img convert`",
                       "disk %s has the format %s", vdev, libxl_disk_format_to_string(k->format));
+    else if (qcow2 && !strncmp(k->pdev_path, "/dev/", strlen("/dev/")))
+        obstacles_add(o, "shut it down, and make it raw or a file with `qemu-img convert`",
+                      "disk %s is qcow2 on a device", vdev);
+    else if (k->pdev_path[0] != '/')
+        obstacles_add(o, "start it with the whole path", "disk %s has a relative path", vdev);
     else if (k->backend == LIBXL_DISK_BACKEND_TAP)
         obstacles_add(o, "start it without `backendtype=tap`", "disk %s is served by blktap", vdev);
     else
@@ -55,7 +60,8 @@ static bool judge(struct backend *lx, const libxl_device_disk *k, struct vi_id *
     if (k->script) {
         obstacles_add(o, NULL, "disk %s can't migrate: a script of this host connects it", vdev);
     } else if (!is_writable(k)) {
-        obstacles_add(o, NULL, "disk %s can't migrate: it isn't a raw image in image-dirs", vdev);
+        obstacles_add(o, "detach it, make it writable, or use `disk-shared` if all hosts have it",
+                      "disk %s is read-only, and no raw file that could become an image", vdev);
     } else if (!lx->disks) {
         obstacles_add(o, "the agent's log says why", "disk %s: this host can't copy disks", vdev);
     } else if (disk_host_find(lx->disks, k->pdev_path, id)) {
@@ -85,6 +91,36 @@ void backend_disk_keep(struct backend *lx, const struct hv_description *d)
 }
 
 /* ---- who has a disk */
+
+static bool guest_has(const struct hv_guest *g, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (g->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&g->disks[i].id, disk))
+            return true;
+    return false;
+}
+
+static void judge_sharing(struct hv_guest *g, const struct hv_guest *other)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (g->disks[i].kind == HV_DISK_MOVABLE && guest_has(other, &g->disks[i].id)) {
+            obstacles_add(&g->obstacles, NULL, "the guest %s writes to its disk %s, too",
+                          other->name, g->disks[i].vdev);
+            hv_guest_judge(g);
+        }
+}
+
+void backend_disks_listed(struct backend *lx, struct hv_guest *guests, unsigned n)
+{
+    if (!lx->disks)
+        return;
+    disk_host_guests(lx->disks, guests, n);
+
+    for (unsigned i = 0; i < n; i++)
+        for (unsigned k = 0; k < n; k++)
+            if (!vi_id_equal(&guests[i].uuid, &guests[k].uuid))
+                judge_sharing(&guests[i], &guests[k]);
+}
 
 static bool op_has(const struct backend_op *op, const struct vi_id *disk)
 {

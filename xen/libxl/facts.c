@@ -335,8 +335,8 @@ void backend_step_list(struct backend_op *op)
         else if (list_one(lx, &info[i], &guests[n]))
             n++;
     }
-    if (info && lx->disks)
-        disk_host_guests(lx->disks, guests, n);
+    if (info)
+        backend_disks_listed(lx, guests, n);
     meter_guests("/sys", guests, n, is_local, lx);
     if (more)
         vi_log(VI_LOG_WARN, "xen",

@@ -325,6 +325,10 @@ void backend_boot_restrict(void);
 /* Call it before libxl makes the guest. If it boots by pygrub, that can then read its disk. */
 void backend_boot_lend_disk(const struct backend *lx, libxl_domain_config *c);
 
+/* ---- spellings.c */
+/* Takes settings out of c that only spell out what libxl does anyway. */
+void backend_spell_plainly(libxl_domain_config *c);
+
 /* ---- console.c: screens and serial ports */
 /* Takes out of c what only holds on this host. */
 void backend_console_leave(libxl_domain_config *c);
@@ -406,6 +410,8 @@ bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct v
 void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, struct obstacles *o);
 /* Call it with a description that is handed out: its disks must be found by their ids later. */
 void backend_disk_keep(struct backend *lx, const struct hv_description *d);
+/* Call it with each list of all guests. It adds what only that shows to their obstacles. */
+void backend_disks_listed(struct backend *lx, struct hv_guest *guests, unsigned n);
 /* Fills k with this disk as `vdev` for op's guest. Fails if another guest has the disk. `create`
  * needs a true copy. */
 int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, const char *vdev,

@@ -188,7 +188,7 @@ static const struct option table[] = {
      .fate = OPTION_CARRIED,
      .form = OPTION_WORDS,
      .ok = option_is_pygrub_argument,
-     .why = "only `--quiet`, `--entry=` and `--offset=` can migrate"},
+     .why = "only --quiet, --entry, --offset, --kernel and --ramdisk migrate"},
     HARMLESS(B "bootloader_restrict", "Violin always runs pygrub without privileges"),
     HARMLESS(B "bootloader_user", "each host has its own user for pygrub"),
     WORD(B "timer_mode", "timer_mode", "unknown no_delay_for_missed_ticks",

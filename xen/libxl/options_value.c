@@ -105,6 +105,12 @@ bool option_is_line(const char *text)
 bool option_is_pygrub_argument(const char *text)
 {
     const size_t entry = strlen("--entry="), offset = strlen("--offset=");
+    const char *file = strchr(text, '=');
+
+    /* These files are in the guest's own disk. */
+    if (!strncmp(text, "--kernel=", strlen("--kernel=")) ||
+        !strncmp(text, "--ramdisk=", strlen("--ramdisk=")))
+        return only(file + 1, 100, NAMES "/+");
 
     return strcmp(text, "-q") == 0 || strcmp(text, "--quiet") == 0 ||
            (strncmp(text, "--entry=", entry) == 0 && only(text + entry, 100, NAMES " /()+")) ||

@@ -113,7 +113,7 @@ static struct disk_record record_at(int host)
 
 static void a_wish_leads_nowhere_that_root_has_not_allowed(void **state)
 {
-    char path[4][DISK_PATH];
+    char path[6][DISK_PATH];
     struct result r;
     (void)state;
     snprintf(path[0], DISK_PATH, "%s/link", adopt_dir);
@@ -124,8 +124,10 @@ static void a_wish_leads_nowhere_that_root_has_not_allowed(void **state)
     snprintf(path[1], DISK_PATH, "%s-too/x", adopt_dir);
     snprintf(path[2], DISK_PATH, "%s/link/x", adopt_dir);
     snprintf(path[3], DISK_PATH, "%s/open/new/x", adopt_dir);
+    snprintf(path[4], DISK_PATH, "%s/.ssh/authorized_keys", adopt_dir);
+    snprintf(path[5], DISK_PATH, "%s/guest.cfg", adopt_dir);
 
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < 6; i++) {
         assert_int_equal(place(path[i]), 0);
         assert_string_equal(record_at(1).below, "");
         assert_int_equal(ASK(r, hosts[1]->ops->discard(hosts[1], &out, &disk, on_done, &r)), 0);
@@ -190,6 +192,12 @@ static void a_disk_that_is_only_met_leaves_no_trace(void **state)
     close_host(0);
     open_host(0);
     assert_true(meet(adopt_dir, false, &again) && vi_id_equal(&id, &again));
+
+    struct disk_record noted = record_at(0);
+    struct result r;
+    assert_int_equal(
+        ASK(r, hosts[0]->ops->adopt(hosts[0], &disk, "mine", noted.below, on_done, &r)), 0);
+    assert_string_equal(record_at(0).name, "mine");
 }
 
 int main(void)

@@ -99,6 +99,21 @@ static void test_pause(void **state)
     assert_false(backend_pauses(w->t->from, HV_PV));
 }
 
+static void test_defaults_that_are_spelled_out(void **state)
+{
+    struct world *w = *state;
+    start(
+        w, "hvm",
+        "'kernel':'hvmloader','device_model':'/usr/bin/qemu-system-i386','type.hvm':{'bios':'ovmf',"
+        "'system_firmware':'/usr/share/ovmf/OVMF.fd','firmware':'/usr/lib/xen/boot/hvmloader'}",
+        ",'disks':[{'pdev_path':'/dev//vg0/./a','vdev':'xvda','format':'raw','readwrite':1,"
+        "'script':'block'}]");
+    look(w->t, &w->c, &w->st);
+    assert_non_null(strstr(w->st.obstacles.text, "(/dev/vg0/a)"));
+    assert_int_equal(strchr(w->st.obstacles.text, '\n')[1], '\0');
+    assert_null(w->c.b_info.device_model);
+}
+
 static void test_pygrub(void **state)
 {
     struct world *w = *state;
@@ -283,6 +298,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {TEST(test_all_at_once),
                                        TEST(test_pause),
+                                       TEST(test_defaults_that_are_spelled_out),
                                        TEST(test_pygrub),
                                        TEST(test_pygrub_has_no_privileges),
                                        TEST(test_shim),
