@@ -45,13 +45,13 @@ int mesh_addr_parse(struct mesh_addr *a, const char *text);
 
 /* ---- limits --------------------------------------------------------------------------------- */
 
-#define MESH_WIRE           1 /* the version that is sent, and the oldest that is understood */
-#define MESH_WIRE_OLDEST    1
-#define MESH_PAYLOAD_MAX    1200 /* bytes of a control message */
+#define MESH_WIRE        1 /* the version that is sent, and the oldest that is understood */
+#define MESH_WIRE_OLDEST 1
+#define MESH_PAYLOAD_MAX 1200 /* bytes of a control message */
 /* So many fit any path, also through a relay: IPv6 carries at least 1280 bytes everywhere, and
  * routers don't divide what is longer. */
-#define MESH_PAYLOAD_FITS 1150
-#define MESH_HEADER         16   /* bytes before a control or data packet's ciphertext */
+#define MESH_PAYLOAD_FITS   1150
+#define MESH_HEADER         16 /* bytes before a control or data packet's ciphertext */
 #define MESH_OVERHEAD       (MESH_HEADER + NOISE_TAG)
 #define MESH_REKEY_AFTER    (120 * VI_SEC)
 #define MESH_REJECT_AFTER   (180 * VI_SEC)
@@ -161,9 +161,10 @@ struct mesh_config {
     /* Returns true to refuse a certificate that is otherwise valid, for example a revoked one.
      * NULL: refuse none. */
     bool (*refuse)(void *arg, const struct vi_id *peer, const struct cert *c);
-    /* Asked about a certificate that no trusted authority signed: do these keys belong to a known
-     * member all the same? That happens while a new authority takes over, if the member or we
-     * haven't heard of it yet. If it returns true, only the keys in `c` are used. NULL: no. */
+    /* Asked about a certificate that no trusted authority signed, or that is out of its time: do
+     * these keys belong to a known member all the same? That happens while a new authority takes
+     * over, and after a long time off. If it returns true, only the keys in `c` are used. NULL: no.
+     */
     bool (*vouch)(void *arg, const struct vi_id *peer, const struct cert *c, vi_time wall);
     /* May we relay datagrams between these two peers? Both have sessions with us. NULL: yes. */
     bool (*relay)(void *arg, const struct vi_id *from, const struct vi_id *to);
@@ -386,18 +387,19 @@ bool mesh_behind_nat(const struct mesh *m);
     X(rx_garbage)                                                                                  \
     X(rx_version)                                                                                  \
     X(rx_mac1)                                                                                     \
-    X(rx_cookie_asked) X(rx_cookie_bad) X(rx_source_limit) X(rx_handshake_bad) X(rx_cert_bad)      \
-        X(rx_cert_expired) X(rx_refused) X(rx_stale_init) X(rx_simultaneous)                       \
-            X(rx_response_unknown) X(rx_unknown_index) X(rx_too_old_session) X(rx_replay)          \
-                X(rx_auth) X(rx_channel) X(rx_hint_bad) X(rx_wrong_peer) X(rx_no_token)            \
-                    X(rx_to_self) X(init_computed) X(response_computed) X(tx_queue_full)           \
-                        X(tx_gave_up) X(tx_session_spent) X(peers_full) X(admissions_full)         \
-                            X(effects_full) X(no_memory) X(handshakes_started) X(handshakes_done)  \
-                                X(rekeys) X(roamed) X(hints_sent) X(hints_heeded) X(control_tx)    \
-                                    X(control_rx) X(relay_tx) X(relay_rx) X(relay_tx_lost)         \
-                                        X(relayed) X(relayed_bytes) X(relay_refused)               \
-                                            X(relay_limited) X(relay_full) X(probes_sent)          \
-                                                X(probes_answered) X(paths_lost) X(paths_direct)
+    X(rx_cookie_asked)                                                                             \
+    X(rx_cookie_bad) X(rx_source_limit) X(rx_handshake_bad) X(rx_cert_bad) X(rx_cert_expired)      \
+        X(rx_refused) X(rx_stale_init) X(rx_simultaneous) X(rx_response_unknown)                   \
+            X(rx_unknown_index) X(rx_too_old_session) X(rx_replay) X(rx_auth) X(rx_channel)        \
+                X(rx_hint_bad) X(rx_wrong_peer) X(rx_no_token) X(rx_to_self) X(init_computed)      \
+                    X(response_computed) X(tx_queue_full) X(tx_gave_up) X(tx_session_spent)        \
+                        X(peers_full) X(admissions_full) X(effects_full) X(no_memory)              \
+                            X(handshakes_started) X(handshakes_done) X(rekeys) X(roamed)           \
+                                X(hints_sent) X(hints_heeded) X(control_tx) X(control_rx)          \
+                                    X(relay_tx) X(relay_rx) X(relay_tx_lost) X(relayed)            \
+                                        X(relayed_bytes) X(relay_refused) X(relay_limited)         \
+                                            X(relay_full) X(probes_sent) X(probes_answered)        \
+                                                X(paths_lost) X(paths_direct)
 struct mesh_counters {
 #define X(name) uint64_t name;
     MESH_COUNTERS(X)

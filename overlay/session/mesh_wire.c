@@ -197,7 +197,7 @@ int mesh_cert_check(const struct mesh_config *cfg, const struct mesh_trust *trus
             break;
     }
     cert_peer_id(id, c->ed);
-    if (err == VI_EAUTH && cfg->vouch && cfg->vouch(cfg->arg, id, c, wall))
+    if ((err == VI_EAUTH || err == VI_EEXPIRED) && cfg->vouch && cfg->vouch(cfg->arg, id, c, wall))
         err = 0;
     if (err)
         return err;

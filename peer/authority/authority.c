@@ -44,6 +44,30 @@ static bool load_one(void *arg, const struct vi_id *key, const void *value, size
     return true;
 }
 
+static void load_times(struct daemon *d)
+{
+    d->keyring->times = (struct keyring_times){.seen = store_number(d->store, "clock-seen", 0),
+                                               .latest = store_number(d->store, "clock-latest", 0),
+                                               .off_since = store_number(d->store, "off-since", 0),
+                                               .back_at = store_number(d->store, "back-at", 0)};
+}
+
+static void follow_clock(struct daemon *d)
+{
+    const struct keyring_times *t = &d->keyring->times;
+    struct keyring_times was = *t;
+    if (!keyring_saw(d->keyring, vi_clock_wall()))
+        return;
+
+    /* `seen` comes last: after a crash between these, the leap is noticed again. */
+    if (t->back_at != was.back_at) {
+        daemon_keep_number(d, "off-since", t->off_since);
+        daemon_keep_number(d, "back-at", t->back_at);
+    }
+    daemon_keep_number(d, "clock-latest", t->latest);
+    daemon_keep_number(d, "clock-seen", t->seen);
+}
+
 int authority_open(struct daemon *d, char *why, size_t cap)
 {
     static const unsigned order[] = {KEY_RECORD_ROLLOVER, KEY_RECORD_DELEGATION,
@@ -72,6 +96,10 @@ int authority_open(struct daemon *d, char *why, size_t cap)
         return identity_bad_cert(d->cfg.state_dir, "cert",
                                  "is damaged, or `authority.pub` is: its signature is wrong", why,
                                  cap);
+    load_times(d);
+    if (store_unread(d->store))
+        return VI_EIO;
+    follow_clock(d);
     d->authority->enforce = true;
     authority_issue_recover(d);
     return 0;
@@ -381,6 +409,7 @@ void authority_turn(struct daemon *d, vi_time now)
     if (now < k->next)
         return;
     k->next = now + VI_SEC;
+    follow_clock(d);
     if (keyring_tick(&k->ring, vi_clock_wall()))
         daemon_event_done(d, daemon_event(d, EVENT_OF_KEYS, d->me.cert.domain,
                                           "an old authority of %s is no longer trusted",

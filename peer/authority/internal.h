@@ -12,6 +12,12 @@
 #define DELEGATION_LIFE  ((vi_time)10 * 365 * 24 * VI_HOUR) /* of the authority's own host */
 #define ROLLOVER_OVERLAP ((vi_time)30 * 24 * VI_HOUR)       /* unless the operator gives another */
 
+#define DELEGATION_YEAR ((vi_time)365 * 24 * VI_HOUR) /* a delegation for so long renews itself */
+/* A bit among a delegation's capabilities that says so, since its length grows with each renewal.
+ * It gives no right, and earlier releases ignore it. */
+#define DELEGATION_RENEWS 64U
+#define WARN_BEFORE       ((vi_time)30 * 24 * VI_HOUR) /* an end that nothing puts off */
+
 /* An answer to CALL_RENEW. */
 struct issued {
     struct vi_id peer;
@@ -40,6 +46,7 @@ struct authority {
     vi_time retry;       /* the last wait between two tries; 0: there was none */
     vi_time go_over_at;  /* when to ask for a certificate of the newest authority; 0: not planned */
     char trouble[160];   /* why the last renewal failed; "": it didn't */
+    bool clocks_differ;  /* the last answer came from a clock that shows another time */
     struct rpc_call *waiting;
 
     /* Renewals of other hosts' certificates. */
@@ -67,6 +74,7 @@ int authority_delegate(struct daemon *d, const char *who, uint32_t caps, vi_time
                        struct vi_id *peer, char *why, size_t cap);
 int authority_rollover(struct daemon *d, vi_time overlap, char *why, size_t cap);
 int authority_retire(struct daemon *d, bool force, char *why, size_t cap);
+bool authority_delegation_renews(const struct cert_delegation *e);
 /* Signs anew what the authority's own host must keep valid. */
 void authority_issue_turn(struct daemon *d);
 /* Finishes or undoes a rollover that a crash interrupted. */

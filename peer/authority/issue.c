@@ -12,6 +12,7 @@
 
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -214,12 +215,11 @@ int authority_revoke(struct daemon *d, const char *who, const char *text, struct
 
 /* ---- delegations ---- */
 
-static int say_delegation(struct daemon *d, const uint8_t ed[CERT_KEY], uint32_t caps,
+static int say_delegation(struct daemon *d, const uint8_t ed[CERT_KEY], uint32_t caps, vi_time from,
                           vi_time not_after, const uint8_t secret[64])
 {
     const struct delegation *have = keyring_delegation(d->keyring, ed);
     struct delegation e = {0};
-    vi_time from = vi_clock_wall();
     uint8_t b[STATEMENT_MAX];
     size_t len;
     int err;
@@ -248,15 +248,51 @@ int authority_delegate(struct daemon *d, const char *who, uint32_t caps, vi_time
         return VI_EAUTH;
     }
     err = find_member(d, who, &w, why, cap);
+    if (caps && ttl == DELEGATION_YEAR)
+        caps |= DELEGATION_RENEWS;
     if (!err)
-        err =
-            say_delegation(d, w.ed, caps, vi_clock_wall() + (caps ? ttl : DELEGATION_LIFE), secret);
+        err = say_delegation(d, w.ed, caps, vi_clock_wall(),
+                             vi_clock_wall() + (caps ? ttl : DELEGATION_LIFE), secret);
     if (err && !why[0])
         snprintf(why, cap, "the delegation can't be published: %s%s", vi_strerror(err),
                  err == VI_EAUTH ? " (at most 256 hosts may hold one)" : "");
     sodium_memzero(secret, sizeof secret);
     *peer = w.id;
     return err;
+}
+
+/* Earlier releases made theirs without the bit. */
+bool authority_delegation_renews(const struct cert_delegation *e)
+{
+    return (e->caps & CERT_CAPS_ALL) &&
+           ((e->caps & DELEGATION_RENEWS) ||
+            llabs(e->not_after - e->not_before - DELEGATION_YEAR) < VI_MIN);
+}
+
+static uint32_t caps_again(const struct cert_delegation *e)
+{
+    return e->caps | (authority_delegation_renews(e) ? DELEGATION_RENEWS : 0);
+}
+
+/* Only the end moves. The delegation with the latest beginning counts, so one that a wrong clock
+ * has put into the future could never be replaced. And an operator's order always wins. */
+static void extend(struct daemon *d, struct cert_delegation e, vi_time until,
+                   const uint8_t secret[64])
+{
+    if (say_delegation(d, e.issuer, caps_again(&e), e.not_before + 1, until, secret))
+        vi_log(VI_LOG_WARN, "keys", "a delegation can't be renewed");
+}
+
+static void renew_delegations(struct daemon *d, vi_time wall, const uint8_t secret[64])
+{
+    const struct keyring *ring = d->keyring;
+    for (unsigned i = 0; i < ring->n_delegations; i++) {
+        const struct cert_delegation *e = &ring->delegations[i].d;
+        if (authority_delegation_renews(e) && e->not_after - wall < DELEGATION_YEAR / 3 &&
+            (e->not_after > wall || keyring_missed(ring, e->not_after, wall)) &&
+            !blocklist_has_key(&ring->revoked, e->issuer))
+            extend(d, *e, wall + DELEGATION_YEAR, secret);
+    }
 }
 
 /* Signs the delegations of older authorities again, with the newest authority's key. */
@@ -267,7 +303,8 @@ static void delegate_again(struct daemon *d, const struct delegation *all, unsig
     cert_authority_id(&newest, trust_newest(d->keyring->trust));
     for (unsigned i = 0; i < n; i++)
         if (!vi_id_equal(&all[i].authority, &newest) &&
-            say_delegation(d, all[i].d.issuer, all[i].d.caps, all[i].d.not_after, secret))
+            say_delegation(d, all[i].d.issuer, caps_again(&all[i].d), vi_clock_wall(),
+                           all[i].d.not_after, secret))
             vi_log(VI_LOG_WARN, "keys", "a delegation can't be signed again");
 }
 
@@ -275,7 +312,6 @@ static void delegate_again(struct daemon *d, const struct delegation *all, unsig
  * find it when they need a renewal. */
 void authority_issue_turn(struct daemon *d)
 {
-    static const vi_time soon = (vi_time)30 * 24 * VI_HOUR;
     struct authority *k = d->authority;
     const struct delegation *have = keyring_delegation(&k->ring, d->me.ed_pk);
     vi_time wall = vi_clock_wall();
@@ -285,9 +321,12 @@ void authority_issue_turn(struct daemon *d)
         return;
     cert_authority_id(&newest, trust_newest(d->keyring->trust));
     if (authority_authority(d, secret)) {
-        if (!have || !vi_id_equal(&have->authority, &newest) || have->d.caps != CERT_CAPS_ALL ||
-            have->d.not_after < wall + soon)
-            (void)say_delegation(d, d->me.ed_pk, CERT_CAPS_ALL, wall + DELEGATION_LIFE, secret);
+        if (!have || !vi_id_equal(&have->authority, &newest) || have->d.caps != CERT_CAPS_ALL)
+            (void)say_delegation(d, d->me.ed_pk, CERT_CAPS_ALL, wall, wall + DELEGATION_LIFE,
+                                 secret);
+        else if (have->d.not_after - wall < 2 * DELEGATION_YEAR)
+            extend(d, have->d, wall + DELEGATION_LIFE, secret);
+        renew_delegations(d, wall, secret);
         sign_revocations_again(d);
     } else if (!have && d->me.has_delegation) { /* a delegation that the others haven't heard of */
         struct delegation e = {.d = d->me.delegation};

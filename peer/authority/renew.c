@@ -1,9 +1,9 @@
 /* Renews this host's certificate in time, and those of other hosts if they ask and this host may.
  *
- * A certificate is due when two thirds of its time are over, when there is a newer authority, or
- * when its issuer was revoked. The peer then asks the members that have the capability `renew`, one
- * after another; if it has that itself, it does it alone. A new certificate is used only if it is
- * better than the present one.
+ * A certificate is due when two thirds of its time are over, when it isn't valid yet, when there is
+ * a newer authority, or when its issuer was revoked. The peer then asks the members that have the
+ * capability `renew`, one after another; if it has that itself, it does it alone. A new certificate
+ * is used only if it is better than the present one.
  *
  * If nobody may renew, nobody answers or everybody refuses, the peer tries again after 5 s,
  * doubling to 10 min. `violin status` warns once two thirds of the certificate's time are over. */
@@ -11,6 +11,7 @@
 
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -25,9 +26,41 @@ static bool is_newest(const struct daemon *d, const struct vi_id *authority)
     return vi_id_equal(&id, authority);
 }
 
+/* Does it end early, with the delegation of the host that issued it or admitted its holder? */
+static bool cut_short(const struct cert *c)
+{
+    return (c->delegated && c->not_after == c->by.not_after) ||
+           (c->renewed && c->root.delegated && c->not_after == c->root.by.not_after);
+}
+
 vi_time authority_renew_at(const struct daemon *d)
 {
-    return d->me.cert.not_before + (d->me.cert.not_after - d->me.cert.not_before) / 3 * 2;
+    const struct cert *c = &d->me.cert;
+    vi_time third = (vi_time)d->cfg.cert_lifetime * VI_SEC / 3;
+    vi_time usual = c->not_before + (c->not_after - c->not_before) / 3 * 2;
+    vi_time early = c->not_after - (third < WARN_BEFORE ? third : WARN_BEFORE);
+    return cut_short(c) && early < usual ? early : usual;
+}
+
+static bool too_early(const struct daemon *d)
+{
+    return vi_clock_wall() < d->me.cert.not_before - CERT_SKEW;
+}
+
+static bool out_of_time(const struct daemon *d)
+{
+    return too_early(d) || vi_clock_wall() - CERT_SKEW > d->me.cert.not_after;
+}
+
+#define WHEN_TEXT 32
+
+static const char *when(vi_time wall, char out[WHEN_TEXT])
+{
+    time_t t = (time_t)(wall / VI_SEC);
+    struct tm tm;
+    if (!localtime_r(&t, &tm) || !strftime(out, WHEN_TEXT, "%Y-%m-%d %H:%M", &tm))
+        out[0] = 0;
+    return out;
 }
 
 /* ---- a new certificate for this host ---- */
@@ -91,8 +124,9 @@ static int take_cert(struct daemon *d, const struct cert *c, char *why, size_t c
                                       "certificate renewed by %s until %s%s",
                                       authority_issuer(d, c->delegated, &c->by), until,
                                       other ? ", of the new authority" : ""));
-    d->authority->retry = 0;
-    d->authority->rest_until = daemon_now() + (c->not_after - c->not_before) / 6;
+    d->authority->retry = d->authority->retry_at = 0;
+    d->authority->rest_until =
+        daemon_now() + (cut_short(c) ? 0 : (c->not_after - c->not_before) / 6);
     d->authority->go_over_at = 0;
     d->authority->trouble[0] = 0;
     daemon_warn(d, WARN_CERT, NULL);
@@ -101,17 +135,33 @@ static int take_cert(struct daemon *d, const struct cert *c, char *why, size_t c
     return 0;
 }
 
-/* Is it a valid certificate for this host, and newer than the present one or of another
- * authority? */
+/* Is it a valid certificate for this host, and better than the present one? One that is cut short
+ * must last longer, or the host would never ask an issuer that can do more. */
 static bool better(const struct daemon *d, const struct cert *c)
 {
     const struct cert *have = &d->me.cert;
-    return !strcmp(c->domain, have->domain) && !strcmp(c->host, have->host) &&
-           !memcmp(c->ed, d->me.ed_pk, CERT_KEY) && !memcmp(c->x, d->me.x_pk, CERT_KEY) &&
-           trust_check(d->keyring->trust, c, vi_clock_wall()) == 0 &&
-           !keyring_refuses(d->keyring, &d->me.id, c) &&
-           (c->not_after > have->not_after || c->not_before > have->not_before ||
-            !vi_id_equal(&c->authority, &have->authority));
+    if (strcmp(c->domain, have->domain) || strcmp(c->host, have->host) ||
+        memcmp(c->ed, d->me.ed_pk, CERT_KEY) || memcmp(c->x, d->me.x_pk, CERT_KEY) ||
+        trust_check(d->keyring->trust, c, vi_clock_wall()) ||
+        keyring_refuses(d->keyring, &d->me.id, c))
+        return false;
+    if (out_of_time(d) || c->not_after > have->not_after ||
+        !vi_id_equal(&c->authority, &have->authority))
+        return true;
+    return c->not_before > have->not_before &&
+           (!cut_short(c) || keyring_refuses(d->keyring, &d->me.id, have));
+}
+
+/* `violin join` writes a new certificate for a host that nobody talks to any more. */
+static void take_from_file(struct daemon *d)
+{
+    uint8_t b[CERT_MAX];
+    char why[300];
+    struct cert c;
+    size_t len;
+    if (!identity_read_file(d->cfg.state_dir, "cert", b, sizeof b, &len) &&
+        !cert_decode(&c, b, len) && better(d, &c) && take_cert(d, &c, why, sizeof why))
+        daemon_warn(d, WARN_STORE, "%s", why);
 }
 
 /* ---- asking ---- */
@@ -119,23 +169,29 @@ static bool better(const struct daemon *d, const struct cert *c)
 static void failed(struct daemon *d, const char *text)
 {
     struct authority *k = d->authority;
-    vi_time left = d->me.cert.not_after - vi_clock_wall();
-    char until[32];
-    time_t t = (time_t)(d->me.cert.not_after / VI_SEC);
-    struct tm tm;
-    if (left < -CERT_SKEW) /* no peer accepts it any more */
-        text = "it has expired: remove `cert` from the state folder and join again, with the same "
-               "keys";
+    const struct cert *c = &d->me.cert;
+    vi_time wall = vi_clock_wall();
+    char at[WHEN_TEXT];
     k->asking = false;
     k->tried = 0;
     k->retry = vi_backoff_next(k->retry, RENEW_RETRY, RENEW_RETRY_MOST);
     k->retry_at = daemon_now() + k->retry;
-    snprintf(k->trouble, sizeof k->trouble, "%s", text);
-    strftime(until, sizeof until, "%Y-%m-%d %H:%M", localtime_r(&t, &tm));
-    vi_log(VI_LOG_INFO, "keys", "the certificate was not renewed: %s", text);
-    if (vi_clock_wall() > authority_renew_at(d) && !keyring_revoked(d->keyring, &d->me.id))
+    if (out_of_time(d) && !k->clocks_differ)
+        snprintf(
+            k->trouble, sizeof k->trouble,
+            "this host's clock says %.16s; if that is right, start a host that may renew, or use "
+            "`violin join TOKEN` with a new token",
+            when(wall, at));
+    else
+        snprintf(k->trouble, sizeof k->trouble, "%s", text);
+    vi_log(VI_LOG_INFO, "keys", "the certificate was not renewed: %s", k->trouble);
+
+    if ((wall > authority_renew_at(d) || too_early(d)) && !keyring_revoked(d->keyring, &d->me.id))
         daemon_warn(d, WARN_CERT, "this host's certificate %s %s and is not renewed: %s",
-                    left > 0 ? "ends at" : "has ended at", until, text);
+                    too_early(d)          ? "begins only at"
+                    : c->not_after > wall ? "ends at"
+                                          : "has ended at",
+                    when(too_early(d) ? c->not_before : c->not_after, at), k->trouble);
     answer_waiting(d, VI_EREFUSED, k->trouble);
 }
 
@@ -165,6 +221,21 @@ static bool candidate(struct daemon *d, unsigned n, struct vi_id *peer)
 
 static void ask_next(struct daemon *d, const char *trouble);
 
+static void say_why_not_taken(struct daemon *d, const struct cert *c, char *why, size_t cap)
+{
+    char ours[WHEN_TEXT], theirs[WHEN_TEXT];
+    d->authority->clocks_differ = llabs(c->not_before - vi_clock_wall()) > CERT_SKEW;
+    if (d->authority->clocks_differ)
+        snprintf(why, cap, "this host's clock says %s, and its issuer's %s: correct the wrong one",
+                 when(vi_clock_wall(), ours), when(c->not_before, theirs));
+    else if (cut_short(c))
+        snprintf(why, cap,
+                 "the delegation that it rests on ends then: start the host with the authority's "
+                 "key, or use `violin authority import FILE`");
+    else
+        snprintf(why, cap, "a host that may renew sent a certificate that is invalid or no newer");
+}
+
 static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct daemon *d = arg;
@@ -172,19 +243,19 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     char why[300] = "";
     if (d->stopping)
         return;
+    if (!err)
+        err = cert_decode(&c, body, len);
     if (err)
         snprintf(
             why, sizeof why, "%s",
             err == VI_ETIMEDOUT ? "a host that may renew does not answer"
             : err == VI_EEXPIRED
-                ? "this certificate has expired: remove `cert` from the state folder and join again"
+                ? "it is out of its time by the clock of a host that may renew: compare the clocks"
             : err == VI_EREFUSED ? "this host was revoked"
                                  : vi_strerror(err));
-    else if (cert_decode(&c, body, len) ||
-             (!better(d, &c) &&
-              memcmp(c.sig, d->me.cert.sig, CERT_SIG))) /* the present one is fine */
-        snprintf(why, sizeof why,
-                 "a host that may renew sent a certificate that is invalid or no newer");
+    else if (!better(d, &c) && (cut_short(&c) || memcmp(c.sig, d->me.cert.sig,
+                                                        CERT_SIG))) /* the present one is fine */
+        say_why_not_taken(d, &c, why, sizeof why);
     else if (!better(d, &c) || take_cert(d, &c, why, sizeof why) == 0) {
         d->authority->asking = false;
         d->authority->tried = 0;
@@ -192,6 +263,13 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
         return;
     }
     ask_next(d, why);
+}
+
+/* A clock that shows a time before this host got its delegation is behind. */
+static bool clock_is_behind(const struct daemon *d)
+{
+    return too_early(d) && d->me.has_delegation &&
+           vi_clock_wall() < d->me.delegation.not_before - CERT_SKEW;
 }
 
 static int renew_self(struct daemon *d, char *why, size_t cap)
@@ -206,7 +284,7 @@ static int renew_self(struct daemon *d, char *why, size_t cap)
                         (vi_time)d->cfg.cert_lifetime * VI_SEC, &c, why, cap);
     sodium_memzero(secret, sizeof secret);
     if (!err && !better(d, &c)) {
-        snprintf(why, cap, "a new certificate would be no better");
+        say_why_not_taken(d, &c, why, cap);
         err = VI_EAUTH;
     }
     return err ? err : take_cert(d, &c, why, cap);
@@ -232,7 +310,8 @@ static void begin(struct daemon *d)
     char why[300] = "";
     d->authority->asking = true;
     d->authority->tried = 0;
-    if (renew_self(d, why, sizeof why) == 0) {
+    d->authority->clocks_differ = false;
+    if ((d->authority->forced || !clock_is_behind(d)) && renew_self(d, why, sizeof why) == 0) {
         d->authority->asking = false;
         answer_waiting(d, 0, "");
         return;
@@ -253,13 +332,33 @@ static bool going_over(struct daemon *d, vi_time now)
     return now >= k->go_over_at;
 }
 
+/* One that the operator gave for less than a year is meant to end. */
+static void warn_of_delegation(struct daemon *d)
+{
+    const struct cert_delegation *e = &d->me.delegation;
+    vi_time left = e->not_after - vi_clock_wall();
+    char at[WHEN_TEXT], caps[CAPS_TEXT];
+    if (d->me.has_delegation && (e->caps & CERT_CAPS_ALL) && llabs(left) < WARN_BEFORE &&
+        (authority_delegation_renews(e) || e->not_after - e->not_before > DELEGATION_YEAR))
+        daemon_warn(d, WARN_CERT,
+                    "this host's delegation %s %s: use `violin delegate %s %s` on a host with the "
+                    "authority's key",
+                    left > 0 ? "ends at" : "has ended at", when(e->not_after, at), d->me.name,
+                    caps_format(e->caps, caps));
+    else
+        daemon_warn(d, WARN_CERT, NULL);
+}
+
 void authority_renew_turn(struct daemon *d, vi_time now)
 {
     struct authority *k = d->authority;
-    bool due = (vi_clock_wall() >= authority_renew_at(d) && now >= k->rest_until) ||
-               going_over(d, now) || keyring_refuses(&k->ring, &d->me.id, &d->me.cert);
+    bool due;
+    if (out_of_time(d))
+        take_from_file(d);
+    due = (vi_clock_wall() >= authority_renew_at(d) && now >= k->rest_until) || out_of_time(d) ||
+          going_over(d, now) || keyring_refuses(&k->ring, &d->me.id, &d->me.cert);
     if (!due) /* the clock may have been wrong, and is right again */
-        daemon_warn(d, WARN_CERT, NULL);
+        warn_of_delegation(d);
     if (k->asking || !due || now < k->retry_at || keyring_revoked(d->keyring, &d->me.id))
         return;
     begin(d);

@@ -198,7 +198,9 @@ static const struct cli_option revoke_options[] = {
     CLI_FLAG("yes", 'y', yes, "Don't ask, even if guests or disks are on the host."),
     {0}};
 static const struct cli_option delegate_options[] = {
-    CLI_VALUE("ttl", 't', "TIME", ttl, "How long it holds, like 12h or 90d; the default is 365d."),
+    CLI_VALUE("ttl", 't', "TIME", ttl,
+              "How long it holds, like 12h or 90d; the default is 365d, which alone renews itself "
+              "while the authority's key is on a running host."),
     {0}};
 static const struct cli_option rollover_options[] = {
     CLI_VALUE("overlap", 'o', "TIME", overlap,

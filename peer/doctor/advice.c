@@ -19,7 +19,9 @@ static const struct advice all[] = {
      NULL},
     {"certificate", false,
      "Once it has ended, guests here don't reach those of other hosts, and can't migrate.",
-     "`violin cert renew` tries it again, and says what is in the way.", NULL},
+     "Do what the warning says. `violin cert renew` tries a renewal at once, and says what is in "
+     "the way.",
+     NULL},
     {"authority", false, "Hosts may come to trust different authorities, and refuse each other.",
      "`man violin-security` says how to replace an authority's key.", NULL},
     {"handover", true, "A guest is suspended until both hosts agree who has it.",

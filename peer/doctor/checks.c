@@ -167,6 +167,23 @@ static void check_clock(const struct doctor_facts *f, struct findings *out)
                "If `timedatectl` shows the right time, use `violin join TOKEN` with a new token.");
 }
 
+static void check_keys(const struct doctor_facts *f, struct findings *out)
+{
+    static const char lost[] = "Without it no host can be given the right to invite, revoke or "
+                               "renew, and certificates run out.";
+    if (f->identity[0])
+        advise(add(out, "keys", "%s", f->identity), "The peer can't start.",
+               "`man violin-troubleshooting` has the steps for each file.");
+    if (f->authority_unsaved)
+        advise(add(out, "keys",
+                   "this host has the only key of the domain's authority, and no backup of it was "
+                   "made"),
+               lost, "`violin authority export FILE`, and keep the file on another machine.");
+    if (f->authority_damaged)
+        advise(add(out, "keys", "the authority's key on this host is damaged"), lost,
+               "`violin authority import FILE` brings it back from its backup.");
+}
+
 /* ---- the system ---- */
 
 static void check_modules(const struct doctor_facts *f, struct findings *out)
@@ -426,6 +443,7 @@ void doctor_check(const struct doctor_facts *f, struct findings *out)
     check_warnings(f, out);
     check_xen(f, out);
     check_xendomains(f, out);
+    check_keys(f, out);
     check_clock(f, out);
     check_clocks(f, out);
     check_port(f, out);

@@ -102,6 +102,10 @@ struct doctor_facts {
     unsigned n_warnings; /* its own warnings, with their advice */
     struct finding warning[DOCTOR_LINES];
 
+    /* the state folder */
+    char identity[400]; /* why the host's key or certificate can't be used; "": they can */
+    bool authority_unsaved, authority_damaged;
+
     /* the clock, in seconds since 1970 */
     double now, cert_from, cert_until; /* cert: 0 if not known */
     enum answer clock_kept;            /* is it kept right by NTP or another source? */

@@ -222,11 +222,13 @@ static void read_folder(struct doctor_facts *f, const char *setting, const char 
 static void read_identity(struct doctor_facts *f, const struct config *c)
 {
     struct identity me;
-    char why[400];
     if (access(c->state_dir, R_OK | X_OK) && errno != ENOENT)
         return;
     f->in_domain = identity_exists(c->state_dir) ? ANSWER_YES : ANSWER_NO;
-    if (f->in_domain == ANSWER_YES && !identity_load(&me, c->state_dir, why, sizeof why)) {
+    if (f->in_domain == ANSWER_YES &&
+        !identity_load(&me, c->state_dir, f->identity, sizeof f->identity)) {
+        f->authority_unsaved = identity_authority(c->state_dir) == AUTHORITY_UNSAVED;
+        f->authority_damaged = identity_authority(c->state_dir) == AUTHORITY_DAMAGED;
         f->cert_from = (double)me.cert.not_before / 1e6;
         f->cert_until = (double)me.cert.not_after / 1e6;
     }

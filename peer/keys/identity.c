@@ -165,6 +165,30 @@ bool identity_key_whole(const uint8_t secret[64])
     return whole;
 }
 
+void identity_authority_saved(const char *dir, const uint8_t secret[64])
+{
+    uint8_t pk[CERT_KEY];
+    char why[300];
+    crypto_sign_ed25519_sk_to_pk(pk, secret);
+    (void)identity_write_file(dir, "authority.saved", pk, sizeof pk, why, sizeof why);
+}
+
+enum identity_authority identity_authority(const char *dir)
+{
+    uint8_t secret[64] = {0}, pk[CERT_KEY], saved[CERT_KEY];
+    size_t len;
+    int err = identity_read_file(dir, "authority", secret, sizeof secret, &len);
+    bool whole = !err && len == sizeof secret && identity_key_whole(secret);
+    crypto_sign_ed25519_sk_to_pk(pk, secret);
+    sodium_memzero(secret, sizeof secret);
+    if (!whole)
+        return err == VI_ENOTFOUND ? AUTHORITY_ELSEWHERE : AUTHORITY_DAMAGED;
+
+    err = identity_read_file(dir, "authority.saved", saved, sizeof saved, &len);
+    return !err && len == sizeof saved && !memcmp(saved, pk, len) ? AUTHORITY_SAVED
+                                                                  : AUTHORITY_UNSAVED;
+}
+
 int identity_load_key(struct identity *me, const char *dir)
 {
     struct key_file k;

@@ -43,6 +43,15 @@ int identity_save(const struct identity *me, const char *dir, char *why, size_t 
 bool identity_exists(const char *dir);
 /* Do the two halves of an Ed25519 secret key fit each other? */
 bool identity_key_whole(const uint8_t secret[64]);
+/* Notes that there is a backup of this key of the authority. A failure only leaves a warning on. */
+void identity_authority_saved(const char *dir, const uint8_t secret[64]);
+enum identity_authority {
+    AUTHORITY_ELSEWHERE,
+    AUTHORITY_SAVED,
+    AUTHORITY_UNSAVED,
+    AUTHORITY_DAMAGED
+};
+enum identity_authority identity_authority(const char *dir);
 /* Says in why what is wrong with that file, and how to get a new certificate. Returns VI_EINVAL. */
 int identity_bad_cert(const char *dir, const char *name, const char *what, char *why, size_t cap);
 

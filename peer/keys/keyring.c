@@ -2,6 +2,7 @@
 #include "peer/keys/keyring.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -147,6 +148,44 @@ unsigned keyring_tick(struct keyring *k, vi_time wall)
     if (n)
         drop_old_delegations(k);
     return n;
+}
+
+/* ---- leaps of the clock ---- */
+
+static bool in_grace(const struct keyring_times *t, vi_time wall)
+{
+    return t->back_at && wall >= t->back_at - CERT_SKEW && wall - t->back_at < KEYRING_GRACE;
+}
+
+bool keyring_saw(struct keyring *k, vi_time wall)
+{
+    struct keyring_times *t = &k->times;
+    if (llabs(wall - t->seen) < CERT_SKEW)
+        return false;
+
+    if (wall < t->back_at - CERT_SKEW) /* that leap was a wrong clock's */
+        t->off_since = t->back_at = 0;
+    if (t->seen && wall - t->seen > KEYRING_LEAP && !in_grace(t, wall)) {
+        /* A clock that was behind has only come back to where it had been. */
+        t->off_since = t->latest <= wall ? t->latest : t->seen;
+        t->back_at = wall;
+    }
+    t->seen = wall;
+    t->latest = wall > t->latest ? wall : t->latest;
+    return true;
+}
+
+bool keyring_missed(const struct keyring *k, vi_time end, vi_time wall)
+{
+    return in_grace(&k->times, wall) && end >= k->times.off_since && end <= k->times.back_at;
+}
+
+/* Is it not the holder's fault that the certificate is out of its time? */
+static bool excused(const struct keyring *k, const struct cert *c, vi_time wall)
+{
+    if (c->not_before > wall)
+        return c->not_before - 2 * CERT_SKEW <= k->times.latest;
+    return keyring_missed(k, c->not_after, wall);
 }
 
 /* ---- accepting ---- */
@@ -312,8 +351,10 @@ bool keyring_vouches(const struct keyring *k, const struct vi_id *peer, const st
                      vi_time wall)
 {
     struct cert kept;
-    return ours(k, c->domain) && !blocklist_find(&k->revoked, peer) && is_kept(k, peer, c, &kept) &&
-           trust_check_former(k->trust, &kept, wall) == 0;
+    if (!ours(k, c->domain) || blocklist_find(&k->revoked, peer) || !is_kept(k, peer, c, &kept))
+        return false;
+    return !trust_check_former(k->trust, &kept, excused(k, &kept, wall) ? kept.not_before : wall) ||
+           (excused(k, c, wall) && !trust_check(k->trust, c, c->not_before));
 }
 
 bool keyring_admits(const struct keyring *k, const struct cert *c)
@@ -342,6 +383,10 @@ static int judge_old(const struct keyring *k, const struct cert *old, vi_time wa
         snprintf(why, cap, "that host was revoked");
         return VI_EREFUSED;
     }
+    /* A host that may renew others needs nobody's word for itself. */
+    if (!memcmp(old->ed, k->me->ed_pk, CERT_KEY) ||
+        (excused(k, old, wall) && is_kept(k, &peer, old, &kept)))
+        wall = old->not_before;
     err = trust_check_former(k->trust, old, wall);
     if (err == VI_EEXPIRED)
         snprintf(why, cap, "that certificate has expired: the host must join again");

@@ -23,6 +23,18 @@
  * revocation never replaces one. */
 #define REVOKE_ISSUE_AUTHORITY (UINT64_C(1) << 20)
 
+/* A leap of the clock by more than this means that the host was off, or that the clock was set. */
+#define KEYRING_LEAP (24 * VI_HOUR)
+/* For so long after a leap, kept members count whose certificates have ended within it. */
+#define KEYRING_GRACE (30 * 24 * VI_HOUR)
+
+/* What this host's wall clock has shown. The owner stores it. All 0: nothing is known. */
+struct keyring_times {
+    vi_time seen;               /* most recently, to within CERT_SKEW */
+    vi_time latest;             /* the highest ever */
+    vi_time off_since, back_at; /* the last leap forward */
+};
+
 struct keyring {
     const struct identity *me; /* borrowed */
     struct trust *trust;       /* borrowed */
@@ -31,6 +43,7 @@ struct keyring {
     unsigned n_delegations;
     struct rollover rollovers[ROLLOVERS_MAX];
     unsigned n_rollovers;
+    struct keyring_times times;
     void *arg;
     /* Gives the kept certificate of a member. False: there is none. */
     bool (*kept)(void *arg, const struct vi_id *peer, struct cert *c);
@@ -53,13 +66,19 @@ int keyring_take(struct keyring *k, unsigned kind, const uint8_t *bytes, size_t 
  * ends. Returns how many did. */
 unsigned keyring_tick(struct keyring *k, vi_time wall);
 
+/* Call it as time passes, too. Returns true if k->times has changed. */
+bool keyring_saw(struct keyring *k, vi_time wall);
+/* Has something that ended at this time missed its renewal because this host was off? */
+bool keyring_missed(const struct keyring *k, vi_time end, vi_time wall);
+
 /* ---- judgements: only about members of our own domain ---- */
 
 /* For the mesh: must an otherwise valid certificate be refused? Yes if its key is revoked. Also if
  * its delegate was revoked or has lost the right to issue it, unless the certificate is kept. */
 bool keyring_refuses(const struct keyring *k, const struct vi_id *peer, const struct cert *c);
-/* For the mesh: may a certificate be accepted although no trusted authority signed it? Yes if its
- * keys are kept, and the kept certificate is valid. */
+/* For the mesh: may a certificate be accepted although no trusted authority signed it, or it is out
+ * of its time? Yes if its keys are kept, and the kept certificate is valid. Also if either one has
+ * only missed its renewal, or was made while this host's clock was ahead. */
 bool keyring_vouches(const struct keyring *k, const struct vi_id *peer, const struct cert *c,
                      vi_time wall);
 /* For the gossip: may the certificate's holder be a member? Ignores the expiry. */

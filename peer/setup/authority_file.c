@@ -116,19 +116,21 @@ int setup_export(const struct setup *s, const char *file, const char *passphrase
     if (err)
         return setup_fail("%s", why);
     err = identity_read_file(s->state_dir, "authority", secret, 64, &len);
-    if (err || len != 64)
+    if (err || len != 64 || !identity_key_whole(secret))
         return setup_fail("%s/authority: %s", s->state_dir,
                           err == VI_ENOTFOUND ? "the authority's secret key isn't on this host"
-                                              : "the file can't be read");
+                                              : "the file can't be read, or is damaged");
     if (setup_passphrase(passphrase_file, true, phrase, sizeof phrase))
         return 1;
     (void)setup_make_plain(phrase);
     err = backup_make(me.cert.domain, secret, phrase, out, sizeof out, &len);
-    sodium_memzero(secret, sizeof secret);
     sodium_memzero(phrase, sizeof phrase);
+    err = err ? setup_fail("the key can't be encrypted: %s", vi_strerror(err))
+              : setup_write_new(file, out, len);
+    if (!err)
+        identity_authority_saved(s->state_dir, secret);
+    sodium_memzero(secret, sizeof secret);
     if (err)
-        return setup_fail("the key can't be encrypted: %s", vi_strerror(err));
-    if (setup_write_new(file, out, len))
         return 1;
     printf("The authority of %s is in %s, encrypted. To keep it off line, remove %s/authority; "
            "this host and others may go on acting for it.\n",
@@ -203,6 +205,8 @@ int setup_import(const struct setup *s, const char *file, const char *passphrase
         err = identity_write_file(s->state_dir, "authority", secret, 64, why, sizeof why);
     else
         err = setup_found(s, b.domain, host, secret, why, sizeof why);
+    if (!err)
+        identity_authority_saved(s->state_dir, secret);
     sodium_memzero(secret, sizeof secret);
     if (err)
         return setup_fail("%s", why);

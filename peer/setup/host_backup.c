@@ -122,6 +122,13 @@ static int collect_as_owner(const struct setup *s, struct archive *a, uint8_t *d
     return err;
 }
 
+static void note_authority(const struct setup *s, const struct archive *a)
+{
+    for (unsigned i = 0; i < a->n; i++)
+        if (!strcmp(a->file[i].name, "authority") && a->file[i].len == crypto_sign_SECRETKEYBYTES)
+            identity_authority_saved(s->state_dir, a->file[i].data);
+}
+
 int setup_backup(const struct setup *s, const char *file, const char *passphrase_file)
 {
     char why[600] = "", phrase[BACKUP_PASSPHRASE_MAX + 2];
@@ -142,11 +149,11 @@ int setup_backup(const struct setup *s, const char *file, const char *passphrase
     if (!err && (err = archive_make(&a, phrase, &out, &len)) != 0)
         snprintf(why, sizeof why, "the backup can't be made: %s", vi_strerror(err));
     sodium_memzero(phrase, sizeof phrase);
+    err = err ? setup_fail("%s", why) : setup_write_new(file, out, len);
+    if (!err)
+        note_authority(s, &a);
     for (unsigned i = 0; i < PARTS; i++)
         free(data[i]);
-    if (err)
-        return setup_fail("%s", why);
-    err = setup_write_new(file, out, len);
     free(out);
     if (err)
         return 1;
@@ -203,6 +210,8 @@ int setup_restore(const struct setup *s, const char *file, const char *passphras
     if (err)
         return 1;
     err = write_all(s, &a, why, sizeof why);
+    if (!err)
+        note_authority(s, &a);
     archive_free(&a);
     if (err)
         return setup_fail("%s", why);

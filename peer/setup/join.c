@@ -2,8 +2,8 @@
  *
  * The token names seeds. Each is asked in turn, with one admission handshake over UDP, until one
  * answers. Nothing is written to the state folder before the certificate has come. If the folder
- * has keys from an earlier membership whose `cert` was removed, they are used again, and the host
- * stays the same peer. */
+ * has keys from an earlier membership whose `cert` was removed or has run out, they are used again,
+ * and the host stays the same peer. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
@@ -31,6 +32,20 @@ struct joining {
     int err;
     struct join_answer answer;
 };
+
+/* What is valid for the inviter may not be by this host's clock. */
+static void blame_clock(const char *what, const char *otherwise, char *why, size_t cap)
+{
+    time_t t = (time_t)(vi_clock_wall() / VI_SEC);
+    char now[40] = "";
+    struct tm tm;
+    if (localtime_r(&t, &tm))
+        strftime(now, sizeof now, "%Y-%m-%d %H:%M %Z", &tm);
+    snprintf(why, cap,
+             "%s by this host's clock, which says %s: correct the clock (`timedatectl set-ntp "
+             "true`), or if it is right, %s",
+             what, now, otherwise);
+}
 
 /* Sends what the handshake wants to send, and keeps the answer. */
 static void perform(struct joining *j)
@@ -143,6 +158,8 @@ static int ask_at(struct identity *me, const struct token *t, const struct seed 
             "%s does not answer. Check that its peer runs, that the address is right, that UDP "
             "passes, and that the token has neither expired nor been used up",
             seed->addr);
+    else if (err == VI_EEXPIRED)
+        blame_clock("the inviter's certificate isn't valid", "see `violin status` there", why, cap);
     else if (err)
         snprintf(why, cap, "%s: %s", seed->addr, vi_strerror(err));
     *answer = j.answer;
@@ -175,11 +192,13 @@ static int accept_answer(struct identity *me, const struct token *t, const struc
                  a->why[0] ? a->why : vi_strerror(a->err));
         return a->err;
     }
+    if (cert_verify(&a->cert, t->authority, vi_clock_wall()) == VI_EEXPIRED) {
+        blame_clock("the certificate that came isn't valid", "the inviter's", why, cap);
+        return VI_EEXPIRED;
+    }
     if (cert_verify(&a->cert, t->authority, vi_clock_wall()) || strcmp(a->cert.domain, t->domain) ||
         memcmp(a->cert.ed, me->ed_pk, 32) || memcmp(a->cert.x, me->x_pk, 32)) {
-        snprintf(why, cap,
-                 "the certificate that came is not valid for this domain and host: check this "
-                 "host's clock");
+        snprintf(why, cap, "the certificate that came is not valid for this domain and host");
         return VI_EAUTH;
     }
     me->cert = a->cert;
@@ -201,9 +220,25 @@ static int save(const struct setup *s, const struct identity *me, const struct t
 
 static int check_expiry(const struct token *t)
 {
-    if (vi_clock_wall() > t->expires + CERT_SKEW)
-        return setup_fail("the token has expired: ask for a new one (`violin invite`)");
-    return 0;
+    char why[300];
+    if (vi_clock_wall() <= t->expires + CERT_SKEW)
+        return 0;
+    blame_clock("the token has expired", "ask for a new one (`violin invite`)", why, sizeof why);
+    return setup_fail("%s", why);
+}
+
+/* Is this host of the token's domain, with a certificate that is out of its time? Then it gets a
+ * new one under the name that it has. */
+static bool has_lapsed(const struct setup *s, const struct token *t, char name[CERT_NAME_MAX + 1])
+{
+    struct identity me;
+    char why[600];
+    bool lapsed = !identity_load(&me, s->state_dir, why, sizeof why) &&
+                  !strcmp(me.cert.domain, t->domain) &&
+                  cert_verify(&me.cert, t->authority, vi_clock_wall()) == VI_EEXPIRED;
+    memcpy(name, me.cert.host, sizeof me.cert.host);
+    explicit_bzero(&me, sizeof me);
+    return lapsed;
 }
 
 /* A member whose acquaintances have all been replaced finds its domain again by these. */
@@ -222,12 +257,15 @@ int setup_join(const struct setup *s, const char *token, const char *host, bool 
     struct token t;
     struct join_answer answer = {0};
     const char *phrase = "";
-    char why[600] = "";
+    char why[600] = "", name[CERT_NAME_MAX + 1];
     int err;
     if (anew && setup_peer_runs(s->run_dir))
         return setup_fail("the peer runs: stop it first (systemctl stop violin)");
     err = token_decode(&t, token, &phrase);
-    if (!anew && identity_exists(s->state_dir)) /* the token may be used up or expired by now */
+    if (!anew && !err && has_lapsed(s, &t, name))
+        host = name;
+    else if (!anew &&
+             identity_exists(s->state_dir)) /* the token may be used up or expired by now */
         return setup_again(s, err ? "" : t.domain, host, t.authority) || add_seeds(s, &t);
     if (err) {
         setup_fail("the token can't be read: %s", phrase);

@@ -51,6 +51,12 @@ def nft(text, h=h1):
 @test
 def sound():
     """nothing is found, and the monitoring system gets OK with figures"""
+    assert "`violin authority export FILE`" in finds("keys", "only key")["remedy"]
+    saved = os.path.join(lab.dir, "authority.key")
+    h1.violin("authority", "export", saved, input="a long passphrase\n")
+    os.truncate(os.path.join(h1.dir, "state", "authority"), 10)
+    assert "`violin authority import FILE`" in finds("keys", "is damaged")["remedy"]
+    h1.violin("authority", "import", saved, input="a long passphrase\n")
     for h in lab.hosts:
         found, unchecked = doctor(h)
         assert not found, found

@@ -671,17 +671,66 @@ static void test_backup(void **unused)
     }
 }
 
+static bool lets_in(const struct host *h, vi_time wall)
+{
+    struct cert out;
+    bool vouches = keyring_vouches(&a.ring, &h->me.id, &h->me.cert, wall);
+    int err = keyring_renew(&a.ring, authority.sk, &h->me.cert, wall, DAY, &out, why, sizeof why);
+    assert_int_equal(vouches, err == 0);
+    return vouches;
+}
+
+/* Only a known member is excused, only for the time that this host was off, and not for ever. */
+static void test_site_was_off(void **unused)
+{
+    struct letter l = revocation_of(&b, &authority, NULL, authority.sk, REVOKE_ISSUE_AUTHORITY + 1);
+    (void)unused;
+    a.keeps[a.n_keeps++] = b.me.cert;
+    for (vi_time t = WALL; t <= WALL + 100 * DAY; t += DAY / 2)
+        assert_true(keyring_saw(&a.ring, t));
+    assert_false(lets_in(&b, WALL + 100 * DAY));
+    keyring_saw(&a.ring, WALL + 500 * DAY);
+    assert_false(lets_in(&b, WALL + 500 * DAY));
+    /* nor after a start with a flat clock battery */
+    keyring_saw(&a.ring, DAY);
+    keyring_saw(&a.ring, WALL + 501 * DAY);
+    assert_false(lets_in(&b, WALL + 501 * DAY));
+
+    memset(&a.ring.times, 0, sizeof a.ring.times);
+    keyring_saw(&a.ring, WALL + 50 * DAY);
+    keyring_saw(&a.ring, WALL + 500 * DAY);
+    keyring_saw(&a.ring, WALL + 520 * DAY);
+    assert_true(lets_in(&b, WALL + 520 * DAY));
+    assert_false(lets_in(&c, WALL + 520 * DAY));
+    assert_false(lets_in(&b, WALL + 500 * DAY + KEYRING_GRACE));
+    assert_true(deliver(&a, &l));
+    assert_false(lets_in(&b, WALL + 520 * DAY));
+}
+
+static void test_clock_was_ahead(void **unused)
+{
+    (void)unused;
+    a.keeps[a.n_keeps++] = b.me.cert;
+    keyring_saw(&a.ring, WALL - 300 * DAY);
+    assert_false(lets_in(&b, WALL - 300 * DAY));
+    keyring_saw(&a.ring, WALL);
+    keyring_saw(&a.ring, WALL - 300 * DAY);
+    assert_true(lets_in(&b, WALL - 300 * DAY));
+    assert_false(lets_in(&c, WALL - 300 * DAY));
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        T(test_every_bit),   T(test_who_may_revoke),
-        T(test_revoked),     T(test_revoked_delegate),
-        T(test_delegations), T(test_blocklist_full),
-        T(test_rollover),    T(test_retired),
-        T(test_away),        T(test_chain_in_any_order),
-        T(test_renew),       T(test_trust_table),
-        T(test_caps),        T(test_backup),
+        T(test_every_bit),    T(test_who_may_revoke),
+        T(test_revoked),      T(test_revoked_delegate),
+        T(test_delegations),  T(test_blocklist_full),
+        T(test_rollover),     T(test_retired),
+        T(test_away),         T(test_chain_in_any_order),
+        T(test_renew),        T(test_trust_table),
+        T(test_caps),         T(test_backup),
+        T(test_site_was_off), T(test_clock_was_ahead),
     };
     if (sodium_init() < 0)
         return 2;
