@@ -89,12 +89,25 @@ static bool absent_has_some(struct cli_client *c, const char *who)
     return n > 0;
 }
 
+/* Then the peer says why, and nobody needs to be warned. */
+static bool will_be_refused(struct cli_client *c, const char *id)
+{
+    char caps[64] = "";
+    msgpack_object r;
+    if (cli_call_quietly(c, "cert", NULL, &r))
+        return false;
+    (void)cli_get_text(&r, "capabilities", caps, sizeof caps);
+    return (id && cli_text_is(&r, "peer", id)) ||
+           (!cli_is_true(&r, "authority_here") && !strstr(caps, "revoke"));
+}
+
 int cli_before_revoke(struct cli_client *c, const struct args *a)
 {
     char id[64], answer[16] = "";
     const char *who = a->arg[0];
-    bool some =
-        find_living(c, who, id, sizeof id) ? living_has_some(c, who, id) : absent_has_some(c, who);
+    bool lives = find_living(c, who, id, sizeof id);
+    bool some = !will_be_refused(c, lives ? id : NULL) &&
+                (lives ? living_has_some(c, who, id) : absent_has_some(c, who));
     if (!some || a->yes || a->json || !isatty(0) || !isatty(2))
         return CLI_OK;
 
