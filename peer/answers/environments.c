@@ -182,6 +182,7 @@ static void write_absent(void *arg, const struct absent_host *h, const struct en
     put_text(w, "host", h->name);
     put_text(w, "id", vi_id_format(&h->id, id));
     put_text(w, "environment", e->def.name);
+    put_bool(w, "made", h->made);
     vi_close(w);
 }
 

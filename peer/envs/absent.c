@@ -31,6 +31,14 @@ static bool is_absent(struct daemon *d, const struct vi_id *host)
            (m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT);
 }
 
+static bool has_tag(const struct env_takes_part *t, const uint8_t tag[ENV_TAG_SIZE])
+{
+    for (unsigned i = 0; i < t->n; i++)
+        if (!memcmp(t->envs[i], tag, ENV_TAG_SIZE))
+            return true;
+    return false;
+}
+
 static void go_through(const struct search *s, const struct env_takes_part *t)
 {
     struct absent_host h;
@@ -41,9 +49,12 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
     name_of(s->d, &h.id, h.name);
     for (unsigned i = 0; i < envs_places(s->d); i++) {
         const struct env *e = envs_at(s->d, i);
-        for (unsigned k = 0; e->used && k < t->n; k++)
-            if (!memcmp(t->envs[k], e->def.id.b, ENV_TAG_SIZE))
-                s->each(s->arg, &h, e);
+        uint8_t none[ENV_TAG_SIZE];
+        if (!e->used || !has_tag(t, e->def.id.b))
+            continue;
+        envs_tag_none_made(e, none);
+        h.made = !has_tag(t, none);
+        s->each(s->arg, &h, e);
     }
 }
 
@@ -83,7 +94,7 @@ struct counted {
 static void count(void *arg, const struct absent_host *h, const struct env *e)
 {
     struct counted *c = arg;
-    if (e == c->env && c->n++ == 0)
+    if (e == c->env && h->made && c->n++ == 0)
         c->first = *h;
 }
 

@@ -134,12 +134,13 @@ void envs_leave(struct daemon *d);
 struct absent_host {
     struct vi_id id;
     char name[CERT_NAME_MAX + 1];
+    bool made; /* it may have guests of the environment that Violin made */
 };
 typedef void envs_absent_each(void *arg, const struct absent_host *h, const struct env *e);
 /* Calls `each` for every member that isn't alive, with every environment that it last took part in.
  * Returns 0 or the store's error. */
 int envs_absent(struct daemon *d, envs_absent_each *each, void *arg);
-/* May such a host have guests of e? Then why names it, and what to do. */
+/* May such a host have guests of e that Violin made? Then why names it, and what to do. */
 bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
 
 /* ---- a new list of guests: see struct host_hooks ---- */

@@ -55,4 +55,8 @@ const struct env *envs_to_remove(struct daemon *d, const char *name);
 /* Warns of environments that share a name, and of removed ones that still have guests here. */
 void envs_warn(struct daemon *d);
 
+/* A further tag in a host's list: it takes part in e, but has no guest that Violin made. Earlier
+ * releases take it for an environment that they don't know. */
+void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+
 #endif

@@ -150,6 +150,22 @@ bool envs_takes_part(const struct env *e)
            daemon_now() < e->lingers_until;
 }
 
+void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    for (unsigned i = 0; i < ENV_TAG_SIZE; i++)
+        out[i] = (uint8_t)~e->def.id.b[i];
+}
+
+/* As far as there is room. Without such a tag, others assume that there are made guests. */
+static void add_none_made(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && envs_takes_part(e) && !e->kept && !e->expecting && host_recovered(d))
+            envs_tag_none_made(e, t->envs[t->n++]);
+    }
+}
+
 static void publish_list(struct daemon *d, unsigned list)
 {
     unsigned kind = list ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
@@ -165,6 +181,7 @@ static void publish_list(struct daemon *d, unsigned list)
         if (e->used && envs_takes_part(e))
             memcpy(t.envs[t.n++], e->def.id.b, ENV_TAG_SIZE);
     }
+    add_none_made(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;

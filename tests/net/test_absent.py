@@ -77,9 +77,24 @@ def revoke_names_what_is_lost():
 
 
 @test
+def a_guest_that_has_just_come():
+    """counts on a host that had none"""
+    h1.violin("env", "rule", "web", "--remove", "1")
+    name = kept(h3)[0]
+    wait_for("it leaves", lambda: h3.violin("migrate", name, "host1", timeout=120), 120)
+    wait_for("host3 keeps none", lambda: not kept(h3))
+    wait_for("it comes back", lambda: h1.violin("migrate", name, "host3", timeout=120), 120)
+    wait_for("host3 keeps it", lambda: kept(h3))
+    h3.stop()
+    is_gone(h3)
+    assert "host3 is absent" in fails(h1, "env", "apply", FILE)
+    h3.start()
+    lab.wait_members(3)
+
+
+@test
 def a_drained_host_is_not_missed():
     """even if it is switched off at once"""
-    h1.violin("env", "rule", "web", "--remove", "1")
     h1.violin("drain", "host3", "--empty", timeout=180)
     h3.stop()
     is_gone(h3)

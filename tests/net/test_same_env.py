@@ -120,7 +120,7 @@ def removed_while_a_host_was_away():
     wait_for("the guest is known", lambda: [g for g in h3.json("guests") if g["environment"] == "old"], 20)
     h3.stop()
     wait_for("host3 is away", lambda: not h1.json("env", "show", "old")["hosts"], 60)
-    h1.violin("env", "remove", "old")
+    assert "host3 is absent" in h1.violin("env", "remove", "old").stderr
     h3.start()
     wait_for("it is shown", lambda: any("environment old was removed" in w and "left" in w for w in h3.status()["warnings"]), 40)
     wait_for("only host3 has it", lambda: bridges("old") == [[], [], [bridge]], 20)

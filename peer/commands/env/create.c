@@ -196,8 +196,26 @@ static int do_stop(struct cli_client *c, struct args *a)
     return by_name(c, a, "env.stop", "stopped");
 }
 
+/* The peer refuses if such a host may have guests that Violin made. Others lose nothing. */
+static void name_absent(struct cli_client *c, const char *env)
+{
+    msgpack_object r;
+    if (cli_call_quietly(c, "absent", NULL, &r))
+        return;
+    for (uint32_t i = 0; i < cli_length(&r); i++) {
+        const msgpack_object *h = &r.via.array.ptr[i];
+        char host[80];
+        if (cli_text_is(h, "environment", env) && !cli_is_true(h, "made") &&
+            cli_get_text(h, "host", host, sizeof host))
+            fprintf(stderr,
+                    "violin: %s is absent; guests of %s that you made there stay as they are\n",
+                    host, env);
+    }
+}
+
 static int do_remove(struct cli_client *c, struct args *a)
 {
+    name_absent(c, a->arg[0]);
     return by_name(c, a, "env.remove", "removed");
 }
 
