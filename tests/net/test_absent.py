@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
-"""Nothing irreversible happens on partial knowledge: commands name a host that is absent, and `revoke` what is on a host."""
-import os, pty, subprocess
+"""Nothing irreversible happens on partial knowledge: commands name a host that is absent, and `revoke`
+what is on a host."""
+import os
+import pty
+import subprocess
 
 from harness import main, test
 from lab import Lab, wait_for
@@ -21,12 +24,13 @@ def kept(h):
 
 
 def is_gone(h):
-    wait_for(f"{h.name} is absent", lambda: not [m for m in h1.json("members") if m["name"] == h.name and m["state"] in ("alive", "suspect")])
+    wait_for(f"{h.name} is absent",
+             lambda: not [m for m in h1.json("members") if m["name"] == h.name and m["state"] in ("alive", "suspect")])
 
 
 @test
 def a_host_is_absent():
-    """its guest isn't made again, also after a restart of the host that is asked, and no command claims to have reached it"""
+    """its guest isn't made again, also after a restart of the asked host, and no command claims to have reached it"""
     lab.form()
     with open(kernel := os.path.join(lab.dir, "vmlinuz"), "w") as f:
         f.write("a kernel")
@@ -34,7 +38,8 @@ def a_host_is_absent():
         f.write("name = web\nguests = 3\nkernel = vmlinuz\nmemory = 64\ndisk = 4M\n")
     h1.violin("image", "add", kernel)
     wait_for("load is known", lambda: all("mode" in m for m in h1.json("members")))
-    h1.violin("env", "create", "web", "--guests", "3", "--kernel", "vmlinuz", "--memory", "64", "--disk", "4M", "--spread")
+    h1.violin("env", "create", "web", "--guests", "3", "--kernel", "vmlinuz", "--memory", "64", "--disk", "4M",
+              "--spread")
     wait_for("host1 knows who takes part", lambda: h1.json("env", "list")[0]["hosts"] == 3)
     theirs = kept(h2)[0]
     h2.stop()

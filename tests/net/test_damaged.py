@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
-"""A start that fails ends with its cause: each file of the state folder is damaged, the peer says so and ends with 78, and
-what it advises brings the host back."""
-import os, shutil, sqlite3
+"""A start that fails ends with its cause: each file of the state folder is damaged, the peer says so and ends with 78,
+and what it advises brings the host back."""
+import os
+import shutil
+import sqlite3
 
 from harness import main, test
 from lab import Lab, run, wait_for
@@ -71,7 +73,8 @@ def the_database():
 @test
 def the_certificate():
     """with a new one the host is the same peer, and the first host keeps the authority's key"""
-    for h, name, at, advice in ((h2, "cert", -8, "`violin join TOKEN`"), (h1, "authority.pub", 0, "`violin init --domain NAME`")):
+    for h, name, at, advice in ((h2, "cert", -8, "`violin join TOKEN`"),
+                                (h1, "authority.pub", 0, "`violin init --domain NAME`")):
         before = h.json("cert")
         h.stop()
         spoil(h, name, at, bytes(8))
@@ -116,7 +119,7 @@ def addresses_that_come_late():
         run("ip", "-n", h.ns, "addr", "add", f"{h.ip}/24", "dev", "eth0")
     for h in lab.hosts:
         wait_for("both are known at their addresses", lambda h=h: sorted(
-            m["address"] for m in h.json("members") if m["state"] == "alive") == [f"{x.ip}:7411" for x in lab.hosts], 90)
+            m["address"] for m in h.json("members") if m["state"] == "alive") == [f"{x.ip}:7411" for x in lab.hosts])
 
 
 @test

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
-"""Keys outlast the years: delegations renew themselves or warn, a site that was off comes back, and so do hosts whose clocks
-were wrong. Where a host can't come back by itself, its warning's advice is followed."""
-import os, re, time
+"""Keys outlast the years: delegations renew themselves or warn, a site that was off comes back, and so do hosts
+whose clocks were wrong. Where a host can't come back by itself, its warning's advice is followed."""
+import os
+import re
+import time
 
 from harness import main, test
 from lab import Lab, wait_for
