@@ -56,6 +56,16 @@ static void print_lost(const msgpack_object *h)
         print_lost_of(&lost->via.array.ptr[i]);
 }
 
+/* In a refusal, "this host" is the other one. */
+static void say_not_moved(const msgpack_object *h, const char *state, const char *why)
+{
+    char to[80] = "";
+
+    if (!strcmp(state, "refused") && strstr(why, "this host"))
+        cli_get_text(h, "to", to, sizeof to);
+    fprintf(stderr, "violin: the guest was not moved: %s%s%s\n", to, to[0] ? " says: " : "", why);
+}
+
 /* Follows a handover until it is over, or until only a person can decide it. */
 static int follow(struct cli_client *c, const struct args *a, const char *id)
 {
@@ -84,7 +94,7 @@ static int follow(struct cli_client *c, const struct args *a, const char *id)
             if (!strcmp(state, "done"))
                 return CLI_OK;
             cli_get_text(&h, "why", why, sizeof why);
-            fprintf(stderr, "violin: the guest was not moved: %s\n", why);
+            say_not_moved(&h, state, why);
             return CLI_FAILED;
         }
         cli_pause(200);

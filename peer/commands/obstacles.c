@@ -115,7 +115,8 @@ static void print_wishes(struct wish *all, unsigned n)
         else
             printf(", \"%s\"", all[i].value);
     }
-    printf("}\n\nThen run this on each of them:\n\nviolin config reload\n");
+    printf("}\n\nThen run this on each of them, also if the lines were there already:\n\nviolin "
+           "config reload\n");
 }
 
 void cli_print_obstacles(const msgpack_object *guests, uint32_t n, const char *name_key)

@@ -311,7 +311,8 @@ static void refused(struct order *o, const char *detail)
     char why[500];
     snprintf(why, sizeof why, "%s%s", detail,
              strstr(detail, "disk-adopt")
-                 ? "; name its folder there (disk-adopt = {\"/dev/vg0\"}), and restart violin"
+                 ? "; name its folder there (disk-adopt = {\"/dev/vg0\"}, or += beside other "
+                   "entries), and use `violin config reload`"
                  : "");
     failed(o, VI_EREFUSED, why);
 }

@@ -179,6 +179,9 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         vi_text_add(out, cap, ", but the migration that it belongs to is no longer known");
     else if (k->record.kind == DISK_STANDBY && !k->busy)
         vi_text_add(out, cap, ", not connected");
+    else if (k->record.kind == DISK_TRUE && k->record.home.kind != HOME_NONE &&
+             !k->record.below[0] && k->hold == DISK_FREE)
+        vi_text_add(out, cap, ", in disk-folder instead of %s", k->record.home.path);
     else if (k->direct)
         vi_text_add(out, cap, ", used directly");
     else if (k->record.kind == DISK_TRUE)

@@ -71,7 +71,9 @@ static const struct advice all[] = {
     {"image", false, "Guests that need an image may not come here.",
      "`violin image list` shows what is missing.", NULL},
     {"settings", false, "Violin may work otherwise than you meant.",
-     "`violin config check` lists all doubtful lines; correct them, and restart the peer.", NULL},
+     "`violin config check` lists all doubtful lines; correct them, and use `violin config "
+     "reload`.",
+     NULL},
     {"other", false, "Guests may suffer: the warning says how.",
      "`man violin-troubleshooting` explains the warnings.", NULL},
     {"dom0", false, "No guest can come.", DOCTOR_DOM0_REMEDY, DOCTOR_DOM0},

@@ -118,7 +118,8 @@ int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap
     const struct env *had = envs_by_declared(d, bridge);
     if (!iface_may_be_declared(bridge)) {
         snprintf(why, cap,
-                 "`%.40s` can't be declared: name a bridge as the guests' files do, but none of "
+                 "`%.40s` can't be declared: name a bridge as the guests' files do, without "
+                 "quotes, but none of "
                  "Violin's own, and no trunk of several VLANs",
                  bridge);
         return VI_EINVAL;

@@ -35,7 +35,8 @@ const char *run_verdict_text(enum run_verdict v)
         [RUN_MIGRATING] = "its migration to another host isn't decided: see `violin handover list`",
         [RUN_HOST_SHUTS_DOWN] = "this host shuts down",
         [RUN_HOST_IS_COPY] = "this host is a copy, and the guest belongs to the original",
-        [RUN_NO_NETWORK] = "its environment has no bridge on this host yet",
+        [RUN_NO_NETWORK] = "its environment has no bridge on this host yet; if that was removed, "
+                           "see `violin guest file --here`",
         [RUN_NO_LEASE] = "its witnesses don't let it run here yet",
         [RUN_ASK_OTHERS] = "the other hosts are asked whether they have it",
         [RUN_ELSEWHERE] = "another host has it"};

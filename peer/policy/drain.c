@@ -51,6 +51,7 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
     char elsewhere[DRAINWORD_WHY];
     bool stuck;
     const char *why = policy_drain_why(d->policy, daemon_now(), &g->uuid, &stuck);
+    const char *failed = stuck ? NULL : why;
     if (!d->orders->drain_until)
         why = "this host is not being drained";
     else if (host_is_moving(d, &g->uuid))
@@ -73,7 +74,9 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         return;
     }
     snprintf(out, cap, "%.190s", why ? why : "it waits for its turn");
-    if (g->pauses && g->movable && !g->incoming)
+    if (why && why == failed)
+        vi_text_add(out, cap, "; it is tried again after a rest");
+    else if (g->pauses && g->movable && !g->incoming)
         vi_text_add(out, cap, "; it stands still for about %.0f s while it migrates",
                     host_standstill_of(d, g));
 }

@@ -164,7 +164,8 @@ struct missing {
 static void say_missing(struct rpc_call *call, const char *guest)
 {
     rpc_error(call, VI_ENOTFOUND,
-              "there is no guest `%s` of an environment on this host; `violin guests` shows them",
+              "there is no guest `%s` of an environment on this host; `violin guests` shows them. "
+              "One that is off needs `violin guest start` first",
               guest);
 }
 

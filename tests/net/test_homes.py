@@ -85,6 +85,7 @@ def a_host_without_that_folder_keeps_it_in_its_own():
     first = os.stat(os.path.join(h1.dir, "xen", files_on(h1)[0])).st_ino
     migrate(h2, h3)
     assert files_on(h3) == []
+    wait_for("it says so", lambda: "in disk-folder instead of" in h3.violin("disk", "list").stdout, 30)
     open(h1.dir + "/xen/web/root.img", "x").close()
     assert "has taken its name" in migrate(h3, h1, check=False).stderr
     os.remove(h1.dir + "/xen/web/root.img")

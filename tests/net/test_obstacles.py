@@ -72,7 +72,8 @@ def all_at_once():
 def allowed_by_a_reload():
     """the printed lines work as they are, keep what the file has, and must be on the destination, too"""
     configure(h1, 'boot-loaders = {"another"}')
-    lab.guest(h1, "mail", bridge=bridge, bootloader="pygrub", vncpasswd=PASSWORD, memory=64, used=32)
+    h1.violin("disk", "create", "mail", "1M")
+    lab.guest(h1, "mail", bridge=bridge, bootloader="pygrub", vncpasswd=PASSWORD, memory=64, used=32, disk="mail")
     wait_for("it is listed", lambda: guest("mail"), 30)
     lines = "\n".join(re.findall(r"^[a-z-]+ \+= .*$", h1.violin("guests").stdout, re.M))
     agent = h1.pid_of("agent")
@@ -82,7 +83,7 @@ def allowed_by_a_reload():
     assert h1.pid_of("agent") == agent and agent
 
     refused = migrate("mail", h1, h2)
-    assert refused.returncode == 1 and "`boot-loaders` on this host" in refused.stderr, refused
+    assert refused.returncode == 1 and re.search("host2 says: .*`boot-loaders` on this host", refused.stderr), refused
     configure(h2, lines)
     assert migrate("mail", h1, h2).returncode == 0 and lab.where("mail") == [h2]
 

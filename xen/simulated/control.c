@@ -205,6 +205,8 @@ static void do_create(struct sim *s, struct connection *c, const char *rest)
     }
     if (!g.cfg.max_kb)
         g.cfg.max_kb = g.cfg.memory_kb;
+    if (vi_id_is_zero(&g.cfg.uuid)) /* as xl does */
+        vi_rng_id(&s->rng, &g.cfg.uuid);
     int err = sim_model_create(s->model, &g.cfg, &c->domid);
     if (err) {
         say_err(c, err, g.cfg.name[0] ? g.cfg.name : "create");

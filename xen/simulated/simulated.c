@@ -163,7 +163,8 @@ static void refreshed(uv_work_t *w, int status)
         j->err = VI_ECANCELED;
         sim_job_answer(j);
     } else {
-        sim_job_later(j, receivable(s, &j->description, &why), why);
+        int err = receivable(s, &j->description, &why);
+        sim_job_later(j, err, why);
     }
     sim_release(s);
 }

@@ -38,13 +38,14 @@
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
  *
  * Keys of `create`:
- *   name=N uuid=U memory=MIB maxmem=MIB vcpus=N mac=M bridge=vi-…
+ *   name=N uuid=U memory=MIB maxmem=MIB vcpus=N mac=M bridge=B   a bridge follows its mac
  *   netns=NS ifname=eth0   the guest's network namespace, and its interface there
  *   image=HASH… kernel=HASH ramdisk=HASH   files in the image folders; the guest can migrate
  *                          only to hosts that have them, too
  *   kernel-file=PATH       a kernel outside the image folders
  *   type=pvh|hvm|pv bootloader=pygrub vncpasswd=WORD   as in xl.cfg(5)
  *   disk=NAME|ID[:VDEV]…   this host's disks
+ *   disk=/PATH[:VDEV]…     raw files below `disk-adopt`
  *   shared=/PATH[:VDEV]…   raw files on shared storage
  *   writes=N               blocks per second that the guest writes to random places of its disks
  *   cpu=PERCENT used=MIB dirty=MIB   its load; `dirty` is per second

@@ -183,7 +183,8 @@ static int op_can_receive(struct hypervisor *h, const struct hv_description *d, 
     struct job *j = job((struct agent_client *)h, ONE, arg);
     const char *why = "";
     j->done.one = done;
-    return soon(j, sim_model_can_receive(model_now(j->m), d, &why), why);
+    int err = sim_model_can_receive(model_now(j->m), d, &why);
+    return soon(j, err, why);
 }
 
 static int op_set_memory(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -331,7 +332,8 @@ static int op_can_create(struct hypervisor *h, const struct hv_description *d, h
     const char *why = "";
     uint32_t domid;
     j->done.one = done;
-    return soon(j, sim_model_build(model_now(j->m), d, NULL, "", false, &domid, &why), why);
+    int err = sim_model_build(model_now(j->m), d, NULL, "", false, &domid, &why);
+    return soon(j, err, why);
 }
 
 static int op_image(struct hypervisor *h, const char *name, hv_image_done *done, void *arg)
