@@ -17,6 +17,8 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "xen/anchors.h"
+#include "xen/walk.h"
 
 #define LOOSE_MOST ((off_t)64 << 30) /* no host fetches a larger image */
 
@@ -25,6 +27,7 @@ struct entry {
     uint8_t hash[IMAGES_HASH];
     off_t size;
     ino_t inode;
+    nlink_t names;
     struct timespec mtime, ctime;
     bool seen; /* found by the present refresh */
 };
@@ -39,6 +42,7 @@ struct loose {
 struct images {
     char folders[IMAGES_FOLDERS_MAX][IMAGES_PATH];
     unsigned n_folders;
+    const char *anchors; /* the agent's folder, or NULL */
     pthread_mutex_t refreshing, table;
     struct entry *entries; /* IMAGES_MAX */
     unsigned n, left_out;
@@ -75,58 +79,42 @@ void images_free(struct images *im)
 
 /* ---- whose a file is ---- */
 
-static bool ours(uid_t u)
-{
-    return u == 0 || u == geteuid();
-}
-
-/* Gives the status of the path's folder. False: others than root and this user may write to it. */
-static bool folder_is_ours(const char *path, struct stat *in)
-{
-    char folder[PATH_MAX];
-    const char *slash = strrchr(path, '/');
-    size_t n = slash ? (size_t)(slash - path) : 0;
-
-    memset(in, 0, sizeof *in);
-    if (!n || n >= sizeof folder)
-        return n == 0;
-    memcpy(folder, path, n);
-    folder[n] = '\0';
-    return stat(folder, in) == 0 && ours(in->st_uid) && !(in->st_mode & (S_IWGRP | S_IWOTH));
-}
-
-/* In a folder that another user can write to, such as the peer's cache, only that user's own
- * regular files count. With a link, or with a second name for a file of root's, a guest could read
- * with our rights what that user may not read. */
-static bool is_theirs(const struct stat *in, const struct stat *st)
-{
-    return S_ISREG(st->st_mode) && (ours(in->st_uid) || st->st_uid == in->st_uid);
-}
-
-static bool look(const char *path, struct stat *st)
-{
-    struct stat in;
-    if (folder_is_ours(path, &in))
-        return stat(path, st) == 0;
-    return lstat(path, st) == 0 && is_theirs(&in, st);
-}
+#define READ (O_RDONLY | O_NONBLOCK | O_NOCTTY)
 
 /* Returns a descriptor, or -1 with errno. EPERM: the file doesn't count as an image. */
-static int open_image(const char *path, struct stat *st)
+static int open_image(const char *path, int flags, struct stat *st)
 {
-    struct stat in;
-    bool own = folder_is_ours(path, &in);
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | (own ? 0 : O_NOFOLLOW));
+    struct walk w = {0};
+    int fd = walk_open(&w, path, flags);
 
-    if (fd < 0) {
-        errno = errno == ELOOP ? EPERM : errno;
+    if (fd < 0)
         return -1;
-    }
-    if (fstat(fd, st) == 0 && (own || is_theirs(&in, st)))
+    *st = w.file;
+    if (walk_folder_is_ours(&w.folder) || (!w.linked && walk_is_theirs(&w.folder, &w.file)))
         return fd;
     close(fd);
     errno = EPERM;
     return -1;
+}
+
+static bool look(const char *path, struct stat *st)
+{
+    int fd = open_image(path, O_PATH, st);
+
+    return fd >= 0 && close(fd) == 0;
+}
+
+/* As realpath(), but it follows no link of another user. */
+static bool real_folder(const char *folder, char real[PATH_MAX])
+{
+    struct walk w = {0};
+    int fd = walk_open(&w, folder, O_PATH | O_DIRECTORY);
+
+    if (fd < 0)
+        return false;
+    close(fd);
+    memcpy(real, w.real, PATH_MAX);
+    return true;
 }
 
 /* Only links of other users matter, because a user can't make links that belong to root. */
@@ -141,7 +129,7 @@ bool images_led_astray(const char *path)
             continue;
         memcpy(part, path, i);
         part[i] = '\0';
-        if (lstat(part, &st) == 0 && S_ISLNK(st.st_mode) && !ours(st.st_uid))
+        if (lstat(part, &st) == 0 && S_ISLNK(st.st_mode) && !walk_is_ours(st.st_uid))
             return true;
     }
     return false;
@@ -149,11 +137,13 @@ bool images_led_astray(const char *path)
 
 /* ---- looking through the folders ---- */
 
+/* An anchor that comes or goes sets the time of change, too. */
 static bool unchanged(const struct entry *e, const struct stat *st)
 {
     return e->size == st->st_size && e->inode == st->st_ino &&
            e->mtime.tv_sec == st->st_mtim.tv_sec && e->mtime.tv_nsec == st->st_mtim.tv_nsec &&
-           e->ctime.tv_sec == st->st_ctim.tv_sec && e->ctime.tv_nsec == st->st_ctim.tv_nsec;
+           ((e->ctime.tv_sec == st->st_ctim.tv_sec && e->ctime.tv_nsec == st->st_ctim.tv_nsec) ||
+            e->names != st->st_nlink);
 }
 
 static struct entry *find(struct images *im, const char *path)
@@ -172,6 +162,7 @@ static int hash_file(int fd, const struct stat *before, uint8_t hash[IMAGES_HASH
     struct stat after;
     struct entry was = {.size = before->st_size,
                         .inode = before->st_ino,
+                        .names = before->st_nlink,
                         .mtime = before->st_mtim,
                         .ctime = before->st_ctim};
     uint8_t *buf = malloc(chunk);
@@ -202,6 +193,7 @@ static void note(struct entry *e, const struct stat *st)
 {
     e->size = st->st_size;
     e->inode = st->st_ino;
+    e->names = st->st_nlink;
     e->mtime = st->st_mtim;
     e->ctime = st->st_ctim;
 }
@@ -228,7 +220,7 @@ static int refresh_file(struct images *im, const char *path)
     struct stat st;
     uint8_t hash[IMAGES_HASH];
     int err = VI_EIO;
-    int fd = open_image(path, &st);
+    int fd = open_image(path, READ, &st);
 
     if (fd < 0)
         return errno == ENOENT || errno == EPERM ? 0 : VI_EIO;
@@ -238,8 +230,10 @@ static int refresh_file(struct images *im, const char *path)
     pthread_mutex_lock(&im->table);
     struct entry *e = find(im, path);
     bool known = e && unchanged(e, &st), full = !e && im->n >= IMAGES_MAX;
-    if (known)
+    if (known) {
+        note(e, &st);
         e->seen = true;
+    }
     if (full)
         im->left_out++;
     pthread_mutex_unlock(&im->table);
@@ -265,9 +259,7 @@ static int refresh_folder(struct images *im, const char *folder)
     int result = 0;
     DIR *dir;
 
-    if (images_led_astray(folder))
-        return VI_EIO;
-    if (!realpath(folder, base))
+    if (!real_folder(folder, base))
         return errno == ENOENT ? 0 : VI_EIO;
     dir = opendir(base);
     if (!dir)
@@ -287,7 +279,7 @@ static int refresh_folder(struct images *im, const char *folder)
 static void refresh_loose(struct images *im, unsigned i)
 {
     struct loose read;
-    struct stat st;
+    struct walk w = {0};
     int fd;
 
     pthread_mutex_lock(&im->table);
@@ -296,10 +288,10 @@ static void refresh_loose(struct images *im, unsigned i)
     if (read.err != VI_EAGAIN)
         return;
 
-    fd = open(read.is.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    fd = walk_open(&w, read.is.path, READ);
     read.err = VI_EIO;
-    if (fd >= 0 && fstat(fd, &st) == 0 && unchanged(&read.is, &st))
-        read.err = hash_file(fd, &st, read.is.hash);
+    if (fd >= 0 && unchanged(&read.is, &w.file))
+        read.err = hash_file(fd, &w.file, read.is.hash);
     if (fd >= 0)
         close(fd);
 
@@ -361,7 +353,7 @@ static bool in_a_folder(struct images *im, const char *real)
     const char *slash = strrchr(real, '/');
 
     for (unsigned i = 0; slash && folder_at(im, i, folder); i++)
-        if (realpath(folder, base) && strlen(base) == (size_t)(slash - real) &&
+        if (real_folder(folder, base) && strlen(base) == (size_t)(slash - real) &&
             strncmp(base, real, (size_t)(slash - real)) == 0)
             return true;
     return false;
@@ -377,6 +369,11 @@ void images_set_folders(struct images *im, const char *const *folders, unsigned 
     pthread_mutex_unlock(&im->table);
 }
 
+void images_set_anchors(struct images *im, const char *folder)
+{
+    im->anchors = folder;
+}
+
 /* Only the folder's path is resolved, because a link in an image folder is an image under its own
  * name. */
 static bool resolve(const char *path, char real[2 * PATH_MAX])
@@ -388,7 +385,7 @@ static bool resolve(const char *path, char real[2 * PATH_MAX])
         return false;
     memcpy(folder, path, (size_t)(slash - path));
     folder[slash - path] = '\0';
-    if (!realpath(folder[0] ? folder : "/", base))
+    if (!real_folder(folder[0] ? folder : "/", base))
         return false;
     snprintf(real, 2 * PATH_MAX, "%s/%s", base, slash + 1);
     return true;
@@ -398,7 +395,7 @@ bool images_in_folder(struct images *im, const char *path)
 {
     char real[2 * PATH_MAX];
 
-    return resolve(path, real) && in_a_folder(im, real);
+    return resolve(anchors_origin(im->anchors, path), real) && in_a_folder(im, real);
 }
 
 int images_hash_of(struct images *im, const char *path, uint8_t hash[IMAGES_HASH])
@@ -407,7 +404,8 @@ int images_hash_of(struct images *im, const char *path, uint8_t hash[IMAGES_HASH
     struct stat st;
     int err = VI_EAGAIN;
 
-    if (!resolve(path, real) || !in_a_folder(im, real) || !look(real, &st))
+    if (!resolve(anchors_origin(im->anchors, path), real) || !in_a_folder(im, real) ||
+        !look(real, &st))
         return VI_ENOTFOUND;
     pthread_mutex_lock(&im->table);
     struct entry *e = find(im, real);
@@ -442,6 +440,7 @@ int images_hash_of_any(struct images *im, const char *path, uint8_t hash[IMAGES_
     struct stat st;
     int err;
 
+    path = anchors_origin(im->anchors, path);
     if (images_in_folder(im, path))
         return images_hash_of(im, path, hash);
     if (path[0] != '/' || strlen(path) >= IMAGES_PATH || images_led_astray(path))
@@ -480,6 +479,22 @@ int images_path_of(struct images *im, const uint8_t hash[IMAGES_HASH], char path
     }
     pthread_mutex_unlock(&im->table);
     return err || in_a_folder(im, path) ? err : VI_ENOTFOUND;
+}
+
+int images_read(struct images *im, const uint8_t hash[IMAGES_HASH], uint64_t *size)
+{
+    char path[IMAGES_PATH];
+    struct stat st;
+    int fd = images_path_of(im, hash, path) ? -1 : open_image(path, READ, &st);
+
+    if (fd < 0)
+        return VI_ENOTFOUND;
+    if (!S_ISREG(st.st_mode)) {
+        close(fd);
+        return VI_ENOTFOUND;
+    }
+    *size = (uint64_t)st.st_size;
+    return fd;
 }
 
 int images_named(struct images *im, const char *name, uint8_t hash[IMAGES_HASH])

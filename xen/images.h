@@ -3,7 +3,7 @@
  *
  * Hosts name an image to each other by BLAKE2b-256 of its bytes and never by a path, so each host
  * may keep its files where it likes. A file is hashed once, and again only if its size, inode, or
- * time of modification or change differs; nobody can set the last one back. Folders are flat: only
+ * time of modification or change differs; a new name for it is no change. Folders are flat: only
  * regular files directly in them count, without hidden ones, and at most IMAGES_MAX in all.
  * images_left_out() counts the others.
  *
@@ -33,6 +33,10 @@ void images_free(struct images *im);
 /* Replaces the folders. The files of new ones count after the next refresh. */
 void images_set_folders(struct images *im, const char *const *folders, unsigned n);
 
+/* From now on an anchor in this folder of the agent's counts as its file (anchors.h). The path
+ * isn't copied. */
+void images_set_anchors(struct images *im, const char *folder);
+
 /* Hashes new and changed files, and forgets those that are gone. Returns 0, VI_ENOMEM, or VI_EIO if
  * a folder or file couldn't be read; the others are done in that case, too. */
 int images_refresh(struct images *im);
@@ -51,6 +55,8 @@ bool images_in_folder(struct images *im, const char *path);
 /* Gives the path of a file with these contents that hasn't changed since it was hashed. Returns 0
  * or VI_ENOTFOUND. */
 int images_path_of(struct images *im, const uint8_t hash[IMAGES_HASH], char path[IMAGES_PATH]);
+/* Opens that file for reading. Returns the descriptor, or VI_ENOTFOUND. */
+int images_read(struct images *im, const uint8_t hash[IMAGES_HASH], uint64_t *size);
 
 /* Is the path, or a folder on the way to it, a symbolic link that belongs to neither root nor this
  * process's user? Its owner could point it to files that he may not read. The path of an image can

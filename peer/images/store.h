@@ -35,7 +35,7 @@ struct image_file {
     /* Further names, each with a / before it: those under which people added the same bytes, and
      * those of files in image-dirs that have them, too. The latter are found anew by each scan. */
     char also[IMAGE_ALSO], twins[IMAGE_ALSO];
-    uint64_t inode;
+    uint64_t inode, links;
     /* In ns. A file with the same times, size and inode is taken to be unchanged. */
     int64_t mtime, ctime;
     vi_time used; /* when a guest or another host last needed it, by the wall clock */

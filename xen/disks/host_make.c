@@ -55,26 +55,16 @@ static int check_raw(struct disk_job *j, int fd)
 static int open_image(struct disk_job *j, uint64_t *size)
 {
     struct disk_host *h = j->host;
-    char path[IMAGES_PATH];
-    struct stat st;
-    int fd = -1;
-    bool known;
+    int fd;
+
     pthread_mutex_lock(&h->images_lock);
-    known = images_path_of(h->images, j->hash, path) == 0;
-    if (!known) { /* the image may be new */
+    fd = images_read(h->images, j->hash, size);
+    if (fd < 0) { /* the image may be new */
         (void)images_refresh(h->images);
-        known = images_path_of(h->images, j->hash, path) == 0;
+        fd = images_read(h->images, j->hash, size);
     }
     pthread_mutex_unlock(&h->images_lock);
-    if (known && !images_led_astray(path))
-        fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &st) || !S_ISREG(st.st_mode)) {
-        if (fd >= 0)
-            close(fd);
-        return said(j, VI_ENOTFOUND, "this host has no such image");
-    }
-    *size = (uint64_t)st.st_size;
-    return fd;
+    return fd < 0 ? said(j, VI_ENOTFOUND, "this host has no such image") : fd;
 }
 
 static bool all_zero(const uint8_t *data, size_t len)

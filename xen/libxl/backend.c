@@ -273,6 +273,8 @@ static int copy_config(struct backend *lx, const struct hypervisor_libxl_config 
         return VI_ENOMEM;
     if (cfg->outside_bridge && !(lx->outside = strdup(cfg->outside_bridge)))
         return VI_ENOMEM;
+    if (lx->images)
+        images_set_anchors(lx->images, lx->state_folder);
     return lx->self && lx->images ? 0 : VI_ENOMEM;
 }
 

@@ -15,6 +15,7 @@
 #include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "xen/anchors.h"
 #include "xen/libxl/internal.h"
 #include "xen/libxl/options.h"
 
@@ -31,8 +32,7 @@ static bool has_loader(const libxl_domain_config *c)
     return c->c_info.type != LIBXL_DOMAIN_TYPE_HVM && given(c->b_info.bootloader);
 }
 
-/* With a boot loader, `kernel` and `ramdisk` are no files of this host. */
-static const char *boot_file(const libxl_domain_config *c, unsigned i)
+const char *backend_boot_file(const libxl_domain_config *c, unsigned i)
 {
     const char *path = i == 0 ? c->b_info.kernel : c->b_info.ramdisk;
 
@@ -94,13 +94,13 @@ void backend_boot_judge(struct backend *lx, const libxl_domain_config *c, struct
     if (has_loader(c) && option_means_pygrub(c->b_info.bootloader) &&
         !allowed_has(&lx->allowed.boot_loaders, PYGRUB))
         obstacles_allow(o, "boot-loaders", PYGRUB, "it boots by pygrub, which root must allow");
-    if (!has_loader(c) && !boot_file(c, 0) && c->c_info.type != LIBXL_DOMAIN_TYPE_HVM)
+    if (!has_loader(c) && !backend_boot_file(c, 0) && c->c_info.type != LIBXL_DOMAIN_TYPE_HVM)
         obstacles_add(o, "start it with `kernel` or `bootloader`",
                       "its configuration doesn't say how it boots");
 
     for (unsigned i = 0; i < HV_BOOT_MAX; i++)
-        if (boot_file(c, i))
-            (void)file_keeps(lx, names[i], boot_file(c, i),
+        if (backend_boot_file(c, i))
+            (void)file_keeps(lx, names[i], backend_boot_file(c, i),
                              "put the file there, or start the guest again with another one", o);
 }
 
@@ -109,6 +109,7 @@ static void note_file(struct backend *lx, const char *path, const uint8_t hash[H
 {
     struct hv_file *f = &st->files[st->n_files];
 
+    path = anchors_origin(lx->state_folder, path);
     if (images_in_folder(lx->images, path))
         return;
     if (st->n_files == HV_FILES_MAX || strlen(path) >= sizeof f->path) {
@@ -124,8 +125,9 @@ static void note_file(struct backend *lx, const char *path, const uint8_t hash[H
 void backend_boot_read(struct backend *lx, const libxl_domain_config *c, struct backend_static *st)
 {
     for (unsigned i = 0; i < HV_BOOT_MAX; i++)
-        if (boot_file(c, i) && backend_image(lx, boot_file(c, i), st->boot[st->n_boot]) == 0)
-            note_file(lx, boot_file(c, i), st->boot[st->n_boot++], st);
+        if (backend_boot_file(c, i) &&
+            backend_image(lx, backend_boot_file(c, i), st->boot[st->n_boot]) == 0)
+            note_file(lx, backend_boot_file(c, i), st->boot[st->n_boot++], st);
     for (unsigned i = 0; i < st->n_disks; i++)
         if (st->disks[i].kind == HV_DISK_IMAGE)
             note_file(lx, c->disks[i].pdev_path, st->disks[i].hash, st);
@@ -134,8 +136,10 @@ void backend_boot_read(struct backend *lx, const libxl_domain_config *c, struct 
 void backend_boot_describe(struct backend *lx, const libxl_domain_config *c,
                            struct hv_description *d)
 {
-    d->has_kernel = boot_file(c, 0) && backend_image(lx, boot_file(c, 0), d->kernel) == 0;
-    d->has_ramdisk = boot_file(c, 1) && backend_image(lx, boot_file(c, 1), d->ramdisk) == 0;
+    d->has_kernel =
+        backend_boot_file(c, 0) && backend_image(lx, backend_boot_file(c, 0), d->kernel) == 0;
+    d->has_ramdisk =
+        backend_boot_file(c, 1) && backend_image(lx, backend_boot_file(c, 1), d->ramdisk) == 0;
     snprintf(d->cmdline, sizeof d->cmdline, "%s", c->b_info.cmdline ? c->b_info.cmdline : "");
 }
 

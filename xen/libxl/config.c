@@ -308,5 +308,5 @@ int backend_build_config(struct backend_op *op, enum backend_purpose purpose, ch
     if (!err)
         err = d->type == HV_HVM ? backend_dm_choose(op, why, cap)
                                 : backend_dm_serves(lx, c, why, cap);
-    return err;
+    return err ? err : backend_anchor(op, why, cap);
 }

@@ -196,7 +196,7 @@ struct backend {
     char *self, *state_folder, *outside;
     struct allowed allowed;
     char root[256]; /* before the paths of this host's own files; "" except in tests */
-    uv_uid_t uid;
+    uv_uid_t uid;   /* the peer's */
     uv_gid_t gid;
     bool shadow; /* the hypervisor has shadow paging, which PV guests need to migrate live */
     bool hvm;    /* the CPU can run PVH and HVM guests */
@@ -304,6 +304,8 @@ int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl
 bool backend_pauses(const struct backend *lx, enum hv_type type);
 
 /* ---- boot.c: kernels, boot loaders and read-only files */
+/* The kernel (0) or the ramdisk (1), or NULL. With a boot loader they are no files of this host. */
+const char *backend_boot_file(const libxl_domain_config *c, unsigned i);
 /* As images_hash_of_any(), and sees to it that a new file is hashed soon. */
 int backend_image(struct backend *lx, const char *path, uint8_t hash[HV_HASH_SIZE]);
 /* Gives the path of an image, to be freed, or VI_ENOTFOUND with a sentence that calls it `what`. */
@@ -328,6 +330,15 @@ void backend_boot_lend_disk(const struct backend *lx, libxl_domain_config *c);
 /* ---- spellings.c */
 /* Takes settings out of c that only spell out what libxl does anyway. */
 void backend_spell_plainly(libxl_domain_config *c);
+
+/* ---- anchor.c: paths that the peer can't exchange */
+/* Replaces the others in op->config. Returns 0, or an error with the reason in why. VI_EAGAIN: a
+ * file must be copied first, by one of the next two. */
+int backend_anchor(struct backend_op *op, char *why, size_t cap);
+/* Call it in a worker thread. */
+void backend_anchor_prepare(const struct backend *lx, const struct hv_description *d);
+void backend_anchor_copy_then(struct backend_op *op, backend_step *then);
+void backend_anchor_sweep(struct backend *lx);
 
 /* ---- console.c: screens and serial ports */
 /* Takes out of c what only holds on this host. */

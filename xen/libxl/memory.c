@@ -613,6 +613,7 @@ void backend_memory_sweep(struct backend *lx)
     if (now - lx->swept_at < SWEEP)
         return;
     lx->swept_at = now;
+    backend_anchor_sweep(lx);
     all = xs_directory(lx->xs, XBT_NULL, MEMORY, &n);
     for (unsigned i = 0; all && i < n; i++) {
         char path[128], marked[GUEST_MEMORY_TEXT + 16], *text, *mark;

@@ -32,6 +32,8 @@ static void refresh_work(uv_work_t *w)
 {
     struct backend_op *op = w->data;
     images_refresh(op->lx->images);
+    if (op->d)
+        backend_anchor_prepare(op->lx, op->d);
 }
 
 static void refresh_done(uv_work_t *w, int status)

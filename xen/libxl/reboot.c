@@ -191,6 +191,24 @@ static void forget_nodes(libxl_domain_build_info *b)
     libxl_defbool_unset(&b->numa_placement);
 }
 
+/* False: it is tried again later, as after a refusal by libxl. */
+static bool has_anchors(struct backend_op *op)
+{
+    char why[160] = "out of memory";
+    int err = backend_anchor(op, why, sizeof why);
+
+    if (!err)
+        return true;
+    if (err != VI_EAGAIN || op->refused)
+        vi_log(VI_LOG_WARN, "xen", "%s can't be started again: %s", op->config.c_info.name, why);
+    op->rc = ERROR_FAIL;
+    if (err == VI_EAGAIN)
+        backend_anchor_copy_then(op, created);
+    else
+        created(op);
+    return false;
+}
+
 static void create(struct backend_op *op)
 {
     char why[160];
@@ -203,6 +221,8 @@ static void create(struct backend_op *op)
         backend_finish(op, err, "%s", why);
         return;
     }
+    if (!has_anchors(op))
+        return;
     if (!has_memory(op)) {
         later(op);
         return;
@@ -251,8 +271,7 @@ static bool astray(const char *path)
     return path && images_led_astray(path);
 }
 
-/* The images were checked when the guest was made. Since then the peer may have replaced its own
- * image files by links. */
+/* Such a guest isn't even destroyed. What protects root from a later link is has_anchors(). */
 static bool images_astray(const libxl_domain_config *c)
 {
     bool bad = astray(c->b_info.kernel) || astray(c->b_info.ramdisk);

@@ -216,6 +216,43 @@ static void test_files(void **state)
     says(w, "is not there any more");
 }
 
+/* libxl gets none of the paths in the peer's cache, and the guest can migrate on. */
+static void test_files_of_the_peer(void **state)
+{
+    struct world *w = *state;
+    struct backend *to = w->t->to;
+    libxl_domain_config *there = &w->t->op.config;
+    char agent[sizeof to->root + 8], why[160];
+    if (geteuid() != 0)
+        skip();
+    start(w, "hvm", KERNEL "'type.hvm':{}",
+          ",'disks':[{'pdev_path':'/root/a.iso','vdev':'hdc','format':'raw','is_cdrom':1}]");
+    to->uid = to->gid = 65534;
+    assert_int_equal(chown(to->root, to->uid, to->gid), 0);
+    assert_true(allow_all(w->t, &w->c));
+    is_refused_there(w, "`agent-dir`");
+
+    snprintf(agent, sizeof agent, "%s/agent", w->t->folder);
+    assert_int_equal(mkdir(agent, 0700), 0);
+    to->state_folder = agent;
+    images_set_anchors(to->images, agent);
+    moves(w);
+    for (unsigned reboots = 0; reboots < 2; reboots++) {
+        const char *paths[] = {w->there->kernel, w->there->ramdisk, there->disks[0].pdev_path};
+        for (unsigned i = 0; i < 3; i++) {
+            assert_memory_equal(paths[i], agent, strlen(agent));
+            assert_int_equal(access(paths[i], R_OK), 0);
+        }
+        assert_int_equal(backend_anchor(&w->t->op, why, sizeof why), 0);
+    }
+
+    backend_static_read(to, &(struct backend_dom){.domid = DOMID}, there, &w->st);
+    assert_false(obstacles_any(&w->st.obstacles));
+    assert_int_equal(w->st.n_files, 0);
+    assert_memory_equal(w->st.boot[0], w->t->description.kernel, HV_HASH_SIZE);
+    assert_memory_equal(w->st.disks[0].hash, w->t->description.disks[0].hash, HV_HASH_SIZE);
+}
+
 static void test_vnc(void **state)
 {
     struct world *w = *state;
@@ -303,6 +340,7 @@ int main(int argc, char **argv)
                                        TEST(test_pygrub_has_no_privileges),
                                        TEST(test_shim),
                                        TEST(test_files),
+                                       TEST(test_files_of_the_peer),
                                        TEST(test_vnc),
                                        TEST(test_password_stays_in_the_domain),
                                        TEST(test_other_screens),
