@@ -16,7 +16,7 @@ struct hypervisor_libxl_config {
      * NULL: guests can't have any. */
     const char *outside_bridge;
     const char *self; /* has `stream-check`, `soft-reset` and `pygrub`; NULL: /proc/self/exe */
-    const char *user; /* the user that stream-check runs as; NULL or unknown: `nobody` */
+    const char *user; /* the peer's user; NULL or unknown: `nobody` */
     /* Folder for a guest's configuration while the guest reboots, so that the guest isn't lost if
      * the agent crashes in between. NULL: the configuration isn't kept. */
     const char *state_folder;

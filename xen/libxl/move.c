@@ -422,11 +422,6 @@ static int start_checker(struct backend_op *op)
     if (pipe2(ends, O_CLOEXEC) < 0)
         return VI_EIO;
     stdio[1].data.fd = ends[1];
-    if (geteuid() == 0) {
-        o.flags = UV_PROCESS_SETUID | UV_PROCESS_SETGID;
-        o.uid = lx->uid;
-        o.gid = lx->gid;
-    }
     blocking(op->fd);
     op->child.data = op;
     op->child_open = true; /* uv_spawn() opens the handle even if it fails */

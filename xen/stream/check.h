@@ -65,10 +65,10 @@ enum stream_check_status stream_check_feed(struct stream_check *s, const uint8_t
 /* A phrase for people, never NULL. */
 const char *stream_check_reason_name(enum stream_check_reason r);
 
-/* The child process `violin stream-check` (check_main.c). It first gives up whatever it can: new
- * privileges, files, processes and memory, and on x86-64 all system calls but read and write. Then
- * it copies the stream from `in` to `out`, but only bytes that were checked. It doesn't change its
- * user; whoever starts it does that.
+/* The child process `violin stream-check` (check_main.c). It first gives up whatever it can: root's
+ * rights, new privileges, files, processes and memory, and on x86-64 all system calls but read and
+ * write. Only root can trace it. Then it copies the stream from `in` to `out`, but only bytes that
+ * were checked.
  *
  * It ends the process or returns its exit status: 0 after a complete good stream, STREAM_CHECK_EXIT
  * + reason after a bad one, STREAM_CHECK_CUT if the stream ended early, and 1 after an error of its

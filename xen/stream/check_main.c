@@ -1,6 +1,7 @@
 /* `violin stream-check`: the process between another host's stream and libxl's restore helper.
  * After lock_up() it can only read its input, write its output, and end. */
 #include <errno.h>
+#include <grp.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -18,7 +19,8 @@
 #include "peer/base/file.h"
 #include "xen/stream/check.h"
 
-#define CHUNK (256 << 10)
+#define CHUNK  (256 << 10)
+#define NOBODY 65534
 
 /* A sanitizer's runtime needs further system calls. */
 #if defined(__x86_64__) && !defined(__SANITIZE_ADDRESS__)
@@ -58,8 +60,21 @@ static int limit(int what, rlim_t most)
     return setrlimit((__rlimit_resource_t)what, &r);
 }
 
+/* A program that is started as a user can be traced by that user until it forbids that. One that
+ * starts as root and becomes that user itself never can. */
+static int leave_root(void)
+{
+    if (geteuid() != 0)
+        return 0;
+    if (setresgid(NOBODY, NOBODY, NOBODY) < 0)
+        return errno == EINVAL ? 0 : -1; /* a user namespace that has no other users */
+    return setgroups(0, NULL) < 0 ? -1 : setresuid(NOBODY, NOBODY, NOBODY);
+}
+
 static int lock_up(void)
 {
+    if (leave_root() < 0 || prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) < 0)
+        return -1;
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 || limit(RLIMIT_CORE, 0) < 0 ||
         limit(RLIMIT_FSIZE, 0) < 0 || limit(RLIMIT_NPROC, 0) < 0)
         return -1;

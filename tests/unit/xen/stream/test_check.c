@@ -1,5 +1,6 @@
 /* The migration stream walker: a real stream passes however it is cut up, each kind of damage is
  * found, and nothing of what is wrong is let through. */
+#include <fcntl.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <cmocka.h>
@@ -287,6 +289,37 @@ static void test_child_holds_the_end(void **state)
     close(back[0]);
 }
 
+/* The kernel gives the entries in /proc to root if a process's own user may not trace it. */
+static void test_child_is_out_of_reach(void **state)
+{
+    char path[64], status[4096] = "";
+    int in[2], back[2], fd;
+    struct stat st;
+    (void)state;
+    if (geteuid() != 0)
+        skip();
+    assert_int_equal(pipe(in) | pipe(back), 0);
+    pid_t child = fork();
+    if (child == 0)
+        _exit(stream_check_main(in[0], back[1], false));
+    close(back[1]);
+    assert_true(file_write_all(in[1], real, 100));
+    assert_int_equal(file_read(back[0], path, 1), 1);
+
+    snprintf(path, sizeof path, "/proc/%d/status", child);
+    fd = open(path, O_RDONLY);
+    assert_true(file_read(fd, status, sizeof status - 1) > 0);
+    assert_int_equal(fstat(fd, &st), 0);
+    close(in[1]);
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    assert_non_null(strstr(status, "Uid:\t65534\t65534\t65534\t65534\n"));
+    assert_non_null(strstr(status, "Gid:\t65534\t65534\t65534\t65534\n"));
+    assert_int_equal(st.st_uid, 0);
+    close(fd);
+    close(in[0]);
+    close(back[0]);
+}
+
 static size_t put_record(uint8_t *stream, size_t at, uint32_t type, uint32_t length)
 {
     memcpy(stream + at, &type, 4);
@@ -334,6 +367,7 @@ int main(void)
         cmocka_unit_test(test_twice_and_order),
         cmocka_unit_test(test_child_process),
         cmocka_unit_test(test_child_holds_the_end),
+        cmocka_unit_test(test_child_is_out_of_reach),
     };
     return cmocka_run_group_tests(tests, load, NULL);
 }
