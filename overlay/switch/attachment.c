@@ -36,14 +36,26 @@ static void input(crypto_sign_state *st, const uint8_t *frame)
     crypto_sign_update(st, frame, BODY);
 }
 
+static void put_addresses(uint8_t *p, const struct attach_beacon *b)
+{
+    memset(p, 0xff, 6);
+    p[6] = 2; /* a locally administered MAC address, made from the host's id */
+    memcpy(p + 7, b->host.b, 5);
+}
+
+bool attach_beacon_has_addresses(const struct attach_beacon *b, const uint8_t frame[ATTACH_FRAME])
+{
+    uint8_t own[12];
+    put_addresses(own, b);
+    return memcmp(frame, own, sizeof own) == 0;
+}
+
 void attach_beacon_encode(const struct attach_beacon *b, const uint8_t sk[64],
                           uint8_t out[ATTACH_FRAME])
 {
     crypto_sign_state st;
     uint8_t *p = out;
-    memset(p, 0xff, 6);
-    p[6] = 2; /* a locally administered MAC address, made from the host's id */
-    memcpy(p + 7, b->host.b, 5);
+    put_addresses(p, b);
     p[12] = ATTACH_TYPE >> 8;
     p[13] = ATTACH_TYPE & 255;
     memcpy(p + 14, FORWARD_BEACON_TEXT, FORWARD_BEACON_MAGIC);

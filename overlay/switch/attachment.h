@@ -48,6 +48,8 @@ void attach_beacon_encode(const struct attach_beacon *b, const uint8_t sk[64],
                           uint8_t out[ATTACH_FRAME]);
 /* Reads a beacon without checking its signature. Returns false if the frame isn't a beacon. */
 bool attach_beacon_decode(struct attach_beacon *b, const uint8_t *frame, size_t len);
+/* Has the frame, from which b was read, the MAC addresses that attach_beacon_encode() gives it? */
+bool attach_beacon_has_addresses(const struct attach_beacon *b, const uint8_t frame[ATTACH_FRAME]);
 /* Checks the signature of a frame that attach_beacon_decode() has accepted. */
 bool attach_beacon_verify(const uint8_t frame[ATTACH_FRAME], const uint8_t pk[32]);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/agent/beacons.h"
 #include "peer/agent/lan.h"
 #include "peer/agent/firewall.h"
 #include "peer/agent/tap_check.h"
@@ -159,11 +160,11 @@ int agent_lan_listen(struct agent *a, const struct agent_request *q, char *why, 
 {
     char port[AGENT_IFNAME], end[AGENT_IFNAME];
     struct agent_env *e = agent_env_find(a, &q->uuid);
-    int err = 0;
     iface_pair_names(&q->uuid, port, end);
-    if (!e || !e->declared.name[0] || strcmp(q->iface, end) != 0)
-        err = may_attach(a, q, &e, why, why_size);
-    return err ? err : agent_iface_listen(q->iface, why, why_size);
+    bool declared = e && e->declared.name[0] && !strcmp(q->iface, end);
+    int err = declared ? 0 : may_attach(a, q, &e, why, why_size);
+    int fd = err ? err : agent_iface_listen(q->iface, why, why_size);
+    return fd < 0 ? fd : agent_beacons_open(fd, q->iface, declared ? NULL : e->bridge);
 }
 
 int agent_lan_attach(struct agent *a, const struct agent_request *q, char *why, size_t why_size)

@@ -123,13 +123,12 @@ int agent_iface_listen(const char *iface, char *why, size_t why_size)
     };
     struct sock_fprog filter = {ARRAY_SIZE(only), only};
     struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
-    int one = 1, fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return say(why, why_size, iface, "make a packet socket");
     at.sll_ifindex = (int)if_nametoindex(iface);
     if (!at.sll_ifindex || put_up(fd, iface) ||
         setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) ||
-        setsockopt(fd, SOL_SOCKET, SO_LOCK_FILTER, &one, sizeof one) ||
         bind(fd, (struct sockaddr *)&at, sizeof at)) {
         int err = say(why, why_size, iface, "listen on it");
         close(fd);

@@ -10,8 +10,8 @@
  * or VI_ESTATE with a sentence in why. */
 int agent_iface_check(const char *iface, char *why, size_t why_size);
 /* Puts the interface up, and returns a non-blocking packet socket that receives only beacons there
- * (overlay/switch/attachment.h), also while the interface is in a bridge. Whoever reads the socket
- * can't see anything else. Returns the descriptor or a vi_err. */
+ * (overlay/switch/attachment.h), also while the interface is in a bridge. It can send anything, so
+ * the peer never gets it (beacons.h). Returns the descriptor or a vi_err. */
 int agent_iface_listen(const char *iface, char *why, size_t why_size);
 /* join puts the interface into the bridge, and up. part takes it out. Both return 0 if that is
  * already so, or VI_EIO. VI_ESTATE: the interface is in another bridge. */

@@ -2,7 +2,6 @@
 #include "peer/ethernet/beacons.h"
 
 #include <errno.h>
-#include <linux/if_packet.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -15,7 +14,8 @@
 
 struct beacons {
     struct daemon *d;
-    int fd; /* -1: closed, and the event loop is about to free this */
+    int fd;     /* -1: closed, and the event loop is about to free this */
+    bool ended; /* by the agent */
     uv_poll_t poll;
     beacons_heard *heard;
     void *arg;
@@ -28,16 +28,18 @@ static void on_frames(uv_poll_t *p, int status, int events)
     struct beacons *s = p->data;
     uint8_t frame[ATTACH_FRAME + 1];
     (void)events;
-    if (status < 0) /* its interface went down, and libuv has stopped */
-        uv_poll_start(p, UV_READABLE, on_frames);
+    s->ended |= status < 0; /* libuv has stopped */
 
     for (unsigned i = 0; i < TURN && s->fd >= 0; i++) {
         struct attach_beacon b;
         ssize_t n = recv(s->fd, frame, sizeof frame, 0);
-        if (n < 0 && errno != ENETDOWN)
+        if (n == 0) {
+            s->ended = true;
+            uv_poll_stop(p);
+        }
+        if (n <= 0)
             return;
-        if (n >= 0 && attach_beacon_decode(&b, frame, (size_t)n) &&
-            !vi_id_equal(&b.host, &s->d->me.id))
+        if (attach_beacon_decode(&b, frame, (size_t)n) && !vi_id_equal(&b.host, &s->d->me.id))
             s->heard(s->arg, &b, frame);
     }
 }
@@ -88,9 +90,10 @@ bool beacons_authentic(struct beacons *s, const struct attach_beacon *b, const u
 
 static bool send_frame(const struct beacons *s, const uint8_t *frame, size_t len)
 {
-    if (send(s->fd, frame, len, MSG_DONTWAIT) >= 0 || errno == EAGAIN || errno == ENOBUFS)
+    if (send(s->fd, frame, len, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0 || errno == EAGAIN ||
+        errno == ENOBUFS)
         return true;
-    if (errno == ENXIO)
+    if (errno == EPIPE || errno == ECONNRESET)
         return false;
     vi_log(VI_LOG_DEBUG, "attach", "a frame can't be sent to a LAN: %s", strerror(errno));
     return true;
@@ -113,7 +116,5 @@ void beacons_announce(struct beacons *s, const uint8_t mac[6])
 
 bool beacons_has_interface(const struct beacons *s)
 {
-    struct sockaddr_ll at = {0};
-    socklen_t size = sizeof at;
-    return !getsockname(s->fd, (struct sockaddr *)&at, &size) && at.sll_ifindex > 0;
+    return !s->ended;
 }

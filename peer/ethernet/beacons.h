@@ -1,5 +1,5 @@
-/* Sends and receives signed frames on a LAN (overlay/switch/attachment.h), through a socket that
- * the agent has made. */
+/* Sends and receives signed frames on a LAN (overlay/switch/attachment.h), through the agent
+ * (peer/agent/beacons.h). */
 #ifndef PEER_ETHERNET_BEACONS_H
 #define PEER_ETHERNET_BEACONS_H
 

@@ -3,6 +3,15 @@
  * /dev/net/tun, and is skipped without. */
 #include "tests/unit/peer/agent/agent_world.h"
 
+#include <arpa/inet.h>
+#include <linux/if_ether.h>
+#include <linux/if_packet.h>
+#include <net/if.h>
+#include <poll.h>
+#include <sodium.h>
+
+#include "overlay/overlay.h"
+
 static void environments_have_bridge_and_tap(void **state)
 {
     (void)state;
@@ -127,14 +136,94 @@ static void lans_are_attached_with_checks(void **state)
     assert_int_equal(agent_env_listen(hosts[0].client, &e, "lan0", on_queue, &r), 0);
     until(&r.done);
     assert_int_equal(r.err, 0);
-    n = 0;
-    assert_int_equal(setsockopt(r.tap, SOL_SOCKET, SO_DETACH_FILTER, &n, sizeof n),
-                     -1); /* the filter for beacons can't be removed */
+    assert_int_equal(getsockopt(r.tap, SOL_SOCKET, SO_DOMAIN, &n, &(socklen_t){sizeof n}), 0);
+    assert_int_equal(n, AF_UNIX);
     close(r.tap);
     assert_int_equal(asked_lan(agent_env_detach, &e, "vt-11223344", "own"), VI_EINVAL);
     assert_int_equal(asked_lan(agent_env_detach, &e, "lan0", NULL), 0);
     assert_false(is_port("lan0"));
     assert_int_equal(asked_lan(agent_env_detach, &e, "lan0", NULL), 0);
+}
+
+/* A packet socket for the frames of one type at an interface of the first host. */
+static int station(const char *iface, uint16_t type)
+{
+    int self = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC), fd;
+    struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(type)};
+    assert_int_equal(setns(netns[0], CLONE_NEWNET), 0);
+    fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+    at.sll_ifindex = (int)if_nametoindex(iface);
+    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
+    assert_int_equal(setns(self, CLONE_NEWNET), 0);
+    close(self);
+    return fd;
+}
+
+static void next_frame_is(int fd, const uint8_t *frame, size_t len)
+{
+    uint8_t got[2 * ATTACH_FRAME];
+    assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 60000), 1);
+    assert_int_equal(recv(fd, got, sizeof got, 0), len);
+    assert_memory_equal(got, frame, len);
+}
+
+static void put_frame(int fd, const uint8_t *frame, size_t len)
+{
+    assert_int_equal(send(fd, frame, len, 0), len);
+}
+
+/* Frames keep their order, so one that was let through would come before the good one. */
+static void only_beacons_reach_a_lan(void **state)
+{
+    uint8_t pk[32], sk[64], beacon[ATTACH_FRAME + 1] = {0}, other[ATTACH_FRAME], told[60];
+    struct vi_id e = id(ENV);
+    struct result r = env_open(&hosts[0]);
+    (void)state;
+    if (r.err && access("/dev/net/tun", R_OK))
+        skip();
+    close(r.tap);
+    assert_int_equal(
+        at_first_host("ip link add near type veth peer name far && ip link set far up"), 0);
+    r = (struct result){.tap = -1};
+    assert_int_equal(agent_env_listen(hosts[0].client, &e, "near", on_queue, &r), 0);
+    until(&r.done);
+    assert_int_equal(r.err, 0);
+    assert_int_equal(at_first_host("until ip link show near | grep -q 'state UP' && "
+                                   "ip link show far | grep -q 'state UP'; do sleep 0.05; done"),
+                     0);
+    int beacons = station("far", ATTACH_TYPE), rarp = station("far", ETH_P_RARP);
+
+    crypto_sign_keypair(pk, sk);
+    attach_beacon_encode(&(struct attach_beacon){.env = e}, sk, beacon);
+    for (unsigned at = 0; at <= 14; at += 7) { /* to whom, from whom, what */
+        memcpy(other, beacon, sizeof other);
+        other[at] ^= 2;
+        put_frame(r.tap, other, sizeof other);
+    }
+    put_frame(r.tap, beacon, ATTACH_FRAME + 1);
+    put_frame(r.tap, beacon, 0);
+    frame_announce(told, (uint8_t[6]){0, 22, 62, 0, 0, 1});
+    put_frame(r.tap, told, sizeof told); /* the interface isn't attached yet */
+    put_frame(r.tap, beacon, ATTACH_FRAME);
+    next_frame_is(beacons, beacon, ATTACH_FRAME);
+
+    assert_int_equal(asked_lan(agent_env_attach, &e, "near", NULL), 0);
+    told[sizeof told - 1] = 1;
+    put_frame(r.tap, told, sizeof told);
+    frame_announce(told, (uint8_t[6]){0, 22, 62, 0, 0, 2});
+    put_frame(r.tap, told, sizeof told);
+    next_frame_is(rarp, told, sizeof told);
+
+    put_frame(rarp, told, sizeof told);
+    put_frame(beacons, beacon, ATTACH_FRAME);
+    next_frame_is(r.tap, beacon, ATTACH_FRAME);
+
+    assert_int_equal(asked_lan(agent_env_detach, &e, "near", NULL), 0);
+    assert_int_equal(at_first_host("ip link set near down && ip link del near"), 0);
+    next_frame_is(r.tap, beacon, 0);
+    close(r.tap);
+    close(beacons);
+    close(rarp);
 }
 
 static void a_guest_is_seen_and_given_memory(void **state)
@@ -386,6 +475,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(environments_have_bridge_and_tap),
         cmocka_unit_test(lans_are_attached_with_checks),
+        cmocka_unit_test(only_beacons_reach_a_lan),
         cmocka_unit_test(a_guest_is_seen_and_given_memory),
         cmocka_unit_test(an_enemy_is_refused),
         cmocka_unit_test(too_many_requests_are_refused),
