@@ -36,6 +36,7 @@
 #define GUARD_PARTS    50 /* see vi_rest(); a change of a link is looked at in any case */
 #define GUARD_MOST     (20 * VI_SEC)
 #define SETTLE_MS      300 /* from a change of an interface to the check: scripts make several */
+#define UDEV_LINK      "/run/violin-disks"
 #define EXIT_TRY_LATER 75
 #define EXIT_CONFIG    78
 
@@ -136,6 +137,20 @@ static void open_disks(struct agent *a)
                a->no_disks);
 }
 
+/* deploy/violin.rules reads the disks' records there. */
+static void show_disks_to_udev(const struct agent *a)
+{
+    char folder[256];
+    if (!a->disks || strcmp(a->options->hypervisor, "libxl") != 0 ||
+        !disk_folder(a->options, false, folder, sizeof folder))
+        return;
+
+    unlink(UDEV_LINK);
+    if (symlink(folder, UDEV_LINK))
+        vi_log(VI_LOG_WARN, "agent", UDEV_LINK ": %s; udev may read adopted disks",
+               strerror(errno));
+}
+
 static struct hypervisor *open_hypervisor(struct agent *a)
 {
     const struct agent_options *o = a->options;
@@ -171,6 +186,7 @@ static void try_hypervisor(struct agent *a)
     a->hv = open_hypervisor(a);
     agent_fence_open(a);
     if (a->hv) {
+        show_disks_to_udev(a);
         a->hv->on_event = on_hv_event;
         a->hv->event_arg = a;
         a->hv_up = true;

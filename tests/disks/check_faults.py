@@ -36,7 +36,7 @@ OLD_FAULTS = [
      "xen/disks/routes.c", MIRROR, MIRROR.replace("1 handle_errors", "2 handle_errors keep_log")),
 ]
 
-# Debian's udev with its own rules. After the disk is mirrored, it names the devices on which it has found something.
+# Debian's udev with its own rules.
 UDEV = """mkdir -p /run/udev/rules.d /run/disks
 for rules in 55-dm 60-persistent-storage 60-persistent-storage-dm; do
     cp "$(find {root} -name $rules.rules)" /run/udev/rules.d
@@ -44,8 +44,29 @@ done
 {install}
 PATH={root}/bin:{root}/usr/bin:$PATH
 ln -s "$(command -v udevadm)" /run/systemd-udevd; /run/systemd-udevd --daemon
-{probe} /run/disks 4 'udevadm trigger -s block && udevadm settle && udevadm info -e |
+"""
+# After the disk is mirrored, it names the devices on which it has found something.
+UDEV_MIRRORS = """{probe} /run/disks 4 'udevadm trigger -s block && udevadm settle && udevadm info -e |
     sed -n "/^N: /h; /^E: ID_FS_TYPE=.\\|^E: ID_PART_TABLE_TYPE=./ {{ g; s/^N:/found:/p }}"'
+"""
+# Disks outside the folder, each with a file system that has its name. Those of the host have no record.
+UDEV_OUTSIDE = """ln -s /run/disks /run/violin-disks; cd /run
+for name in adopted home 'with blank' mapped volume host-file host-volume; do
+    mke2fs -q -F -L "$name" "$name" 1M
+done
+for record in 'below /run/adopted' 'home file /run/home' 'below /run/with blank' 'below /dev/mapper/mapped' \\
+        'below /dev/vg/volume' 'below ' 'below /run/host' 'home lvm /dev/vg/host-volume'; do
+    echo "$record" >"$(mktemp -p disks XXXXXX.disk)"
+done
+for name in adopted home 'with blank' host-file; do losetup -f "/run/$name"; done
+for name in mapped volume host-volume; do
+    echo "below /run/$name" >"$(mktemp -p disks XXXXXX.disk)"
+    dmsetup --noudevsync create $name --table "0 2048 linear $(losetup --show -f /run/$name) 0"
+done
+echo 'ENV{DM_NAME}=="*volume", ENV{DM_VG_NAME}="vg", ENV{DM_LV_NAME}="$env{DM_NAME}"' >udev/rules.d/56-lvm.rules
+udevadm control --reload; udevadm trigger -s block; udevadm settle
+udevadm info -e | sed -n 's/^E: ID_FS_LABEL=/found: /p'
+echo the probe has ended
 """
 
 
@@ -83,11 +104,19 @@ class Lab:
                         *shlex.split(os.environ["LIBS"])], cwd=ROOT, check=True)
         return program
 
+    def run_udev(self, with_rules, script):
+        install = f"cp {ROOT}/deploy/violin.rules /run/udev/rules.d/58-violin.rules" if with_rules else ""
+        script = UDEV.format(root=self.udev, install=install) + script
+        return uml.run(self.kernel, script, SECONDS, 1, lambda line: any(end in line for end in ENDS))
+
+    def keeps_udev_from_others(self):
+        found = sorted(line.split()[1] for line in self.run_udev(True, UDEV_OUTSIDE) if line.startswith("found: "))
+        return {"scenario": "udev reads the host's disks, and none that a record names",
+                "good": found == ["host-file", "host-volume"], "why": f"it finds {found}"}
+
     def found_by_udev(self, with_rules):
         """The kinds of devices, or None if the probe has failed."""
-        install = f"cp {ROOT}/deploy/violin.rules /run/udev/rules.d/58-violin.rules" if with_rules else ""
-        script = UDEV.format(root=self.udev, install=install, probe=self.probe("udev"))
-        lines = uml.run(self.kernel, script, SECONDS, 1, lambda line: any(end in line for end in ENDS))
+        lines = self.run_udev(with_rules, UDEV_MIRRORS.format(probe=self.probe("udev")))
         kinds = {line.split()[1].translate(str.maketrans("", "", "0123456789-")) for line in lines if "found: " in line}
         return sorted(kinds) if "the probe has ended" in lines else None
 
@@ -123,10 +152,10 @@ def play_all(lab):
     with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
         parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n, KERNELS) for n in range(KERNELS)]
         damage = pool.submit(lab.play, 0, lab.probe("damage"))
-        udev = pool.submit(lab.keeps_udev_away)
+        udev = [pool.submit(lab.keeps_udev_away), pool.submit(lab.keeps_udev_from_others)]
         old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS))]
         matrix = [case for part in parts for case in part.result()[0]]
-        others = damage.result()[0] + [single.result() for single in [udev, *old]]
+        others = damage.result()[0] + [single.result() for single in [*udev, *old]]
 
     # A fault that nothing meets proves nothing. Only a host that doesn't read can't meet its bad sectors.
     unmet = [c for c in matrix if NOT_MET in c["why"]]
