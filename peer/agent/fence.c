@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/agent/resident.h"
 #include "peer/agent/tenures.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
@@ -304,6 +305,9 @@ void agent_fence_open(struct agent *a)
     uv_timer_init(&a->loop, &f->timer);
     uv_async_init(&a->loop, &f->report, on_report);
     load(f);
+    if (on_xen(a) && agent_stay_resident())
+        vi_log(VI_LOG_WARN, "agent",
+               "the fence can't be locked in memory, so a disk that stalls may reset this host");
     f->threaded = on_xen(a) && !vi_thread_start(&f->thread, run, f);
     on_timer(&f->timer);
 }
