@@ -181,6 +181,7 @@ void week_operate(struct week *w)
     for (unsigned i = 0; i < w->all->n; i++) {
         follow(w, &w->all->m[i]);
         introduce(w, &w->all->m[i]);
+        week_follow_lapse(w, &w->all->m[i]);
     }
     for (unsigned i = 0; i < WEEK_GUESTS; i++) {
         look_for(w, &w->guest[i]);

@@ -39,8 +39,10 @@ struct week {
     struct vi_id env; /* zero until it is made */
     struct vi_rng rng;
     uint8_t authority[64];
-    unsigned hosts; /* without the spare machine, which is the last one */
-    vi_time awake;  /* how long */
+    struct vi_id delegate; /* zero: there is none */
+    unsigned lapses;       /* certificates that had to be replaced by hand */
+    unsigned hosts;        /* without the spare machine, which is the last one */
+    vi_time awake;         /* how long */
     vi_time names_until, parted_until;
     uint8_t next_ip;
     struct {
@@ -88,6 +90,12 @@ bool week_is_settled(const struct week *w, const struct machine *m);
 void week_operate(struct week *w);
 bool week_has_work(const struct week *w);
 void week_guests(struct week *w);
+
+/* years.c */
+void week_keep_authority(struct week *w); /* and the delegation, after a host was installed anew */
+void week_follow_lapse(struct week *w, struct machine *m);
+void week_site_off(struct week *w);     /* for over a year */
+void week_look_at_keys(struct week *w); /* once all is well */
 
 /* look.c */
 void week_look(struct week *w);

@@ -7,7 +7,9 @@
  *   guests    no guest runs on two hosts that reach each other
  *   warnings  each has a remedy; once all is well again, and the remedies were followed, there are
  *             none
+ *   keys      over years, all hosts keep valid certificates, and a delegate its rights
  *
+ * YEARS=2 lets every seed go on for years.
  * SEEDS=10, SEED=1 (the first), DAYS=1. A failure prints its seed and all that had happened. One
  * seed, with the logs of all hosts: SEEDS=1 SEED=n TRACE=1. */
 #include <ftw.h>
@@ -20,9 +22,10 @@
 #include "tests/sim/engine/invariants.h"
 #include "tests/sim/machines/week.h"
 
-#define DAY        (24 * VI_HOUR)
-#define CALM_MOST  (2 * VI_HOUR)
-#define WARNS_MOST (20 * VI_MIN)
+#define DAY         (24 * VI_HOUR)
+#define CALM_MOST   (2 * VI_HOUR)
+#define WARNS_MOST  (20 * VI_MIN)
+#define YEARS_EVERY 10 /* in long runs, one of so many seeds goes on for years */
 
 /* The disks of simulated machines are files that nobody needs after a power cut of this one. SQLite
  * calls these, too. */
@@ -83,6 +86,28 @@ static void play(struct week *w, vi_time end)
     }
 }
 
+/* The same with weeks between the events. At the end the site is off for over a year. */
+static void play_years(struct week *w, vi_time span)
+{
+    vi_time end = world_now(w->all->w) + span;
+    unsigned lapses;
+    while (world_now(w->all->w) < end && !w->failed[0]) {
+        week_keep_authority(w);
+        week_sleep(w, week_between(w, 20 * DAY, 50 * DAY));
+        week_event(w);
+        settle(w);
+        week_look_at_keys(w);
+    }
+
+    lapses = w->lapses;
+    week_site_off(w);
+    week_pass(w, 2 * VI_MIN);
+    settle(w);
+    week_look_at_keys(w);
+    if (w->lapses != lapses)
+        week_fail(w, "the site hasn't come back by itself");
+}
+
 static void print_events(const struct week *w)
 {
     for (unsigned i = 0; i < w->events; i++)
@@ -110,6 +135,8 @@ int main(void)
     for (unsigned s = first; s < first + seeds; s++) {
         week_begin(w, s, dir);
         play(w, span);
+        if ((span > DAY && s % YEARS_EVERY == 1) || getenv("YEARS"))
+            play_years(w, (vi_time)(number("YEARS", 2) * 365 * (double)DAY));
         if (w->failed[0]) {
             print_events(w);
             printf("SEED=%u: after %.3f h: %s\n", s, (double)world_now(w->all->w) / (double)VI_HOUR,
