@@ -114,6 +114,7 @@ struct hv_guest {
     /* Xen's credit2 scheduler: the default weight is 256; cap is in percent of one CPU, 0 for no
      * cap */
     uint32_t weight, cap;
+    bool unread; /* its configuration can't be read, so it may have more devices than are listed */
     unsigned n_vifs, n_disks;
     struct hv_vif vifs[HV_VIFS_MAX];
     struct hv_disk disks[HV_DISKS_MAX];

@@ -38,7 +38,7 @@ static bool is_allowed(const struct agent *a, const char *bridge)
 static bool is_on(const struct hv_guest *g, const char *bridge)
 {
     if (!strcmp(bridge, IFACE_NO_BRIDGE))
-        return g->n_vifs == 0;
+        return g->n_vifs == 0 && !g->unread;
     for (unsigned k = 0; k < g->n_vifs && k < HV_VIFS_MAX; k++)
         if (!strcmp(g->vifs[k].bridge, bridge))
             return true;

@@ -572,7 +572,9 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
 
 struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g)
 {
-    return g->n_vifs ? envs_by_bridge(d, g->vifs[0].bridge) : envs_by_declared(d, IFACE_NO_BRIDGE);
+    if (g->n_vifs)
+        return envs_by_bridge(d, g->vifs[0].bridge);
+    return g->unread ? NULL : envs_by_declared(d, IFACE_NO_BRIDGE);
 }
 
 bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest *g)

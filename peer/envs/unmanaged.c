@@ -65,6 +65,8 @@ const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap)
         snprintf(out, cap, "its network card is on no bridge");
     else if (g->n_vifs)
         snprintf(out, cap, "its bridge `%s` is no environment's", g->vifs[0].bridge);
+    else if (g->unread)
+        snprintf(out, cap, "its network cards aren't known, so it is in no environment");
     else
         snprintf(out, cap, "it has no network card, so it is in no environment");
     return out;
@@ -91,7 +93,7 @@ void envs_pin_undeclared(struct daemon *d, struct hv_guest *guests, unsigned n)
     char what[OBSTACLE_PART];
     for (struct hv_guest *g = guests; g < guests + n; g++) {
         bool managed = !envs_is_unmanaged(d, g);
-        if (!managed)
+        if (!managed && (g->n_vifs || !g->unread))
             add_undeclared(d, g, g->n_vifs ? g->vifs[0].bridge : IFACE_NO_BRIDGE,
                            envs_why_unmanaged(g, what, sizeof what));
         for (unsigned k = 1; k < g->n_vifs; k++) {

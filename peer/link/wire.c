@@ -101,6 +101,7 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_TEXT(hv_guest, obstacles.text),
     F_ANY(hv_guest, obstacles.left_out),
     F_BOOL(hv_guest, pauses),
+    F_BOOL(hv_guest, unread),
     F_LIST(hv_guest, files, n_files, F_TUPLE(
         F_BYTES(hv_guest, files[0].hash),
         F_TEXT(hv_guest, files[0].path))),

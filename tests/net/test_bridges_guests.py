@@ -78,6 +78,15 @@ def a_drain():
 
 
 @test
+def unknown_is_not_none():
+    """a domain whose configuration can't be read is in no environment, and nobody is told to declare `none` for it"""
+    h1.sim(f"create name=unread uuid={uuid.uuid4()} memory=64 maxmem=64 vcpus=1 unread=yes")
+    listed = wait_for("it is listed", lambda: guest(h1, "unread"))
+    assert "environment" not in listed and not listed["movable"] and "--bridge none" not in str(listed), listed
+    h1.sim("destroy unread")
+
+
+@test
 def kept_over_a_reboot():
     """a host starts the guests again that came to it, each on the right bridge"""
     lab.guest(h1, "mail", "10.6.0.1", "xenbr0")

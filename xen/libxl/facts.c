@@ -277,6 +277,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     else
         g->target_kb += backend_memory_kb(lx, info->domid, "videoram");
     read_sched(lx, info->domid, g);
+    g->unread = !st->read_at;
     g->n_vifs = st->n_vifs;
     g->n_disks = st->n_disks;
     g->n_boot = st->n_boot;

@@ -310,6 +310,11 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     if (g->cfg.has_ramdisk)
         memcpy(out->boot[out->n_boot++], g->cfg.ramdisk, HV_HASH_SIZE);
     out->report = g->report;
+    out->unread = g->cfg.unread;
+    if (out->unread) {
+        out->n_vifs = out->n_disks = 0;
+        obstacles_add(&out->obstacles, NULL, "its configuration isn't known yet");
+    }
     if (!g->cfg.movable)
         obstacles_add(&out->obstacles, NULL, "it was made with movable=no");
     hv_guest_judge(out);

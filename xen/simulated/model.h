@@ -64,6 +64,7 @@ struct sim_guest_config {
     unsigned n_vifs;
     struct hv_vif vifs[HV_VIFS_MAX];
     bool movable;
+    bool unread; /* it is listed without its devices */
     enum hv_action on_poweroff, on_reboot, on_crash;
     struct sim_load load;
     char netns[64], ifname[16]; /* "" if the guest has no namespace; the model doesn't use them */

@@ -52,6 +52,7 @@
  *   reporter=violin|tools|none   who in the guest reports its memory
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described
  *   movable=no             the guest can't migrate
+ *   unread=yes             it is listed without devices, as one whose configuration libxl lacks
  *   on_poweroff=… on_reboot=… on_crash=…   destroy, restart or preserve
  *
  * A guest with `netns` has one end of a veth pair there, with the name `ifname` and its MAC. The

@@ -238,6 +238,8 @@ static int read_config(struct sim_guest_config *c, const char *k, const char *v)
         return read_disk(v, c);
     if (!strcmp(k, "shared"))
         return read_shared(v, c);
+    if (!strcmp(k, "unread"))
+        return read_boolean(v, &c->unread);
     if (!strcmp(k, "movable"))
         return read_boolean(v, &c->movable);
     if (!strcmp(k, "on_poweroff") || !strcmp(k, "on_reboot") || !strcmp(k, "on_crash")) {
@@ -409,6 +411,8 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
             add(out, cap, &at, " disk=%s:%s", vi_id_format(&c->disks[i].id, id), c->disks[i].vdev);
     }
     add_boot(c, out, cap, &at);
+    if (c->unread)
+        add(out, cap, &at, " unread=yes");
     add(out, cap, &at, " movable=%s on_poweroff=%s on_reboot=%s on_crash=%s",
         c->movable ? "yes" : "no", actions[c->on_poweroff], actions[c->on_reboot],
         actions[c->on_crash]);

@@ -125,11 +125,48 @@ static void a_guest_is_made_from_an_image(void **state)
     assert_int_equal(off.err, VI_ENOTFOUND);
 }
 
+static int pause_new(struct host *h, const char *name, const char *uuid, const char *more)
+{
+    char line[200], answer[64];
+    struct result r = {.done = false};
+    struct vi_id u = id(uuid);
+    snprintf(line, sizeof line, "create name=%s uuid=%s memory=64 maxmem=64 vcpus=1%s", name, uuid,
+             more);
+    sim(h, line, answer, sizeof answer);
+    assert_memory_equal(answer, "ok domid=", 9);
+
+    assert_int_equal(
+        h->hv->ops->pause(h->hv, (uint32_t)strtoul(answer + 9, NULL, 10), &u, on_done, &r), 0);
+    until(&r.done);
+    return r.err;
+}
+
+static void a_guest_with_unknown_cards_is_not_one_without(void **state)
+{
+    struct host *h = &hosts[0];
+    struct agent_bridge none = {.name = "none"};
+    struct vi_id e = id(ENV);
+    struct result r = env_open(h);
+    (void)state;
+    if (r.err && access("/dev/net/tun", R_OK))
+        skip();
+    close(r.tap);
+
+    r = (struct result){.done = false};
+    assert_int_equal(agent_env_bridge(h->client, &e, &none, on_done, &r), 0);
+    until(&r.done);
+    assert_int_equal(r.err, 0);
+    assert_int_equal(pause_new(h, "alone", "c1b2c3d4-0000-4000-8000-000000000001", ""), 0);
+    assert_int_equal(pause_new(h, "unread", "c1b2c3d4-0000-4000-8000-000000000002", " unread=yes"),
+                     VI_ENOTFOUND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(environments_are_open),
         cmocka_unit_test(a_guest_is_made_from_an_image),
+        cmocka_unit_test(a_guest_with_unknown_cards_is_not_one_without),
     };
     if (geteuid() != 0) {
         printf("test_agent_create needs root: skipped\n");
