@@ -402,6 +402,7 @@ int agent_main(const struct agent_options *o)
         stop(a);
     } else if (!a->witness_only) {
         agent_fence_open(a); /* first, because a former agent's watchdog may be running */
+        agent_unfinished_load(a);
         open_disks(a);
         try_hypervisor(a);
     }

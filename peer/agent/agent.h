@@ -1,7 +1,7 @@
 /* The agent: the process that keeps root. It owns the hypervisor, the bridges and the TAPs, and
  * carries out the peer's requests. It checks each request as if an enemy had sent it:
  *   - It touches only guests that it has itself seen on a bridge vi-* or on a declared one, and
- * never domain 0.
+ *     never domain 0. A guest that it has suspended or restored may always be finished with.
  *   - Numbers must be within bounds. At most 200 requests a second, 256 requests at once and
  *     16 streams at once are accepted.
  *   - A guest is received only into environments whose bridge is open.

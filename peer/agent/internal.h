@@ -57,6 +57,19 @@ struct agent_guest {
     char bridges[HV_VIFS_MAX][AGENT_IFNAME]; /* where its network cards belong */
 };
 
+/* Guests in a migration, which the peer may finish in any case: unfinished.c. */
+struct agent_unfinished {
+    unsigned n;
+    struct unfinished_guest {
+        struct vi_id uuid;
+        uint32_t domid;              /* 0: its restore hasn't ended */
+        bool restored;               /* else it was suspended */
+        const struct agent_job *job; /* that does so now, or NULL */
+        vi_time since;               /* that job has ended */
+        uint32_t waiting;            /* its domain, if the last list shows that it doesn't run */
+    } guest[HV_GUESTS_MAX];
+};
+
 /* The second descriptor of a disk's copy. It comes in a message of its own before the request for
  * the copy, since a message carries only one. */
 struct agent_hashes {
@@ -112,6 +125,7 @@ struct agent {
     struct agent_env envs[AGENT_ENVS_MAX];
     struct agent_guest guests[HV_GUESTS_MAX];
     unsigned n_guests;
+    struct agent_unfinished unfinished;
     unsigned udp_buffers; /* sockets of this peer that have them */
     /* duplicates of the streams' descriptors, to end a stream with; -1: free */
     int streams[AGENT_STREAMS_MAX];
@@ -159,6 +173,15 @@ void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n
 /* Asked before each operation on a guest. */
 bool agent_fence_allows(struct agent_job *j);
 void agent_fence_job_ends(const struct agent_job *j);
+
+/* unfinished.c */
+void agent_unfinished_load(struct agent *a);
+void agent_unfinished_begin(const struct agent_job *j); /* before it suspends or restores */
+void agent_unfinished_restored(const struct agent_job *j, uint32_t domid);
+void agent_unfinished_job_ends(const struct agent_job *j);
+void agent_unfinished_seen(struct agent *a, const struct hv_guest *guests, unsigned n);
+/* Does the job finish a migration, by the last list? */
+bool agent_unfinished_allows(const struct agent_job *j);
 
 /* allow.c: reads what root allows again. A file with a mistake changes nothing. */
 void agent_reload(struct agent *a);

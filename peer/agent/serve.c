@@ -41,6 +41,7 @@ static void agent_end_job(struct agent_job *j)
         j->a->streams[j->stream] = -1;
     }
     agent_fence_job_ends(j);
+    agent_unfinished_job_ends(j);
     j->a->at_once--;
     free(j);
 }
@@ -151,6 +152,7 @@ static void remember_list(struct agent *a, const struct hv_guest *g, unsigned n)
 {
     struct agent_guest *guest;
     agent_fence_seen(a, g, n);
+    agent_unfinished_seen(a, g, n);
     a->n_guests = 0;
     for (unsigned i = 0; i < n; i++) {
         if (!agent_may_touch(&g[i]) && !agent_guest_declared(a, &g[i]))
@@ -242,13 +244,14 @@ static void on_restore(void *arg, int err, const char *detail, uint32_t domid, u
         agent_answer(j, err, detail);
         return;
     }
+    agent_unfinished_restored(j, domid);
     remember(j->a, domid, &d->uuid, d->max_kb, d->vcpus);
     agent_result(j, &link_built, &(struct link_built){domid, kb}, -1);
 }
 
 /* ---- carrying out ---------------------------------------------------------------------------- */
 
-/* Gives the descriptor to the operation, and keeps a duplicate to end the stream with. */
+/* Gives the descriptor to a suspend or a restore, and keeps a duplicate to end the stream with. */
 static int take_stream(struct agent_job *j, int *fd)
 {
     int type = 0;
@@ -264,6 +267,7 @@ static int take_stream(struct agent_job *j, int *fd)
         j->stream = i;
         *fd = j->fd;
         j->fd = -1;
+        agent_unfinished_begin(j);
         return 0;
     }
     return VI_EFULL;
@@ -342,7 +346,7 @@ static void go_on_guest(struct agent_job *j)
         agent_answer(j, VI_ECANCELED, "");
     } else if (!j->a->hv) {
         agent_answer(j, VI_EAGAIN, j->a->problem);
-    } else if (known(j->a, j->q.domid, &j->q.uuid)) {
+    } else if (known(j->a, j->q.domid, &j->q.uuid) || (j->looked && agent_unfinished_allows(j))) {
         if ((err = run_on_guest(j, &why)) != 0)
             agent_answer(j, err, why);
     } else if (j->looked) {

@@ -146,8 +146,52 @@ int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap
     return 0;
 }
 
-int envs_may_undeclare(const struct env *e, char *why, size_t cap)
+static bool has_card_in(const struct handover_guest *g, const struct env *e)
 {
+    struct hv_description desc;
+    if (vi_id_equal(&g->env, &e->def.id))
+        return true;
+    if (hv_description_decode(&desc, g->description, g->description_len))
+        return false;
+
+    for (unsigned i = 0; i < desc.n_vifs; i++)
+        if (vi_id_equal(&desc.vifs[i].environment, &e->def.id))
+            return true;
+    return false;
+}
+
+const char *envs_migrating(struct daemon *d, const struct env *e)
+{
+    struct handover_view v;
+    unsigned pos = 0;
+    while (d->handovers && handover_next(d->handovers, &pos, &v))
+        if (!v.over && has_card_in(v.guest, e))
+            return v.guest->name;
+
+    for (unsigned i = 0; i < host_guests(d)->n; i++) { /* its handover may only be prepared */
+        const struct hv_guest *g = &host_guests(d)->guest[i];
+        if (envs_has_guest(d, e, g) && host_is_moving(d, &g->uuid))
+            return g->name;
+    }
+    return NULL;
+}
+
+bool envs_say_migrating(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    const char *guest = envs_migrating(d, e);
+    if (guest)
+        snprintf(why, cap,
+                 "%s, a guest of %s, is migrating: try again when `violin handover list` shows its "
+                 "end",
+                 guest, e->def.name);
+    return guest != NULL;
+}
+
+int envs_may_undeclare(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    if (envs_say_migrating(d, e, why, cap))
+        return VI_EREFUSED;
+
     if (e->protection.on)
         snprintf(why, cap, "%s is protected: use `violin env unprotect %s` first", e->def.name,
                  e->def.name);

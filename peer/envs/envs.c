@@ -98,12 +98,21 @@ static void open_env(struct daemon *d, struct env *e)
     }
 }
 
+/* A guest that has just come counts only with the next list. */
+static bool has_incoming(struct daemon *d, const struct env *e)
+{
+    for (unsigned i = 0; i < host_guests(d)->n; i++)
+        if (host_guests(d)->guest[i].incoming && envs_has_guest(d, e, &host_guests(d)->guest[i]))
+            return true;
+    return false;
+}
+
 /* Does this host have guests of it, as far as it knows? Their network must not vanish, nor a LAN
- * that it can carry to guests elsewhere. */
+ * that it can carry to guests elsewhere, nor what a migration needs to end. */
 static bool has_guests(struct daemon *d, const struct env *e)
 {
     return !host_guests(d)->known || e->local_guests > e->lan.guests ||
-           (e->lan.near && e->lan.others_lack);
+           (e->lan.near && e->lan.others_lack) || envs_migrating(d, e) || has_incoming(d, e);
 }
 
 void envs_turn(struct daemon *d, vi_time now)
@@ -554,7 +563,7 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
         return VI_EAUTH;
     }
     if (e->def.bridge[0] && !e->kept) {
-        if (envs_may_undeclare(e, why, cap))
+        if (envs_may_undeclare(d, e, why, cap))
             return VI_EREFUSED;
     } else if (e->local_guests || e->n_participants) {
         snprintf(why, cap,

@@ -184,6 +184,8 @@ void envs_pin_apart(struct daemon *d, struct hv_guest *guests, unsigned n);
 bool envs_bridge_allowed(const struct daemon *d, const char *bridge); /* by root's settings */
 /* Could this bridge of this host be declared? 0, or a vi_err with why. */
 int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap);
+/* Does a guest of it migrate from or to this host? Then why says so. */
+bool envs_say_migrating(struct daemon *d, const struct env *e, char *why, size_t cap);
 /* Stores which bridge this host has for the environment, or "". Returns 0 or VI_EIO. */
 int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool proved);
 

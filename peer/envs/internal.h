@@ -33,8 +33,10 @@ int envs_may_sign(const struct daemon *d, char *why, size_t cap);
 /* bridges.c */
 /* Fills in which bridge this host has for it, and whether that is proved. */
 void envs_bridge_load(struct daemon *d, struct env *e);
+/* The name of a guest of it that migrates from or to this host, or NULL. */
+const char *envs_migrating(struct daemon *d, const struct env *e);
 /* May it be removed, with its guests left where they are? 0, or VI_EREFUSED with why. */
-int envs_may_undeclare(const struct env *e, char *why, size_t cap);
+int envs_may_undeclare(struct daemon *d, const struct env *e, char *why, size_t cap);
 
 /* protection.c */
 void envs_protection_came(struct daemon *d, const struct gossip_record *r);

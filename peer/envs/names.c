@@ -123,6 +123,8 @@ static bool trouble(struct daemon *d, const struct env *e, char *out, size_t cap
                  e->def.name);
         return true;
     }
+    if (e->removed && envs_migrating(d, e))
+        return false; /* it goes by itself */
     if (e->removed) {
         snprintf(out, cap,
                  "environment %s was removed, but %s is still in it on this host: shut down this "

@@ -75,6 +75,8 @@ bool ethernet_declared_trouble(struct daemon *d, vi_time now, char *out, size_t 
 /* Its guests are no longer the environment's then. */
 static int leave_bridge(struct daemon *d, struct env *e, char *why, size_t cap)
 {
+    if (envs_say_migrating(d, e, why, cap))
+        return VI_ESTATE;
     if (e->expecting || (e->protection.on && e->lan.proved && e->lan.guests)) {
         snprintf(why, cap, "guests on %s are protected or arriving: %s", e->lan.bridge,
                  e->expecting ? "try again later" : "use `violin env unprotect` first");

@@ -22,6 +22,7 @@
 struct waiting {
     struct daemon *d;
     struct vi_id id, guest;
+    uint32_t domid;
     unsigned n_macs;
     uint8_t macs[TRANSFER_MACS][6];
     struct hv_description description;
@@ -117,6 +118,31 @@ static void hv_ended(struct waiting *w, int err, const char *detail)
 static void on_hv_done(void *arg, int err, const char *detail)
 {
     hv_ended(arg, err, detail);
+}
+
+static void on_listed_after_destroy(void *arg, int err, const struct hv_guest *guests, unsigned n)
+{
+    struct waiting *w = arg;
+    bool there = false;
+    for (unsigned i = 0; !err && i < n; i++)
+        there |= guests[i].domid == w->domid && vi_id_equal(&guests[i].uuid, &w->guest);
+    if (err)
+        hv_ended(w, VI_EIO, "this host's hypervisor can't be reached");
+    else if (there)
+        hv_ended(w, VI_EREFUSED, "it is in no environment here any more: use `xl destroy`");
+    else
+        hv_ended(w, VI_ENOTFOUND, "it is gone");
+}
+
+/* The agent also says VI_ENOTFOUND of a domain that it may not touch. */
+static void on_destroyed(void *arg, int err, const char *detail)
+{
+    struct waiting *w = arg;
+    struct hypervisor *h = host_hypervisor(w->d);
+    if (err != VI_ENOTFOUND)
+        hv_ended(w, err, detail);
+    else if (h->ops->list(h, on_listed_after_destroy, w))
+        on_listed_after_destroy(w, VI_EIO, NULL, 0);
 }
 
 static void on_restored(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
@@ -304,6 +330,7 @@ static void do_hv(struct daemon *d, const struct handover_effect *fx)
         return;
     }
     w->guest = fx->guest->uuid;
+    w->domid = fx->domid;
     w->n_macs = fx->guest->n_macs;
     memcpy(w->macs, fx->guest->macs, sizeof w->macs);
     switch (fx->op) {
@@ -323,8 +350,8 @@ static void do_hv(struct daemon *d, const struct handover_effect *fx)
                                                w);
         break;
     case HANDOVER_OP_DESTROY:
-        err = host_hypervisor(d)->ops->destroy(host_hypervisor(d), fx->domid, &w->guest, on_hv_done,
-                                               w);
+        err = host_hypervisor(d)->ops->destroy(host_hypervisor(d), fx->domid, &w->guest,
+                                               on_destroyed, w);
         break;
     default: handover_disk_do(d, fx, on_hv_done, w); return;
     }
