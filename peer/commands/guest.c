@@ -140,6 +140,7 @@ const struct cli_command cli_guest_commands[] = {
     {.name = "guest forget",
      .args = "GUEST",
      .what = "Forget a guest that is off, and its file.",
-     .text = "Its disks stay; `violin disk remove` removes them.",
+     .text = "Its disks stay; `violin disk remove` removes them. A guest that is in no "
+             "environment any more may also be running.",
      .ask = do_forget},
     {.name = NULL}};

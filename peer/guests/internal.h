@@ -59,6 +59,8 @@ struct guests {
 
 /* migrated.c: compares the records of migrated guests with the hypervisor's list. */
 void guests_look(struct daemon *d, vi_time now);
+/* Is it kept here, though it is in no environment any more? Then it is its operator's again. */
+bool guests_is_let_go(struct daemon *d, const struct kept_guest *g);
 /* Did it run in this boot of the host, is gone, and doesn't count as off yet? */
 bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g);
 

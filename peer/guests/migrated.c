@@ -2,7 +2,9 @@
  * end with `xl`.
  *
  * A guest that is here is described, so that it can be started again after a reboot of this host.
- * If somebody else ends it for good, it stays off until an operator starts or forgets it. */
+ * If somebody else ends it for good, it stays off until an operator starts or forgets it. One that
+ * has left its environment is left to xendomains, and its record only serves `violin guest file`.
+ */
 #include "peer/guests/internal.h"
 
 #include <stdlib.h>
@@ -15,6 +17,9 @@
 /* Its owner has ended it, or saved it to a file, and must not find it started again after a reboot
  * of the host. If it only takes long to reboot, it counts as running again when it is there. */
 #define GONE_FOR_GOOD (10 * VI_SEC)
+
+/* Not zero, which would mean that a guest without a card has no description. */
+static const struct vi_id no_environment = {.b[VI_ID_SIZE - 1] = 1};
 
 /* ---- what a guest is started from ---- */
 
@@ -130,8 +135,33 @@ static void seen(struct daemon *d, vi_time now, const struct hv_guest *have)
 
     if (!g->starting)
         (void)keeper_seen_running(d->keeper, g);
-    if (g->watch.devices != devices_of(have))
+    if (g->watch.devices != devices_of(have) || guests_is_let_go(d, g))
         describe(d, now, g, have);
+}
+
+bool guests_is_let_go(struct daemon *d, const struct kept_guest *g)
+{
+    return g->is.origin == ORIGIN_MIGRATED && g->is.want != WANT_NOTHING && g->is.len &&
+           !envs_by_id(d, &g->is.env);
+}
+
+/* Its environment may go on without this host's bridge, so the record must say that it has left. */
+static void seen_outside(struct daemon *d, const struct hv_guest *have)
+{
+    struct kept_guest *g = keeper_kept(d->keeper, &have->uuid, ORIGIN_MIGRATED);
+    struct hv_description desc;
+    forget_named(d, have);
+    if (!g || have->unread || d->guests->host_shuts_down || host_is_moving(d, &have->uuid) ||
+        vi_id_equal(&g->is.env, &no_environment) || !guest_described(&g->is, &desc) ||
+        desc.n_vifs != have->n_vifs)
+        return;
+
+    desc.vifs[0].environment = no_environment;
+    if (!keeper_describe(d->keeper, g, &desc))
+        daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name,
+                                       "%s is in no environment any more, so Violin won't start "
+                                       "it: `violin guest file %s --here` prints a file for `xl`",
+                                       g->is.name, g->is.name));
 }
 
 bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g)
@@ -145,6 +175,9 @@ static void ended(struct daemon *d, struct kept_guest *g)
 {
     g->watch.missing = 0;
     (void)keeper_off(d->keeper, g);
+    if (guests_is_let_go(d, g))
+        return;
+
     daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name,
                                    "%s is off: `violin guest start %s` starts it", g->is.name,
                                    g->is.name));
@@ -161,10 +194,12 @@ void guests_look(struct daemon *d, vi_time now)
         if (envs_of_guest(d, have))
             seen(d, now, have);
         else
-            forget_named(d, have);
+            seen_outside(d, have);
     }
 
     while (!d->guests->host_shuts_down && (g = keeper_next(d->keeper, &pos))) {
+        if (g->starting && !g->busy && guests_is_let_go(d, g))
+            (void)keeper_off(d->keeper, g);
         if (!guests_has_just_ended(d, g))
             continue;
         if (!g->watch.missing)

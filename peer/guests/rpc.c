@@ -149,6 +149,14 @@ void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)
     if (!find(d, call, *params, &m) || (!m.listed && !takes_orders(d, call, &m)))
         return;
 
+    if (!m.listed && guests_is_let_go(d, m.kept)) {
+        rpc_error(call, VI_ESTATE,
+                  "%s is in no environment any more: start it with `xl create`, and the file that "
+                  "`violin guest file %s --here` prints",
+                  m.name, m.name);
+        return;
+    }
+
     err = m.listed ? 0 : keeper_order_start(d->keeper, m.kept);
     if (err == VI_EINVAL)
         rpc_error(call, err, "Violin doesn't know what %s is made of: start it with `xl create`",
@@ -167,7 +175,7 @@ void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params
     struct meant m;
     if (!find(d, call, *params, &m) || (!m.listed && !takes_orders(d, call, &m)))
         return;
-    if (m.listed || m.kept->busy) {
+    if (!m.kept || m.kept->busy || (m.listed && !guests_is_let_go(d, m.kept))) {
         rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);
         return;
     }

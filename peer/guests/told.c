@@ -3,6 +3,7 @@
  *
  * These are Violin's guests on this host, running or not, and guests that went from here to other
  * hosts. Of those that did so before this file existed only the UUID is known: their name is "-".
+ * A migrated guest that is here and in no environment any more is xendomains' again.
  */
 #include "peer/guests/internal.h"
 
@@ -33,7 +34,7 @@ void guests_tell(struct daemon *d)
         n += line(text + n, sizeof d->guests->text - n, &v.uuid, v.description.name);
     pos = 0;
     while ((g = keeper_next(d->keeper, &pos)))
-        if (g->is.origin == ORIGIN_MIGRATED ||
+        if ((g->is.origin == ORIGIN_MIGRATED && !guests_is_let_go(d, g)) ||
             (g->is.origin == ORIGIN_UNKNOWN && !host_owns(d, &g->is.uuid)))
             n += line(text + n, sizeof d->guests->text - n, &g->is.uuid,
                       g->is.origin == ORIGIN_MIGRATED ? g->is.name : "-");

@@ -128,5 +128,57 @@ def and_the_agents_die():
     allow("xenbr0", h1, h2)
 
 
+def kept_from_xendomains(h):
+    with open(h.dir + "/state/guests") as f:
+        return WEB["uuid"] in f.read()
+
+
+def reboot(h):
+    h.sim("reboot-host")
+    h.stop()
+    h.start()
+
+
+def is_left_off(h):
+    wait_for("it is off", lambda: h.json("guests", "--off")[0]["state"] == "off")
+    r = h.violin("guest", "start", "web", check=False)
+    assert r.returncode == 1 and "`xl create`" in r.stderr, r
+    assert not kept_from_xendomains(h) and not guests_of(h)
+
+
+def start_from_a_file(h):
+    lab.guest(h, "web", bridge="xenbr0", memory=64, used=32, shared="/nfs/web.img", uuid=WEB["uuid"])
+
+
+@test
+def a_detached_guest_is_xendomains():
+    """also after a reboot, until its bridge is the environment's again"""
+    wait_for("it is Violin's", lambda: kept_from_xendomains(h2))
+    h2.violin("env", "detach", "office")
+    wait_for("it is let go", lambda: not kept_from_xendomains(h2))
+    reboot(h2)
+    is_left_off(h2)
+
+    start_from_a_file(h2)
+    h2.violin("env", "attach", "office", "xenbr0")
+    wait_for("it is Violin's again", lambda: kept_from_xendomains(h2))
+
+
+@test
+def so_is_one_of_a_removed_environment():
+    """but not on a host that it has left; it can be forgotten while it runs"""
+    all_direct()
+    wait_for("it is removed", lambda: h2.violin("env", "remove", "office", check=False).returncode == 0)
+    is_removed()
+    wait_for("it is let go", lambda: not kept_from_xendomains(h2))
+    reboot(h2)
+    is_left_off(h2)
+
+    start_from_a_file(h2)
+    wait_for("it is listed", lambda: web(h2).get("state") == "running")
+    h2.violin("guest", "forget", "web")
+    assert "web" in running_on(h2) and not kept_from_xendomains(h2) and kept_from_xendomains(h1)
+
+
 with lab:
     main()
