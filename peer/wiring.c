@@ -261,6 +261,7 @@ static const struct host_hooks host_hooks = {
     .promised = {by_handovers, envmove_room_leased, provision_room_promised},
     .disk_room_promised = disk_room_promised,
     .is_moving = is_moving,
+    .sleeps = sleep_sleeps,
     .clears_up = clears_up,
     .given = guests_disowned,
 };

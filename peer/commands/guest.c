@@ -134,7 +134,8 @@ const struct cli_command cli_guest_commands[] = {
      .args = "GUEST",
      .what = "Start a guest that is off.",
      .text = "It starts as it last ran on this host, with the same disks and MAC addresses. The "
-             "other hosts are asked first whether they have a guest of its name.",
+             "other hosts are asked first whether they have a guest of its name, or one with "
+             "a shared disk of it. One that doesn't answer isn't waited for.",
      .fails = "it does not run in the end",
      .ask = do_start},
     {.name = "guest forget",

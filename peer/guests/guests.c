@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/shared/shared.h"
 #include "policy/survive/survive.h"
 
 #define LOOK_EVERY (1 * VI_SEC)
@@ -41,9 +42,16 @@ static void facts(void *arg, const struct guest_record *g, struct run_facts *out
     struct daemon *d = arg;
     const struct env *e = envs_by_id(d, &g->env);
     out->leased = survive_may_start(d->survive, daemon_now(), &g->uuid);
+    out->vouched = host_guest_protected(d, &g->uuid) != NULL;
     out->network = e && e->open;
     out->host_shuts_down = d->guests->host_shuts_down;
     out->host_is_copy = net_is_copy(d);
+}
+
+static enum run_writers writers(void *arg, const struct guest_record *g, char *why, size_t cap)
+{
+    struct hv_description desc;
+    return guest_described(g, &desc) ? shared_start_poll(arg, &desc, why, cap) : WRITERS_NONE;
 }
 
 static bool restarts(void *arg)
@@ -72,6 +80,7 @@ int guests_open(struct daemon *d, char *why, size_t cap)
                                        .view = provision_view,
                                        .facts = facts,
                                        .elsewhere = guests_ask_elsewhere,
+                                       .writers = writers,
                                        .restarts = restarts,
                                        .env_gone = env_gone,
                                        .left = left,

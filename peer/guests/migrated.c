@@ -12,6 +12,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/shared/shared.h"
 
 #define DESCRIBE_AGAIN (5 * VI_MIN) /* after a failure */
 /* Its owner has ended it, or saved it to a file, and must not find it started again after a reboot
@@ -191,6 +192,7 @@ void guests_look(struct daemon *d, vi_time now)
         const struct hv_guest *have = &host_guests(d)->guest[i];
         if (have->state != HV_RUNNING || have->incoming)
             continue;
+        shared_start_ended(d, &have->uuid);
         if (envs_of_guest(d, have))
             seen(d, now, have);
         else

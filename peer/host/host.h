@@ -59,6 +59,7 @@ struct host_hooks {
     unsigned (*promised[HOST_PROMISERS])(const struct daemon *d, uint64_t *kb, double *pct);
     uint64_t (*disk_room_promised)(const struct daemon *d, const struct vi_id *but);
     bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
+    bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
     /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. */
     bool (*clears_up)(const struct daemon *d);
     /* The guest belongs to another host, which this host didn't know any more. */
@@ -204,5 +205,7 @@ unsigned host_arrivals(const struct daemon *d);
 /* Sectors for disks that aren't made yet; those of the guest `but`, if not NULL, don't count. */
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but);
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest);
+/* Has Violin put that member to sleep? Then it has no guests. */
+bool host_member_sleeps(const struct daemon *d, const struct vi_id *member);
 
 #endif

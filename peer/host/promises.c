@@ -42,6 +42,11 @@ uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but
     return d->host->hooks->disk_room_promised(d, but);
 }
 
+bool host_member_sleeps(const struct daemon *d, const struct vi_id *member)
+{
+    return d->host->hooks->sleeps(d, member);
+}
+
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest)
 {
     return d->host->hooks->is_moving(d, guest);

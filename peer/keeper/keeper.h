@@ -34,11 +34,13 @@ struct keeper_hooks {
                 size_t len);
     int (*forget)(void *arg, enum guest_row row, const struct vi_id *key);
     void (*view)(void *arg, const struct vi_id *guest, struct guest_view *out);
-    /* Fills in leased, network, host_shuts_down and host_is_copy. */
+    /* Fills in leased, vouched, network, host_shuts_down and host_is_copy. */
     void (*facts)(void *arg, const struct guest_record *g, struct run_facts *out);
     /* Asks the other hosts, and is called again and again until they have answered. */
     enum run_elsewhere (*elsewhere)(void *arg, const struct guest_record *g,
                                     struct guest_found *out);
+    /* The same for its shared disks, with a sentence in why. May be NULL. */
+    enum run_writers (*writers)(void *arg, const struct guest_record *g, char *why, size_t cap);
     /* Are guests started after a reboot if they ran before? */
     bool (*restarts)(void *arg);
     /* Has its home domain removed it? Then the guests that Violin made of it go, too. */
@@ -96,6 +98,7 @@ struct kept_guest {
     bool busy, wiped;
     bool ordered;  /* an operator waits for this start of a migrated guest */
     vi_time again; /* the next operation may begin */
+    vi_time alone; /* when no other host had it, if its shared disks are asked for since; else 0 */
 };
 
 /* ---- keeper.c: the core's life ---- */

@@ -1,11 +1,22 @@
 /* See may_run.h. */
 #include "peer/keeper/may_run.h"
 
+/* Two writers destroy a disk at once. */
+static enum run_verdict by_writers(const struct run_facts *f)
+{
+    switch (f->writers) {
+    case WRITERS_UNKNOWN: return RUN_ASK_WRITERS;
+    case WRITERS_OTHER: return RUN_OTHER_WRITER;
+    case WRITERS_SILENT: return f->vouched || f->takeover ? RUN_YES : RUN_HOST_SILENT;
+    default: return RUN_YES;
+    }
+}
+
 enum run_verdict may_run_here(const struct run_facts *f)
 {
     /* The witnesses have given the guest to this host, and have waited for the old one's fence. */
     if (f->takeover)
-        return f->leased ? RUN_YES : RUN_NO_LEASE;
+        return f->leased ? by_writers(f) : RUN_NO_LEASE;
 
     if (f->migrating)
         return RUN_MIGRATING;
@@ -24,7 +35,7 @@ enum run_verdict may_run_here(const struct run_facts *f)
      * while this host was off. */
     if (f->elsewhere == ELSEWHERE_UNKNOWN)
         return RUN_ASK_OTHERS;
-    return f->elsewhere == ELSEWHERE_YES ? RUN_ELSEWHERE : RUN_YES;
+    return f->elsewhere == ELSEWHERE_YES ? RUN_ELSEWHERE : by_writers(f);
 }
 
 const char *run_verdict_text(enum run_verdict v)
@@ -39,6 +50,9 @@ const char *run_verdict_text(enum run_verdict v)
                            "see `violin guest file --here`",
         [RUN_NO_LEASE] = "its witnesses don't let it run here yet",
         [RUN_ASK_OTHERS] = "the other hosts are asked whether they have it",
-        [RUN_ELSEWHERE] = "another host has it"};
+        [RUN_ELSEWHERE] = "another host has it",
+        [RUN_ASK_WRITERS] = "the other hosts are asked who has its shared disks",
+        [RUN_HOST_SILENT] = "a host doesn't answer, and may use its shared disk",
+        [RUN_OTHER_WRITER] = "another guest has its shared disk"};
     return texts[v];
 }

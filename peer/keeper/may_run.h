@@ -7,6 +7,13 @@
 #include <stdbool.h>
 
 enum run_elsewhere { ELSEWHERE_UNKNOWN, ELSEWHERE_NO, ELSEWHERE_YES };
+/* Who else has a shared disk of the guest, while one of the two writes to it? */
+enum run_writers {
+    WRITERS_NONE, /* also if it has no such disk */
+    WRITERS_UNKNOWN,
+    WRITERS_SILENT, /* no host that answers, but one doesn't */
+    WRITERS_OTHER
+};
 
 struct run_facts {
     bool takeover; /* its host has died, and this one is its standby */
@@ -17,6 +24,8 @@ struct run_facts {
     bool host_shuts_down;
     bool host_is_copy;            /* another machine has this host's keys, and is the original */
     enum run_elsewhere elsewhere; /* has another host a guest like it? */
+    enum run_writers writers;
+    bool vouched; /* an operator has ordered this start, or its witnesses have agreed */
 };
 
 enum run_verdict {
@@ -28,7 +37,10 @@ enum run_verdict {
     RUN_NO_NETWORK,
     RUN_NO_LEASE,
     RUN_ASK_OTHERS, /* all else is well */
-    RUN_ELSEWHERE
+    RUN_ELSEWHERE,
+    RUN_ASK_WRITERS, /* all else is well, and no other host has it */
+    RUN_HOST_SILENT,
+    RUN_OTHER_WRITER
 };
 
 enum run_verdict may_run_here(const struct run_facts *f);

@@ -10,6 +10,8 @@
 #define AGAIN         (1 * VI_SEC)    /* between two operations */
 #define AGAIN_LATE    (10 * VI_SEC)   /* after a failure */
 #define ASK_AGAIN     (100 * VI_MSEC) /* whether it may run */
+#define SILENT_AGAIN  (2 * VI_SEC)    /* the same, after a host was silent */
+#define ALONE_MOST    (10 * VI_SEC)   /* then the others are asked for the guest itself again */
 #define ASKED_TO_STOP (20 * VI_SEC)   /* then the guest is asked to power off again */
 /* While something is under way, only the hypervisor's list shows how far it is. */
 #define BUSY_EVERY  (250 * VI_MSEC)
@@ -111,6 +113,19 @@ static void leave_to_other(const struct step *s, const struct guest_found *other
     }
 }
 
+/* It isn't started when the other guest ends, because that one may only reboot. */
+static void refuse_for_disk(const struct step *s, enum run_verdict verdict, const char *why)
+{
+    keeper_say(s->g, why);
+    s->g->again = s->now + SILENT_AGAIN;
+    if (verdict != RUN_OTHER_WRITER || is_made(s->g))
+        return;
+
+    if (!s->g->ordered)
+        tell(s, "%s isn't started again: %s", s->g->is.name, why);
+    (void)keeper_off(s->k, s->g);
+}
+
 /* Once its domain is made, the others have been asked, and a host that shuts down would only have
  * to wait for a paused guest. */
 static bool may_run(const struct step *s)
@@ -120,15 +135,28 @@ static bool may_run(const struct step *s)
                           .migrating = s->view.migrating,
                           .elsewhere = s->view.here ? ELSEWHERE_NO : ELSEWHERE_UNKNOWN};
     struct guest_found other = {0};
+    char why[GUEST_WHY] = "";
     enum run_verdict verdict;
     h->facts(h->arg, &s->g->is, &f);
     f.host_shuts_down &= !s->view.here;
-    if (may_run_here(&f) == RUN_ASK_OTHERS)
+    f.vouched |= s->g->ordered;
+    f.writers = s->view.here || !h->writers ? WRITERS_NONE : WRITERS_UNKNOWN;
+    if (s->g->alone && s->now - s->g->alone < ALONE_MOST)
+        f.elsewhere = ELSEWHERE_NO;
+    if (may_run_here(&f) == RUN_ASK_OTHERS) {
         f.elsewhere = h->elsewhere(h->arg, &s->g->is, &other);
+        s->g->alone = s->now;
+    }
+    if (may_run_here(&f) == RUN_ASK_WRITERS)
+        f.writers = h->writers(h->arg, &s->g->is, why, sizeof why);
 
     verdict = may_run_here(&f);
+    if (verdict != RUN_ASK_WRITERS)
+        s->g->alone = 0;
     if (verdict == RUN_ELSEWHERE)
         leave_to_other(s, &other);
+    else if (verdict == RUN_HOST_SILENT || verdict == RUN_OTHER_WRITER)
+        refuse_for_disk(s, verdict, why);
     else if (verdict != RUN_YES)
         wait_because(s, run_verdict_text(verdict));
 

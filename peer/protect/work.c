@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/shared/shared.h"
+
 #define UNREACHABLE "this host's hypervisor can't be reached"
 /* Each work syncs the store a few times. All guests of a dead host at once would keep the event
  * loop from renewing tenures, and the first of them from running. */
@@ -234,16 +236,29 @@ static void discard(struct ward *w)
 
 /* ---- the queue ---- */
 
-static void start_if_it_may(struct ward *w)
+static void on_writers(void *arg, enum run_writers writers, const char *why)
 {
+    struct ward *w = arg;
     struct survive_view v;
     struct run_facts facts = {.takeover = true,
                               .leased = survive_find(w->d->survive, &w->guest, &v) &&
-                                        (v.free || v.until > w->work_began)};
-    if (may_run_here(&facts) == RUN_YES)
+                                        (v.free || v.until > w->work_began),
+                              .writers = writers};
+    enum run_verdict verdict = may_run_here(&facts);
+    if (verdict == RUN_YES)
         start(w);
     else
-        on_work_done(w, VI_EAGAIN, "its witnesses don't answer any more");
+        on_work_done(w, VI_EAGAIN,
+                     verdict == RUN_NO_LEASE ? "its witnesses don't answer any more" : why);
+}
+
+static void start_if_it_may(struct ward *w)
+{
+    const struct hv_description *desc = &w->recipe.description;
+    if (!w->hash || !storage_count(desc->disks, desc->n_disks))
+        on_writers(w, WRITERS_NONE, "");
+    else if (shared_start_ask(w->d, desc, &w->peer, on_writers, w))
+        on_writers(w, WRITERS_UNKNOWN, run_verdict_text(RUN_ASK_WRITERS));
 }
 
 static void begin_work(struct ward *w)

@@ -35,7 +35,7 @@ PUBLIC = {
     "peer/daemon": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
     "peer/net": {"net.h"}, "peer/authority": {"authority.h"}, "peer/host": {"host.h", "witness.h"}, "peer/envs": {"envs.h", "named.h", "record.h"},
     "peer/ethernet": {"ethernet.h"}, "peer/places": {"places.h"}, "peer/images": {"images.h"}, "peer/handover": {"handover.h", "old_copies.h", "disk_line.h"},
-    "peer/standby": {"standby.h"}, "peer/keeper": {"keeper.h", "record.h"}, "peer/guests": {"guests.h"},
+    "peer/standby": {"standby.h"}, "peer/keeper": {"keeper.h", "may_run.h", "record.h"}, "peer/guests": {"guests.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h", "quota.h"}, "peer/provision": {"provision.h"},
     "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
     "peer/protect": {"protect.h"}, "peer/sleep": {"sleep.h"}, "policy/sleep": set(),

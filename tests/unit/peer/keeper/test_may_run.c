@@ -45,8 +45,31 @@ static void test_every_combination(void **state)
     assert_int_equal(takeovers, 3 * 128 / 4);
 }
 
+static void test_shared_disks(void **state)
+{
+    static const enum run_verdict by_itself[] = {[WRITERS_NONE] = RUN_YES,
+                                                 [WRITERS_UNKNOWN] = RUN_ASK_WRITERS,
+                                                 [WRITERS_SILENT] = RUN_HOST_SILENT,
+                                                 [WRITERS_OTHER] = RUN_OTHER_WRITER};
+    (void)state;
+    for (unsigned n = 0; n < 3 * 128; n++)
+        for (unsigned k = 0; k < 2 * 4; k++) {
+            struct run_facts f = facts_of(n);
+            enum run_verdict without = may_run_here(&f), v;
+            f.vouched = k & 1;
+            f.writers = k / 2;
+            v = may_run_here(&f);
+            assert_true((v == RUN_YES) == !run_verdict_text(v)[0]);
+            if (without != RUN_YES || (f.writers == WRITERS_SILENT && (f.vouched || f.takeover)))
+                assert_int_equal(v, without);
+            else
+                assert_int_equal(v, by_itself[f.writers]);
+        }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_combination)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_every_combination),
+                                       cmocka_unit_test(test_shared_disks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
