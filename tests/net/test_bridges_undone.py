@@ -112,7 +112,7 @@ def root_narrows_it():
     with migrating(h1, h2):
         allow("none", h1, h2)
     only_on(h2)
-    wait_for("nothing is unfinished", lambda: not any(os.path.exists(h.dir + "/run/agent.unfinished") for h in (h1, h2)))
+    wait_for("all is finished", lambda: not any(os.path.exists(h.dir + "/run/agent.unfinished") for h in (h1, h2)))
     allow("xenbr0", h1, h2)
 
 
