@@ -129,6 +129,7 @@ static void open_disks(struct agent *a)
                                  .n_image_folders =
                                      allowed_pointers(&a->allowed.image_dirs, images),
                                  .files = !strcmp(o->hypervisor, "simulated")};
+    c.users = c.files ? NULL : &disk_users_of_xen;
     snprintf(a->no_disks, sizeof a->no_disks, "there is no folder for disks; set disk-folder");
     if (disk_folder(o, c.files, folder, sizeof folder))
         a->disks = disk_host_open(&a->loop, &c, a->no_disks, sizeof a->no_disks);

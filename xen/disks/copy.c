@@ -23,6 +23,7 @@
 #include "xen/disks/hold.h"
 #include "xen/disks/passes.h"
 #include "xen/disks/qemu_job.h"
+#include "xen/disks/user.h"
 
 /* The relay's window: 256 KiB of bits, and a barrier for each GiB that is copied. */
 #define WINDOW_SECTORS ((1 << 30) / DISK_SECTOR)
@@ -46,6 +47,11 @@ struct disk_copy {
     struct passes *passes;
     struct qemu_job *qemu;
 };
+
+static const struct qemu_jobs *jobs_of(const struct disk_copy *c)
+{
+    return c->from.user->of->qemu;
+}
 
 struct disk_copy *disk_copy_new(const struct disk_source *from)
 {
@@ -171,7 +177,8 @@ static void stop_guard(struct disk_copy *c)
 /* No write may come this way any more. */
 static void stop_sending(struct disk_copy *c)
 {
-    qemu_job_end(c->qemu);
+    if (c->qemu)
+        jobs_of(c)->end(c->qemu);
     passes_end(c->passes);
     c->qemu = NULL;
     c->passes = NULL;
@@ -218,7 +225,7 @@ static int tell_sector_size(struct disk_copy *c, char *why, size_t cap)
 
 int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 {
-    int err = c->from.user ? qemu_job_new(&c->qemu, &c->from, why, cap) : 0;
+    int err = c->from.user ? jobs_of(c)->open(&c->qemu, &c->from, why, cap) : 0;
     if (!err && !c->qemu)
         err = copier_open(c->copier, why, cap);
     if (!err && !(c->sender = sender_start(c->from.fd, DISK_PATIENCE_S(c->from.standby)))) {
@@ -226,7 +233,7 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
         err = VI_ENOMEM;
     }
     if (!err && c->qemu)
-        return qemu_job_begin(c->qemu, c->sender, hashes, why, cap);
+        return jobs_of(c)->begin(c->qemu, c->sender, hashes, why, cap);
 
     if (!err)
         err = tell_sector_size(c, why, cap);
@@ -240,7 +247,7 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 int disk_copy_step(struct disk_copy *c, enum disk_copy_state *state, char *why, size_t cap)
 {
     if (c->qemu)
-        return qemu_job_step(c->qemu, state, why, cap);
+        return jobs_of(c)->step(c->qemu, state, why, cap);
     if (c->passes)
         return passes_step(c->passes, state, why, cap);
     if (!c->hold)
@@ -256,7 +263,7 @@ static int send_rest(struct disk_copy *c, char *why, size_t cap)
     struct route_state s;
     int err;
     if (c->qemu)
-        return qemu_job_finish(c->qemu, why, cap);
+        return jobs_of(c)->finish(c->qemu, why, cap);
     if (c->passes)
         return passes_finish(c->passes, why, cap);
 

@@ -677,8 +677,7 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
         return VI_EINVAL;
     set_adopt(h, cfg->adopt_folders, cfg->n_adopt_folders);
     h->files = cfg->files;
-    if (!h->files)
-        h->users = cfg->users ? cfg->users : &disk_users_of_xen;
+    h->users = cfg->users;
     h->images = images_new(cfg->image_folders, cfg->n_image_folders);
     if (!h->images) {
         snprintf(why, cap, "out of memory");

@@ -20,7 +20,7 @@ struct disk_host_config {
     /* For simulated guests: there is no device mapper, and a disk is a plain file that only this
      * process writes to (xen/simulated/disk.c). */
     bool files;
-    const struct disk_users *users; /* NULL: Xen's guests */
+    const struct disk_users *users; /* NULL: no guest uses a disk directly */
 };
 
 /* Makes the devices of all true copies, which are missing after a boot, and ends mirrors that an

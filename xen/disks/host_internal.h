@@ -108,7 +108,7 @@ struct disk_host {
     uv_timer_t tick; /* deadlines */
     unsigned handles;
     char folder[DISK_PATH];
-    const struct disk_users *users; /* NULL for plain files */
+    const struct disk_users *users; /* may be NULL */
     bool files, closing;
     struct images *images;
     pthread_mutex_t images_lock;

@@ -187,7 +187,7 @@ static int check_one_way(const struct qemu_job *j, char *why, size_t cap)
     return VI_ESTATE;
 }
 
-int qemu_job_new(struct qemu_job **out, const struct disk_source *from, char *why, size_t cap)
+static int open_job(struct qemu_job **out, const struct disk_source *from, char *why, size_t cap)
 {
     const struct disk_user *user = from->user;
     struct qemu_job *j;
@@ -289,7 +289,7 @@ static void skip_hashes(struct qemu_job *j, int hashes)
     }
 }
 
-int qemu_job_begin(struct qemu_job *j, struct sender *sender, int hashes, char *why, size_t cap)
+static int begin_job(struct qemu_job *j, struct sender *sender, int hashes, char *why, size_t cap)
 {
     j->sender = sender;
     skip_hashes(j, hashes);
@@ -339,7 +339,7 @@ static int ask_job(struct qemu_job *j, bool *level, char *why, size_t cap)
     return sender_error(j->sender, why, cap) ? VI_EIO : err;
 }
 
-int qemu_job_step(struct qemu_job *j, enum disk_copy_state *state, char *why, size_t cap)
+static int step_job(struct qemu_job *j, enum disk_copy_state *state, char *why, size_t cap)
 {
     uint64_t all = j->from->sectors, sent = atomic_load(&j->sent) / DISK_SECTOR;
     int err = sender_error(j->sender, why, cap);
@@ -354,7 +354,7 @@ int qemu_job_step(struct qemu_job *j, enum disk_copy_state *state, char *why, si
     return err;
 }
 
-int qemu_job_finish(struct qemu_job *j, char *why, size_t cap)
+static int finish_job(struct qemu_job *j, char *why, size_t cap)
 {
     const struct disk_user *user = j->from->user;
     bool level = false;
@@ -372,11 +372,11 @@ int qemu_job_finish(struct qemu_job *j, char *why, size_t cap)
     return VI_ETIMEDOUT;
 }
 
-void qemu_job_end(struct qemu_job *j)
+static void end_job(struct qemu_job *j)
 {
     char why[WHY];
 
-    if (j && j->threaded) {
+    if (j->threaded) {
         shutdown(j->pair[OUR_END], SHUT_RDWR);
         pthread_join(j->thread, NULL);
         struct qmp *q = qmp_open(j->from->user->monitor, why, sizeof why);
@@ -385,8 +385,10 @@ void qemu_job_end(struct qemu_job *j)
             qmp_close(q);
         }
     }
-    for (int i = QEMU_END; j && i <= OUR_END; i++)
+    for (int i = QEMU_END; i <= OUR_END; i++)
         if (j->pair[i] >= 0)
             close(j->pair[i]);
     free(j);
 }
+
+const struct qemu_jobs qemu_jobs = {open_job, begin_job, step_job, finish_job, end_job};

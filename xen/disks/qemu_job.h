@@ -8,15 +8,20 @@
 
 struct qemu_job;
 
-/* *out stays NULL without an error if the guest doesn't reach the disk through QEMU. `from` must
- * last as long as the job. */
-int qemu_job_new(struct qemu_job **out, const struct disk_source *from, char *why, size_t cap);
-/* All is sent, also if the other host has an old copy. */
-int qemu_job_begin(struct qemu_job *j, struct sender *sender, int hashes, char *why, size_t cap);
-int qemu_job_step(struct qemu_job *j, enum disk_copy_state *state, char *why, size_t cap);
-/* Returns 0 if all that the guest has written is queued. */
-int qemu_job_finish(struct qemu_job *j, char *why, size_t cap);
-/* The sender must have failed. j may be NULL. */
-void qemu_job_end(struct qemu_job *j);
+/* A copy finds these through its user, so that the rest of this folder needs no JSON. */
+struct qemu_jobs {
+    /* *out stays NULL without an error if the guest doesn't reach the disk through QEMU. `from`
+     * must last as long as the job. */
+    int (*open)(struct qemu_job **out, const struct disk_source *from, char *why, size_t cap);
+    /* All is sent, also if the other host has an old copy. */
+    int (*begin)(struct qemu_job *j, struct sender *sender, int hashes, char *why, size_t cap);
+    int (*step)(struct qemu_job *j, enum disk_copy_state *state, char *why, size_t cap);
+    /* Returns 0 if all that the guest has written is queued. */
+    int (*finish)(struct qemu_job *j, char *why, size_t cap);
+    /* The sender must have failed. */
+    void (*end)(struct qemu_job *j);
+};
+
+extern const struct qemu_jobs qemu_jobs;
 
 #endif

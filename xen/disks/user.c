@@ -10,6 +10,7 @@
 #include "peer/base/err.h"
 #include "xen/disks/backends.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/qemu_job.h"
 #include "xen/disks/ring.h"
 
 #define TEXT 256
@@ -120,4 +121,4 @@ static int hold(const struct disk_user *u, disk_user_step *step, void *arg, char
     return ring_hold(u->domid, u->backend, step, arg, why, cap);
 }
 
-const struct disk_users disk_users_of_xen = {find, await, has_driver, hold};
+const struct disk_users disk_users_of_xen = {find, await, has_driver, hold, &qemu_jobs};

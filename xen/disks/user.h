@@ -5,6 +5,7 @@
 #include "xen/disks/disk.h"
 
 struct disk_users;
+struct qemu_jobs;
 
 struct disk_user {
     const struct disk_users *of;
@@ -28,6 +29,7 @@ struct disk_users {
     bool (*has_driver)(const struct disk_user *u);
     /* Calls `step` while it has no request under way, and can make none. Returns step's result. */
     int (*hold)(const struct disk_user *u, disk_user_step *step, void *arg, char *why, size_t cap);
+    const struct qemu_jobs *qemu;
 };
 
 extern const struct disk_users disk_users_of_xen;

@@ -15,6 +15,7 @@
 
 #include "peer/base/rng.h"
 #include "tests/unit/xen/disks/agents_world.h"
+#include "xen/disks/qemu_job.h"
 #include "xen/disks/qmp.h"
 
 #define WRITERS    4
@@ -154,7 +155,7 @@ static int hold(const struct disk_user *u, disk_user_step *step, void *arg, char
     return err;
 }
 
-static const struct disk_users users = {find, await, has_driver, hold};
+static const struct disk_users users = {find, await, has_driver, hold, &qemu_jobs};
 
 /* ---- the move */
 
