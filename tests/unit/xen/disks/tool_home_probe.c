@@ -146,11 +146,11 @@ static bool has_driver(const struct disk_user *u)
     return !u->device[0];
 }
 
-static int hold(const struct disk_user *u, disk_user_step *step, void *arg, char *why, size_t cap)
+static int hold(const struct disk_user *u, disk_user_step *then, void *arg, char *why, size_t cap)
 {
     (void)u;
     pthread_rwlock_wrlock(&guest.ring);
-    int err = step(arg, why, cap);
+    int err = then(arg, why, cap);
     pthread_rwlock_unlock(&guest.ring);
     return err;
 }
