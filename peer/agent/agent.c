@@ -166,7 +166,8 @@ static struct hypervisor *open_hypervisor(struct agent *a)
             hypervisor_simulated_allow(h, &a->allowed);
         return h;
     }
-    struct hypervisor_libxl_config c = {.allowed = &a->allowed,
+    struct hypervisor_libxl_config c = {.fence = {a, agent_fence_may_start, agent_fence_started},
+                                        .allowed = &a->allowed,
                                         .outside_bridge = o->outside_bridge,
                                         .user = o->user,
                                         .state_folder = own_folder(o->state_dir),

@@ -18,6 +18,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/thread.h"
+#include "xen/libxl/backend.h"
 
 #define THREAD_NICE (-20)
 
@@ -210,6 +211,20 @@ static void on_report(uv_async_t *h)
 /* ---- what the rest of the agent asks -----------------------------------------------------------
  */
 
+static bool on_xen(const struct agent *a)
+{
+    return !strcmp(a->options->hypervisor, "libxl");
+}
+
+static bool is_lost(void *arg, const struct vi_id *guest)
+{
+    const struct agent_job *j = arg;
+    struct fence *f = j->a->fence;
+    bool lost = tenures_is_lost(enter(f), guest, f->list, j->q.n_tenures);
+    leave(f);
+    return lost;
+}
+
 void agent_fence_serve(struct agent_job *j)
 {
     struct fence *f = j->a->fence;
@@ -220,6 +235,8 @@ void agent_fence_serve(struct agent_job *j)
     }
     for (unsigned i = 0; i < j->q.n_tenures; i++)
         codec_read(&j->q.tenures, &link_tenure, &f->list[i]);
+    if (on_xen(j->a) && j->a->hv) /* once a guest is off the list, nothing keeps it back */
+        hypervisor_libxl_end_reboots(j->a->hv, is_lost, j);
     int err = tenures_replace(enter(f), j->q.life, f->list, j->q.n_tenures);
     tenures_facts(&f->tenures, &facts);
     leave(f);
@@ -241,6 +258,27 @@ void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n
     leave(a->fence);
 }
 
+bool agent_fence_may_start(void *agent, const struct vi_id *guest)
+{
+    struct fence *f = ((struct agent *)agent)->fence;
+    if (!f)
+        return true;
+
+    bool may = tenures_start(enter(f), guest);
+    leave(f);
+    return may;
+}
+
+void agent_fence_started(void *agent, const struct vi_id *guest)
+{
+    struct fence *f = ((struct agent *)agent)->fence;
+    if (!f)
+        return;
+
+    tenures_started(enter(f), guest);
+    leave(f);
+}
+
 bool agent_fence_allows(struct agent_job *j)
 {
     struct fence *f = j->a->fence;
@@ -257,10 +295,8 @@ bool agent_fence_allows(struct agent_job *j)
 
 void agent_fence_job_ends(const struct agent_job *j)
 {
-    if (!j->starting || !j->a->fence)
-        return;
-    tenures_started(enter(j->a->fence), &j->q.uuid);
-    leave(j->a->fence);
+    if (j->starting)
+        agent_fence_started(j->a, &j->q.uuid);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -277,11 +313,6 @@ static void close_report(uv_handle_t *h)
 {
     struct fence *f = h->data;
     uv_close((uv_handle_t *)&f->report, free_fence);
-}
-
-static bool on_xen(const struct agent *a)
-{
-    return !strcmp(a->options->hypervisor, "libxl");
 }
 
 void agent_fence_open(struct agent *a)

@@ -346,6 +346,16 @@ void tenures_started(struct tenures *t, const struct vi_id *guest)
         tenures_enforce(t);
 }
 
+bool tenures_is_lost(struct tenures *t, const struct vi_id *guest, const struct fence_tenure *list,
+                     unsigned n)
+{
+    const struct tenure *e = find(t, guest);
+    for (unsigned i = 0; i < n; i++)
+        if (vi_id_equal(&list[i].guest, guest))
+            return false;
+    return e && is_over(t, e, t->now(t->arg));
+}
+
 void tenures_keep_paused(struct tenures *t, const struct vi_id *guest)
 {
     struct tenure *e = find(t, guest);

@@ -72,6 +72,9 @@ void tenures_seen(struct tenures *t, const struct hv_guest *guests, unsigned n);
 /* May the guest be unpaused or resumed? If so, call tenures_started() when that has ended. */
 bool tenures_start(struct tenures *t, const struct vi_id *guest);
 void tenures_started(struct tenures *t, const struct vi_id *guest);
+/* Is its tenure over, and missing from the peer's next list? Then it may be another host's. */
+bool tenures_is_lost(struct tenures *t, const struct vi_id *guest, const struct fence_tenure *list,
+                     unsigned n);
 /* The peer wants the guest paused, too, so the fence won't let it go on. */
 void tenures_keep_paused(struct tenures *t, const struct vi_id *guest);
 

@@ -383,6 +383,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
         snprintf(why, why_size, "can't receive libxl's events; the log has its reason");
         goto fail;
     }
+    lx->fence = cfg->fence;
     lx->swept_at = vi_clock_boottime();
     ring_unpause_leftovers();
     backend_scan(lx, true);

@@ -10,7 +10,15 @@
 #include "xen/allowed.h"
 #include "xen/disks/disks.h"
 
+/* The agent's fence, which a guest that the back end reboots must pass, too. */
+struct hypervisor_libxl_fence {
+    void *arg;
+    bool (*may_start)(void *arg, const struct vi_id *guest); /* if so, `started` follows */
+    void (*started)(void *arg, const struct vi_id *guest);
+};
+
 struct hypervisor_libxl_config {
+    struct hypervisor_libxl_fence fence;
     const struct allowed *allowed;
     /* The bridge for interfaces that lead out of the environment, of guests that are made here.
      * NULL: guests can't have any. */
@@ -35,6 +43,10 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
 
 /* From now on root allows this. Every guest is judged again. */
 void hypervisor_libxl_allow(struct hypervisor *h, const struct allowed *allowed);
+
+/* Gives up the reboots of guests that another host may have taken, also for the next agent. */
+void hypervisor_libxl_end_reboots(struct hypervisor *h,
+                                  bool (*is_lost)(void *arg, const struct vi_id *guest), void *arg);
 
 /* Was Xen started without `dom0_mem=`, and has dom0 so much memory that less than least_kb is free?
  * Any root process may ask. False if Xen doesn't answer. */

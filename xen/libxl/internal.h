@@ -175,8 +175,10 @@ struct backend_op {
     /* reboot */
     unsigned attempts, refused;
     bool restart;
-    bool dumps;  /* its memory is written to a file first */
-    bool resets; /* a soft reset is tried first */
+    bool given_up;          /* its guest may be another host's by now */
+    backend_step *unpaused; /* follows backend_unpause_then() */
+    bool dumps;             /* its memory is written to a file first */
+    bool resets;            /* a soft reset is tried first */
     struct guest_start start;
 };
 
@@ -187,6 +189,7 @@ struct backend {
     xentoollog_logger logger;
     struct meter meter;
     struct xs_handle *xs;
+    struct hypervisor_libxl_fence fence;
     struct images *images;
     struct disks *disks; /* the host's disks; NULL: none */
     bool unread;         /* a guest's image has changed and hasn't been hashed since */
@@ -567,5 +570,10 @@ void backend_soft_reset_then(struct backend_op *op, backend_step *then);
 void backend_act(struct backend *lx, struct backend_dom *dom);
 /* Makes the guests that an earlier agent had destroyed for a reboot and not made again. */
 void backend_reboot_leftovers(struct backend *lx);
+void backend_reboot_forget(struct backend_op *op); /* removes its file */
+
+/* ---- reboot_fence.c */
+/* Unpauses the domain as soon as the fence lets it. If `then` finds op->given_up, it hasn't. */
+void backend_unpause_then(struct backend_op *op, backend_step *then);
 
 #endif

@@ -79,7 +79,7 @@ static void keep(struct backend_op *op)
     free(json);
 }
 
-static void forget(struct backend_op *op)
+void backend_reboot_forget(struct backend_op *op)
 {
     char path[512];
     if (kept_path(op->lx, &op->uuid, path, sizeof path))
@@ -88,15 +88,33 @@ static void forget(struct backend_op *op)
 
 static void created(struct backend_op *op);
 
+static void destroy(struct backend_op *op);
+
+static void give_up(struct backend_op *op)
+{
+    vi_log(VI_LOG_INFO, "xen", "%s isn't started again: it was ended, or is another host's",
+           op->config.c_info.name);
+    backend_reboot_forget(op);
+    op->restart = false;
+    if (backend_lookup(op->lx, op->domid, &op->uuid, NULL) == 0)
+        destroy(op);
+    else
+        backend_finish(op, VI_ECANCELED, "given up");
+}
+
 static void running_again(struct backend_op *op)
 {
+    if (op->given_up) {
+        give_up(op);
+        return;
+    }
     if (op->rc)
         vi_log(VI_LOG_ERROR, "xen", "%s was created but not unpaused (libxl error %d)",
                op->config.c_info.name, op->rc);
     else
         vi_log(VI_LOG_INFO, "xen", "%s has rebooted as domain %u", op->config.c_info.name,
                op->domid);
-    forget(op);
+    backend_reboot_forget(op);
     backend_scan(op->lx, false);
     backend_finish(op, 0, "%s", "");
 }
@@ -111,9 +129,7 @@ static void on_retry(uv_timer_t *t)
 
 static void unpause(struct backend_op *op)
 {
-    backend_started(op,
-                    libxl_domain_unpause(op->lx->ctx, op->domid, backend_how(op, running_again)),
-                    "unpausing");
+    backend_unpause_then(op, running_again);
 }
 
 static void let_run(struct backend_op *op)
@@ -138,7 +154,7 @@ static void created(struct backend_op *op)
                "%s could not be started again (libxl error %d), and stays down; start it with `xl "
                "create`",
                op->config.c_info.name, op->rc);
-        forget(op); /* the operator may start it on another host */
+        backend_reboot_forget(op); /* the operator may start it on another host */
         backend_finish(op, VI_EIO, "canceled");
         return;
     }
@@ -212,12 +228,17 @@ static bool has_anchors(struct backend_op *op)
 static void create(struct backend_op *op)
 {
     char why[160];
-    int err = backend_disk_find_again(op, why, sizeof why);
+    int err;
 
+    if (op->given_up) {
+        give_up(op);
+        return;
+    }
+    err = backend_disk_find_again(op, why, sizeof why);
     if (err) {
         vi_log(VI_LOG_ERROR, "xen", "%s isn't started again: %s", op->config.c_info.name, why);
         if (err == VI_ESTATE || err == VI_ENOTFOUND)
-            forget(op);
+            backend_reboot_forget(op);
         backend_finish(op, err, "%s", why);
         return;
     }
@@ -418,7 +439,7 @@ static void go_on_with(struct backend_op *op, const struct backend_dom *dom)
                (!owned && backend_asks_soft_reset(op->lx->ctx, dom->domid))) {
         take_over(op); /* it was only partly destroyed, made or reset */
     } else {
-        forget(op); /* it is untouched, or runs again already; the scan handles it */
+        backend_reboot_forget(op); /* it is untouched, or runs again already; the scan handles it */
         backend_finish(op, 0, "%s", "");
         return;
     }

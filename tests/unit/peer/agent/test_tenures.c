@@ -361,6 +361,19 @@ static void a_flush_counts_only_if_the_guest_has_not_run_since(void **state)
     assert_false(host.fires[1]);
 }
 
+static void a_guest_is_lost_if_it_leaves_without_a_tenure(void **state)
+{
+    struct fence_tenure listed = {.guest = uuid(0)};
+    struct vi_id other = uuid(1);
+    (void)state;
+    give(1, 12);
+    assert_false(tenures_is_lost(&t, &listed.guest, NULL, 0));
+    pass(12 * VI_SEC);
+    assert_false(tenures_is_lost(&t, &listed.guest, &listed, 1));
+    assert_false(tenures_is_lost(&t, &other, NULL, 0));
+    assert_true(tenures_is_lost(&t, &listed.guest, NULL, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -375,6 +388,7 @@ int main(void)
         cmocka_unit_test_setup(no_guest_runs_unwatched, boot),
         cmocka_unit_test_setup(the_watchdog_waits_for_a_flush, boot),
         cmocka_unit_test_setup(a_flush_counts_only_if_the_guest_has_not_run_since, boot),
+        cmocka_unit_test_setup(a_guest_is_lost_if_it_leaves_without_a_tenure, boot),
         cmocka_unit_test_setup(the_record_is_bounded, boot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
