@@ -117,8 +117,8 @@ class Disk:
         self.folder, self.name = os.path.split(path)
 
     def neighbours(self, host):
-        listing = f"lvs --noheadings -o lv_name {self.folder}" if self.kind == "volume" else f"ls -A {self.folder}"
-        return host.sh(listing).split()
+        lister = "LVM_SUPPRESS_FD_WARNINGS=1 lvs --noheadings -o lv_name" if self.kind == "volume" else "ls -A"
+        return host.sh(f"{lister} {self.folder}").split()
 
     def holds(self, host, md5):
         """It is there under its own name and in its own format, with the bytes that the guest sees."""

@@ -195,28 +195,33 @@ vif = [ 'mac=00:16:3e:00:00:14,bridge=xenbr0' ]""", "xvda")
 @fact
 @follows(shared_runs)
 def shared_moves():
-    """it leaves live without a copy, and reboots; then it is protected, and outlives a power cut"""
+    """it leaves live without a copy, and reboots"""
     name, address, disk = "books", "192.168.77.14", Disk("volume", "/dev/san/books")
-    operator, figures = drains(name, address, ["xvda"], shared=True)
+    _, figures = drains(name, address, ["xvda"], shared=True)
     hashes = rests(h2, name, ["xvda"])
     disk.holds(h2, sums(h2, name, ["xvda"])["xvda"])
-    figures.update(reboots(name, address, hashes))
+    for h in lab.hosts:
+        assert disk.neighbours(h) == [name] and not h.json("disk list")["disks"], f"{h.name} has a copy"
+    return {**figures, **reboots(name, address, hashes)}
 
+
+@fact
+@follows(shared_moves)
+def shared_survives():
+    """it is protected without a standby copy, and after a power cut it runs on the other host with every block"""
+    name, operator = "books", Operator(lab, "books-protected")
     operator.types(h1, "violin undrain host1")
     lab.machine.joins(h1.json("invite")["token"], **SETTINGS)
     wait_for("the witness is there", lambda: [m["state"] for m in h2.json("members")] == ["alive"] * 3)
     operator.types(h1, "violin env protect office --wait")
-    operator.types(h1, "violin env protection")
-    for h in lab.hosts:
-        assert disk.neighbours(h) == [name] and not h.json("disk list")["disks"], f"{h.name} has a copy"
+    assert not h1.json("disk list")["disks"], "host1 has a copy"
 
     hashes, began = rests(h2, name, ["xvda"]), time.monotonic()
     h2.kill()
     begins_with(h1, name, hashes, starts=1)
-    figures["runs_again_s"] = round(time.monotonic() - began, 1)
-    Connection(lab.machine, address).ends()
-    verified(h1, name, ["xvda"])
-    return figures
+    took = time.monotonic() - began
+    Connection(lab.machine, "192.168.77.14").ends()
+    return {"runs_again_s": round(took, 1), "blocks": verified(h1, name, ["xvda"])}
 
 
 @fact
