@@ -146,13 +146,11 @@ static bool has_driver(const struct disk_user *u)
     return !u->device[0];
 }
 
+/* This guest writes through qmp_open(), so it waits already while the caller talks to its QEMU. */
 static int hold(const struct disk_user *u, disk_user_step *then, void *arg, char *why, size_t cap)
 {
     (void)u;
-    pthread_rwlock_wrlock(&guest.ring);
-    int err = then(arg, why, cap);
-    pthread_rwlock_unlock(&guest.ring);
-    return err;
+    return then(arg, why, cap);
 }
 
 static const struct disk_users users = {find, await, has_driver, hold, &qemu_jobs};
