@@ -312,8 +312,8 @@ static void left(void *arg, const struct guest_record *g)
 
 static void open_core(struct host *h)
 {
-    const struct keeper_hooks hooks = {h,         save_row, forget_row, view, facts,
-                                       elsewhere, restarts, env_gone,   left, fault};
+    const struct keeper_hooks hooks = {h,    save_row, forget_row, view, facts, elsewhere,
+                                       NULL, restarts, env_gone,   left, fault};
     struct provision_config c = {
         .self = h->id,
         .keeper = keeper_new(&h->id, &hooks),

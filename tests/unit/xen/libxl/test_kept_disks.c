@@ -19,7 +19,7 @@ static void test_there_and_back(void **unused)
     unsigned n;
     (void)unused;
     for (unsigned i = 2; i < HV_DISKS_MAX; i++)
-        snprintf(d[i].vdev, sizeof d[i].vdev, "abcdefghijklmn%u", i); /* as long as can be */
+        snprintf(d[i].vdev, sizeof d[i].vdev, "abcdefghijklm%02u", i); /* as long as can be */
     int len = kept_disks_encode(d, HV_DISKS_MAX, text);
     assert_true(len > 0 && (size_t)len == strlen(text) && len < KEPT_DISKS_MAX);
     strcpy(text + len, "{rest}");
