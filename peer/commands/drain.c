@@ -82,7 +82,8 @@ static void show(const msgpack_object *r)
     if (guests_of(r))
         printf("%u guest(s) still here", guests_of(r));
     else
-        printf("no guest is listed, but one may still be leaving, arriving or starting");
+        printf("no guest is listed, but it isn't known yet whether one is here, leaves, arrives or "
+               "starts");
     if (cli_get(r, "deadline"))
         printf(", until %s", cli_format_value(cli_get(r, "deadline"), CLI_TIME, when, sizeof when));
     printf("\n");
