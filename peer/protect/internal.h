@@ -43,6 +43,7 @@ struct ward {
 
     /* work.c */
     bool working;
+    bool writer_named; /* an event has said whose disk keeps the guest from starting */
     enum survive_effect_kind work;
     uint64_t ticket; /* its place in the queue; 0: it has begun */
     vi_time work_began;

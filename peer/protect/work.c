@@ -245,6 +245,14 @@ static void on_writers(void *arg, enum run_writers writers, const char *why)
                                         (v.free || v.until > w->work_began),
                               .writers = writers};
     enum run_verdict verdict = may_run_here(&facts);
+    const char *name = ward_name(w->d, &w->guest);
+
+    /* Standbys take turns at failing, so none may fail long enough for a warning. */
+    if (writers == WRITERS_OTHER && !w->writer_named)
+        daemon_history(w->d, daemon_event(w->d, EVENT_OF_PROTECT, name,
+                                          "%s can't be started here: %s", name, why));
+    w->writer_named = writers == WRITERS_OTHER;
+
     if (verdict == RUN_YES)
         start(w);
     else
