@@ -14,7 +14,6 @@
 #include "peer/base/log.h"
 #include "peer/shared/shared.h"
 
-#define DESCRIBE_AGAIN (5 * VI_MIN) /* after a failure */
 /* Its owner has ended it, or saved it to a file, and must not find it started again after a reboot
  * of the host. If it only takes long to reboot, it counts as running again when it is there. */
 #define GONE_FOR_GOOD (10 * VI_SEC)
@@ -57,6 +56,12 @@ static int take(struct daemon *d, struct kept_guest *g, const struct hv_descript
                                                       : keeper_describe(d->keeper, g, &full);
 }
 
+/* Soon at first: the agent may only have been restarted. */
+static void describe_later(struct kept_guest *g, vi_time now)
+{
+    g->watch.describe_again = now + vi_backoff(g->watch.failures++, 2 * VI_SEC, 5 * VI_MIN);
+}
+
 static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
 {
     struct describing q = *(struct describing *)arg;
@@ -69,9 +74,11 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
 
     if (err || take(q.d, g, desc, &detail)) {
         g->watch.devices = 0;
-        g->watch.describe_again = daemon_now() + DESCRIBE_AGAIN;
+        describe_later(g, daemon_now());
         vi_log(VI_LOG_INFO, "power", "%s isn't started again after a reboot as it is now: %s",
                g->is.name, detail);
+    } else {
+        g->watch.failures = 0;
     }
 }
 
@@ -86,7 +93,7 @@ static void describe(struct daemon *d, vi_time now, struct kept_guest *g,
     *q = (struct describing){d, g->is.uuid};
     if (h->ops->describe(h, have->domid, &have->uuid, on_described, q)) {
         free(q);
-        g->watch.describe_again = now + DESCRIBE_AGAIN;
+        describe_later(g, now);
         return;
     }
     g->watch.describing = true;

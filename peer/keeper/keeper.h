@@ -87,6 +87,7 @@ struct kept_guest {
     /* For peer/guests/migrated.c, and zero when the guest comes. */
     struct guest_watch {
         bool describing;
+        unsigned failures; /* to describe it, in a row */
         vi_time describe_again;
         vi_time missing;  /* since when it is not in the hypervisor's list; 0: it is */
         uint64_t devices; /* a hash of them when it was last described */
