@@ -76,7 +76,7 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
     snprintf(out, cap, "%.190s", why ? why : "it waits for its turn");
     if (why && why == failed)
         vi_text_add(out, cap, "; it is tried again after a rest");
-    else if (g->pauses && g->movable && !g->incoming)
+    if (g->pauses && g->movable && !g->incoming)
         vi_text_add(out, cap, "; it stands still for about %.0f s while it migrates",
                     host_standstill_of(d, g));
 }
