@@ -155,8 +155,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct vi_id self = {.b = {1}};
-    static const struct keeper_hooks hooks = {NULL,      save_row, forget_row, view, facts,
-                                              elsewhere, restarts, no,         NULL, NULL};
+    static const struct keeper_hooks hooks = {NULL, save_row, forget_row, view, facts, elsewhere,
+                                              NULL, restarts, no,         NULL, NULL};
     struct provision_config c = {
         .self = self,
         .keeper = keeper_new(&self, &hooks),

@@ -121,11 +121,10 @@ def unwritable_state():
                              start_new_session=True)
     lab.procs.append(p)
     wait_for("it says which file", lambda: state in open(log).read(), 30)
+    assert p.wait(60) == 78
     run("chown", "-R", "nobody:nogroup", state)
-    if p.poll() is None:
-        wait_for("it comes up by itself", lambda: b.status(), 60)
-        p.terminate()
-        p.wait(20)
+    b.start()
+    b.stop()
 
 
 @test

@@ -178,7 +178,7 @@ def host_is_out_of_reach():
     for n in range(10):  # without the chain, and before the agent has put it back, it is heard: so the test hears
         in_ns(ns("p1"), "ip", "neigh", "replace", h1.ip, "lladdr", mac, "dev", "eth0")
         in_ns(h1.ns, "nft", "flush", "ruleset")
-        if hears(h1, 7999, lax, 1):
+        if hears(h1, 7999, lax, 10):
             break
     else:
         raise AssertionError("not even without the chain")
