@@ -3,6 +3,7 @@
 the table below says: peer/net/senders.c is the program's."""
 import os
 import re
+import time
 
 from harness import main, test
 from lab import ROOT, Lab, run, wait_for
@@ -73,6 +74,8 @@ def a_member():
     earth.violin("init", "--domain", "earth", "--host", earth.name)
     start(earth)
     member.violin("join", "--host", member.name, earth.json("invite")["token"])
+    second = int(time.time())  # of hosts that start in the same one, either may represent the domain
+    wait_for("a later second", lambda: int(time.time()) > second)
     start(member)
     lab.wait_members(2, [earth, member])
     may_send("member", member, set(NAMES.values()) - {"CALL_REDIRECT"})
