@@ -30,9 +30,11 @@ unsigned senders_of_call(unsigned method)
     case CALL_IMAGE_FIND:
     case CALL_IMAGE_SEND: return SENDER_MEMBER | SENDER_PARTNER;
 
+    /* Also of a domain that may bring nothing but our own guests, which come home. */
+    case CALL_OFFERS: return SENDER_MEMBER | SENDER_PARTNER;
+
     case CALL_LOAD:
-    case CALL_CPU:
-    case CALL_OFFERS: return SENDER_MEMBER | SENDER_BRINGER;
+    case CALL_CPU: return SENDER_MEMBER | SENDER_BRINGER;
 
     case CALL_DECLARE:
     case CALL_ECHO:

@@ -10,8 +10,8 @@ from lab import ROOT, Lab, run, wait_for
 
 # Besides these, a member may send all that has a name.
 FEDERATED = {"FEDERATION", "ENVMOVE", "CALL", "CALL_REDIRECT"}
-PARTNER = FEDERATED | {"SWITCH", "HANDOVER", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND", "CALL_GUEST_FILE"}
-BRINGER = PARTNER | {"CALL_LOAD", "CALL_CPU", "CALL_OFFERS"}
+PARTNER = FEDERATED | {"SWITCH", "HANDOVER", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND", "CALL_GUEST_FILE", "CALL_OFFERS"}
+BRINGER = PARTNER | {"CALL_LOAD", "CALL_CPU"}
 
 
 def names(path, pattern, kind):
