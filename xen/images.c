@@ -453,10 +453,9 @@ int images_hash_of_any(struct images *im, const char *path, uint8_t hash[IMAGES_
     pthread_mutex_lock(&im->table);
     l = loose_place(im, path);
     l->asked = ++im->questions;
-    if (!unchanged(&l->is, &st)) {
-        note(&l->is, &st);
+    if (!unchanged(&l->is, &st))
         l->err = VI_EAGAIN;
-    }
+    note(&l->is, &st);
     err = l->err;
     if (!err)
         memcpy(hash, l->is.hash, IMAGES_HASH);

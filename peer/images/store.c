@@ -116,13 +116,14 @@ static void remember(struct image_file *f, const struct stat *st)
     f->ctime = (int64_t)st->st_ctim.tv_sec * 1000000000 + st->st_ctim.tv_nsec;
 }
 
-/* The agent gives a file a second name (xen/anchors.h), which sets its time of change. */
+/* The agent gives a file a second name (xen/anchors.h), which sets its time of change. A
+ * record from the store doesn't know how many names there were: its `links` is 0. */
 static bool unchanged(const struct image_file *f, const struct stat *st)
 {
     struct image_file now = {0};
     remember(&now, st);
     return now.size == f->size && now.inode == f->inode && now.mtime == f->mtime &&
-           (now.ctime == f->ctime || now.links != f->links);
+           (now.ctime == f->ctime || (f->links && now.links != f->links));
 }
 
 /* Reads a file and fills in its hash, its manifest's hash, and what later shows whether it has

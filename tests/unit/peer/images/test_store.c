@@ -159,6 +159,7 @@ static void looked_through(void **unused)
     assert_int_equal(pwrite(fd, "wrong", 5, IMAGE_CHUNK), 5);
     close(fd);
     assert_int_equal(utimensat(AT_FDCWD, path, times, 0), 0);
+    files[0].links = 0; /* as after a restart */
     n = scan(2);
     assert_false(exists(cache, "", f.hash, "")); /* it isn't what its name says */
     assert_int_equal(n, 2);                      /* the copy is, still */
