@@ -242,7 +242,7 @@ static void on_writers(void *arg, enum run_writers writers, const char *why)
     struct survive_view v;
     struct run_facts facts = {.takeover = true,
                               .leased = survive_find(w->d->survive, &w->guest, &v) &&
-                                        (v.free || v.until > w->work_began),
+                                        (v.free || v.until > daemon_now()),
                               .writers = writers};
     enum run_verdict verdict = may_run_here(&facts);
     const char *name = ward_name(w->d, &w->guest);
