@@ -235,6 +235,11 @@ static void create(struct backend_op *op)
         return;
     }
     err = backend_disk_find_again(op, why, sizeof why);
+    if (err == VI_EAGAIN) {
+        vi_log(VI_LOG_WARN, "xen", "%s is started again later: %s", op->config.c_info.name, why);
+        later(op);
+        return;
+    }
     if (err) {
         vi_log(VI_LOG_ERROR, "xen", "%s isn't started again: %s", op->config.c_info.name, why);
         if (err == VI_ESTATE || err == VI_ENOTFOUND)
