@@ -1,15 +1,14 @@
 /* Old manuals and habits spell out what libxl does by itself. Such settings name files of this
  * host, and would keep their guest here, so they are taken for the defaults that they mean. */
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "xen/libxl/internal.h"
 
-static void drop_if_called(char **path, const char *name)
+static void drop_if(char **path, const char *pattern)
 {
-    const char *slash = *path ? strrchr(*path, '/') : NULL;
-
-    if (!*path || strcmp(slash ? slash + 1 : *path, name) != 0)
+    if (!*path || fnmatch(pattern, *path, FNM_PATHNAME) != 0)
         return;
     free(*path);
     *path = NULL;
@@ -33,14 +32,16 @@ static void tidy_path(char *path)
     *to = '\0';
 }
 
+/* Only the distribution's own files: an operator's build of the same name may differ. */
 static void of_hvm(libxl_domain_build_info *b)
 {
-    drop_if_called(&b->kernel, "hvmloader");
-    drop_if_called(&b->u.hvm.firmware, "hvmloader");
-    drop_if_called(&b->device_model, "qemu-system-i386");
-    drop_if_called(&b->device_model, "xen-qemu-system-i386");
+    drop_if(&b->kernel, "hvmloader");
+    drop_if(&b->kernel, "/usr/lib*/xen*/boot/hvmloader");
+    drop_if(&b->device_model, "/usr/bin/qemu-system-i386");
+    drop_if(&b->device_model, "/usr/lib*/xen*/bin/qemu-system-i386");
+    drop_if(&b->device_model, "/usr/libexec/xen-qemu-system-i386");
     if (b->u.hvm.bios == LIBXL_BIOS_TYPE_OVMF)
-        drop_if_called(&b->u.hvm.system_firmware, "OVMF.fd");
+        drop_if(&b->u.hvm.system_firmware, "/usr/share/*/OVMF.fd");
 }
 
 void backend_spell_plainly(libxl_domain_config *c)
@@ -50,9 +51,8 @@ void backend_spell_plainly(libxl_domain_config *c)
 
     for (int i = 0; i < c->num_disks; i++) {
         tidy_path(c->disks[i].pdev_path);
-        if (c->disks[i].script && (!strcmp(c->disks[i].script, "block") ||
-                                   !strcmp(c->disks[i].script, "/etc/xen/scripts/block")))
-            drop_if_called(&c->disks[i].script, "block");
+        drop_if(&c->disks[i].script, "block");
+        drop_if(&c->disks[i].script, "/etc/xen/scripts/block");
     }
 
     /* Only the scripts that route read it. */

@@ -114,6 +114,19 @@ static void test_defaults_that_are_spelled_out(void **state)
     assert_null(w->c.b_info.device_model);
 }
 
+static void test_own_builds_are_no_defaults(void **state)
+{
+    struct world *w = *state;
+    start(w, "hvm",
+          "'device_model':'/opt/bin/qemu-system-i386','type.hvm':{'bios':'ovmf',"
+          "'system_firmware':'/srv/secure/OVMF.fd','firmware':'/srv/hvmloader'}",
+          "");
+    look(w->t, &w->c, &w->st);
+    assert_non_null(strstr(w->st.obstacles.text, "`device_model_override`"));
+    assert_non_null(strstr(w->st.obstacles.text, "`bios_path_override`"));
+    assert_non_null(strstr(w->st.obstacles.text, "`firmware_override`"));
+}
+
 static void test_pygrub(void **state)
 {
     struct world *w = *state;
@@ -336,6 +349,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {TEST(test_all_at_once),
                                        TEST(test_pause),
                                        TEST(test_defaults_that_are_spelled_out),
+                                       TEST(test_own_builds_are_no_defaults),
                                        TEST(test_pygrub),
                                        TEST(test_pygrub_has_no_privileges),
                                        TEST(test_shim),
