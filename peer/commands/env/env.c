@@ -142,7 +142,8 @@ static int attach_again(struct cli_client *c, const struct args *a)
         list = cli_get(&r, "attached");
     for (uint32_t i = 0; i < cli_length(list); i++)
         if (cli_get_text(&list->via.array.ptr[i], "interface", iface, sizeof iface) &&
-            !strcmp(iface, a->arg[1])) {
+            !strcmp(iface, a->arg[1]) &&
+            (!a->spare || cli_is_true(&list->via.array.ptr[i], "spare"))) {
             if (a->json)
                 printf("{\"environment\":\"%s\",\"interface\":\"%s\"}\n", a->arg[0], a->arg[1]);
             else
