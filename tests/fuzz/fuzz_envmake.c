@@ -155,8 +155,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct vi_id self = {.b = {1}};
-    static const struct keeper_hooks hooks = {NULL, save_row, forget_row, view, facts, elsewhere,
-                                              NULL, restarts, no,         NULL, NULL};
+    static const struct keeper_hooks hooks = {.save = save_row,
+                                              .forget = forget_row,
+                                              .view = view,
+                                              .facts = facts,
+                                              .elsewhere = elsewhere,
+                                              .restarts = restarts,
+                                              .env_gone = no};
     struct provision_config c = {
         .self = self,
         .keeper = keeper_new(&self, &hooks),

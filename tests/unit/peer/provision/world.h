@@ -312,8 +312,16 @@ static void left(void *arg, const struct guest_record *g)
 
 static void open_core(struct host *h)
 {
-    const struct keeper_hooks hooks = {h,    save_row, forget_row, view, facts, elsewhere,
-                                       NULL, restarts, env_gone,   left, fault};
+    const struct keeper_hooks hooks = {.arg = h,
+                                       .save = save_row,
+                                       .forget = forget_row,
+                                       .view = view,
+                                       .facts = facts,
+                                       .elsewhere = elsewhere,
+                                       .restarts = restarts,
+                                       .env_gone = env_gone,
+                                       .left = left,
+                                       .fault = fault};
     struct provision_config c = {
         .self = h->id,
         .keeper = keeper_new(&h->id, &hooks),
