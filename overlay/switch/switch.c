@@ -474,7 +474,6 @@ static void set_away(struct vswitch *s, vi_time now, const struct switch_event *
         switch_ask(s, e, &e->others[k]);
 }
 
-/* Takes a transfer from our own store. It was believed once, so it isn't checked again. */
 static void set_lan(struct vswitch *s, const struct switch_event *ev)
 {
     struct senv *e = switch_env(s, &ev->env);
@@ -488,6 +487,7 @@ static void set_lan(struct vswitch *s, const struct switch_event *ev)
     switch_changed(s, e);
 }
 
+/* Takes a transfer from our own store. It was believed once, so it isn't checked again. */
 static void put_back(struct vswitch *s, const struct switch_event *ev)
 {
     struct transfer t;

@@ -1,9 +1,10 @@
 /* Bridges that exist already, and are declared for an environment.
  *
- * The agent never changes such a bridge. It only adds one port, as Xen does for a guest, so the
- * peer can do no more on that LAN than a guest there. The port is one of a pair of virtual
- * interfaces. At the other end the peer proves which LAN this is, and that end is put into the
- * environment's own bridge while this host carries the LAN to others. */
+ * The agent adds one port to such a bridge, as Xen does for a guest, so the peer can send no more
+ * on that LAN than a guest there. When a guest comes, an Open vSwitch also forgets what it has
+ * learnt. The port is one of a pair of virtual interfaces. At the other end the peer proves which
+ * LAN this is, and that end is put into the environment's own bridge while this host carries the
+ * LAN to others. */
 #include "peer/agent/internal.h"
 
 #include <net/if.h>

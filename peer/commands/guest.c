@@ -7,7 +7,7 @@
 
 #define POLL_MS     250
 #define ENDED_POLLS (20000 / POLL_MS)  /* until the peer knows that it doesn't reboot */
-#define START_POLLS (180000 / POLL_MS) /* other hosts that don't answer are waited for */
+#define START_POLLS (180000 / POLL_MS) /* other hosts are asked first */
 
 static int do_file(struct cli_client *c, struct args *a)
 {

@@ -200,7 +200,7 @@ struct policy_event {
     uint64_t lacks_kb;
     const char *why; /* MOVED: the reason, if err isn't 0 */
     bool told;       /* MOVED: people have been told already, so the policy doesn't report it */
-    bool soon;       /* MOVED: that host still fetches the guest's images, and will take it then */
+    bool soon; /* MOVED: the refusal counts as no failure, so the guest is offered again soon */
 };
 
 /* ---- effects -------------------------------------------------------------------------------- */

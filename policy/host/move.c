@@ -10,7 +10,7 @@
 #include "policy/host/payoff.h"
 
 #define PROBE_TIME (5 * VI_SEC)
-#define FETCH_TIME (8 * VI_SEC) /* between two offers to a host that fetches images */
+#define SOON       (8 * VI_SEC) /* after a refusal that is no failure */
 #define BACK_OFF   (20 * VI_SEC)
 /* a guest for which no host has room is left out for this long, so that others are tried */
 #define NO_PLACE     (20 * VI_SEC)
@@ -618,7 +618,7 @@ void policy_moved(struct policy *p, vi_time now, const struct policy_event *ev)
     }
     if (g->failures < 8 && !ev->soon)
         g->failures++;
-    g->back_off_until = now + (ev->soon ? FETCH_TIME : BACK_OFF << g->failures);
+    g->back_off_until = now + (ev->soon ? SOON : BACK_OFF << g->failures);
     g->asked_in_vain = false;
     struct policy_decision *d = policy_decide(p, now, g, POLICY_FAILED, "%s did not migrate: %s",
                                               g->in.name, ev->why ? ev->why : vi_strerror(ev->err));

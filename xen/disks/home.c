@@ -24,7 +24,7 @@
 #define WHY         160
 #define QCOW2_MAGIC "QFI\xfb"
 #define SECTORS_MIB ((1 << 20) / DISK_SECTOR)
-#define THIN_SLACK  8 /* a thin copy gets so manieth a part more room than it has at its source */
+#define THIN_SLACK  8 /* a thin copy gets an eighth more room than it takes at its source */
 
 static bool is_in_file(enum home_kind kind)
 {

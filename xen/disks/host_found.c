@@ -13,9 +13,8 @@
 
 #define KEPT_UNUSED (30 * VI_SEC) /* a guest may be described before it is listed */
 #define CLAIM_S     2
-#define ROUNDED_MOST                                                                               \
-    ((64 << 20) / DISK_SECTOR) /* by which a volume may be larger than asked for                   \
-                                */
+/* Sectors by which a volume may be larger than was asked for. */
+#define ROUNDED_MOST ((64 << 20) / DISK_SECTOR)
 
 /* Call these two with the lock. */
 static struct disk_found *found_of(struct disk_host *h, const struct vi_id *id)
