@@ -308,10 +308,12 @@ static void persisted(struct handovers *s, vi_time now, struct handover *h, int 
     if (h->wait != WAIT_PERSIST)
         return;
     h->wait = WAIT_NONE;
-    if (err) { /* nothing was sent, and the tick writes again */
+    if (err) { /* nothing was promised, and the tick writes again */
         snprintf(h->why, sizeof h->why, "%s", why ? why : "the journal can't be written");
         h->persist_failed = true;
         h->next = now + RETRY;
+        if (h->role == HANDOVER_DESTINATION)
+            handover_send(s, h, MSG_UNABLE);
         if (h->role == HANDOVER_SOURCE && h->recorded == h->state &&
             (h->state == HANDOVER_SOURCE_MIRRORING ||
              (h->state == HANDOVER_SOURCE_STREAMING && !h->guest.n_disks))) {

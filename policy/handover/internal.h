@@ -47,7 +47,8 @@ enum msg {
     MSG_SYNCED,
     MSG_COMPLETE, /* these two are only for guests with disks */
     MSG_MEMORY,   /* new since the previous release, which ignores it */
-    MSG_PART      /* of an offer that is too large for OFFER */
+    MSG_PART,     /* of an offer that is too large for OFFER */
+    MSG_UNABLE    /* the destination can't write its journal, so the source needn't wait */
 };
 
 enum wait { WAIT_NONE, WAIT_PERSIST, WAIT_HV, WAIT_ADMIT };

@@ -227,6 +227,15 @@ void source_overrule(struct handovers *s, vi_time now, struct handover *h, bool 
     }
 }
 
+/* It promises nothing, so this is the same as if the time were up. After GO it changes nothing. */
+static void unable_there(struct handovers *s, vi_time now, struct handover *h,
+                         const struct message *m)
+{
+    char why[HANDOVER_WHY];
+    snprintf(why, sizeof why, "the destination can't go on: %.*s", HANDOVER_WHY - 32, m->why);
+    source_abort(s, now, h, why);
+}
+
 void source_message(struct handovers *s, vi_time now, struct handover *h, const struct message *m)
 {
     switch (m->kind) {
@@ -261,6 +270,7 @@ void source_message(struct handovers *s, vi_time now, struct handover *h, const 
             handover_send(s, h, MSG_DONE);
         break;
     case MSG_ABORTED: aborted_there(s, now, h, m); break;
+    case MSG_UNABLE: unable_there(s, now, h, m); break;
     case MSG_UNKNOWN:
         if (h->state == HANDOVER_SOURCE_GO) {
             h->undecided = true;

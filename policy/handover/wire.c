@@ -124,7 +124,7 @@ static const struct codec offer_codec = CODEC(message, OFFER_MAX, F_TUPLE(
 #define WITH_DISKS(...) F_WHEN(message, version, IS(VERSION_DISKS), __VA_ARGS__)
 
 static const struct codec message_codec = CODEC(message, HANDOVER_MESSAGE_MAX, F_TUPLE(
-    F_RANGE(message, kind, MSG_OFFER, MSG_PART),
+    F_RANGE(message, kind, MSG_OFFER, MSG_UNABLE),
     F_VERSIONS(message, version, VERSION, VERSION_DISKS),
     F_BYTES(message, id),
     IN(IS(MSG_OFFER),
@@ -140,7 +140,7 @@ static const struct codec message_codec = CODEC(message, HANDOVER_MESSAGE_MAX, F
         F_OPTIONAL_IF(message, says_came, F_UINT(message, came_kb, MOST_KB))),
     IN(IS(MSG_MEMORY), F_CUSTOM(message, guest, write_memory, read_memory)),
     IN(IS(MSG_GO), F_VIEW(message, transfer, transfer_len, TRANSFER_MAX)),
-    IN(IS(MSG_REFUSE) | IS(MSG_ABORT) | IS(MSG_ABORTED), F_TEXT(message, why))));
+    IN(IS(MSG_REFUSE) | IS(MSG_ABORT) | IS(MSG_ABORTED) | IS(MSG_UNABLE), F_TEXT(message, why))));
 
 static const struct codec record_codec = CODEC(record, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSIONS(record, version, VERSION, VERSION_WISHES),
@@ -216,7 +216,8 @@ void handover_send(struct handovers *s, struct handover *h, enum msg m)
         return;
 
     fx->len = encode_message(h, m, fx->data);
-    handover_fault(s, fault_name(m));
+    if (m != MSG_UNABLE) /* it is no step */
+        handover_fault(s, fault_name(m));
 }
 
 /* ---- offers ---- */
