@@ -177,7 +177,10 @@ static void there(struct envdisks *t, const struct disk_info *all, unsigned n)
                      : has->record.kind == DISK_STANDBY ? "a standby copy"
                                                         : "not complete");
         else
-            snprintf(why, sizeof why, "its disk %s isn't on this host; see `violin disk list`",
+            snprintf(why, sizeof why,
+                     "its disk %s isn't on this host: if the file system of "
+                     "`disk-folder` isn't mounted, mount it; if that doesn't start the guest, "
+                     "restart Violin",
                      k->vdev);
         end(t, VI_ESTATE, why);
         return;

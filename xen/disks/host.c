@@ -267,8 +267,9 @@ static void wish_for(struct disk_info *d)
 static void list_work(struct disk_job *j)
 {
     struct disk_host *h = j->host;
-    unsigned n = disk_store_count(h->store);
+    disk_store_refresh(h->store);
     disk_store_tidy(h->store);
+    unsigned n = disk_store_count(h->store);
     j->room = disk_store_room(h->store);
     j->list = calloc(DISKS_MAX, sizeof *j->list);
     if (!j->list) {

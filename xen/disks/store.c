@@ -245,6 +245,42 @@ static bool drop_old(struct disk_store *s)
     return oldest != NULL;
 }
 
+static bool has_only_spares(const struct disk_store *s)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (disk_kind_has_device(s->disks[i].kind))
+            return false;
+    return true;
+}
+
+static void follow_folder(struct disk_store *s)
+{
+    struct stat was, is;
+    DIR *d;
+    if (fstat(s->fd, &was) || stat(s->folder, &is) ||
+        (was.st_dev == is.st_dev && was.st_ino == is.st_ino) || !has_only_spares(s))
+        return;
+    if (is.st_uid != geteuid() || is.st_mode & (S_IWGRP | S_IWOTH) || !(d = opendir(s->folder)))
+        return;
+
+    /* The descriptor keeps its number, because other threads use it. */
+    if (dup3(dirfd(d), s->fd, O_CLOEXEC) >= 0) {
+        vi_log(VI_LOG_INFO, "disk", "%s is another folder now, and is read anew", s->folder);
+        s->n = 0;
+        read_folder(s, d);
+    }
+    closedir(d);
+}
+
+void disk_store_refresh(struct disk_store *s)
+{
+    struct statvfs v;
+    follow_folder(s);
+    while (!fstatvfs(s->fd, &v) && !(v.f_flag & ST_RDONLY) && free_now(s) < KEPT_FREE / 2 &&
+           drop_old(s))
+        ;
+}
+
 /* Below 10 GiB the size is in MiB, so that two similar sizes don't look the same. */
 static void size_text(uint64_t sectors, char out[24])
 {

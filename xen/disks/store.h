@@ -76,6 +76,9 @@ struct disk_store;
  * if it fails. */
 struct disk_store *disk_store_open(const char *folder, char *why, size_t cap);
 void disk_store_close(struct disk_store *s); /* the devices stay */
+/* Reads the records anew if a file system was mounted on the folder or taken from it, unless a
+ * guest may be using a copy. Then it removes old copies while the file system is nearly full. */
+void disk_store_refresh(struct disk_store *s);
 /* From now on this works without the device mapper: a disk's device is its file, and whoever uses
  * the disk locks the file (flock). */
 void disk_store_plain_files(struct disk_store *s);
