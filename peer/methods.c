@@ -5,6 +5,7 @@
 
 #include "peer/answers/answers.h"
 #include "peer/power/power.h"
+#include "peer/protect/protect.h"
 #include "peer/service/service.h"
 
 /* what guests are made from, and how many */
@@ -24,12 +25,12 @@ const struct rpc_entry methods[] = {{"status", answers_do_status, false},
                                     {"doctor", net_do_doctor, false},
                                     {"guests", answers_do_guests, false},
                                     RPC_TAKES("unmanaged off"),
-                                    {"guest.show", guests_do_show, false},
+                                    {"guest.show", protect_do_guest_show, false},
                                     RPC_TAKES("guest"),
                                     {"guest.file", guests_do_file, true},
                                     RPC_TAKES("guest here"),
-                                    {"guest.start", guests_do_start, true},
-                                    RPC_TAKES("guest"),
+                                    {"guest.start", protect_do_guest_start, true},
+                                    RPC_TAKES("guest yes"),
                                     {"guest.forget", guests_do_forget, true},
                                     RPC_TAKES("guest"),
                                     {"domain.guests", answers_do_domain_guests, false},
@@ -76,6 +77,8 @@ const struct rpc_entry methods[] = {{"status", answers_do_status, false},
                                     RPC_TAKES("name priority"),
                                     {"env.protect", answers_do_env_protect, true},
                                     RPC_TAKES("name disks witnesses"),
+                                    {"env.takeover", answers_do_env_takeover, true},
+                                    RPC_TAKES("name"),
                                     {"env.unprotect", answers_do_env_unprotect, true},
                                     RPC_TAKES("name force"),
                                     {"env.rehearse", answers_do_env_rehearse, true},

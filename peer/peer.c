@@ -69,6 +69,7 @@ static void turn(struct daemon *d)
         host_guests_turn(d, now);
         handover_disks_turn(d, now);
         host_disks_turn(d, now);
+        host_room_turn(d, now);
         standby_turn(d, now);
         envs_turn(d, now);
         places_cpu_turn(d, now);

@@ -264,6 +264,7 @@ static const struct host_hooks host_hooks = {
     .sleeps = sleep_sleeps,
     .clears_up = clears_up,
     .given = guests_disowned,
+    .shut_down = guests_shut_down,
 };
 
 /* ---- envs/ ---- */
@@ -344,7 +345,7 @@ int wire(struct daemon *d)
     d->streams = handover_streams_new(&handover_hooks);
     d->standby = standby_new();
     d->orders = policy_orders_new();
-    d->power = power_new();
+    d->power = power_new(protect_may_leave);
     return d->services && d->net && d->authority && d->host && d->envs && d->ethernet &&
                    d->places && d->images && d->streams && d->standby && d->orders && d->power
                ? 0

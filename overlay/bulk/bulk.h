@@ -98,11 +98,14 @@ int bulk_server_splice(struct bulk_server *s, const uint8_t token[BULK_TOKEN], u
 /* Gives the stream up. Its done() is called later with VI_ECANCELED. */
 void bulk_cancel(struct bulk *b);
 uint64_t bulk_bytes(const struct bulk *b);
+/* When they last grew; 0: never. */
+vi_time bulk_carried_at(const struct bulk *b);
 /* Changes the limit, in KiB/s; 0: no limit. */
 void bulk_limit(struct bulk *b, uint64_t bandwidth);
 /* Gives up an incoming stream. It is found by the argument that bulk_accept has set for its
  * done(). */
 void bulk_server_cancel(struct bulk_server *s, const void *done_arg);
 uint64_t bulk_server_bytes(const struct bulk_server *s, const void *done_arg);
+vi_time bulk_server_carried_at(const struct bulk_server *s, const void *done_arg);
 
 #endif

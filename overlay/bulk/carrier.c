@@ -41,6 +41,13 @@ static void moved(struct carrier *c)
     c->moved = vi_clock_boottime();
 }
 
+static void count(struct carrier *c, uint64_t bytes)
+{
+    atomic_fetch_add_explicit(&c->bytes, bytes, memory_order_relaxed);
+    if (bytes)
+        atomic_store_explicit(&c->carried_at, vi_clock_boottime(), memory_order_relaxed);
+}
+
 /* After a pause at most 250 ms' worth may be sent at once. */
 static bool may_send(struct carrier *c)
 {
@@ -153,7 +160,7 @@ static bool read_descriptor(struct carrier *c)
         c->ended = n == 0;
         err = n ? stream_put(c->stream, (size_t)n) : stream_end(c->stream);
         c->tokens -= (double)n;
-        atomic_fetch_add_explicit(&c->bytes, (uint64_t)n, memory_order_relaxed);
+        count(c, (uint64_t)n);
         moved(c);
         if (err)
             finish(c, err, "the stream can't be encrypted");
@@ -247,7 +254,7 @@ static void receive_step(struct carrier *c)
     } else if (ev.kind == STREAM_DATA) {
         c->data = ev.data;
         c->len = ev.len;
-        atomic_fetch_add_explicit(&c->bytes, ev.len, memory_order_relaxed);
+        count(c, ev.len);
     } else if (ev.kind == STREAM_END) {
         c->ended = true;
     } else {

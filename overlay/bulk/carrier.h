@@ -17,6 +17,7 @@ struct carrier {
     bool sending;
     uv_async_t *over;           /* told when the thread has ended by itself */
     _Atomic uint64_t bandwidth; /* KiB/s; 0: no limit. Change it with carrier_limit(). */
+    _Atomic vi_time carried_at; /* when `bytes` last grew */
     _Atomic uint64_t bytes;     /* of plaintext, so far */
     /* set by the thread; the owner may read them after carrier_end() */
     int err;

@@ -268,6 +268,12 @@ uint64_t bulk_server_bytes(const struct bulk_server *s, const void *done_arg)
     return b ? bulk_bytes(b) : 0;
 }
 
+vi_time bulk_server_carried_at(const struct bulk_server *s, const void *done_arg)
+{
+    const struct bulk *b = s ? came_for(s, done_arg) : NULL;
+    return b ? bulk_carried_at(b) : 0;
+}
+
 void bulk_server_drop(struct bulk_server *s, const struct vi_id *peer)
 {
     struct bulk *b;

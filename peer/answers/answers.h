@@ -40,6 +40,7 @@ void answers_do_env_remove(void *arg, struct rpc_call *call, struct vi_reader *p
 
 /* protection_orders.c */
 void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *params);
+void answers_do_env_takeover(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_env_unprotect(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_env_rehearse(void *arg, struct rpc_call *call, struct vi_reader *params);
 /* protection_show.c: which guests would outlive their host. */

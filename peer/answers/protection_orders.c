@@ -174,3 +174,29 @@ void answers_do_env_rehearse(void *arg, struct rpc_call *call, struct vi_reader 
         rpc_error(call, VI_ESTATE, "%s is not protected: use `violin env protect %s` first",
                   e->def.name, e->def.name);
 }
+
+static void takes_over(const struct protection_survey *s)
+{
+    struct vi_writer *w = rpc_begin(s->call, RPC_RESULT_MAX);
+    if (!w)
+        return;
+
+    vi_open_map(w);
+    protection_write_guests(w, s);
+    rpc_end(s->call);
+}
+
+void answers_do_env_takeover(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct protection_survey plan = {
+        .d = arg, .call = call, .done = takes_over, .ask = PROTECTION_TAKE};
+    const struct env *e = envs_named(arg, call, params);
+    if (!e)
+        return;
+
+    plan.env = e->def.id;
+    if (e->protection.on)
+        protection_survey(&plan);
+    else
+        takes_over(&plan);
+}

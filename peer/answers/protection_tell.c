@@ -55,7 +55,8 @@ static void add_reported(struct daemon *d, struct protection_page *p,
     struct protect_report r;
     for (unsigned pos = 0; protect_report_next(d, &pos, &r);) {
         struct protection_guest g = protection_own(d, &r);
-        add(p, q, &g);
+        if (!r.off || q->ask != PROTECTION_REHEARSE)
+            add(p, q, &g);
     }
 }
 
@@ -94,7 +95,8 @@ static const char *fate(const struct survive_entry *e, unsigned standbys, vi_tim
     if (!standbys)
         return "its host doesn't answer, and it has no standby: bring that host back";
     if (daemon_now() < lease_until)
-        return "its host doesn't answer: it is restarted when that host's time is up";
+        return "its host doesn't answer: unless it is off, it is restarted when that host's time "
+               "is up";
     return "its host doesn't answer, and it hasn't been restarted yet: see `violin status` on its "
            "standbys";
 }
@@ -141,6 +143,19 @@ static void rehearse(struct daemon *d, const struct vi_id *from,
         all->rehearsed[all->n_rehearsed++ % PROTECTION_REHEARSALS] = q->id;
 }
 
+static void take(struct daemon *d, const struct vi_id *from, struct protection_page *p,
+                 const struct protection_question *q)
+{
+    struct protect_report r;
+    if (vi_id_equal(from, &d->me.id) || net_caps_of(d, from) & CERT_ENV)
+        protect_start_waiting(d, &q->env);
+
+    for (unsigned pos = 0; protect_starting_next(d, &pos, &r);) {
+        struct protection_guest g = protection_own(d, &r);
+        add(p, q, &g);
+    }
+}
+
 int answers_protection_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                               size_t len, uint8_t *out)
 {
@@ -155,7 +170,9 @@ int answers_protection_answer(struct daemon *d, const struct vi_id *from, const 
         rehearse(d, from, &q, p.refusal);
     if (q.ask == PROTECTION_SHOW || q.ask == PROTECTION_REHEARSE)
         add_reported(d, &p, &q);
-    if (q.ask != PROTECTION_REHEARSE)
+    if (q.ask == PROTECTION_TAKE)
+        take(d, from, &p, &q);
+    else if (q.ask != PROTECTION_REHEARSE)
         add_listed(d, &p, &q);
     if (q.ask == PROTECTION_SHOW)
         add_witnessed(d, &p, &q);

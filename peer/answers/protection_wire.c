@@ -9,7 +9,7 @@
 /* clang-format off */
 static const struct codec question_codec = CODEC(protection_question, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
-    F_UINT(protection_question, ask, PROTECTION_REHEARSE),
+    F_UINT(protection_question, ask, PROTECTION_TAKE),
     F_BYTES(protection_question, env),
     F_BYTES(protection_question, after),
     F_BYTES(protection_question, id)));

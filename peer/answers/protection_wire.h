@@ -13,7 +13,8 @@ enum protection_ask {
     PROTECTION_SHOW,
     PROTECTION_CHECK,       /* only the guests that can't be protected */
     PROTECTION_CHECK_DISKS, /* the same, if disks get standby copies */
-    PROTECTION_REHEARSE     /* act as if you had died, and show the guests concerned */
+    PROTECTION_REHEARSE,    /* act as if you had died, and show the guests concerned */
+    PROTECTION_TAKE /* start the guests that are off on absent hosts, and show those that start */
 };
 
 struct protection_question {

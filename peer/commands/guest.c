@@ -65,6 +65,8 @@ static int do_start(struct cli_client *c, struct args *a)
     int err;
 
     cli_one_param(&p, "guest", a->arg[0]);
+    if (a->yes)
+        cli_put_number(&p, "yes", 1);
     err = order(c, "guest.start", &p, &r);
     for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
         cli_pause(POLL_MS);
@@ -113,6 +115,12 @@ static const struct cli_option file_options[] = {
         "this host, so that `xl create` can use the file."),
     {0}};
 
+static const struct cli_option start_options[] = {
+    CLI_FLAG("yes", 'y', yes,
+             "Confirm that the guest's host is off for good, and start the guest from the copy "
+             "here even if that lacks writes. They are lost then."),
+    {0}};
+
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
@@ -135,7 +143,10 @@ const struct cli_command cli_guest_commands[] = {
      .what = "Start a guest that is off.",
      .text = "It starts as it last ran on this host, with the same disks and MAC addresses. The "
              "other hosts are asked first whether they have a guest of its name, or one with "
-             "a shared disk of it. One that doesn't answer isn't waited for.",
+             "a shared disk of it. One that doesn't answer isn't waited for.\n"
+             "A protected guest whose host is absent is started on its standby: use the command on "
+             "the host whose `violin status` names it.",
+     .options = start_options,
      .fails = "it does not run in the end",
      .ask = do_start},
     {.name = "guest forget",

@@ -137,6 +137,10 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_GIVEN] = "given",
                                                [WARN_HALTED] = "halted",
                                                [WARN_EXPOSED] = "unprotected",
+                                               [WARN_ABSENT] = "absent",
+                                               [WARN_CRASHED] = "crashed",
+                                               [WARN_SLOW] = "standby",
+                                               [WARN_ROOM] = "room",
                                                [WARN_WATCHDOG] = "watchdog",
                                                [WARN_CONFIG] = "settings",
                                                [WARN_RESTART] = "settings"};

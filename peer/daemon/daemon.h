@@ -112,6 +112,10 @@ enum warning {
     WARN_GIVEN,      /* a guest runs here that belongs to another host, and is paused */
     WARN_HALTED,     /* a protected guest may not run, or can't be started */
     WARN_EXPOSED,    /* a protected guest would not outlive this host */
+    WARN_ABSENT,     /* guests are on a host that is absent, and aren't started elsewhere */
+    WARN_CRASHED,    /* a guest is down after a crash, or crashes again and again */
+    WARN_SLOW,       /* a standby holds a guest's writes up */
+    WARN_ROOM,       /* a file system that Violin writes to is full */
     WARN_WATCHDOG,   /* this host has protected guests, and no watchdog */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */

@@ -38,6 +38,21 @@ static const struct advice all[] = {
      NULL},
     {"unprotected", false, "If this host dies, the guest is gone until the host is back.",
      "`violin env show ENVIRONMENT` says for each guest what is missing.", NULL},
+    {"absent", false, "If the host is off, its guests are down until it is back.",
+     "Start the host and Violin on it. If it is gone for good, use the command that the warning "
+     "names.",
+     NULL},
+    {"crashed", true, "The guest doesn't run, or not for long.",
+     "`violin history GUEST` shows its crashes, and `xl console` why the next one comes. Start or "
+     "stop it with the command that the warning names.",
+     NULL},
+    {"standby", false, "The guest's writes are as slow as its standby.",
+     "Mend the standby's network or disk, or add a host with room, which then takes its place.",
+     NULL},
+    {"room", false, "Guests can't come here, nor be taken over by this host.",
+     "Make room on that file system. `violin image list` and `violin disk list` show what Violin "
+     "has there.",
+     NULL},
     {"watchdog", false, "If this host hangs for longer than that, a guest may run twice.",
      "Set `watchdog = \"yes\"`, and leave one of dom0's two Xen watchdog timers to Violin.", NULL},
     {"guest", false, "A guest or an environment can't be used on this host as it should.",

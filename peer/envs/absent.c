@@ -14,7 +14,7 @@ struct search {
     void *arg;
 };
 
-static void name_of(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
+void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
 {
     struct gossip_member m;
     struct cert c;
@@ -46,7 +46,7 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
     if (!t->n || !is_absent(s->d, &h.id))
         return;
 
-    name_of(s->d, &h.id, h.name);
+    envs_absent_name(s->d, &h.id, h.name);
     for (unsigned i = 0; i < envs_places(s->d); i++) {
         const struct env *e = envs_at(s->d, i);
         uint8_t none[ENV_TAG_SIZE];

@@ -136,6 +136,8 @@ struct absent_host {
     char name[CERT_NAME_MAX + 1];
     bool made; /* it may have guests of the environment that Violin made */
 };
+/* As net_member_name(), but also for a host that this process has never heard. */
+void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);
 typedef void envs_absent_each(void *arg, const struct absent_host *h, const struct env *e);
 /* Calls `each` for every member that isn't alive, with every environment that it last took part in.
  * Returns 0 or the store's error. */

@@ -174,7 +174,7 @@ static void warn(struct daemon *d)
         if (guest_has_namesake(&g->is, wall) && (!last || g->is.moved_at > last->is.moved_at))
             last = g;
         if (!failed && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_RUN && !g->ordered &&
-            g->why[0])
+            !g->crashes.down && g->why[0])
             failed = g;
     }
 
@@ -222,6 +222,7 @@ void guests_turn(struct daemon *d, vi_time now)
     d->guests->next_look = now + LOOK_EVERY;
     guests_look(d, now);
     warn(d);
+    guests_warn_of_crashes(d, now);
     guests_tell(d);
 }
 

@@ -38,6 +38,10 @@ void guests_given(struct daemon *d, const struct vi_id *guest);
 /* This host took it for its own, and has learnt better. */
 void guests_disowned(struct daemon *d, const struct vi_id *guest);
 
+/* ---- crashes.c ---- */
+
+void guests_shut_down(struct daemon *d, const struct hv_event *ev);
+
 /* ---- file.c: a guest's own file goes with it ---- */
 
 /* Fetches it from a host that has the guest. */

@@ -64,6 +64,9 @@ bool guests_is_let_go(struct daemon *d, const struct kept_guest *g);
 /* Did it run in this boot of the host, is gone, and doesn't count as off yet? */
 bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g);
 
+/* crashes.c */
+void guests_warn_of_crashes(struct daemon *d, vi_time now);
+
 /* file.c */
 bool guests_file_stored(struct daemon *d, const struct vi_id *guest, char text[XL_FILE_SIZE]);
 void guests_file_forget(struct daemon *d, const struct vi_id *guest);

@@ -21,6 +21,8 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
     if (!g || !guest_described(&g->is, &made))
         return;
 
+    if (!out->kept && strstr(made.options, GUEST_CRASH_ENDS))
+        (void)hv_options_add(out->options, GUEST_CRASH_ENDS);
     out->kept = true;
     if (!out->boot_kb)
         out->boot_kb = made.target_kb;
@@ -46,7 +48,11 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
         .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
         .head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment), /* by a takeover */
         .disks = provision_made_with(&offered->uuid, offered->disks, offered->n_disks)};
-    int err = guest_describe(&r, desc);
+    struct hv_description full = *desc;
+    int err;
+    if (strstr(offered->options, GUEST_CRASH_ENDS))
+        (void)hv_options_add(full.options, GUEST_CRASH_ENDS);
+    err = guest_describe(&r, &full);
     r.env = offered->env;
     if (!err)
         err = keeper_arrived(d->keeper, vi_clock_wall(), &r, runs);

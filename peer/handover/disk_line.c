@@ -130,6 +130,19 @@ uint64_t disk_line_bytes(const struct disk_line *l, enum disk_way way)
                      : s->bytes;
 }
 
+static vi_time carried_at(const struct disk_line *l, enum disk_way way)
+{
+    const struct disk_stream *s = &l->stream[way - DISK_DATA];
+    return s->dial ? net_dial_carried_at(s->dial) : bulk_server_carried_at(net_bulk(l->d), s);
+}
+
+vi_time disk_line_waits(const struct disk_line *l, vi_time now)
+{
+    vi_time sent = carried_at(l, DISK_DATA), answered = carried_at(l, DISK_REPLIES);
+    /* Many requests at once are answered one by one. */
+    return sent > answered ? now - sent : now - answered < answered - sent ? answered - sent : 0;
+}
+
 struct dial *disk_line_data(const struct disk_line *l)
 {
     return l->stream[0].dial;

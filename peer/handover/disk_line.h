@@ -54,6 +54,8 @@ int disk_line_let_in(struct disk_line *l, enum disk_way way, bulk_done **done, v
  * the agent would wait for replies in vain. */
 bool disk_line_take(struct disk_line *l, int *fd, int *hashes);
 uint64_t disk_line_bytes(const struct disk_line *l, enum disk_way way);
+/* At the source: how long its last data has been waiting for answers; 0: it seems to have all. */
+vi_time disk_line_waits(const struct disk_line *l, vi_time now);
 /* The outgoing DISK_DATA, or NULL. */
 struct dial *disk_line_data(const struct disk_line *l);
 /* Cuts all streams and closes the descriptors. `ended` is called later for each open stream. */

@@ -109,6 +109,7 @@ int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
                             const char **why)
 {
     struct hv_description plain = *desc;
+    d->streams->hooks->describe(d, uuid, &plain);
     hv_options_split(plain.options, NULL, 0); /* the previous release would refuse them */
     return handover_describe(d, uuid, &plain, out, cap, why);
 }

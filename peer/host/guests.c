@@ -146,6 +146,7 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
         break;
     case HV_EV_BACK: (void)d->host->hv->ops->host(d->host->hv, on_host, d); break;
     case HV_EV_NO_SOFT_RESET: no_soft_reset(d, &ev->uuid); break;
+    case HV_EV_SHUTDOWN: d->host->hooks->shut_down(d, ev); break;
     default: break; /* the new list shows what has changed */
     }
     d->host->next_list = 0; /* ask for it at once */

@@ -64,7 +64,13 @@ struct host_hooks {
     bool (*clears_up)(const struct daemon *d);
     /* The guest belongs to another host, which this host didn't know any more. */
     void (*given)(struct daemon *d, const struct vi_id *guest);
+    void (*shut_down)(struct daemon *d, const struct hv_event *ev); /* a guest has */
 };
+
+/* ---- room.c: the file systems that Violin writes to ---- */
+void host_room_turn(struct daemon *d, vi_time now);
+/* Is there no room for another record in `state-dir`, or is that read-only? */
+bool host_state_is_full(const struct daemon *d);
 
 /* ---- guests.c: guests, and the hypervisor that runs them ---- */
 /* The guests in the list are valid until the event loop's next iteration. */

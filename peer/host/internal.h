@@ -6,6 +6,8 @@
 #include "peer/host/host.h"
 
 struct host {
+    vi_time next_room, next_count; /* room.c */
+    bool state_is_full;
     const struct host_hooks *hooks;
     struct agent_client *agent;
     struct hypervisor *hv;

@@ -79,7 +79,7 @@ bool keeper_means_to_run(const struct keeper *k, const struct kept_guest *g)
 {
     if (g->is.origin == ORIGIN_MADE)
         return g->is.want == WANT_RUN;
-    return g->starting && (g->ordered || k->hooks.restarts(k->hooks.arg)) &&
+    return g->starting && (g->ordered || g->crashes.n || k->hooks.restarts(k->hooks.arg)) &&
            keeper_owns(k, &g->is.uuid);
 }
 
@@ -176,6 +176,7 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     g->is = *by;
     g->is.owner = owner;
     g->watch = (struct guest_watch){.describing = g->watch.describing};
+    g->crashes = (struct guest_crashes){0};
     g->starting = g->wiped = g->ordered = false;
     g->again = 0;
     g->why[0] = '\0';

@@ -89,9 +89,17 @@ struct kept_guest {
         bool describing;
         unsigned failures; /* to describe it, in a row */
         vi_time describe_again;
-        vi_time missing;  /* since when it is not in the hypervisor's list; 0: it is */
-        uint64_t devices; /* a hash of them when it was last described */
+        vi_time missing;    /* since when it is not in the hypervisor's list; 0: it is */
+        uint32_t shut_down; /* its latest domain that has ended by itself */
+        uint64_t devices;   /* a hash of them when it was last described */
     } watch;
+
+    struct guest_crashes {
+        unsigned n; /* in a row */
+        vi_time at; /* of the last one, or of the start after it */
+        uint32_t domid;
+        bool down; /* it hasn't run since */
+    } crashes;
 
     /* The core's own. */
     bool used;
@@ -157,6 +165,14 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g);
 int keeper_start_later(struct keeper *k, struct kept_guest *g);
 /* After an error the guest's `why` has it. */
 void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want);
+
+/* ---- crashes.c ---- */
+
+/* The guest's domain has crashed. restart: it is started again, later with each crash in a row. */
+void keeper_crashed(struct keeper *k, vi_time now, struct kept_guest *g, uint32_t domid,
+                    bool restart);
+/* Notices that it runs again, has been stable, or was stopped. */
+void keeper_look_at_crashes(struct keeper *k, vi_time now, struct kept_guest *g);
 
 /* ---- steps.c: starting, stopping and removing ---- */
 

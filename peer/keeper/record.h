@@ -16,6 +16,9 @@
 /* Bytes of the description of a guest while Violin makes it: it must fit into a datagram. */
 #define GUEST_MADE_DESCRIPTION 760
 
+/* Among its options: its operator has chosen `destroy` for a crash, which is also the default. */
+#define GUEST_CRASH_ENDS "~on_crash_chosen=1\n"
+
 enum guest_origin {
     ORIGIN_UNKNOWN, /* only its owner is known */
     ORIGIN_MADE,    /* Violin made it, here or on another host */

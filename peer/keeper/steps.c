@@ -195,7 +195,9 @@ static void runs(const struct step *s)
         s->g->again = s->now + AGAIN_LATE;
     else if (by_us && !is_made(s->g))
         tell(s, "%s is started %s", s->g->is.name,
-             ordered ? "by an order" : "again after the reboot of this host");
+             ordered           ? "by an order"
+             : s->g->crashes.n ? "again after its crash"
+                               : "again after the reboot of this host");
 }
 
 static void start(const struct step *s)

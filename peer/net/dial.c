@@ -157,6 +157,11 @@ uint64_t net_dial_bytes(const struct dial *l)
     return l->bulk ? bulk_bytes(l->bulk) : 0;
 }
 
+vi_time net_dial_carried_at(const struct dial *l)
+{
+    return l->bulk ? bulk_carried_at(l->bulk) : 0;
+}
+
 void net_dial_limit(struct dial *l, uint64_t bandwidth)
 {
     l->bandwidth = bandwidth;

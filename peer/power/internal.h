@@ -13,6 +13,7 @@ struct power_asked {
 };
 
 struct power {
+    bool (*may_leave)(struct daemon *d);
     vi_time next; /* turn */
     bool leaving; /* the host shuts down */
     bool cut;     /* the time for migrations is over */

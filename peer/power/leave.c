@@ -238,10 +238,12 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
     uint64_t within_s = WITHIN_S;
     struct vi_writer *w;
     unsigned here = 0;
+    bool needed;
     if (!rpc_param_uint(call, *params, "within_s", MOST_S, &within_s))
         return;
     if (!d->power->leaving)
         begin(d, now, within_s);
+    needed = !d->power->may_leave(d) && now < d->power->time.until;
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         here += is_leaving(d, &host_guests(d)->guest[i]);
     w = rpc_begin(call, RPC_RESULT_MAX);
@@ -249,7 +251,7 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
         return;
     vi_open_map(w);
     put_text(w, "host", d->me.name);
-    put_bool(w, "clear", is_clear(d, here) && !any_is_being_removed(d, now));
+    put_bool(w, "clear", is_clear(d, here) && !any_is_being_removed(d, now) && !needed);
     put_bool(w, "over", now >= d->power->time.until);
     vi_write_str(w, "guests");
     vi_write_array(w, here);
@@ -265,9 +267,12 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
     rpc_end(call);
 }
 
-struct power *power_new(void)
+struct power *power_new(bool (*may_leave)(struct daemon *d))
 {
-    return calloc(1, sizeof(struct power));
+    struct power *p = calloc(1, sizeof *p);
+    if (p)
+        p->may_leave = may_leave;
+    return p;
 }
 
 void power_free(struct daemon *d)

@@ -4,7 +4,8 @@
 
 #include "peer/policy/policy.h"
 
-struct power *power_new(void);
+/* may_leave is asked again and again while the host shuts down. False: others still need it. */
+struct power *power_new(bool (*may_leave)(struct daemon *d));
 void power_turn(struct daemon *d, vi_time now);
 void power_free(struct daemon *d);
 

@@ -215,6 +215,8 @@ static enum survive_fitness as_standby(struct ward *w, const struct survive_view
     is = w->recipe.n_disks ? has_disks(w, listed, why) : SURVIVE_FIT;
     if (is != SURVIVE_FIT || v->claiming)
         return is;
+    if (host_state_is_full(d) && !v->orphaned && !v->waits)
+        return say(why, SURVIVE_CROWDED, "it can't write to its `state-dir`");
     if (places_rules_against(d, e, &w->guest, &d->me.id, rule))
         return say(why, SURVIVE_CROWDED, rule);
     /* What a migration of the guest has taken here is given back before the guest is started. */

@@ -61,7 +61,9 @@ struct protect {
     bool drained;
     bool fence_known;
     struct fence_facts fence;
-    vi_time next_look, next_warning;
+    vi_time opened, next_look, next_warning;
+    vi_time next_absent; /* absent.c */
+    bool leaving;
     vi_time stop_by; /* 0: Violin isn't being stopped */
     /* Why the hypervisor can't describe each guest of host_guests(); "": it can. */
     char indescribable[HV_GUESTS_MAX][sizeof((struct hv_guest){0}).why_not];
@@ -117,6 +119,10 @@ void ward_prove(struct ward *w);
 /* work.c */
 void protect_work(struct daemon *d, const struct survive_effect *fx);
 void protect_work_turn(struct daemon *d);
+
+/* absent.c */
+bool protect_owner_is_absent(void *arg, const struct survive_entry *e);
+void protect_warn_of_absent(struct daemon *d, vi_time now);
 
 /* warn.c */
 void protect_warn(struct daemon *d, vi_time now);

@@ -28,7 +28,7 @@ static bool rescue_disks(struct daemon *d, const struct survive_view *v)
     struct standby_disks disks;
     struct gossip_member owner;
     if (!w || v->role != SURVIVE_STANDBY || !v->entry->disks ||
-        !survive_lists(v->entry, &d->me.id, &v->copy))
+        (!v->unsure && !survive_lists(v->entry, &d->me.id, &v->copy)))
         return false;
     if (w->busy || (gossip_member_find(d->gossip, &v->entry->owner.host, &owner) &&
                     (owner.state == GOSSIP_ALIVE || owner.state == GOSSIP_SUSPECT)))
@@ -64,7 +64,7 @@ int protect_rehearse(struct daemon *d, const struct vi_id *env, char why[PROTECT
     struct protect_report r;
     unsigned pos = 0;
     while (protect_report_next(d, &pos, &r))
-        if (vi_id_equal(&r.env, env) && (!r.holds || host_is_moving(d, &r.guest))) {
+        if (vi_id_equal(&r.env, env) && !r.off && (!r.holds || host_is_moving(d, &r.guest))) {
             snprintf(why, PROTECT_WHY, "%.40s isn't ready for it: %.170s", r.name,
                      r.holds ? "it is migrating" : r.missing);
             return VI_ESTATE;

@@ -237,18 +237,28 @@ static void look_at(struct daemon *d, const struct hv_guest *g, const struct env
         enrol(d, g);
 }
 
-/* A guest that is gone may only be rebooting, unless Violin itself has stopped or removed it. */
+/* Its record, if this host could start it again. `xl` may have given its disks to a new guest. */
+static const struct kept_guest *kept_here(const struct ward *w)
+{
+    const struct kept_guest *kept = keeper_find(w->d->keeper, &w->guest);
+    if (!kept || kept->is.want == WANT_NOTHING || kept->is.want == WANT_REMOVE || !kept->is.len)
+        return NULL;
+
+    for (unsigned i = 0; i < w->recipe.n_disks; i++) {
+        const struct hv_guest *user = host_disk_guest(w->d, &w->recipe.disk[i].id);
+        if (user && !vi_id_equal(&user->uuid, &w->guest))
+            return NULL;
+    }
+    return kept;
+}
+
+/* A guest that is gone may only be rebooting, unless Violin itself has removed it. */
 static void look_for_missing(struct daemon *d, const struct vi_id *guest)
 {
     struct ward *w = ward_find(d, guest);
-    struct provision_guest_view kept;
-    unsigned pos = 0;
-    if (!w || !w->recipe.description.kept || host_guest(d, guest) || host_is_moving(d, guest))
-        return;
-    while (provision_guest_next(provision_core(d), &pos, &kept))
-        if (kept.run && vi_id_equal(&kept.uuid, guest))
-            return;
-    w->ends = true;
+    if (w && w->recipe.description.kept && !host_guest(d, guest) && !host_is_moving(d, guest) &&
+        !kept_here(w))
+        w->ends = true;
 }
 
 /* After a long absence all witnesses that this host knows may be gone. If the guest's Ethernet
@@ -307,6 +317,26 @@ static unsigned start_order(const struct env *e, const struct hv_description *de
     return (ENV_PRIORITY_MAX - e->priority) * steps / ENV_PRIORITY_MAX * 2 + !head;
 }
 
+/* `xl destroy` is how an operator gets rid of a guest of his own that has nothing to lose. */
+static bool was_thrown_away(const struct ward *w, const struct kept_guest *kept)
+{
+    struct survive_view v;
+    return kept->is.origin == ORIGIN_MIGRATED && !w->recipe.n_disks && !ward_has_shared_disks(w) &&
+           !(w->domid && kept->watch.shut_down == w->domid) && !kept->starting &&
+           !w->d->protect->leaving && !(survive_find(w->d->survive, &w->guest, &v) && v.off);
+}
+
+static void add_keeping(const struct ward *w, struct survive_facts *out)
+{
+    const struct kept_guest *kept = kept_here(w);
+    if (!kept || was_thrown_away(w, kept))
+        return;
+
+    out->kept = true;
+    out->ended = kept->is.want != WANT_RUN || w->d->protect->leaving;
+    out->starting = !out->ended && kept->starting && keeper_means_to_run(w->d->keeper, kept);
+}
+
 void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out)
 {
     struct daemon *d = arg;
@@ -322,6 +352,7 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
         return;
     out->wanted = e->protection.on && !w->ends && !host_copy(d, guest) &&
                   (!g || !g->n_vifs || envs_of_guest(d, g) == e);
+    add_keeping(w, out);
     out->disk_failed = g ? standby_own_failed(d, guest) : lacks_disk(w);
     out->env = e->def.id;
     out->witnesses = e->protection.witnesses;

@@ -77,6 +77,8 @@ static enum survive_mirror mirror_state(void *arg, const struct vi_id *guest,
     standby_figures(arg, copy, &f);
     if (f.why[0])
         snprintf(why, SURVIVE_WHY, "the mirror has ended: %.*s", SURVIVE_WHY - 23, f.why);
+    if (f.state == STANDBY_WHOLE && f.slow)
+        return SURVIVE_MIRROR_SLOW;
     return f.state == STANDBY_WHOLE     ? SURVIVE_MIRROR_WHOLE
            : f.state == STANDBY_COPYING ? SURVIVE_MIRROR_COPYING
                                         : SURVIVE_MIRROR_BROKEN;
@@ -161,7 +163,7 @@ static void stop_if_ready(struct daemon *d, vi_time now)
     if (!d->protect->stop_by || (now < d->protect->stop_by && !survive_stopped(d->survive)))
         return;
     while (survive_next(d->survive, &pos, &v))
-        if (protect_owns(&v) && !v.free)
+        if (protect_owns(&v) && !v.free && !v.off)
             vi_log(VI_LOG_WARN, "protect",
                    "%s is paused, and another host may start it: its witnesses have not confirmed "
                    "that this host keeps it while Violin is stopped",
@@ -215,6 +217,13 @@ bool protect_allows(void *arg, const struct vi_id *handover, const struct vi_id 
     return survive_allows(d->survive, handover, guest, gate);
 }
 
+static vi_time wall(void *arg)
+{
+    vi_time now = vi_clock_wall();
+    (void)arg;
+    return now > 0 ? now : 1;
+}
+
 int protect_open(struct daemon *d, char *why, size_t cap)
 {
     struct survive_config c = {.self = d->me.id,
@@ -228,6 +237,8 @@ int protect_open(struct daemon *d, char *why, size_t cap)
                                          .standbys = protect_standbys,
                                          .fitness = protect_fitness,
                                          .mirror = mirror_state,
+                                         .owner_is_absent = protect_owner_is_absent,
+                                         .wall = wall,
                                          .fault = daemon_fault}};
     int err;
     d->protect = calloc(1, sizeof *d->protect);
@@ -237,6 +248,7 @@ int protect_open(struct daemon *d, char *why, size_t cap)
         return VI_ENOMEM;
     }
     d->protect->life = c.life;
+    d->protect->opened = daemon_now();
     err = load_records(d, SURVIVE_RECORD_REGISTER, why, cap);
     if (!err)
         err = load_records(d, SURVIVE_RECORD_STAKE, why, cap);
@@ -259,6 +271,14 @@ void protect_stop(struct daemon *d)
     d->protect->stop_by = daemon_now() + STOP_MOST;
     (void)protect_step(d, &ev);
     stop_if_ready(d, daemon_now());
+}
+
+bool protect_may_leave(struct daemon *d)
+{
+    if (!d->protect->leaving)
+        (void)protect_step(d, &(struct survive_event){.kind = SURVIVE_EV_LEAVE});
+    d->protect->leaving = true;
+    return survive_may_leave(d->survive, daemon_now());
 }
 
 void protect_free(struct daemon *d)

@@ -17,6 +17,8 @@ vi_time protect_deadline(const struct daemon *d);
 /* Calls daemon_stop() once the protected guests can do without this process, or after some
  * seconds. */
 void protect_stop(struct daemon *d);
+/* This host shuts down. False: it should wait, so that protected guests keep their standbys. */
+bool protect_may_leave(struct daemon *d);
 void protect_free(struct daemon *d);
 void protect_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len);
 /* For handover_config.allows. */
@@ -41,6 +43,7 @@ struct protect_report {
     struct vi_id guest, env;
     char name[HV_NAME_MAX];
     bool holds;                /* it would run elsewhere if this host died now */
+    bool off;                  /* then it would wait for an order; only this host knows that */
     bool no_room;              /* it wouldn't, because no host has room or may take it */
     vi_time lasting;           /* for how long `holds` has been as it is */
     vi_time wait;              /* from this host's death until the guest is started elsewhere */
@@ -63,6 +66,16 @@ const char *protect_needs_host(const struct daemon *d);
 /* Is it impossible to protect this guest of this host, with or without standby copies of disks? */
 bool protect_impossible(struct daemon *d, const struct hv_guest *g, bool disks,
                         char why[PROTECT_WHY]);
+
+/* ---- absent.c: guests of absent hosts, which this host starts at an order ---- */
+
+/* Orders those that Violin made for an environment, unless that needs a confirmation. */
+void protect_start_waiting(struct daemon *d, const struct vi_id *env);
+/* Goes through those that were ordered, and don't run yet. `missing` says why. */
+bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out);
+/* The methods `guest.start` and `guest.show`. They leave this host's own guests to guests/. */
+void protect_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *params);
+void protect_do_guest_show(void *arg, struct rpc_call *call, struct vi_reader *params);
 
 /* ---- orders.c: both return for how many guests it was done, or an error with why ---- */
 

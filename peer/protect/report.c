@@ -96,6 +96,7 @@ static void report_stake(struct daemon *d, const struct survive_view *v, struct 
     *out = (struct protect_report){.guest = e->guest,
                                    .env = w ? w->recipe.description.vifs[0].environment : e->env,
                                    .holds = v->lack == SURVIVE_LACKS_NOTHING && !v->resigned,
+                                   .off = v->off,
                                    .no_room = v->lack == SURVIVE_LACKS_ROOM,
                                    .lasting = daemon_now() - v->since,
                                    .wait = e->lease,
@@ -109,7 +110,9 @@ static void report_stake(struct daemon *d, const struct survive_view *v, struct 
             out->standby[out->n_standbys++] = e->standby[i].host;
     if (v->resigned)
         snprintf(out->missing, PROTECT_WHY, "this host leaves it to its standby%s",
-                 standby_own_failed(d, &e->guest) ? ", because its disk here has failed" : "");
+                 standby_own_failed(d, &e->guest) ? ", because its disk here has failed"
+                 : v->off                         ? ", because its disk here is missing"
+                                                  : "");
     else if (v->role == SURVIVE_TAKING && v->lack != SURVIVE_LACKS_TENURE)
         snprintf(out->missing, PROTECT_WHY, "it is being started%s%s", v->why[0] ? ": " : "",
                  v->why);

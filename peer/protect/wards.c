@@ -104,6 +104,16 @@ static bool is_gone(const struct daemon *d, const struct vi_id *host)
            (m.state == GOSSIP_SUSPECT || m.state == GOSSIP_DEAD);
 }
 
+static bool may_come(const struct daemon *d, const struct survive_view *v)
+{
+    const struct survive_entry *e = v->entry;
+    if (v->off || v->unsure)
+        return v->ordered;
+    if (v->role == SURVIVE_STANDBY)
+        return v->orphaned || (e->state == SURVIVE_RUNS && is_gone(d, &e->owner.host));
+    return protect_owns(v) && !v->free && !host_guest(d, &e->guest);
+}
+
 void wards_sweep(struct daemon *d, vi_time now)
 {
     unsigned forgotten = 0;
@@ -113,9 +123,7 @@ void wards_sweep(struct daemon *d, vi_time now)
         bool staked = survive_find(d->survive, &w->guest, &v);
         bool stands_by = staked && v.role == SURVIVE_STANDBY;
         next = LIST_NEXT(w, link);
-        expect(w, stands_by ? v.orphaned || (v.entry->state == SURVIVE_RUNS &&
-                                             is_gone(d, &v.entry->owner.host))
-                            : staked && protect_owns(&v) && !v.free && !host_guest(d, &w->guest));
+        expect(w, staked && may_come(d, &v));
         if (!stands_by)
             w->owner = (struct vi_id){0};
         if (staked || w->busy || w->working || now - w->needed_at < UNNEEDED)

@@ -52,12 +52,32 @@ static void warn_of_watchdog(struct daemon *d, bool needed)
                 d->protect->fence.why, (double)host.wait / VI_SEC);
 }
 
-/* False: the guest runs, or is about to. */
+static void warn_of_slowness(struct daemon *d)
+{
+    struct survive_view v;
+    struct standby_figures f;
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
+        const struct survive_copy *copy = &v.entry->standby[0];
+        standby_figures(d, &copy->id, &f);
+        if (protect_owns(&v) && f.state == STANDBY_WHOLE && f.slow) {
+            daemon_warn(d, WARN_SLOW,
+                        "the writes of %s wait for its standby %s, which is slow: check the "
+                        "network and the disk there",
+                        ward_name(d, &v.entry->guest), net_member_name(d, &copy->host));
+            return;
+        }
+    }
+    daemon_warn(d, WARN_SLOW, NULL);
+}
+
+/* False: the guest runs, is about to, or is off. */
 static bool warn_of_halt(struct daemon *d, vi_time now, const struct survive_view *v)
 {
     const struct hv_guest *g = host_guest(d, &v->entry->guest);
     const char *name = ward_name(d, &v->entry->guest);
     bool lasts = now - v->since > WORTH_A_WARNING;
+    if (v->off || v->waits)
+        return false;
     if (v->role == SURVIVE_STANDBY && v->orphaned && v->why[0])
         daemon_warn(d, WARN_HALTED, "%s has lost its host %s, and can't be started here: %s", name,
                     net_member_name(d, &v->entry->owner.host), v->why);
@@ -78,6 +98,8 @@ void protect_warn(struct daemon *d, vi_time now)
     struct survive_view v;
     unsigned pos = 0;
     warn_of_watchdog(d, warn_of_gaps(d, now) > 0);
+    warn_of_slowness(d);
+    protect_warn_of_absent(d, now);
     while (survive_next(d->survive, &pos, &v))
         if (warn_of_halt(d, now, &v))
             return;

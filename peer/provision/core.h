@@ -83,7 +83,12 @@ struct provision_spec {
     uint8_t net4[4]; /* the network's address */
     unsigned prefix; /* 8 to 25 */
     enum hv_action on_poweroff, on_reboot, on_crash;
+    bool crash_ends; /* see GUEST_CRASH_ENDS */
 };
+
+/* Takes from an encoded question the guest's options that an older release would refuse. Returns
+ * the new length. */
+size_t provision_question_plain(uint8_t *data, size_t len);
 
 /* Returns 0, or VI_EINVAL with a sentence in why. */
 int provision_spec_check(const struct provision_spec *s, char *why, size_t cap);

@@ -207,6 +207,8 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
     d->on_poweroff = s->on_poweroff;
     d->on_reboot = s->on_reboot;
     d->on_crash = s->on_crash;
+    if (s->crash_ends)
+        (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
     d->kept = true;
     n = hv_description_encode(d, encoded, sizeof encoded);
     return n < 0 ? VI_EINVAL : n > most ? VI_EFULL : 0;

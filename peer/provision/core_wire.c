@@ -73,7 +73,8 @@ static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_
     F_LIST(stored_job, is.item, is.n, F_TUPLE(
         F_UINT(stored_job, is.item[0].number, PROVISION_GUESTS),
         F_BOOL(stored_job, is.item[0].head),
-        F_BYTES(stored_job, is.item[0].host)))));
+        F_BYTES(stored_job, is.item[0].host))),
+    F_OPTIONAL(F_BOOL(stored_job, is.spec.crash_ends))));
 /* clang-format on */
 
 int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap)
@@ -153,4 +154,25 @@ int provision_wire_check(const uint8_t *data, size_t len)
     if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len))
         return 0;
     return provision_job_decode(&j, data, len);
+}
+
+size_t provision_question_plain(uint8_t *data, size_t len)
+{
+    uint8_t plain[PROVISION_DESCRIPTION];
+    struct provision_question q;
+    struct hv_description d;
+    int n;
+    if (provision_question_decode(&q, data, len) || !q.len ||
+        hv_description_decode(&d, q.description, q.len) || !d.options[0])
+        return len;
+
+    hv_options_split(d.options, NULL, 0);
+    n = hv_description_encode(&d, plain, sizeof plain);
+    if (n < 0)
+        return len;
+
+    q.description = plain;
+    q.len = (size_t)n;
+    n = provision_question_encode(&q, data, len);
+    return n < 0 ? len : (size_t)n;
 }

@@ -144,6 +144,7 @@ static bool read_actions(struct rpc_call *call, struct vi_reader *p, struct prov
                       of[i].key);
             return false;
         }
+        s->crash_ends |= to[i] == &s->on_crash && !strcmp(text, "destroy");
     }
     return true;
 }

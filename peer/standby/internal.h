@@ -29,6 +29,8 @@ struct mirror {
     unsigned refs;  /* open streams, questions to the agent, and one until it is forgotten */
     enum standby_state state; /* never STANDBY_WHOLE at the standby */
     char why[HANDOVER_WHY];
+    uint32_t waited; /* a bit for each of the latest looks: a write had been waiting for long */
+    bool slow;
     unsigned n, synced, held; /* disks */
     struct mirror_disk disk[HANDOVER_DISKS];
 };

@@ -10,7 +10,9 @@
 #define SILENCE    (8 * VI_SEC)
 #define OPENING    (45 * VI_SEC) /* each host may have to try every way to the other */
 #define LOOK_EVERY (VI_SEC / 2)
-#define DIALS      8 /* disks between two looks; agents and listeners refuse large bursts */
+#define LONG_WAIT  (40 * VI_MSEC)
+#define LOOKS      24 /* by which a standby's speed is judged */
+#define DIALS      8  /* disks between two looks; agents and listeners refuse large bursts */
 
 static void on_held(void *arg, int err, const char *detail)
 {
@@ -126,6 +128,17 @@ static void listen_to(struct mirror_disk *k, vi_time passed)
         mirror_break(k->mirror, "the standby doesn't answer");
 }
 
+static void judge_speed(struct mirror *m, vi_time now)
+{
+    bool waits = false, was_slow = m->slow;
+    for (unsigned i = 0; i < m->n; i++)
+        waits |= disk_line_waits(&m->disk[i].line, now) > LONG_WAIT;
+
+    m->waited = (m->waited << 1 | waits) & ((1U << LOOKS) - 1);
+    m->slow = __builtin_popcount(m->waited) >= (was_slow ? LOOKS / 4 : LOOKS / 2);
+    m->d->standby->changes += m->slow != was_slow;
+}
+
 static void count_failed(struct daemon *d)
 {
     const struct host_disks *all = host_disks(d);
@@ -152,6 +165,8 @@ void standby_turn(struct daemon *d, vi_time now)
             continue;
         for (unsigned i = 0; m->begun && i < m->n; i++)
             listen_to(&m->disk[i], passed);
+        if (m->state == STANDBY_WHOLE)
+            judge_speed(m, now);
         if (!m->begun)
             dial(m);
     }
@@ -162,7 +177,7 @@ void standby_turn(struct daemon *d, vi_time now)
 void standby_figures(const struct daemon *d, const struct vi_id *copy, struct standby_figures *out)
 {
     const struct mirror *m = mirror_of_copy(d, copy, true);
-    *out = (struct standby_figures){.state = m ? m->state : STANDBY_BROKEN};
+    *out = (struct standby_figures){.state = m ? m->state : STANDBY_BROKEN, .slow = m && m->slow};
     snprintf(out->why, sizeof out->why, "%s", m ? m->why : "");
     for (unsigned i = 0; m && i < m->n; i++) {
         out->in_sync += m->disk[i].in_sync;

@@ -26,6 +26,7 @@ enum standby_state {
 struct standby_figures {
     enum standby_state state;
     uint64_t in_sync, sectors;
+    bool slow;              /* most of the time, a write of the guest has been waiting for long */
     char why[HANDOVER_WHY]; /* it broke */
 };
 

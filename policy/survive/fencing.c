@@ -19,8 +19,11 @@ vi_time survive_lease(vi_time tenure, bool watchdog)
                     : LEASE_UNWATCHED_TENURES * tenure;
 }
 
+/* The tenure of a guest that is off runs out at the agent, which then needs no watchdog for it. */
 static vi_time tenure_of(const struct stake *k)
 {
+    if (is_owner(k) && !k->note.free && k->note.off)
+        return 0;
     return (is_owner(k) && !k->note.free) || k->note.role == SURVIVE_EVICTED ? k->until : UNFENCED;
 }
 
@@ -29,9 +32,10 @@ unsigned survive_tenures(const struct survive *s, struct survive_tenure *out)
     unsigned n = 0;
     for (unsigned i = 0; i < s->n_stakes; i++) {
         const struct stake *k = s->stake[i];
-        if (tenure_of(k) != UNFENCED)
-            out[n++] = (struct survive_tenure){k->note.entry.guest, k->until,
-                                               k->until ? k->until + grace(s->cfg.tenure) : 0};
+        vi_time until = tenure_of(k);
+        if (until != UNFENCED)
+            out[n++] = (struct survive_tenure){k->note.entry.guest, until,
+                                               until ? until + grace(s->cfg.tenure) : 0};
     }
     return n;
 }
@@ -69,6 +73,11 @@ void fencing_answered(struct survive *s, int err, bool watchdog)
 bool fencing_lets_run(const struct survive *s, const struct stake *k)
 {
     return k->role_saved && k->told > s->now && k->fenced > s->now;
+}
+
+bool fencing_holds(const struct survive *s, const struct stake *k)
+{
+    return fencing_lets_run(s, k) || (k->note.off && k->role_saved && !k->told && !k->fenced);
 }
 
 bool fencing_hangs(const struct survive *s)

@@ -23,6 +23,7 @@ struct witnessed {
     struct survive_memory memory;
     vi_time lease_until;
     bool dirty;
+    bool owner_leaves;
 };
 
 /* What a witness has said to this host about one register. */
@@ -55,7 +56,9 @@ struct invitation {
     uint64_t sent; /* the serial number of the latest entry that it was sent */
     enum survive_fitness fitness;
     vi_time heard, next, fitness_since;
-    bool mirrored, whole;
+    bool mirrored, whole, sent_off;
+    bool off;    /* it knows that the guest is off */
+    bool slow;   /* another host should stand by instead */
     bool listed; /* in an entry that a quorum has */
     bool doomed; /* it goes when a quorum has answered since doomed_at */
     vi_time doomed_at;
@@ -91,7 +94,9 @@ struct stake {
     struct survive_facts facts;
     vi_time stands_since, next_probe; /* see is_stranded() */
     vi_time seen_at;                  /* the guest was here */
+    vi_time off_since;
     vi_time resigns_until, next_seats, next_invitation;
+    vi_time next_exchange; /* of a slow standby */
     bool resigned, released;
     bool mirror_left; /* there may be a mirror that belongs to no invitation */
     struct invitation invited[INVITATIONS];
@@ -115,6 +120,12 @@ struct stake {
 
     /* taker.c */
     vi_time owner_heard;
+    bool owner_leaves;
+    struct {
+        vi_time until;
+        struct vi_id from; /* the owner that the operator was told of */
+        bool force;
+    } order;
 };
 
 /* A host that was asked whether it knows this protocol. */
@@ -140,6 +151,8 @@ struct survive {
     struct vi_id boot;
     enum survive_stay stay;
     vi_time stopped_at;
+    bool leaving;
+    vi_time left_at;
     struct {
         bool asking, known, watchdog, changed;
         vi_time not_before;
@@ -224,6 +237,8 @@ void fencing_tend(struct survive *s);
 void fencing_answered(struct survive *s, int err, bool watchdog);
 /* Has the agent confirmed a tenure that isn't over? */
 bool fencing_lets_run(const struct survive *s, const struct stake *k);
+/* That, or has it confirmed that a guest which is off may not run? */
+bool fencing_holds(const struct survive *s, const struct stake *k);
 bool fencing_hangs(const struct survive *s);
 
 /* witness.c */
@@ -251,6 +266,22 @@ void owner_tend(struct survive *s, struct stake *k);
 void owner_wish(struct survive *s, struct stake *k, struct survive_entry *e);
 /* Must the guest be made free, because this host or its witnesses are being stopped? */
 bool owner_parks(const struct survive *s, const struct stake *k);
+
+/* off.c */
+void off_look(struct survive *s, struct stake *k);
+/* Is the guest off, and whole on standbys that know it? Then it needs nobody to stay. */
+bool off_rests(const struct stake *k);
+/* Does this host shut down, and wait for the guest to rest? */
+bool off_is_awaited(const struct survive *s, const struct stake *k, vi_time now);
+/* At a standby: has it the last copy of a guest whose owner may be gone for good? */
+bool off_has_last_copy(const struct survive *s, const struct stake *k);
+void off_view(const struct survive *s, const struct stake *k, struct survive_view *out);
+int off_order(struct survive *s, struct stake *k, bool force);
+bool off_is_ordered(const struct survive *s, const struct stake *k);
+
+/* survive.c */
+/* Does another host count on this one as a witness or as a standby? */
+bool survive_is_counted_on(const struct survive *s);
 
 /* seats.c */
 enum acquainted { HOST_ASKED, HOST_SILENT, HOST_KNOWN };

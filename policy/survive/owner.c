@@ -28,15 +28,17 @@ bool owner_parks(const struct survive *s, const struct stake *k)
     /* Witnesses that have stopped are silent, so a kept guest waits until a quorum is back. */
     bool they_stop =
         k->note.entry.state == SURVIVE_KEPT || staying != seats_answering(s, k, STAY_STOPPING);
+    if (off_rests(k))
+        return false;
     return s->stay == STAY_STOPPING || (they_stop && !survive_quorum(&k->note.entry, staying));
 }
 
-/* A guest that reboots is gone for a moment, and stays protected. */
+/* A guest that reboots is gone for a moment, and stays protected. So does one that is kept. */
 static bool has_ended(const struct survive *s, const struct stake *k)
 {
     if (k->note.role == SURVIVE_TAKING)
         return !k->facts.wanted && k->failures >= STARTS_TRIED;
-    return !k->facts.wanted || s->now - k->seen_at > s->cfg.tenure;
+    return !k->facts.wanted || (!k->facts.kept && s->now - k->seen_at > s->cfg.tenure);
 }
 
 static enum survive_state wanted_state(const struct survive *s, const struct stake *k)
@@ -45,7 +47,8 @@ static enum survive_state wanted_state(const struct survive *s, const struct sta
         return k->yielding && !k->withdrawing ? SURVIVE_GIVEN : SURVIVE_RUNS;
     if (k->note.entry.state == SURVIVE_ENDED || (k->facts.known && has_ended(s, k)))
         return SURVIVE_ENDED;
-    return owner_parks(s, k) || (k->note.free && !k->facts.here) ? SURVIVE_KEPT : SURVIVE_RUNS;
+    return owner_parks(s, k) || (k->note.free && !k->facts.here && !k->note.off) ? SURVIVE_KEPT
+                                                                                 : SURVIVE_RUNS;
 }
 
 static bool needs_fence(enum survive_state state)
@@ -71,7 +74,7 @@ static void describe(const struct stake *k, struct survive_entry *e)
 void owner_wish(struct survive *s, struct stake *k, struct survive_entry *e)
 {
     enum survive_state state = wanted_state(s, k);
-    bool fenced = !k->note.free && (needs_fence(e->state) || (!k->dirty && fencing_lets_run(s, k)));
+    bool fenced = !k->note.free && (needs_fence(e->state) || (!k->dirty && fencing_holds(s, k)));
     e->state = needs_fence(state) && !fenced ? SURVIVE_KEPT : state;
     e->lease = survive_lease(s->cfg.tenure, s->fence.watchdog);
     if (k->withdrawing || vi_id_is_zero(&k->note.heir.host))
@@ -227,7 +230,7 @@ static enum survive_lack lack_of(const struct survive *s, const struct stake *k)
         return SURVIVE_LACKS_MIGRATES;
     if (!best || best->doomed)
         return SURVIVE_LACKS_STANDBY;
-    if (!best->listed || best->fitness == SURVIVE_GETTING_READY)
+    if (!best->listed || best->fitness == SURVIVE_GETTING_READY || best->off != k->note.off)
         return SURVIVE_LACKS_WHOLE_COPY;
     if (best->fitness != SURVIVE_FIT)
         return SURVIVE_LACKS_ROOM;
@@ -239,8 +242,9 @@ void owner_tend(struct survive *s, struct stake *k)
     enum survive_lack lack;
     k->facts = (struct survive_facts){0};
     s->cfg.hooks.facts(s->cfg.hooks.arg, &k->note.entry.guest, &k->facts);
-    if (k->facts.here || !k->facts.known || migration_is_open(k))
+    if (k->facts.here || k->facts.starting || !k->facts.known || migration_is_open(k))
         k->seen_at = s->now;
+    off_look(s, k);
     k->resigned = resigns(s, k);
     if (k->released) {
         work(s, k);

@@ -80,7 +80,8 @@ static void ask_witnesses(struct survive *s, struct stake *k, enum survive_item_
                              .asked = s->now,
                              .stamp = k->note.stamp,
                              .entry = k->note.entry,
-                             .ballot = k->ballot};
+                             .ballot = k->ballot,
+                             .leaves = off_is_awaited(s, k, s->now)};
     add_voices(s, k, &k->note.entry);
     add_voices(s, k, &k->round.entry);
     for (unsigned i = 0; i < VOICES; i++) {
@@ -251,7 +252,7 @@ static void watching(struct survive *s, struct stake *k)
     if (k->phase != SURVIVE_WATCHING || !is_due(s, k->round.next))
         return;
     ask_witnesses(s, k, ITEM_PEEK);
-    if (k->note.entry.state == SURVIVE_KEPT)
+    if (k->note.entry.state == SURVIVE_KEPT || (k->note.off && !is_owner(k)))
         k->round.next = next_beat(s);
 }
 

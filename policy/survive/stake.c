@@ -31,7 +31,7 @@ struct stake *stake_add(struct survive *s, const struct survive_note *note)
     k->dirty = true;
     k->told = k->fenced = UNFENCED;
     k->open_at = VI_NEVER;
-    k->seen_at = k->stands_since = k->since = k->owner_heard = s->now;
+    k->seen_at = k->stands_since = k->since = k->owner_heard = k->off_since = s->now;
     k->lack = SURVIVE_LACKS_ENTRY;
     register_new_round(s, k);
     s->stake[s->n_stakes++] = k;
@@ -58,6 +58,8 @@ void stake_enter(struct survive *s, struct stake *k, enum survive_role role,
     /* A restart fences the guest for either role of an owner. */
     k->role_saved &= is_owner(k) && role != SURVIVE_EVICTED;
     k->note.role = role;
+    k->note.off = false;
+    k->note.whole_at = k->order.until = 0;
     k->dirty = true;
     k->failures = 0;
     k->seen_at = k->stands_since = k->since = k->work_at = s->now;
@@ -118,6 +120,7 @@ void stake_view(const struct survive *s, const struct stake *k, struct survive_v
         .answering = seats_answering(s, k, STAY_STOPPING),
         .invited = best ? best->copy : (struct survive_copy){.host = k->refused_by},
         .why = best ? best->why : k->why};
+    off_view(s, k, out);
 }
 
 bool survive_find(const struct survive *s, const struct vi_id *guest, struct survive_view *out)

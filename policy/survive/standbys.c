@@ -6,6 +6,8 @@
 #include "policy/survive/internal.h"
 
 #define CROWDED_TENURES 10 /* for so long a host without room isn't invited again */
+/* If the next standby is slow as well, the cause is probably here. */
+#define EXCHANGE_EVERY VI_HOUR
 
 static bool is_used(const struct invitation *v)
 {
@@ -34,13 +36,16 @@ void invitation_repeat(struct survive *s, struct stake *k, struct invitation *v)
                              .name = k->note.name,
                              .token = v->token,
                              .stamp = k->note.stamp,
-                             .copy = v->copy.id};
-    if (v->sent == q.stamp.serial && !is_due(s, v->next))
+                             .copy = v->copy.id,
+                             .off = k->note.off,
+                             .leaves = off_is_awaited(s, k, s->now)};
+    if (v->sent == q.stamp.serial && v->sent_off == q.off && !is_due(s, v->next))
         return;
     q.has_entry = survive_stamp_compare(&v->knows, &q.stamp) != 0;
     q.entry = k->note.entry;
     outbox_put(s, &v->copy.host, &q, false);
     v->sent = q.stamp.serial;
+    v->sent_off = q.off;
     v->next = s->now + s->retry;
     wake_at(s, v->next);
 }
@@ -60,6 +65,7 @@ void invitation_answered(struct survive *s, const struct vi_id *from, const stru
             v->fitness_since = s->now;
         v->fitness = a->fitness;
         v->knows = a->stamp;
+        v->off = a->off;
         v->heard = s->now;
         memcpy(v->why, a->why, sizeof v->why);
         if (v->fitness >= SURVIVE_CROWDED)
@@ -97,13 +103,17 @@ static void check(struct survive *s, struct stake *k, struct invitation *v)
     enum survive_mirror mirror =
         v->mirrored ? s->cfg.hooks.mirror(s->cfg.hooks.arg, &e->guest, &v->copy.id, why)
                     : SURVIVE_MIRROR_COPYING;
+    v->slow = mirror == SURVIVE_MIRROR_SLOW && s->now >= k->next_exchange;
     if (v->fitness == SURVIVE_UNFIT) {
         fail(s, k, v, v->why);
     } else if (k->quorum_at - v->heard > s->cfg.tenure) {
         fail(s, k, v, "it doesn't answer");
     } else if (mirror == SURVIVE_MIRROR_BROKEN) {
         fail(s, k, v, why);
-    } else if (!v->whole && (e->disks ? mirror == SURVIVE_MIRROR_WHOLE : is_ready(v))) {
+    } else if (k->note.off && !v->off && is_ready(v) && v->heard - k->off_since > s->cfg.tenure) {
+        v->whole = false;
+        fail(s, k, v, "it has an older Violin, which would start a guest that is off");
+    } else if (!v->whole && (e->disks ? mirror >= SURVIVE_MIRROR_WHOLE : is_ready(v))) {
         v->whole = true;
         k->note.before = v->copy.host;
         reach(s, "survive.standby.whole");
@@ -173,13 +183,13 @@ static void invite(struct survive *s, struct stake *k)
     k->next_invitation = next_beat(s);
 }
 
-/* Of a surplus, a crowded one goes first, and then one that has no copy yet. */
+/* Of a surplus, a crowded one goes first, then a slow one, and then one that has no copy yet. */
 static unsigned keep_worth(const struct invitation *v)
 {
-    return 2U * v->fitness + (v->listed || v->mirrored);
+    return 4U * v->fitness + 2U * !v->slow + (v->listed || v->mirrored);
 }
 
-/* One more than needed is invited while one is crowded, and the worse of the two goes. */
+/* One more than needed is invited while one is crowded or slow, and the worse of the two goes. */
 static void keep_enough(struct survive *s, struct stake *k)
 {
     unsigned needed = k->note.entry.disks ? 1 : SURVIVE_STANDBYS, used = 0, ready = 0, crowded = 0;
@@ -190,10 +200,13 @@ static void keep_enough(struct survive *s, struct stake *k)
         if (!is_ready(v))
             continue;
         ready++;
-        crowded += v->fitness == SURVIVE_CROWDED && s->now - v->fitness_since > s->cfg.tenure;
+        crowded += v->slow ||
+                   (v->fitness == SURVIVE_CROWDED && s->now - v->fitness_since > s->cfg.tenure);
         if (!worst || keep_worth(v) < keep_worth(worst))
             worst = v;
     }
+    if (worst && ready > needed && worst->slow)
+        k->next_exchange = s->now + EXCHANGE_EVERY;
     if (worst && ready > needed)
         doom(s, k, worst, CROWDED_TENURES * s->cfg.tenure);
     else if (used < needed + (crowded > 0) && s->now >= k->next_invitation)
@@ -225,15 +238,17 @@ static void begin_mirror(struct survive *s, struct stake *k, struct invitation *
 void standbys_tend(struct survive *s, struct stake *k, bool wanted)
 {
     const struct survive_entry *e = &k->note.entry;
-    bool grows = wanted && e->state == SURVIVE_RUNS && k->note.role == SURVIVE_OWNER;
+    /* Nothing is written any more, so the copies stay whole when their hosts go down, too. */
+    bool frozen = wanted && off_rests(k) && (s->leaving || s->stay == STAY_STOPPING);
+    bool grows = wanted && !frozen && e->state == SURVIVE_RUNS && k->note.role == SURVIVE_OWNER;
     for (unsigned i = 0; i < INVITATIONS; i++) {
         struct invitation *v = &k->invited[i];
         if (!is_used(v))
             continue;
         v->listed = survive_rank(e, &v->copy.host, &v->copy.id) >= 0;
-        if (!v->doomed && wanted)
+        if (!v->doomed && wanted && !frozen)
             check(s, k, v);
-        else if (!v->doomed)
+        else if (!v->doomed && !wanted)
             doom(s, k, v, 0);
         if (v->doomed && (!v->listed || k->quorum_at >= v->doomed_at)) {
             k->mirror_left |= v->mirrored;

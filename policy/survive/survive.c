@@ -92,7 +92,8 @@ static void booted(struct survive *s, const struct vi_id *boot)
     for (unsigned i = 0; i < s->n_stakes; i++) {
         struct stake *k = s->stake[i];
         k->seen_at = s->now;
-        if (k->note.role == SURVIVE_OWNER && !k->note.free && !vi_id_equal(&k->note.boot, boot))
+        if (k->note.role == SURVIVE_OWNER && !k->note.free && !k->note.off &&
+            !vi_id_equal(&k->note.boot, boot))
             stake_enter(s, k, SURVIVE_TAKING, SURVIVE_WATCHING);
     }
 }
@@ -123,7 +124,8 @@ static int found_elsewhere(struct survive *s, struct stake *k, const struct vi_i
 
 static int rehearse(const struct survive *s, struct stake *k)
 {
-    if (k->note.role != SURVIVE_OWNER || k->lack != SURVIVE_LACKS_NOTHING || migration_is_open(k))
+    if (k->note.role != SURVIVE_OWNER || k->lack != SURVIVE_LACKS_NOTHING || k->note.off ||
+        migration_is_open(k))
         return VI_ESTATE;
     k->resigns_until = s->now + 2 * k->note.entry.lease;
     return 0;
@@ -139,6 +141,7 @@ static int on_guest(struct survive *s, const struct survive_event *ev)
     case SURVIVE_EV_REHEARSE: return rehearse(s, k);
     case SURVIVE_EV_RELEASE: return release(s, k);
     case SURVIVE_EV_ELSEWHERE: return found_elsewhere(s, k, &ev->peer);
+    case SURVIVE_EV_TAKE: return off_order(s, k, ev->force);
     default: return VI_EINVAL;
     }
 }
@@ -149,6 +152,12 @@ static void set_stay(struct survive *s, enum survive_stay stay)
         return;
     s->stay = stay;
     s->stopped_at = s->now;
+}
+
+static void leave(struct survive *s)
+{
+    s->leaving = true;
+    s->left_at = s->now;
 }
 
 int survive_step(struct survive *s, vi_time now, const struct survive_event *ev)
@@ -163,6 +172,7 @@ int survive_step(struct survive *s, vi_time now, const struct survive_event *ev)
     case SURVIVE_EV_PROTECT: return owner_protect(s, &ev->id);
     case SURVIVE_EV_FENCED: fencing_answered(s, ev->err, ev->watchdog); return 0;
     case SURVIVE_EV_DRAINED: set_stay(s, ev->drained ? STAY_DRAINED : STAY_ON); return 0;
+    case SURVIVE_EV_LEAVE: leave(s); return 0;
     case SURVIVE_EV_STOP: set_stay(s, STAY_STOPPING); return 0;
     default: return on_guest(s, ev);
     }
@@ -180,8 +190,7 @@ bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id 
                   (k->note.free || (k->fenced > now && !k->mirror_left && !migration_is_open(k))));
 }
 
-/* Does another host count on this one as a witness or as a standby? */
-static bool is_counted_on(const struct survive *s)
+bool survive_is_counted_on(const struct survive *s)
 {
     const struct survive_entry *e;
     vi_time lease_until;
@@ -199,9 +208,9 @@ bool survive_stopped(const struct survive *s)
 {
     for (unsigned i = 0; i < s->n_stakes; i++) {
         const struct stake *k = s->stake[i];
-        if (is_owner(k) && k->note.entry.n_seats &&
+        if (is_owner(k) && k->note.entry.n_seats && (k->dirty || !off_rests(k)) &&
             (!k->note.free || k->dirty || k->fenced != UNFENCED || standbys_mirrored(k)))
             return false;
     }
-    return s->now - s->stopped_at >= 2 * s->beat || !is_counted_on(s);
+    return s->now - s->stopped_at >= 2 * s->beat || !survive_is_counted_on(s);
 }

@@ -75,7 +75,8 @@ enum survive_fitness {
 enum survive_mirror {
     SURVIVE_MIRROR_BROKEN, /* or there is none */
     SURVIVE_MIRROR_COPYING,
-    SURVIVE_MIRROR_WHOLE /* and if it breaks, the guest's writes wait for SURVIVE_FX_UNMIRROR */
+    SURVIVE_MIRROR_WHOLE, /* and if it breaks, the guest's writes wait for SURVIVE_FX_UNMIRROR */
+    SURVIVE_MIRROR_SLOW   /* it is whole, and holds the guest's writes up */
 };
 
 /* What an owner's guest lacks to outlive the host; the first that applies. */
@@ -96,8 +97,13 @@ struct survive_view {
     enum survive_phase phase;
     const struct survive_entry *entry; /* the latest that is known; valid until the next step */
     struct vi_id copy;                 /* a standby's own copy; zero: it is only the heir */
-    bool claiming; /* a standby is taking the guest over, which needs its room */
-    bool orphaned; /* a standby: the owner's lease is over */
+    bool claiming;    /* a standby is taking the guest over, which needs its room */
+    bool orphaned;    /* a standby: the owner's lease is over */
+    bool off;         /* the guest is off, so only an order starts it */
+    bool waits;       /* a standby: the lease is over, and it takes the guest at SURVIVE_EV_TAKE */
+    bool unsure;      /* that needs `force`: the guest may still run, or the copy may lack writes */
+    bool ordered;     /* it has that order */
+    vi_time whole_at; /* by the wall clock: its copy has all writes until then. 0: it is torn. */
     /* The rest is an owner's. */
     bool free;     /* the guest needs no tenure */
     bool resigned; /* it doesn't renew, so that a standby takes over */
@@ -118,6 +124,9 @@ struct survive_facts {
     bool wanted; /* it should be protected, and can be */
     bool here;   /* the hypervisor has it, in whatever state */
     bool suspended;
+    bool kept;     /* this host keeps it also while it is off */
+    bool starting; /* this host means to start it */
+    bool ended;    /* if it isn't here, that is no reboot */
     bool disks;
     bool disk_failed; /* a writable disk of it has failed on this host, or is missing */
     struct vi_id env;
@@ -151,6 +160,9 @@ struct survive_hooks {
     /* At the owner, after SURVIVE_FX_MIRROR was taken. It may say why a mirror is broken. */
     enum survive_mirror (*mirror)(void *arg, const struct vi_id *guest, const struct vi_id *copy,
                                   char why[SURVIVE_WHY]);
+    /* At a standby: may the entry's owner be gone for good? Then the last copy is kept. */
+    bool (*owner_is_absent)(void *arg, const struct survive_entry *e);
+    vi_time (*wall)(void *arg); /* only for telling people how old a copy is; never 0 */
     /* One of survive_fault_points is reached; may end the process. May be NULL. */
     void (*fault)(void *arg, const char *name);
     /* For tests: a stake has changed its role or its phase. May be NULL. */
@@ -187,7 +199,11 @@ enum survive_event_kind {
     SURVIVE_EV_RELEASE,
     /* The host `peer` runs the guest `id`. For an owner whose witnesses don't answer any more. */
     SURVIVE_EV_ELSEWHERE,
+    /* An operator wants the guest `id` started here: force. VI_ESTATE: it won't `wait` here.
+     * VI_EREFUSED: it is `unsure`. */
+    SURVIVE_EV_TAKE,
     SURVIVE_EV_DRAINED, /* drained: owners look for other witnesses than this host */
+    SURVIVE_EV_LEAVE,   /* this host shuts down: see survive_may_leave() */
     SURVIVE_EV_STOP     /* Violin is being stopped on purpose: see survive_stopped() */
 };
 
@@ -201,6 +217,7 @@ struct survive_event {
     const char *why;
     bool watchdog; /* this host has one that works */
     bool drained;
+    bool force;
 };
 
 /* ---- effects ---- */
@@ -268,6 +285,9 @@ bool survive_lists(const struct survive_entry *e, const struct vi_id *host,
 bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id *guest);
 /* After SURVIVE_EV_STOP: can this host's guests, and those that it witnesses, run on without it? */
 bool survive_stopped(const struct survive *s);
+/* After SURVIVE_EV_LEAVE: are the guests of all hosts that shut down, as far as this one has to do
+ * with them, off and whole on their standbys? */
+bool survive_may_leave(const struct survive *s, vi_time now);
 /* How long the guests of a host wait before they are started elsewhere. */
 vi_time survive_lease(vi_time tenure, bool watchdog);
 

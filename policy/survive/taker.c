@@ -9,6 +9,8 @@
 /* After so many leases without its owner, a stake gives way to a new register of its guest. If the
  * guest is kept, it goes anyway: the owner may have lost its store, and else invites it again. */
 #define STALE_LEASES 3
+/* So often a standby stores how old its copy is. One that can't falls silent, and is replaced. */
+#define PROBE_EVERY VI_MIN
 
 static enum survive_fitness fitness(struct survive *s, struct stake *k)
 {
@@ -58,16 +60,35 @@ static void say(struct survive_item *a, enum survive_fitness is, const char *why
     snprintf(a->why, sizeof a->why, "%s", why);
 }
 
+static void note_guest(struct survive *s, struct stake *k, const struct survive_item *q)
+{
+    bool listed = survive_rank(&k->note.entry, &s->cfg.self, &k->note.copy) >= 0;
+    k->dirty |= k->note.off != q->off || (listed && !k->note.whole_at);
+    k->note.off = q->off;
+    k->owner_leaves = q->leaves;
+    if (!listed)
+        return;
+
+    k->note.whole_at = s->cfg.hooks.wall(s->cfg.hooks.arg);
+    if (s->now >= k->next_probe) {
+        k->next_probe = (s->now / PROBE_EVERY + 1) * PROBE_EVERY;
+        k->dirty = true;
+    }
+}
+
 static void join(struct survive *s, struct stake *k, const struct survive_item *q,
                  struct survive_item *a)
 {
     if (vi_id_is_zero(&q->copy) && q->token != k->note.invitation) {
         vi_rng_id(s->rng, &k->note.copy);
         k->note.invitation = q->token;
+        k->note.whole_at = 0;
         k->dirty = true;
         reach(s, "survive.joined");
     }
+    note_guest(s, k, q);
     a->copy = k->note.copy;
+    a->off = k->note.off;
     if (!vi_id_is_zero(&q->copy) && !vi_id_equal(&q->copy, &k->note.copy))
         say(a, SURVIVE_UNFIT, "it has given its copy up");
     else if (s->stay == STAY_STOPPING)
@@ -130,6 +151,7 @@ static bool hear_owner(struct survive *s, struct stake *k, const struct vi_id *f
         return false;
     k->owner_heard = s->now;
     k->open_at = VI_NEVER;
+    k->order.until = 0;
     register_new_round(s, k); /* what the witnesses said before may be older */
     check_inheritance(s, k);
     return true;
@@ -172,6 +194,8 @@ vi_time taker_delay(const struct survive *s, const struct stake *k)
 {
     const struct survive_entry *e = &k->note.entry;
     int rank = survive_rank(e, &s->cfg.self, &k->note.copy);
+    if (!is_owner(k) && rank < 0 && off_is_ordered(s, k))
+        return 2 * s->beat; /* an heir may have more of the guest */
     if (is_owner(k) || rank < 0 || migration_has_guest(s, k))
         return 0;
     /* An heir may have the guest with its memory, so it comes first. */
@@ -193,14 +217,16 @@ static void take(const struct survive *s, struct survive_entry *e, const struct 
 
 bool taker_claims(struct survive *s, struct stake *k, struct survive_entry *e)
 {
-    if (e->state == SURVIVE_ENDED || (e->state == SURVIVE_KEPT && !has_taken(s, k)))
+    bool ordered = off_is_ordered(s, k), forced = ordered && k->order.force;
+    bool listed = survive_rank(e, &s->cfg.self, &k->note.copy) >= 0;
+    if (e->state == SURVIVE_ENDED || (e->state == SURVIVE_KEPT && !has_taken(s, k) && !forced))
         return false;
     if (is_heir(s, k) && migration_has_guest(s, k))
         take(s, e, &k->note.inherits, 1);
     /* The witnesses let the heir of a GIVEN entry in while the owner lives. */
-    else if (survive_rank(e, &s->cfg.self, &k->note.copy) >= 0 && s->stay != STAY_STOPPING &&
+    else if ((listed || forced) && s->stay != STAY_STOPPING &&
              (!is_self(s, &e->heir.host) || is_due(s, k->owner_heard + e->lease)) &&
-             !fencing_hangs(s) && fitness(s, k) == SURVIVE_FIT)
+             !fencing_hangs(s) && fitness(s, k) == SURVIVE_FIT && (ordered || !k->note.off))
         take(s, e, &k->note.copy, EPOCH_LEAP);
     else if (!has_taken(s, k))
         return false;
@@ -214,7 +240,7 @@ void taker_settled(struct survive *s, struct stake *k)
     bool needless = e->state == SURVIVE_ENDED ||
                     (e->state == SURVIVE_KEPT && is_stale(s, k) && !has_taken(s, k));
     check_inheritance(s, k);
-    if (!migration_is_open(k) && owner_is_silent(s, k) &&
+    if (!migration_is_open(k) && owner_is_silent(s, k) && !off_has_last_copy(s, k) &&
         (needless || !survive_lists(e, &s->cfg.self, &k->note.copy)))
         stake_enter(s, k, SURVIVE_DISMISSED, SURVIVE_WATCHING);
 }

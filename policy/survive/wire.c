@@ -66,6 +66,9 @@ static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TU
     IN(IS(ITEM_JOINED),
         F_UINT(survive_item, fitness, SURVIVE_FIT),
         F_TEXT(survive_item, why)),
+    IN(IS(ITEM_WRITE) | IS(ITEM_JOIN) | IS(ITEM_INHERIT) | IS(ITEM_JOINED), F_OPTIONAL(
+        F_BOOL(survive_item, off),
+        F_BOOL(survive_item, leaves))),
     F_LATER));
 
 static const struct codec memory_codec = CODEC(survive_memory, CODEC_UNBOUNDED,
@@ -88,7 +91,10 @@ static const struct codec note_codec = CODEC(survive_note, CODEC_UNBOUNDED,
     F_ANY(survive_note, invitation),
     F_BYTES(survive_note, inherits),
     F_STRUCT(survive_note, heir, copy_codec),
-    F_BYTES(survive_note, before));
+    F_BYTES(survive_note, before),
+    F_OPTIONAL(
+        F_BOOL(survive_note, off),
+        F_UINT(survive_note, whole_at, COUNT_MOST)));
 /* clang-format on */
 
 static bool seats_ok(const struct survive_entry *e)

@@ -46,6 +46,8 @@ struct survive_item {
     struct vi_id copy; /* zero in a JOIN: make a new one */
     enum survive_fitness fitness;
     char why[SURVIVE_WHY];
+    bool off;    /* JOIN: the guest is off. JOINED: the standby has stored that. */
+    bool leaves; /* WRITE and JOIN: the owner shuts down, and needs the receiver until it is done */
 };
 
 /* What a witness stores of a register. */
@@ -70,6 +72,8 @@ struct survive_note {
     struct vi_id before;      /* the host that last had a copy: an owner or a standby */
     struct survive_stamp stamp;
     struct survive_entry entry;
+    bool off;         /* the guest is */
+    vi_time whole_at; /* as in a view */
 };
 
 void survive_item_write(struct vi_writer *w, const struct survive_item *item);

@@ -135,6 +135,7 @@ static bool take_entry(struct survive *s, struct witnessed *w, const struct vi_i
         w->dirty = true;
         reach(s, "survive.witness.written");
     }
+    w->owner_leaves = q->leaves;
     if (vi_id_equal(from, &m->entry.owner.host) && w->lease_until < s->now + m->entry.lease)
         w->lease_until = s->now + m->entry.lease;
     return true;

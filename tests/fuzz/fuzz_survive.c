@@ -95,6 +95,18 @@ static void feed(struct survive *s, const uint8_t *data, size_t size)
     }
 }
 
+static bool owner_is_absent(void *arg, const struct survive_entry *e)
+{
+    (void)arg;
+    return e->epoch & 1;
+}
+
+static vi_time wall(void *arg)
+{
+    (void)arg;
+    return 1;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct survive_config cfg = {.self = {{0, 'h'}},
@@ -105,7 +117,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                            .witnesses = hosts,
                                            .standbys = hosts,
                                            .fitness = fitness,
-                                           .mirror = mirror}};
+                                           .mirror = mirror,
+                                           .owner_is_absent = owner_is_absent,
+                                           .wall = wall}};
     struct handovers *handovers;
     struct survive *s;
     struct vi_rng rng;

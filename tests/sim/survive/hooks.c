@@ -50,6 +50,9 @@ static void facts(void *arg, const struct vi_id *id, struct survive_facts *out)
         .wanted = guest->wanted,
         .here = p->domain != SV_ABSENT,
         .suspended = p->domain == SV_SUSPENDED,
+        .kept = guest->kept && p->home,
+        .starting = guest->kept && p->home && !p->domain && !guest->off,
+        .ended = guest->off,
         .disks = guest->disks,
         .disk_failed = p->disk.failed || (guest->disks && !p->domain && p->disk.mark != SV_TRUE),
         .env = {{h->w->lives_apart ? (uint8_t)(7 * id->b[0]) : 0, 'e'}},
@@ -114,6 +117,17 @@ static enum survive_mirror mirror(void *arg, const struct vi_id *guest, const st
     return m->flow == SV_WHOLE ? SURVIVE_MIRROR_WHOLE : SURVIVE_MIRROR_COPYING;
 }
 
+static bool owner_is_absent(void *arg, const struct survive_entry *e)
+{
+    const struct sv_host *h = arg;
+    return sv_now(h->w) - sv_host_of(h->w, &e->owner.host)->heard_at >= BELIEVED_ALIVE;
+}
+
+static vi_time wall(void *arg)
+{
+    return sv_now(((struct sv_host *)arg)->w) + 1;
+}
+
 static void fault(void *arg, const char *name)
 {
     struct sv_host *h = arg;
@@ -139,6 +153,8 @@ struct survive_hooks sv_hooks(struct sv_host *h)
                                   .standbys = standbys,
                                   .fitness = fitness,
                                   .mirror = mirror,
+                                  .owner_is_absent = owner_is_absent,
+                                  .wall = wall,
                                   .fault = fault,
                                   .changed = changed};
 }

@@ -169,6 +169,15 @@ static void release(struct sv_host *h, unsigned g)
         sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_RELEASE, .id = v.entry->guest});
 }
 
+/* A guest that was off when its host went is started by an order. */
+static void order_start(struct sv_host *h, unsigned g)
+{
+    const struct sv_guest *guest = &h->w->guest[g];
+    struct survive_view v;
+    if (guest->kept && !guest->off && view_of(h, g, &v) && v.waits)
+        sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_TAKE, .id = guest->id});
+}
+
 void sv_act_as_operator(struct sv_world *w)
 {
     for (struct sv_host *h = w->host; h < w->host + w->n_hosts; h++)
@@ -178,6 +187,7 @@ void sv_act_as_operator(struct sv_world *w)
             if (is_healthy(h)) {
                 decide_handovers(h, g);
                 release(h, g);
+                order_start(h, g);
             }
             if (p->forgotten && w->guest[g].at != h && (sv_serves(w, g) || w->guest[g].ended) &&
                 h->core && !has_handover(h, g) &&

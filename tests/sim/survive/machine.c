@@ -139,7 +139,7 @@ int sv_boot_guest(struct sv_host *h, unsigned g)
     p->memory = guest->steps;
     if (sv_let_run(h, g))
         return VI_EAGAIN;
-    guest->ended = false;
+    guest->ended = guest->off = false;
     guest->starts++;
     guest->started_at = sv_now(h->w);
     return 0;

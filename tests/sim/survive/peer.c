@@ -4,6 +4,7 @@
 
 #include "tests/sim/survive/world.h"
 
+#define STOPS_WITHIN  (10 * VI_SEC)
 #define TICKS_AT_ONCE 100 /* a core that wants more never comes to rest */
 
 /* Without the wrapper that ends the program at a broken invariant, so that the case is printed. */
@@ -68,6 +69,13 @@ void sv_tell(struct sv_host *h, const struct survive_event *ev)
     drain(h);
 }
 
+void sv_stop(struct sv_host *h)
+{
+    h->leaves = false;
+    h->stop_by = sv_now(h->w) + STOPS_WITHIN;
+    sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_STOP});
+}
+
 void sv_peer_receive(struct sv_host *h, unsigned from, const uint8_t *data, size_t len)
 {
     const struct vi_id *peer = &h->w->host[from].id;
@@ -95,8 +103,8 @@ static void look_after(struct sv_host *h, unsigned g)
         sv_tell(h, &(struct survive_event){
                        .kind = SURVIVE_EV_ELSEWHERE, .id = guest->id, .peer = guest->at->id});
     }
-    if (p->home && !p->domain && !guest->ended && !h->stop_by && !h->frozen && !h->agent_hung &&
-        !handover_has_guest(h->handovers, &guest->id) &&
+    if (p->home && !p->domain && !guest->ended && !guest->off && !h->stop_by && !h->frozen &&
+        !h->agent_hung && !handover_has_guest(h->handovers, &guest->id) &&
         survive_may_start(h->core, sv_clock(h), &guest->id))
         (void)sv_boot_guest(h, g);
 }
@@ -126,6 +134,8 @@ void sv_peer_tick(struct sv_host *h)
         h->next_look = now + VI_SEC;
         for (unsigned g = 0; g < h->w->n_guests; g++)
             look_after(h, g);
+        if (h->leaves && survive_may_leave(h->core, now))
+            sv_stop(h);
     }
     if (h->handovers_due <= now)
         sv_tell_handovers(h, &(struct handover_event){.kind = HANDOVER_EV_TICK});
@@ -214,6 +224,7 @@ void sv_peer_end(struct sv_host *h)
     h->core = NULL;
     h->handovers = NULL;
     h->stop_by = 0;
+    h->leaves = false;
     for (unsigned i = 0; i < h->n_jobs; i++)
         h->job[i].unheard = true;
     for (struct sv_place *p = h->place; p < h->place + h->w->n_guests; p++) {

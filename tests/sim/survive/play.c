@@ -106,7 +106,7 @@ static void reached(void *arg, struct sv_host *h, const char *point)
 
 static bool must_run(const struct play *p, unsigned g)
 {
-    return !p->w->guest[g].ended && (p->promised || sv_can_survive(p->w, g));
+    return !p->w->guest[g].ended && !p->w->guest[g].off && (p->promised || sv_can_survive(p->w, g));
 }
 
 static const char *is_down(const struct play *p, unsigned g)
@@ -218,6 +218,7 @@ static void mend_all(struct play *p)
     for (struct sv_host *h = w->host; h < w->host + w->n_hosts; h++) {
         while (h->stop_by && !w->broken[0])
             sv_run(w, VI_SEC);
+        h->leaves = false;
         h->store_full -= h->filled;
         h->filled = h->crowded = h->drained = h->starts_fail = false;
         if (h->core)
@@ -225,6 +226,7 @@ static void mend_all(struct play *p)
     }
     sv_do(w, &(struct sv_act){SV_REVIVE, SV_ALL, 0});
     sv_do(w, &(struct sv_act){SV_START, SV_ALL, 0});
+    sv_do(w, &(struct sv_act){SV_POWER_ON, SV_ALL, 0});
 }
 
 static void act_out(struct play *p)
@@ -239,6 +241,8 @@ static void act_out(struct play *p)
         }
         if (act->deed == SV_KILL)
             p->killed_at = sv_now(w);
+        if (act->deed == SV_POWER_ON && !p->out->struck && !p->c->rough && !w->guest->off)
+            sv_broken(w, "a guest that was off has been started without an order");
         sv_do(w, act);
         sv_run(w, (vi_time)(act->seconds * VI_SEC));
     }

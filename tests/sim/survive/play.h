@@ -42,7 +42,10 @@ enum sv_deed {
     SV_WIPE,
     SV_BACK_UP,
     SV_RESTORE,
-    SV_RELEASE
+    SV_RELEASE,
+    SV_POWER_OFF, /* the guests */
+    SV_POWER_ON,
+    SV_LEAVE /* the host shuts down, and stops Violin as soon as it may */
 };
 
 struct sv_act {

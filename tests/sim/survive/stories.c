@@ -3,8 +3,6 @@
 
 #include "tests/sim/survive/play.h"
 
-#define STOPS_WITHIN (10 * VI_SEC)
-
 // clang-format off
 const struct sv_story sv_stories[] = {
     {"protect", 4, SV_UNDISTURBED, 0, {{SV_PROTECT, 0, 8}}, .steady = true},
@@ -89,6 +87,17 @@ const struct sv_story sv_stories[] = {
     {"store restored", 3, SV_RESTARTED, SV_ALL,
      {{SV_STOP, 0, 10}, {SV_BACK_UP, 0, 0}, {SV_START, 0, 20}, {SV_KILL, 0, 35}, {SV_RESTORE, 0, 0},
       {SV_ISOLATE, 0, 0}, {SV_REVIVE, 0, 5}, {SV_REJOIN, 0, 5}}, .spared = true},
+    {"off and on", 3, SV_RESTARTED, 0, .act = {{SV_POWER_OFF, 0, 30}, {SV_POWER_ON, 0, 10}}},
+    {"host dies while off", 3, SV_RESTARTED, SV_ALL,
+     .act = {{SV_POWER_OFF, 0, 5}, {SV_KILL, 0, 45}, {SV_POWER_ON, 0, 1}}},
+    {"host reboots while off", 3, SV_RESTARTED, 0,
+     .act = {{SV_POWER_OFF, 0, 5}, {SV_KILL, 0, 30}, {SV_REVIVE, 0, 15}, {SV_POWER_ON, 0, 10}}},
+    {"cut off while off", 3, SV_RESTARTED, 0,
+     .act = {{SV_POWER_OFF, 0, 5}, {SV_ISOLATE, 0, 30}, {SV_POWER_ON, 0, 20}, {SV_REJOIN, 0, 5}}},
+    {"site shuts down, one stays off", 4, SV_RESTARTED, SV_ALL,
+     .act = {{SV_LEAVE, SV_ALL, 15}, {SV_POWER_OFF, 0, 20}, {SV_KILL, SV_ALL, 5},
+             {SV_START, SV_ALL, 0}, {SV_REVIVE, 1, 0}, {SV_REVIVE, 2, 0}, {SV_REVIVE, 3, 40},
+             {SV_POWER_ON, 0, 1}}},
     {"many guests", 3, SV_RESTARTED_IN_TIME, SV_ALL, {{SV_KILL, 0, 35}}, .more_guests = 11},
 };
 // clang-format on
@@ -122,9 +131,11 @@ static void do_to_host(struct sv_host *h, enum sv_deed deed)
     bool listens = sv_connected(h, h);
     if (listens && deed == SV_CANCEL)
         cancel_handovers(h);
-    if (listens && deed == SV_STOP) {
-        h->stop_by = sv_now(h->w) + STOPS_WITHIN;
-        sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_STOP});
+    if (listens && deed == SV_STOP)
+        sv_stop(h);
+    if (listens && deed == SV_LEAVE) {
+        h->leaves = true;
+        sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_LEAVE});
     }
     if (listens && deed == SV_DRAIN) {
         h->drained = true;
@@ -176,6 +187,11 @@ static void do_to_guest(struct sv_world *w, unsigned g, const struct sv_act *act
         guest->wanted = act->deed == SV_PROTECT;
     } else if (act->deed == SV_CHANGE_RECIPE) {
         guest->recipe++;
+    } else if (act->deed == SV_POWER_ON) {
+        guest->off = false;
+    } else if (listens && act->deed == SV_POWER_OFF) {
+        sv_destroy(&h->place[g]);
+        guest->off = guest->kept = true;
     } else if (act->deed == SV_RELEASE) {
         sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_RELEASE, .id = guest->id});
     } else if (listens && act->deed == SV_MIGRATE) {

@@ -54,6 +54,7 @@ struct sv_place {
 struct sv_guest {
     struct vi_id id;
     bool disks, wanted, ended, moved_unprotected;
+    bool off, kept; /* kept: it has been off, and its host still knows it then */
     unsigned order;
     uint64_t recipe, steps, writes; /* the last write that it was told is done */
     unsigned starts, takeovers, pauses;
@@ -111,6 +112,7 @@ struct sv_host {
     struct handovers *handovers;
     bool frozen, dying; /* a fault has struck in the middle of a step */
     bool has_news;      /* for the survive core, which wants a tick then */
+    bool leaves;        /* it stops Violin as soon as the core lets it */
     vi_time handovers_due, next_look, stop_by, heard_at;
     uint64_t listed_life; /* the list that is on its way to the fence */
     unsigned n_listed;
@@ -169,6 +171,7 @@ void sv_peer_end(struct sv_host *h);
 void sv_peer_tick(struct sv_host *h);
 void sv_peer_receive(struct sv_host *h, unsigned from, const uint8_t *data, size_t len);
 vi_time sv_peer_deadline(const struct sv_host *h);
+void sv_stop(struct sv_host *h);
 void sv_tell(struct sv_host *h, const struct survive_event *ev);
 void sv_tell_handovers(struct sv_host *h, const struct handover_event *ev);
 struct survive_hooks sv_hooks(struct sv_host *h);

@@ -96,15 +96,15 @@ static void questions_come_back(void **state)
     (void)state;
     for (unsigned round = 0; round < 200; round++) {
         size_t n;
-        q.ask = (enum protection_ask)up_to(PROTECTION_REHEARSE + 1);
+        q.ask = (enum protection_ask)up_to(PROTECTION_TAKE + 1);
         vi_rng_id(&rng, &q.env);
         vi_rng_id(&rng, &q.after);
         vi_rng_id(&rng, &q.id);
         n = (size_t)protection_question_encode(&q, b, sizeof b);
         assert_int_equal(protection_question_decode(&back, b, up_to((unsigned)n - 1)), VI_EPROTO);
         assert_int_equal(protection_question_decode(&back, b, n),
-                         q.ask > PROTECTION_REHEARSE ? VI_EPROTO : 0);
-        if (q.ask <= PROTECTION_REHEARSE)
+                         q.ask > PROTECTION_TAKE ? VI_EPROTO : 0);
+        if (q.ask <= PROTECTION_TAKE)
             assert_memory_equal(&q, &back, sizeof q);
     }
 }

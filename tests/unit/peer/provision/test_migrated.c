@@ -2,6 +2,8 @@
  * world.h. */
 #include "tests/unit/peer/provision/world.h"
 
+#include "peer/base/array.h"
+
 static struct host *const h = &w.host[0];
 static struct vi_id guest;
 
@@ -44,6 +46,42 @@ static void test_only_a_reboot_starts_it(void **state)
     comes_back_after(F_REBOOT);
     assert_int_equal(domains(true), 1);
     assert_string_equal(h->told, "web-1 is started again after the reboot of this host");
+}
+
+/* Returns for how many whole seconds it was down. */
+static unsigned crash(bool restart)
+{
+    struct kept_guest *g = keeper_find(h->keeper, &guest);
+    unsigned down = 0;
+    for (unsigned i = 0; i < ARRAY_SIZE(h->domain); i++)
+        if (h->domain[i].used) {
+            h->domain[i].used = false;
+            keeper_crashed(h->keeper, w.now, g, h->domain[i].domid, restart);
+        }
+
+    for (run_for(VI_SEC); !domains(true) && down < 1000; down++)
+        run_for(VI_SEC);
+    run_for(5 * VI_SEC);
+    keeper_look_at_crashes(h->keeper, w.now, g);
+    return down;
+}
+
+static void test_crashes(void **state)
+{
+    static const unsigned waits[] = {2, 4, 8, 16, 32, 64, 128, 256, 300, 300};
+    struct kept_guest *g = keeper_find(h->keeper, &guest);
+    (void)state;
+    h->no_restarts = true; /* that is about reboots of the host */
+    for (unsigned i = 0; i < ARRAY_SIZE(waits); i++)
+        assert_in_range(crash(true), waits[i] - 1, waits[i] + 3);
+    assert_string_equal(h->told, "web-1 is started again after its crash");
+
+    run_for(11 * VI_MIN);
+    keeper_look_at_crashes(h->keeper, w.now, g);
+    assert_in_range(crash(true), 1, 5);
+
+    assert_int_equal(crash(false), 1000);
+    assert_true(g->crashes.down);
 }
 
 static void test_it_waits_for_what_it_needs(void **state)
@@ -143,6 +181,7 @@ static void test_a_full_table(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {TEST(test_only_a_reboot_starts_it),
+                                       TEST(test_crashes),
                                        TEST(test_it_waits_for_what_it_needs),
                                        TEST(test_another_host_has_it),
                                        TEST(test_a_namesake_is_remembered),

@@ -85,6 +85,10 @@ static void draw_item(struct survive_item *item, enum survive_item_kind kind)
     item->wait = kind == ITEM_ANSWER ? below(SURVIVE_TENURE_MOST) : 0;
     if (kind == ITEM_JOIN || kind == ITEM_JOINED)
         vi_rng_id(&rng, &item->copy);
+    if (kind == ITEM_WRITE || kind >= ITEM_JOIN) {
+        item->off = below(2);
+        item->leaves = below(2);
+    }
     if (kind == ITEM_JOINED) {
         item->fitness = below(SURVIVE_FIT + 1);
         memset(item->why, 'w', below(SURVIVE_WHY));
@@ -151,6 +155,7 @@ static void test_a_later_release_may_say_more(void **state)
     size_t len;
     (void)state;
     draw_item(&item, ITEM_WRITE);
+    item.leaves = true; /* a later release writes the optional fields before its own */
     len = write_item(&item, bytes);
     bytes[0]++; /* the array's length */
     bytes[len++] = 7;
