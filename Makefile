@@ -370,9 +370,9 @@ check-asan: need
 	$(Q)$(MAKE) BUILD=$(BUILD)/asan CFLAGS="$(ASAN)" check-asan-run
 	$(Q)$(MAKE) BUILD=$(BUILD)/tsan CFLAGS="-O1 -g -fsanitize=thread" check-tsan-run
 # The simulators play a few seeds, and no pairs of faults: check-sim plays all. policy/handover/test_model is such a simulation, too.
-# ASan does not know the coroutines of `weeks`.
+# ASan does not know the coroutines of `weeks`, and its mlock(), which test_resident is about, does nothing.
 check-asan-run: $(UNIT) $(SIMS)
-	$(Q)ASAN_OPTIONS=detect_leaks=1 $(RUN) --jobs 3 asan $(filter-out %/policy/handover/test_model,$(UNIT))
+	$(Q)ASAN_OPTIONS=detect_leaks=1 $(RUN) --jobs 3 asan $(filter-out %/policy/handover/test_model %/test_resident,$(UNIT))
 	$(Q)ASAN_OPTIONS=detect_leaks=1 SEEDS=20 PAIRS=0 $(RUN) --jobs 2 asan-sim \
 	    "env SEED=1 $(BUILD)/tests/trace" $(filter-out %/trace %/weeks,$(SIMS))
 

@@ -344,7 +344,7 @@ static void read_hooks(struct doctor_facts *f, const struct config *c)
     hooks_read(h, c->hooks_dir, geteuid());
     for (unsigned i = 0; i < h->n && f->n_hooks < DOCTOR_LINES; i++)
         if (h->hook[i].why[0])
-            snprintf(f->hook[f->n_hooks++], sizeof f->hook[0], "%.150s isn't run as a hook: %s",
+            snprintf(f->hook[f->n_hooks++], sizeof f->hook[0], "%.150s isn't run as a hook: %.220s",
                      h->hook[i].path, h->hook[i].why);
     free(h);
 }

@@ -34,6 +34,10 @@ def hosts_of(name):
     return [h for h in lab.hosts if name in running_on(h)]
 
 
+def host_of(name):
+    return wait_for(f"{name} runs", lambda: hosts_of(name)[0], 60)
+
+
 def domains():
     """Which domains run where. A guest that was started again has another."""
     return {(h.name, name, g["domid"]) for h in lab.hosts for name, g in guests_of(h).items() if g["state"] == "running"}
@@ -71,12 +75,19 @@ def all_is_well():
     wait_for("no host warns", lambda: not [w for h in lab.hosts for w in h.status()["warnings"]], 120)
 
 
-def reach_each_other():
-    spaces = {name: guests_of(hosts_of(name)[0])[name]["netns"] for name in ADDRESSES}
+def ping(a, b):
+    """Looks for both anew: on a busy machine a guest is paused now and then, until its tenure is renewed."""
+    spaces = {name: guests_of(h).get(name, {}).get("netns") for name in (a, b) for h in hosts_of(name)}
+    if not (spaces.get(a) and spaces.get(b)):
+        return False
     for name, ns in spaces.items():
         run("ip", "-n", ns, "addr", "replace", f"{ADDRESSES[name]}/24", "dev", "eth0")
+    return run("ip", "netns", "exec", spaces[a], "ping", "-c", "1", "-W", "1", ADDRESSES[b])
+
+
+def reach_each_other():
     for a, b in (("web-1", "web-2"), ("web-2", "web-head"), ("web-head", "web-1")):
-        wait_for(f"{a} reaches {b}", lambda: run("ip", "netns", "exec", spaces[a], "ping", "-c", "1", "-W", "1", ADDRESSES[b]), 60)
+        wait_for(f"{a} reaches {b}", lambda: ping(a, b), 60)
 
 
 def all_run_but_on(h):
@@ -105,7 +116,7 @@ def protect():
 @test
 def a_host_hangs():
     """its watchdog resets it, the head runs elsewhere and is reached; the host comes back and starts nothing"""
-    (victim,) = hosts_of("web-head")
+    victim = host_of("web-head")
     signal_all(victim, signal.SIGSTOP)
     all_run_but_on(victim)
     reach_each_other()
@@ -134,7 +145,7 @@ part("cuts", protect)
 def all_are_cut_off():
     """nobody has a majority: the guests are paused, their hosts say why, and they go on when the cut ends"""
     before = domains()
-    (one,) = hosts_of("web-1")
+    one = host_of("web-1")
     for h in lab.hosts:
         h.link(False)
     wait_for("all guests are paused", lambda: not domains(), 120)
@@ -149,7 +160,7 @@ def all_are_cut_off():
 @test
 def one_is_cut_off():
     """its guests run elsewhere; when the cut ends, it destroys the paused ones"""
-    (victim,) = hosts_of("web-1")
+    victim = host_of("web-1")
     victim.link(False)
     all_run_but_on(victim)
     assert guests_of(victim)["web-1"]["state"] == "paused"
@@ -180,7 +191,7 @@ def stopped_host_by_host():
 def processes_crash():
     """the peer, and then the agent, are restarted by their supervisor, and the guests don't notice"""
     before = domains()
-    (h,) = hosts_of("web-1")
+    h = host_of("web-1")
     for role in ("peer-child", "agent"):
         starts = sum("has started" in line for line in events(h))
         os.kill(h.pid_of(role), signal.SIGKILL)

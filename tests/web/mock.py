@@ -75,7 +75,7 @@ class Domain:
     def env_list(self):
         return [{"name": e, "id": "%032x" % n, "home": "lab.example.org", "shares": 100, "hosts": 3, "guests": 1} for n, e in enumerate(ENVIRONMENTS)]
 
-    def domain_guests(self):
+    def domain_guests(self, unmanaged=0):
         found = []
         for n, h in enumerate(self.hosts):
             if h["state"] == "alive":

@@ -33,9 +33,6 @@ static void the_fence_is_locked_and_no_more(void **state)
 {
     (void)state;
     assert_false(is_locked((uintptr_t)tenures_enforce));
-#ifdef __SANITIZE_ADDRESS__
-    skip(); /* its mlock() does nothing */
-#endif
     if (agent_stay_resident())
         skip(); /* this user may not lock so much */
     assert_true(is_locked((uintptr_t)tenures_enforce));
