@@ -73,10 +73,9 @@ def starts():
 
 
 def serves():
-    """The other end of the guests' connections. Its kernel is outside of the image folders: it can't move, and its clocks go on."""
+    """The other end of the guests' connections. It never moves, so its clocks go on."""
     if h1.domid("server") is None:
-        h1.sh("cp /mnt/images/vmlinux.gz /root/vmlinux.gz")
-        h1.create("server", bridge(h1, "web"), "00:16:3e:09:00:01", 96, 96, f"ip4={SERVER}/24 serve=7000,7001 {SELDOM}", "/root/vmlinux.gz")
+        h1.create("server", bridge(h1, "web"), "00:16:3e:09:00:01", 96, 96, f"ip4={SERVER}/24 serve=7000,7001 {SELDOM}")
 
 
 def boot(*hosts):

@@ -151,9 +151,7 @@ def joins():
 @follows(joins)
 def balloon():
     """a guest that uses 80 % of its memory is given double within five evaluations"""
-    # A kernel outside of the image folders: the server is one that can't move, the clocks of its log go on.
-    h1.sh("cp /mnt/images/vmlinux.gz /root/vmlinux.gz")
-    h1.create("server", bridge("web"), "00:16:3e:09:00:01", 128, 128, f"ip4={SERVER}/24 serve=7000", "/root/vmlinux.gz")
+    h1.create("server", bridge("web"), "00:16:3e:09:00:01", 128, 128, f"ip4={SERVER}/24 serve=7000")
     h1.create("mover", bridge("web"), "00:16:3e:09:00:02", 128, 384, f"ip4={MOVER}/24 talk={SERVER}:7000")
     wait_for("both report", lambda: reported(h1, "server") and reported(h1, "mover"))
     wait_for("they talk", lambda: messages() > 50)
@@ -475,6 +473,7 @@ def main():
     global lab, h1, h2, h3
     lab = XenLab(sys.argv[1], 3, calm=True)
     h1, h2, h3 = lab.hosts
+    h1.pinned = ("server",)  # so that the clocks of its log go on
     compared = bool(os.environ.get("COMPARE"))
     chosen = sys.argv[2:] or [f.__name__ for f in facts.facts if compared or f is not xl_baseline]
     failed = facts.run(lab, "report.json", chosen, ("joins", "balloon"), resumed)
