@@ -637,7 +637,7 @@ static void *talk_garbage(void *arg)
         int fd = socket(AF_INET, SOCK_STREAM, 0);
         if (connect(fd, (struct sockaddr *)&at, sizeof at) == 0) {
             randombytes_buf(junk, sizeof junk);
-            (void)!send(fd, junk, i * 80, MSG_NOSIGNAL);
+            (void)!send(fd, junk, i * 80 % sizeof junk, MSG_NOSIGNAL);
             shutdown(fd, SHUT_WR);
             while (recv(fd, &byte, 1, 0) > 0)
                 ;

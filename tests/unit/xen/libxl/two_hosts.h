@@ -92,12 +92,15 @@ static void log_nothing(xentoollog_logger *l, xentoollog_level level, int error,
     (void)l, (void)level, (void)error, (void)context, (void)format, (void)values;
 }
 
+/* libxl needs only a place for its context, which begins with its logger. It notes allocations
+ * there in a list that only it could free. */
+static void *libxl_context[8192];
+
 struct two_hosts {
     char folder[64];
     uv_loop_t loop;
     struct backend *from, *to;
     xentoollog_logger logger;
-    void *context[8192]; /* libxl needs only a place for it, which begins with its logger */
     struct hv_description description;
     struct backend_op op; /* op.config is the guest's configuration at the destination */
     char reasons[REASONS];
@@ -132,7 +135,7 @@ static inline struct backend *open_host(struct two_hosts *t, const char *name)
 
     snprintf(cache, sizeof cache, "%s/cache", lx->root);
     snprintf(disks, sizeof disks, "%s/disks", lx->root);
-    lx->ctx = (libxl_ctx *)t->context;
+    lx->ctx = (libxl_ctx *)libxl_context;
     lx->loop = &t->loop;
     lx->xen = 4 << 8 | 17;
     lx->hvm = true;
@@ -152,7 +155,7 @@ static inline struct two_hosts *two_hosts_open(void)
         abort();
     uv_loop_init(&t->loop);
     t->logger.vmessage = log_nothing;
-    t->context[0] = &t->logger;
+    libxl_context[0] = &t->logger;
     t->from = open_host(t, "from");
     t->to = open_host(t, "to");
     libxl_domain_config_init(&t->op.config);
