@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -18,13 +19,37 @@
 #define PATIENCE_S     30
 
 struct qmp {
+    LIST_ENTRY(qmp) link;
+    struct sockaddr_un to;
     int fd;
     size_t len; /* of what is read and not yet used */
     char in[LINE_MAX_BYTES];
 };
 
-/* With many disks, our own connections would fill the socket's queue, and libxl's be refused. */
-static pthread_mutex_t talking = PTHREAD_MUTEX_INITIALIZER;
+/* One talk with a QEMU at a time: with many disks, our own connections would fill its socket's
+ * queue, and libxl's be refused. */
+static LIST_HEAD(, qmp) talks;
+static pthread_mutex_t talks_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_cond_t talk_ended = PTHREAD_COND_INITIALIZER;
+
+static bool is_talked_to(const char *path)
+{
+    const struct qmp *q;
+
+    LIST_FOREACH (q, &talks, link)
+        if (!strcmp(q->to.sun_path, path))
+            return true;
+    return false;
+}
+
+static void await_turn(struct qmp *q)
+{
+    pthread_mutex_lock(&talks_lock);
+    while (is_talked_to(q->to.sun_path))
+        pthread_cond_wait(&talk_ended, &talks_lock);
+    LIST_INSERT_HEAD(&talks, q, link);
+    pthread_mutex_unlock(&talks_lock);
+}
 
 static json_t *next_message(struct qmp *q, vi_time until)
 {
@@ -91,30 +116,29 @@ json_t *qmp_ask(struct qmp *q, const char *command, json_t *arguments, int fd, c
     return result;
 }
 
-static bool connect_to(struct qmp *q, const char *path)
+static bool connect_to(struct qmp *q)
 {
-    struct sockaddr_un to = {.sun_family = AF_UNIX};
     struct timeval patience = {.tv_sec = PATIENCE_S};
 
     q->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    return q->fd >= 0 &&
-           (size_t)snprintf(to.sun_path, sizeof to.sun_path, "%s", path) < sizeof to.sun_path &&
-           !setsockopt(q->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience) &&
-           !connect(q->fd, (struct sockaddr *)&to, sizeof to);
+    return q->fd >= 0 && !setsockopt(q->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience) &&
+           !connect(q->fd, (struct sockaddr *)&q->to, sizeof q->to);
 }
 
 struct qmp *qmp_open(const char *socket_path, char *why, size_t cap)
 {
-    struct qmp *q = malloc(sizeof *q);
+    struct qmp *q = strlen(socket_path) < sizeof q->to.sun_path ? malloc(sizeof *q) : NULL;
     json_t *ready = NULL;
 
     snprintf(why, cap, "the guest's QEMU doesn't answer");
     if (!q)
         return NULL;
     q->len = 0;
+    q->to = (struct sockaddr_un){.sun_family = AF_UNIX};
+    memcpy(q->to.sun_path, socket_path, strlen(socket_path));
 
-    pthread_mutex_lock(&talking);
-    if (connect_to(q, socket_path))
+    await_turn(q);
+    if (connect_to(q))
         ready = qmp_ask(q, "qmp_capabilities", NULL, -1, why, cap);
     if (!ready) {
         qmp_close(q);
@@ -128,6 +152,10 @@ void qmp_close(struct qmp *q)
 {
     if (q->fd >= 0)
         close(q->fd);
+
+    pthread_mutex_lock(&talks_lock);
+    LIST_REMOVE(q, link);
+    pthread_cond_broadcast(&talk_ended);
+    pthread_mutex_unlock(&talks_lock);
     free(q);
-    pthread_mutex_unlock(&talking);
 }

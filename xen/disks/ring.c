@@ -36,6 +36,7 @@ struct waiting {
     xc_interface *xc;
     uint32_t domid;
     bool paused;
+    bool hidden; /* the pause is only ours, so the guest is shown as running */
     vi_time began;
     char *why;
     size_t cap;
@@ -71,6 +72,14 @@ bool ring_pauses(uint32_t domid)
     return does;
 }
 
+static bool is_paused(const struct waiting *w)
+{
+    xc_domaininfo_t info;
+
+    return xc_domain_getinfolist(w->xc, w->domid, 1, &info) == 1 && info.domain == w->domid &&
+           (info.flags & XEN_DOMINF_paused);
+}
+
 /* Xen counts pauses, so this neither ends nor is ended by somebody else's. */
 static void try_pause(struct waiting *w, int (*lock)(pthread_mutex_t *))
 {
@@ -79,7 +88,8 @@ static void try_pause(struct waiting *w, int (*lock)(pthread_mutex_t *))
 
     if (!w->xc || lock(&pausing))
         return;
-    note_latest(w->domid, w->began + GIVE_UP_AFTER + PAUSE_LINGERS);
+    w->hidden = !is_paused(w);
+    note_latest(w->domid, w->hidden ? w->began + GIVE_UP_AFTER + PAUSE_LINGERS : 0);
     w->paused =
         xs_write(w->xs, XBT_NULL, NOTE, text, (unsigned)len) && !xc_domain_pause(w->xc, w->domid);
     if (w->paused)
@@ -94,7 +104,7 @@ static void unpause(struct waiting *w)
 {
     (void)xc_domain_unpause(w->xc, w->domid);
     xs_rm(w->xs, XBT_NULL, NOTE);
-    note_latest(w->domid, vi_clock_boottime() + PAUSE_LINGERS);
+    note_latest(w->domid, w->hidden ? vi_clock_boottime() + PAUSE_LINGERS : 0);
     pthread_mutex_unlock(&pausing);
 }
 
