@@ -216,6 +216,8 @@ static void connect_bridge(struct agent_job *j, struct agent_env *e,
 
     e->declared.direct = j->q.bridge.direct;
     e->declared.ovs = ovs;
+    if (!strcmp(bridge->kind, "openvswitch") && (!port || !port->master))
+        e->declared.ovs_port = 0; /* somebody has taken it out */
     if (ovs)
         connect_ovs(j, e, bridge->index);
     else
