@@ -16,6 +16,7 @@
 #define SHORT_BEFORE 0.1 /* a guest asks this much below `range-high`, so that it needn't wait */
 #define CAP_STEP     5   /* a cap isn't changed by less */
 #define SECTORS_MIB  2048
+#define OWN_BYTES    16
 #define KB_MOST      ((uint64_t)1 << 40)
 
 struct tenant {
@@ -159,16 +160,33 @@ bool quotas_disks_fit(struct daemon *d, const char *domain, uint64_t sectors, ch
 
 /* ---- caps */
 
+/* What the store has of a guest whose cap is the quota's. */
+struct own {
+    uint32_t cap;
+};
+
+static const struct codec own_codec = CODEC(own, OWN_BYTES, F_TUPLE(F_VERSION(1), F_ANY(own, cap)));
+
 /* False: the guest has the cap that it came with. */
 static bool own_cap(const struct daemon *d, const struct vi_id *guest, uint32_t *cap)
 {
-    uint8_t b[sizeof *cap];
+    uint8_t b[OWN_BYTES];
+    struct own own;
     size_t len;
 
-    if (store_get(d->store, STORE_OWN_CAP, guest, b, sizeof b, &len) || len != sizeof b)
+    if (store_get(d->store, STORE_OWN_CAP, guest, b, sizeof b, &len) ||
+        codec_decode(&own_codec, &own, b, len))
         return false;
-    *cap = (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 | b[3];
+    *cap = own.cap;
     return true;
+}
+
+static void forget_own_cap(const struct daemon *d, const struct vi_id *guest)
+{
+    uint32_t cap;
+
+    if (own_cap(d, guest, &cap))
+        (void)store_delete(d->store, STORE_OWN_CAP, guest);
 }
 
 void quotas_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
@@ -190,12 +208,12 @@ static void set_cap(struct daemon *d, const struct hv_guest *g, uint32_t cap)
     struct hypervisor *h = host_hypervisor(d);
     uint32_t own = g->cap;
     bool stored = own_cap(d, &g->uuid, &own), lowers = cap && (!own || cap < own);
-    const uint8_t b[] = {(uint8_t)(own >> 24), (uint8_t)(own >> 16), (uint8_t)(own >> 8),
-                         (uint8_t)own};
+    uint8_t b[OWN_BYTES];
+    size_t len = codec_encode_fitting(&own_codec, &(struct own){own}, b, sizeof b);
 
     if (!lowers && stored && g->cap == own)
         (void)store_delete(d->store, STORE_OWN_CAP, &g->uuid);
-    if (lowers && !stored && store_put(d->store, STORE_OWN_CAP, &g->uuid, b, sizeof b)) {
+    if (lowers && !stored && store_put(d->store, STORE_OWN_CAP, &g->uuid, b, len)) {
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
         return; /* the quota's cap would pass for the guest's own */
     }
@@ -368,8 +386,14 @@ void quotas_turn(struct daemon *d, vi_time now)
     }
 
     /* A guest that reboots is gone for a while, and its memory is kept for it. */
-    for (unsigned i = q->n; i-- > 0;)
-        if (!q->at[i].listed && (host_guest(d, &q->at[i].uuid) || !host_owns(d, &q->at[i].uuid) ||
-                                 now - q->at[i].is.seen_at > VI_MIN))
-            q->at[i] = q->at[--q->n];
+    for (unsigned i = q->n; i-- > 0;) {
+        const struct tenant *t = &q->at[i];
+        bool here = host_guest(d, &t->uuid);
+        if (t->listed || (!here && host_owns(d, &t->uuid) && now - t->is.seen_at <= VI_MIN))
+            continue;
+
+        if (!here)
+            forget_own_cap(d, &t->uuid);
+        q->at[i] = q->at[--q->n];
+    }
 }
