@@ -186,6 +186,9 @@ static int check_arguments(const struct cli_command *c, unsigned n, char **words
         ask_for(c->args, n, missing, sizeof missing);
         return cli_usage("%s? Use `violin %s %s`", missing, c->name, c->args);
     }
+    if (n == most + 1 && c->stray)
+        return cli_usage("`%s` is one argument too many: did you mean `--%s %s`?", words[most],
+                         c->stray, words[most]);
     if (n > most)
         return cli_usage("`%s` is one argument too many: use `violin %s%s%s`", words[most], c->name,
                          c->args[0] ? " " : "", c->args);
@@ -365,7 +368,7 @@ static int run_command(const struct cli_context *x, struct args *a)
     cli_client_init(&client, x->socket);
     if (!x->socket) {
         find_socket(x, &c, &client);
-        host = (struct cli_host){.state_dir = c.state_dir, .run_dir = c.run_dir};
+        host = (struct cli_host){.state_dir = c.state_dir, .run_dir = c.run_dir, .config = &c};
         client.host = &host;
     }
     err = a->command->ask(&client, a);

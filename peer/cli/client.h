@@ -13,6 +13,7 @@
 /* Where the peer that should answer keeps its files. */
 struct cli_host {
     const char *state_dir, *run_dir;
+    const struct config *config;
 };
 
 struct cli_client {

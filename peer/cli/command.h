@@ -64,6 +64,7 @@ struct cli_command {
     const char *what; /* one sentence, for lists */
     const char *text; /* the rest; NULL: there is nothing to add */
     const struct cli_option *options; /* beside --json; ends with a NULL name; NULL: none */
+    const char *stray; /* the option that an argument too many is likely meant for; NULL: none */
     const char *fails; /* when it ends with 1 although it was understood; NULL: as all commands */
     /* One of two functions: the first asks the running peer, the second works without it. The head
      * of a family has neither; the family's commands follow it. */

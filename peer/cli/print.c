@@ -397,7 +397,7 @@ void cli_list(const msgpack_object *map, const struct cli_field *fields)
         const msgpack_object *v = cli_get(map, f->key);
         if (f->heading[0] != ' ')
             above = v ? NULL : f->heading;
-        if (!v)
+        if (!v || (!strcmp(f->key, "why") && v->type == MSGPACK_OBJECT_STR && !v->via.str.size))
             continue;
         if (above) /* otherwise the line would seem to belong to the one before it */
             printf("%s:\n", above);

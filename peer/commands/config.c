@@ -54,6 +54,10 @@ static int do_reload(struct cli_client *c, struct args *a)
         !cli_length(cli_get(&answer, "needs_restart")) &&
         !cli_length(cli_get(&answer, "needs_web_restart")))
         printf("nothing has changed\n");
+
+    fflush(stdout);
+    if (c->host && config_check_allowed(c->host->config, stderr))
+        fprintf(stderr, "violin: warning: that has no effect until you have mended it\n");
     return CLI_OK;
 }
 

@@ -4,6 +4,7 @@
 
 #include "peer/base/text.h"
 #include "peer/commands/internal.h"
+#include "xen/hypervisor.h"
 
 /* On a terminal one line that changes; otherwise a line for each state. */
 static void progress_line(const msgpack_object *h, double seconds, bool tty, char *last, size_t cap)
@@ -54,6 +55,42 @@ static void print_lost(const msgpack_object *h)
         printf("all of its disks could be read: nothing is lost\n");
     for (uint32_t i = 0; i < cli_length(lost); i++)
         print_lost_of(&lost->via.array.ptr[i]);
+}
+
+static void say_if_displaced(struct cli_client *c, const char *disk)
+{
+    const msgpack_object *copies;
+    struct cli_params p;
+    msgpack_object r;
+    char name[80] = "", host[80] = "";
+
+    cli_one_param(&p, "disk", disk);
+    copies = cli_call_quietly(c, "disk.show", &p, &r) ? NULL : cli_get(&r, "copies");
+    for (uint32_t i = 0; i < cli_length(copies); i++)
+        if (cli_is_true(&copies->via.array.ptr[i], "displaced") &&
+            cli_get_text(&copies->via.array.ptr[i], "host", host, sizeof host) &&
+            cli_get_text(&r, "name", name, sizeof name))
+            fprintf(stderr,
+                    "disk %s is now a file in the `disk-folder` of %s: its `disk-adopt` allows no "
+                    "place like the disk's own\n",
+                    name, host);
+}
+
+/* Names the disks of a handover that have not arrived as the volumes or files that they were. */
+static void say_displaced(struct cli_client *c, const char *handover)
+{
+    char ids[HV_DISKS_MAX][VI_ID_TEXT];
+    msgpack_object r;
+    const msgpack_object *disks =
+        cli_call_quietly(c, "disk.list", NULL, &r) ? NULL : cli_get(&r, "disks");
+    unsigned n = 0;
+
+    for (uint32_t i = 0; i < cli_length(disks) && n < HV_DISKS_MAX; i++)
+        if (cli_text_is(&disks->via.array.ptr[i], "handover", handover) &&
+            cli_get_text(&disks->via.array.ptr[i], "id", ids[n], sizeof ids[n]))
+            n++;
+    for (unsigned i = 0; i < n; i++)
+        say_if_displaced(c, ids[i]);
 }
 
 /* In a refusal, "this host" is the other one. */
@@ -121,7 +158,10 @@ static int do_migrate(struct cli_client *c, struct args *a)
     cli_get_text(&r, "handover", id, sizeof id);
     if (!a->json && cli_pause_text(&r, pause, sizeof pause))
         fprintf(stderr, "%s %s\n", a->arg[0], pause);
-    return follow(c, a, id);
+    err = follow(c, a, id);
+    if (!err && !a->json)
+        say_displaced(c, id);
+    return err;
 }
 
 static const struct cli_option options[] = {

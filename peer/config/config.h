@@ -135,6 +135,8 @@ void config_print(const struct config *c, FILE *out);
  * Prints a line for each that doesn't, and returns how many there are. Folders that the program
  * makes at its start may be missing. Resolves names, so it may block. */
 unsigned config_check_host(const struct config *c, FILE *out);
+/* Only what root allows for guests: folders, scripts and boot loaders. It resolves no names. */
+unsigned config_check_allowed(const struct config *c, FILE *out);
 
 /* One line of the table, for the manual page. */
 struct config_setting {

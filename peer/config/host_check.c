@@ -92,10 +92,6 @@ static unsigned folders(const struct config *c, FILE *out)
         wrong += folder("image-cache", c->image_cache, true, out);
     if (c->disk_folder[0])
         wrong += folder("disk-folder", c->disk_folder, true, out);
-    for (unsigned i = 0; i < c->n_disk_adopt; i++)
-        wrong += place_for_disks(c->disk_adopt[i], out);
-    for (unsigned i = 0; i < c->n_image_dirs; i++)
-        wrong += folder("image-dirs", c->image_dirs[i], false, out);
     return wrong;
 }
 
@@ -175,8 +171,18 @@ static unsigned people(const struct config *c, FILE *out)
     return wrong;
 }
 
+unsigned config_check_allowed(const struct config *c, FILE *out)
+{
+    unsigned wrong = scripts(c, out) + guests(c, out);
+    for (unsigned i = 0; i < c->n_disk_adopt; i++)
+        wrong += place_for_disks(c->disk_adopt[i], out);
+    for (unsigned i = 0; i < c->n_image_dirs; i++)
+        wrong += folder("image-dirs", c->image_dirs[i], false, out);
+    return wrong;
+}
+
 unsigned config_check_host(const struct config *c, FILE *out)
 {
-    return addresses(c, out) + folders(c, out) + outside(c, out) + scripts(c, out) +
-           guests(c, out) + people(c, out);
+    return addresses(c, out) + folders(c, out) + outside(c, out) + config_check_allowed(c, out) +
+           people(c, out);
 }

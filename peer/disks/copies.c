@@ -25,7 +25,8 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
         return VI_EAGAIN;
     k = host_disk(d, &disk);
     if (k)
-        c = (struct diskcopy){true, k->record.kind, k->record.generation, k->since};
+        c = (struct diskcopy){true, k->record.kind, k->record.generation, k->since,
+                              disks_is_displaced(k)};
     return diskcopy_encode(&c, out);
 }
 
@@ -45,6 +46,8 @@ static void write_copies(struct disk_copies *q, struct vi_writer *w)
         put_text(w, "state", disks_kind_text(c->kind, c->since, false, state, sizeof state));
         put_uint(w, "generation", c->generation);
         put_number(w, "since", (double)c->since);
+        if (c->displaced)
+            put_bool(w, "displaced", true);
         vi_close(w);
     }
     vi_close(w);

@@ -16,7 +16,8 @@ static const struct codec answer_codec = CODEC(diskcopy, DISKCOPY_MAX, F_TUPLE(
     F_TUPLE(F_OPTIONAL_IF(diskcopy, here,
         F_UINT(diskcopy, kind, DISK_STANDBY),
         F_ANY(diskcopy, generation),
-        F_UINT(diskcopy, since, LATEST)))));
+        F_UINT(diskcopy, since, LATEST),
+        F_OPTIONAL(F_BOOL(diskcopy, displaced))))));
 /* clang-format on */
 
 int diskcopy_ask(const struct vi_id *disk, uint8_t out[DISKCOPY_MAX])

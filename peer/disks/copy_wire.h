@@ -1,7 +1,7 @@
 /* The question which copy of a disk a host has (CALL_DISK_COPY). `violin disk show` asks it of the
  * domain's hosts. This file only encodes and decodes (no I/O), and trusts no input.
  *
- *   question [1, disk]   answer [1, [kind, generation, since]], or [1, []] without a copy */
+ *   question [1, disk]   answer [1, [kind, generation, since, displaced?]], or [1, []] */
 #ifndef PEER_DISKCOPY_H
 #define PEER_DISKCOPY_H
 
@@ -13,7 +13,8 @@ struct diskcopy {
     bool here; /* the host has a copy; otherwise the other fields mean nothing */
     enum disk_kind kind;
     uint64_t generation;
-    int64_t since; /* seconds since 1970; 0: not known */
+    int64_t since;  /* seconds since 1970; 0: not known */
+    bool displaced; /* in `disk-folder`, although it was a volume or file of the operator's */
 };
 
 /* diskcopy_ask() and diskcopy_encode() return a length or a vi_err, the others 0 or VI_EPROTO. */

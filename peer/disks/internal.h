@@ -33,6 +33,8 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
 const char *disks_user(struct daemon *d, const struct vi_id *disk, char *out, size_t cap);
 /* Describes a copy on this host in words, with the migration that it takes part in: "true copy,
  * being moved to host2, 41 %". Returns out. */
+/* Is it in `disk-folder`, because this host had no place for the volume or file that it was? */
+bool disks_is_displaced(const struct disk_info *k);
 const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, size_t cap);
 /* Describes any host's copy, from what its host tells. since: seconds since 1970; 0: not known.
  * Returns out. */

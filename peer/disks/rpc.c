@@ -154,6 +154,20 @@ static bool went(struct daemon *d, const struct disk_info *k, char *out, size_t 
     return true;
 }
 
+bool disks_is_displaced(const struct disk_info *k)
+{
+    return (k->record.kind == DISK_TRUE || k->record.kind == DISK_ARRIVING) &&
+           k->record.home.kind != HOME_NONE && !k->record.below[0];
+}
+
+static const char *with_new_name(const struct disk_info *k, char *out, size_t cap)
+{
+    if (k->record.kind == DISK_OLD && disk_is_at_home(&k->record) &&
+        strcmp(k->record.below, k->record.home.path) != 0)
+        vi_text_add(out, cap, "; now called %s", k->record.below);
+    return out;
+}
+
 const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, size_t cap)
 {
     struct handover_view v;
@@ -165,7 +179,7 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         return out;
     }
     if (went(d, k, out, cap))
-        return out;
+        return with_new_name(k, out, cap);
     disks_kind_text(k->record.kind, k->since, k->record.below[0] != '\0', out, cap);
     at = strlen(out);
     if (moves)
@@ -179,21 +193,20 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         vi_text_add(out, cap, ", but the migration that it belongs to is no longer known");
     else if (k->record.kind == DISK_STANDBY && !k->busy)
         vi_text_add(out, cap, ", not connected");
-    else if (k->record.kind == DISK_TRUE && k->record.home.kind != HOME_NONE &&
-             !k->record.below[0] && k->hold == DISK_FREE)
+    else if (disks_is_displaced(k) && k->hold == DISK_FREE)
         vi_text_add(out, cap, ", in disk-folder instead of %s", k->record.home.path);
     else if (k->direct)
         vi_text_add(out, cap, ", used directly");
     else if (k->record.kind == DISK_TRUE)
         standby_text(d, k, out + at, cap - at);
-    return out;
+    return with_new_name(k, out, cap);
 }
 
 /* ---- shown ---- */
 
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k)
 {
-    char id[VI_ID_TEXT], state[200], user[HV_NAME_MAX + 32];
+    char id[VI_ID_TEXT], state[200 + DISK_PATH], user[HV_NAME_MAX + 32];
     put_text(w, "name", k->record.name);
     put_text(w, "id", vi_id_format(&k->record.id, id));
     put_uint(w, "size", k->record.sectors * 512);
@@ -207,6 +220,8 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
         put_text(w, "adopted", k->record.below);
     if (disk_is_at_home(&k->record))
         put_text(w, "storage", home_kind_name(k->record.home.kind));
+    if (!vi_id_is_zero(&k->record.by) && k->record.kind == DISK_OLD)
+        put_text(w, "handover", vi_id_format(&k->record.by, id));
     if (k->since > 0)
         put_number(w, "since", (double)k->since);
     if (disks_user(d, &k->record.id, user, sizeof user)[0])

@@ -137,10 +137,12 @@ int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap
         return VI_ESTATE;
     }
     if (strcmp(bridge, IFACE_NO_BRIDGE) != 0 && !iface_may_be_bridge(bridge)) {
+        char there[64];
+        iface_list_bridges(there, sizeof there);
         snprintf(why, cap,
-                 "this host has no bridge `%s`: give the command on a host that has it. `violin "
-                 "guests` names the bridges of its guests",
-                 bridge);
+                 "this host has no bridge `%s`%s%s: use a bridge that `violin guests` names, or "
+                 "give the command on a host that has it",
+                 bridge, there[0] ? ", but " : "", there);
         return VI_ENOTFOUND;
     }
     return 0;

@@ -14,6 +14,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/images/images.h"
 #include "peer/daemon/rpc_fields.h"
 
 #define WAIT_WORTH_SAYING (15 * VI_SEC)
@@ -55,11 +56,13 @@ static struct transit *transit_of(struct daemon *d, const struct vi_id *id, bool
     return freed;
 }
 
-void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason)
+void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason, bool by_itself)
 {
     struct transit *t = transit_of(d, id, true);
-    if (t)
-        snprintf(t->reason, sizeof t->reason, "%s", reason);
+    if (!t)
+        return;
+    snprintf(t->reason, sizeof t->reason, "%s", reason);
+    t->by_itself = by_itself;
 }
 
 static void step(struct daemon *d, struct handover_event *ev)
@@ -469,6 +472,13 @@ static void said_over(struct daemon *d, const struct handover_effect *fx, const 
     snprintf(peer, sizeof peer, "%s", net_member_name(d, &fx->peer));
     if (!source && fx->err)
         return;
+    if (fx->err && t && t->by_itself && images_awaited(fx->why)) {
+        daemon_event_done(d,
+                          daemon_event(d, EVENT_OF_IMAGE, name,
+                                       "%s migrates when %s has fetched its images", name, peer));
+        return;
+    }
+
     if (fx->err)
         ev = daemon_event(d, EVENT_OF_FAILED, name, "%s stays here and did not migrate to %s: %s",
                           name, peer, fx->why);

@@ -25,6 +25,7 @@ struct transit {
     uint64_t stood_kb;   /* memory of a guest that stands still during the whole copy; else 0 */
     vi_time pause;       /* from then until the other host said that the guest runs there */
     char reason[POLICY_TEXT]; /* why the guest migrates, for the history */
+    bool by_itself;           /* nobody waits for it, and it is tried again if it fails */
 };
 
 /* Bytes that a handover which is over has sent, for `violin handover list`. */
@@ -97,7 +98,7 @@ struct disk_op {
  * loop's next iteration. */
 struct transit *handover_transit(const struct daemon *d, const struct vi_id *id);
 /* Remembers why the guest migrates, for the history. */
-void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason);
+void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason, bool by_itself);
 /* Bytes of the guest's memory stream that went over the network so far. */
 uint64_t handover_bytes(const struct daemon *d, const struct vi_id *id);
 

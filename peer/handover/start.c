@@ -53,7 +53,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
 
 static void begun(struct beginning *b, const struct vi_id *id)
 {
-    handover_reason(b->d, id, b->reason);
+    handover_reason(b->d, id, b->reason, !b->call);
     if (b->call)
         answer(b->d, b->call, id, &b->guest);
     LIST_REMOVE(b, link);

@@ -13,6 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
+
 #define PORTS_MAX 1024 /* the most ports that a Linux bridge can have */
 
 bool iface_name_ok(const char *name)
@@ -64,6 +66,18 @@ bool iface_may_be_bridge(const char *bridge)
     return has(bridge, strlen(bridge), "bridge") ||
            (has_ovs && has(bridge, stem, "") && !has(bridge, stem, "device") &&
             !has(bridge, stem, "bridge"));
+}
+
+void iface_list_bridges(char *out, size_t cap)
+{
+    struct if_nameindex *all = if_nameindex();
+
+    out[0] = '\0';
+    for (const struct if_nameindex *i = all; i && i->if_name; i++)
+        if (iface_may_be_declared(i->if_name) && has(i->if_name, strlen(i->if_name), "bridge"))
+            vi_text_item(out, cap, ", ", "%s", i->if_name);
+    if (all)
+        if_freenameindex(all);
 }
 
 static bool has_link(const char *port)

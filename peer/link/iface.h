@@ -18,6 +18,8 @@ bool iface_in_bridge(const char *iface, const char *bridge);
 bool iface_may_be_declared(const char *bridge);
 /* Is there a bridge of this name, as far as can be told without privileges? */
 bool iface_may_be_bridge(const char *bridge);
+/* Lists the Linux bridges that may be declared: "br0, xenbr0". "": there is none. */
+void iface_list_bridges(char *out, size_t cap);
 /* False if the bridge has ports that lead to other machines, and none of them has a link. */
 bool iface_bridge_has_cable(const char *bridge);
 /* The agent connects a pair of virtual interfaces to a declared bridge. The port "vl-…" is in that

@@ -98,7 +98,7 @@ def refused_during_a_migration():
 def removed_on_a_third_host():
     """the migration ends first"""
     with migrating(h2, h1):
-        h3.violin("env", "remove", "office")
+        assert "`violin guest file GUEST --here`" in h3.violin("env", "remove", "office").stderr
         for h in (h1, h2):
             wait_for(f"{h.name} has heard of it", lambda: h.json("env", "list")[0].get("removed"))
     only_on(h1)

@@ -72,9 +72,10 @@ def a_file_arrives_under_its_name():
     """its folder is made, and what stays behind is renamed"""
     os.remove(h2.dir + "/xen/web/root.img")
     os.rmdir(h2.dir + "/xen/web")
-    migrate(h1, h2)
+    assert "disk-folder" not in migrate(h1, h2).stderr
     wait_for("it has its name", lambda: files_on(h2) == ["web/root.img"], 30)
     wait_for("the old copy hasn't", lambda: [is_aside(n) for n in files_on(h1)] == [True], 30)
+    wait_for("its new name is shown", lambda: f"now called {PLACE}/{files_on(h1)[0]}" in h1.violin("disk", "list").stdout, 30)
     disk, = h2.json("disk", "list")["disks"]
     assert (disk["name"], disk["storage"], disk["adopted"]) == ("root", "file", PLACE + "/web/root.img"), disk
 
@@ -83,7 +84,7 @@ def a_file_arrives_under_its_name():
 def a_host_without_that_folder_keeps_it_in_its_own():
     """and from there it returns to the very file that it had at first"""
     first = os.stat(os.path.join(h1.dir, "xen", files_on(h1)[0])).st_ino
-    migrate(h2, h3)
+    assert "is now a file in the `disk-folder` of host3" in migrate(h2, h3).stderr
     assert files_on(h3) == []
     wait_for("it says so", lambda: "in disk-folder instead of" in h3.violin("disk", "list").stdout, 30)
     open(h1.dir + "/xen/web/root.img", "x").close()

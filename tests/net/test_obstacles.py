@@ -81,6 +81,7 @@ def allowed_by_a_reload():
     wait_for("it can migrate", lambda: guest("mail")["movable"] and not obstacles("mail"), 30)
     assert 'boot-loaders = {"another", "pygrub"}' in h1.violin("config", "print").stdout
     assert h1.pid_of("agent") == agent and agent
+    assert "`another` is not a boot loader" in h1.violin("config", "reload").stderr
 
     refused = migrate("mail", h1, h2)
     assert refused.returncode == 1 and re.search("host2 says: .*`boot-loaders` on this host", refused.stderr), refused

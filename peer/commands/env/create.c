@@ -241,10 +241,25 @@ static void name_absent(struct cli_client *c, const char *env)
     }
 }
 
+static bool is_of_bridge(struct cli_client *c, const char *env)
+{
+    struct cli_params p;
+    msgpack_object r;
+    cli_one_param(&p, "name", env);
+    return !cli_call_quietly(c, "env.show", &p, &r) && cli_get(&r, "lan");
+}
+
 static int do_remove(struct cli_client *c, struct args *a)
 {
+    bool of_bridge = is_of_bridge(c, a->arg[0]);
+    int err;
     name_absent(c, a->arg[0]);
-    return by_name(c, a, "env.remove", "removed");
+    err = by_name(c, a, "env.remove", "removed");
+    if (!err && of_bridge && !a->json)
+        fprintf(stderr, "Its guests run on. Those that Violin has migrated have no file on their "
+                        "new hosts, and nobody starts them again:\nsave what `violin guest file "
+                        "GUEST --here` prints there in /etc/xen/auto.\n");
+    return err;
 }
 
 static int do_jobs(struct cli_client *c, struct args *a)
@@ -349,6 +364,7 @@ const struct cli_command cli_env_create_commands[] = {
          "Addresses\tGuest n has 10 + n in NET, and the head 1.\n"
          "What an image's init must do is in violin(8), below GUESTS MADE FROM IMAGES.",
      .options = create_options,
+     .stray = "bridge",
      .ask = do_create},
     {.name = "env start",
      .args = "ENV",
