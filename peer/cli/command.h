@@ -126,6 +126,11 @@ bool cli_duration(const char *what, const char *text, unsigned days, uint64_t *s
 bool cli_since(const char *what, const char *text, uint64_t *seconds);
 bool cli_until(const char *what, const char *text, unsigned days, uint64_t *seconds);
 
+/* A token or a card: the argument itself, what the file of that name holds, or standard input for
+ * `-`. Returns it, perhaps in `room`; NULL with the reason printed. */
+#define CLI_CODE_MAX 8192
+const char *cli_code(const char *what, const char *arg, char room[CLI_CODE_MAX]);
+
 /* Parameters of a call: one text, or the next entry of a map that was begun. */
 void cli_one_param(struct cli_params *p, const char *key, const char *value);
 void cli_put(struct cli_params *p, const char *key, const char *value);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "peer/base/text.h"
 #include "peer/cli/command.h"
@@ -18,6 +19,33 @@ int cli_usage(const char *fmt, ...)
     va_end(ap);
     fprintf(stderr, "\n");
     return CLI_USAGE;
+}
+
+const char *cli_code(const char *what, const char *arg, char room[CLI_CODE_MAX])
+{
+    bool piped = !strcmp(arg, "-");
+    FILE *in;
+    size_t n = 0;
+    int err;
+    if (!piped && arg[0] != '/' && arg[0] != '.' && access(arg, F_OK))
+        return arg;
+
+    in = piped ? stdin : fopen(arg, "re");
+    if (in)
+        n = fread(room, 1, CLI_CODE_MAX, in);
+    err = !in || ferror(in) ? errno : 0;
+    if (in && !piped)
+        fclose(in);
+
+    if (!err && n > 0 && n < CLI_CODE_MAX) {
+        room[n] = '\0';
+        return room;
+    }
+    cli_usage("no %s can be read from %s: %s", what, piped ? "standard input" : arg,
+              err ? strerror(err)
+              : n ? "it is too long for one"
+                  : "it is empty");
+    return NULL;
 }
 
 static bool whole_number(const char *text, uint64_t *out)

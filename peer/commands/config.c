@@ -7,7 +7,8 @@ static int do_check(const struct cli_context *x, struct args *a)
 {
     struct config c;
     (void)a;
-    if (config_load_rest(&c, x->config_file, stderr) || config_check_host(&c, stderr))
+    if (config_load_rest(&c, x->config_file, stderr) || config_check_host(&c, stderr) ||
+        !cli_config_starts(&c))
         return CLI_FAILED;
     printf("%s: %s\n", x->config_file,
            access(x->config_file, F_OK) ? "there is no such file, so the defaults are used"
@@ -70,7 +71,8 @@ const struct cli_command cli_config_commands[] = {
      .args = "",
      .what = "Check the configuration file, and whether it fits this host.",
      .text = "It checks each setting, and whether the addresses, seeds, bridges, folders, user and "
-             "group exist. `violin -c FILE config check` checks another file.",
+             "group exist. It tries whether the peer and `violin web` can open their ports and "
+             "files. `violin -c FILE config check` checks another file.",
      .fails = "a setting is wrong, or does not fit this host",
      .here = do_check},
     {.name = "config print",

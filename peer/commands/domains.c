@@ -65,7 +65,8 @@ static int do_federate(struct cli_client *c, struct args *a)
     uint64_t guests = 0, memory = UINT32_MAX, cpu = UINT32_MAX;
     struct cli_params p;
     msgpack_object r;
-    char domain[80], id[64];
+    char domain[80], id[64], room[CLI_CODE_MAX];
+    const char *card;
     int err;
     if (a->card)
         return print_card(c, a);
@@ -73,12 +74,13 @@ static int do_federate(struct cli_client *c, struct args *a)
         return cli_usage(
             "which domain? Use `violin federate CARD`; the other domain prints its card "
             "with `violin federate --card`");
-    if (!cli_number("`--guests`", a->guests, 0, UINT32_MAX, &guests) ||
+    card = cli_code("card", a->arg[0], room);
+    if (!card || !cli_number("`--guests`", a->guests, 0, UINT32_MAX, &guests) ||
         !cli_amount("`--memory`", a->memory, "MiB", 0, UINT32_MAX, &memory) ||
         !cli_number("`--cpu`", a->cpu, 0, UINT32_MAX, &cpu))
         return CLI_USAGE;
     cli_params_init(&p);
-    cli_put(&p, "card", a->arg[0]);
+    cli_put(&p, "card", card);
     cli_put_number(&p, "guests", guests);
     cli_put_number(&p, "memory_mib", guests ? memory : 0);
     cli_put_number(&p, "cpu_pct", guests ? cpu : 0);
@@ -141,7 +143,8 @@ const struct cli_command cli_domains_commands[] = {
      .what = "Trust another domain.",
      .text =
          "Environments can then be in both domains. CARD is what `violin federate --card` prints "
-         "there. Nothing crosses until both domains "
+         "there, a file that holds it, or `-` for standard input. Nothing crosses until both "
+         "domains "
          "have done this. Hosts of the other domain may then carry the Ethernet of environments "
          "that are allowed in both (see `violin env allow`), and with `--guests` run their "
          "guests here. The same command with other limits changes them. This host needs the "

@@ -36,9 +36,13 @@ static int do_join(const struct cli_context *x, struct args *a)
 {
     struct config c;
     struct setup s;
-    int err = cli_load_config(x, &c);
+    char room[CLI_CODE_MAX];
+    const char *token = cli_code("token", a->arg[0], room);
+    int err = token ? cli_load_config(x, &c) : CLI_USAGE;
+    if (err)
+        return err;
     s = setup_of(&c);
-    return err ? err : setup_join(&s, a->arg[0], a->host, a->anew);
+    return setup_join(&s, token, a->host, a->anew);
 }
 
 static int do_peer(const struct cli_context *x, struct args *a)
@@ -115,9 +119,11 @@ const struct cli_command cli_host_commands[] = {
     {.name = "join",
      .args = "TOKEN",
      .what = "Make this host a member of a domain.",
-     .text =
-         "`violin invite` on a member prints TOKEN. A host that is in that domain already stays "
-         "what it is, and only learns of the members that the token names.",
+     .text = "`violin invite` on a member prints TOKEN. In its place may stand a file that holds "
+             "it, or "
+             "`-` for standard input, which keeps it out of the list of processes.\n"
+             "A host that is in that domain already stays "
+             "what it is, and only learns of the members that the token names.",
      .options = join_options,
      .here = do_join},
     {.name = "backup",

@@ -19,6 +19,9 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
 int cli_do_export(const struct cli_context *x, struct args *a);
 int cli_do_import(const struct cli_context *x, struct args *a);
 
+/* config_trial.c: would the peer and `violin web` start with these settings? Prints why not. */
+bool cli_config_starts(const struct config *c);
+
 /* status.c: asks whether the hypervisor is gone, so that this host may have guests which the peer
  * doesn't know. */
 bool cli_guests_unknown(struct cli_client *c);

@@ -45,8 +45,11 @@ static int do_invite(struct cli_client *c, struct args *a)
         cli_json(&r, true);
         return CLI_OK;
     }
-    fprintf(stderr, "On the new host, until %s:\n\n",
-            cli_format_value(cli_get(&r, "expires_at"), CLI_TIME, when, sizeof when));
+    cli_format_value(cli_get(&r, "expires_at"), CLI_TIME, when, sizeof when);
+    if (uses == 1)
+        fprintf(stderr, "On one new host (`--uses N` allows more), until %s:\n\n", when);
+    else
+        fprintf(stderr, "On up to %u new hosts, until %s:\n\n", (unsigned)uses, when);
     cli_get_text(&r, "token", text, sizeof text);
     printf("violin join %s\n", text);
     return CLI_OK;

@@ -212,9 +212,10 @@ static const struct key keys[] = {
     K_REAL("saturation", saturation, 0.90, 0, 0.99, NULL,
            "Part of its capacity from which this host's uplink or disk counts as saturated. Then "
            "guests leave, and none comes. 0 turns this off."),
-    K_WHOLE("uplink-speed", uplink_speed, 0, 0, 1000000, "MiB/s",
-            "What this host's network cards can carry together, in each direction. 0 uses the "
-            "speeds that the cards tell."),
+    K_WHOLE(
+        "uplink-speed", uplink_speed, 0, 0, 1000000, "MiB/s",
+        "What this host's network cards can carry together, in each direction, like `10 Gbit/s`. "
+        "0 uses the speeds that the cards tell."),
     K_WHOLE("disk-speed", disk_speed, 0, 0, 1000000, "MiB/s",
             "What one of this host's disks can read and write. 0 judges disks by how many requests "
             "wait for them."),
@@ -388,12 +389,21 @@ void config_allowed(const struct key *k, char *out, size_t cap)
 
 /* ---- printing ---- */
 
+/* A variable that is left in a command is for the shell, also when the text is read again. */
+static void print_text(const char *text, FILE *out)
+{
+    fputc('"', out);
+    for (; *text; text++)
+        fprintf(out, "%s%c", text[0] == '$' && text[1] == '{' ? "\\" : "", *text);
+    fputc('"', out);
+}
+
 static void print_value(const struct config *c, const struct key *k, FILE *out)
 {
     unsigned n;
     switch (k->kind) {
     case TEXT:
-    case WORD: fprintf(out, "\"%s\"", config_text_of(c, k)); break;
+    case WORD: print_text(config_text_of(c, k), out); break;
     case WHOLE: fprintf(out, "%.0f", get_number(c, k)); break;
     case REAL: fprintf(out, "%.3f", get_number(c, k)); break;
     case LIST:

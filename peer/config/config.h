@@ -182,6 +182,8 @@ struct config_form {
     const char *name; /* errors call the text by this name */
     void *arg;
     bool (*is_list)(const char *key);
+    /* Is the value a command? Its variables that aren't set stay for the shell. May be NULL. */
+    bool (*is_command)(const char *key);
     /* Gets each value, in the order of the file. Returns 0, or an error with its cause in why. */
     int (*take)(void *arg, const struct config_value *v, char *why, size_t cap);
     /* Gets what is read otherwise than it stands there, as "NAME:LINE: sentence". May be NULL. */
@@ -203,8 +205,9 @@ enum config_number {
 #define CONFIG_THOUSANDS "write the number without a comma or point between thousands"
 /* A number with or without a unit, as in 0512, 1.5 GiB, 0,4 or 5 min. unit is the one that counts:
  * MiB, MiB/s, s, ms, bytes, "percent of one CPU", or any other text, which must then be the same.
- * NULL: there is none, but % is a hundredth. M, MB and MiB mean the same. A time may have several
- * parts, as in 1h 30m. has_unit may be NULL. */
+ * NULL: there is none, but % is a hundredth. M, MB and MiB mean the same. A speed in Mbit/s or Gbps
+ * counts in thousands, and is rounded. A time may have several parts, as in 1h 30m. has_unit may be
+ * NULL. */
 enum config_number config_number(const char *text, const char *unit, bool *has_unit, double *out);
 /* 1: yes, true, on, 1 or enabled; 0: no, false, off, 0 or disabled; -1: another word. */
 int config_yes(const char *text);

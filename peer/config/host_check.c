@@ -2,9 +2,11 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <grp.h>
+#include <libgen.h>
 #include <pwd.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "overlay/overlay.h"
@@ -76,6 +78,48 @@ static unsigned folder(const char *key, const char *path, bool made, FILE *out)
     return 1;
 }
 
+/* A start makes a missing folder and the one above it, but no more. */
+static bool has_place(const char *path)
+{
+    char copy[CONFIG_TEXT];
+    snprintf(copy, sizeof copy, "%s", path);
+    return access(dirname(dirname(copy)), F_OK) == 0 || errno != ENOENT;
+}
+
+static unsigned misplaced(const char *key, const char *path, const char *what, FILE *out)
+{
+    fprintf(out, "%s: %s %s\n", key, path, what);
+    return 1;
+}
+
+/* The supervisor gives this folder to the peer's user. */
+static unsigned peers_folder(const char *key, const char *path, FILE *out)
+{
+    struct stat st;
+    if (folder(key, path, true, out))
+        return 1;
+    if (!has_place(path))
+        return misplaced(key, path, "can't be made: make the folders above it", out);
+    if (lstat(path, &st))
+        return 0;
+    if (S_ISLNK(st.st_mode))
+        return misplaced(key, path, "is a symbolic link: name the folder itself", out);
+    if (st.st_mode & S_ISVTX || !path[strspn(path, "/")])
+        return misplaced(key, path, "is shared by all users: use a folder of Violin's own", out);
+    return 0;
+}
+
+static unsigned disk_folder(const char *path, FILE *out)
+{
+    struct stat st;
+    if (folder("disk-folder", path, true, out))
+        return 1;
+    if (!stat(path, &st) && ((st.st_uid && st.st_uid != geteuid()) || st.st_mode & 022))
+        return misplaced("disk-folder", path, "must belong to root, and only root may write to it",
+                         out);
+    return 0;
+}
+
 /* A volume group has no folder in /dev before its first volume, and a disk that arrives makes its
  * own. */
 static unsigned place_for_disks(const char *path, FILE *out)
@@ -85,13 +129,27 @@ static unsigned place_for_disks(const char *path, FILE *out)
 
 static unsigned folders(const struct config *c, FILE *out)
 {
-    unsigned wrong = folder("state-dir", c->state_dir, true, out) +
+    unsigned wrong = peers_folder("state-dir", c->state_dir, out) +
                      folder("agent-dir", c->agent_dir, true, out) +
-                     folder("run-dir", c->run_dir, true, out);
+                     peers_folder("run-dir", c->run_dir, out);
     if (c->image_cache[0])
         wrong += folder("image-cache", c->image_cache, true, out);
     if (c->disk_folder[0])
-        wrong += folder("disk-folder", c->disk_folder, true, out);
+        wrong += disk_folder(c->disk_folder, out);
+    return wrong;
+}
+
+static unsigned lengths(const struct config *c, FILE *out)
+{
+    const size_t socket_most = sizeof((struct sockaddr_un *)0)->sun_path - 1;
+    struct config with_cache = *c;
+    unsigned wrong = 0;
+    if (!c->socket[0] || strlen(c->socket) > socket_most) {
+        fprintf(out, "socket: its path must have 1 to %zu bytes\n", socket_most);
+        wrong++;
+    }
+    if (config_image_cache(&with_cache))
+        wrong += misplaced("state-dir", c->state_dir, "is too long: use a shorter path", out);
     return wrong;
 }
 
@@ -150,8 +208,12 @@ static unsigned guests(const struct config *c, FILE *out)
 
 static unsigned people(const struct config *c, FILE *out)
 {
+    const struct passwd *user = getpwnam(c->user);
     unsigned wrong = 0;
-    if (!getpwnam(c->user)) {
+    if (user && user->pw_uid == 0) {
+        fprintf(out, "user: it must not be root, because the peer faces the network\n");
+        wrong++;
+    } else if (!user) {
         fprintf(out,
                 "user: there is no user `%s`: create it (useradd --system %s), or set `user`\n",
                 c->user, c->user);
@@ -183,6 +245,6 @@ unsigned config_check_allowed(const struct config *c, FILE *out)
 
 unsigned config_check_host(const struct config *c, FILE *out)
 {
-    return addresses(c, out) + folders(c, out) + outside(c, out) + config_check_allowed(c, out) +
-           people(c, out);
+    return addresses(c, out) + folders(c, out) + lengths(c, out) + outside(c, out) +
+           config_check_allowed(c, out) + people(c, out);
 }

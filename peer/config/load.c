@@ -1,4 +1,5 @@
 /* Reads the configuration: checks each value by the table of settings. See config.h. */
+#include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -24,15 +25,26 @@ static bool word_of(const char *words, const char *text, char out[CONFIG_TEXT])
     return false;
 }
 
-/* Between double quotes, config_print() can write no other text so that it is read again. */
-static bool printable(const char *s)
+static bool is_command(const char *name)
+{
+    return !strcmp(name, "power-on") || !strcmp(name, "power-off");
+}
+
+/* Between double quotes, config_print() can write no other text so that it is read again. Only a
+ * command has a use for a variable that stays. */
+static bool printable(const struct key *k, const char *s)
 {
     size_t n = 0;
     for (; *s; s++, n++)
         if ((unsigned char)*s < 32 || *s == 127 || *s == '"' || *s == '\\' ||
-            (*s == '$' && s[1] == '{'))
+            (*s == '$' && s[1] == '{' && !is_command(k->name)))
             return false;
     return n < CONFIG_TEXT;
+}
+
+static bool is_speed(const struct key *k)
+{
+    return k->unit && !strcmp(k->unit, "MiB/s");
 }
 
 static int refuse(const struct key *k, const char *text, char *why, size_t cap)
@@ -40,8 +52,11 @@ static int refuse(const struct key *k, const char *text, char *why, size_t cap)
     char range[200];
     config_allowed(k, range, sizeof range);
     if (!range[0])
-        snprintf(range, sizeof range, "%sat most %d printable characters without \" \\ and ${",
-                 k->kind == LIST ? "at least one and " : "", CONFIG_TEXT - 1);
+        snprintf(range, sizeof range, "%sat most %d printable characters without %s",
+                 k->kind == LIST ? "at least one and " : "", CONFIG_TEXT - 1,
+                 is_command(k->name) ? "\" and \\" : "\" \\ and ${");
+    if (is_speed(k))
+        vi_text_add(range, sizeof range, ", or a speed like 500 Mbit/s");
     snprintf(why, cap, "`%.60s` is not allowed for `%s`: use %s", text, k->name, range);
     return VI_EINVAL;
 }
@@ -95,6 +110,25 @@ static void doubt(struct reading *r, const struct config_value *v, const char *f
     note(r, sentence);
 }
 
+/* Network cards are named by their bits, so the 10G of an uplink are bits. Where else a letter
+ * without its B may well mean bits, it stays bytes, with a doubt. */
+static void take_bare_letter(struct reading *r, const struct key *k, const struct config_value *v,
+                             double *number)
+{
+    size_t n = strlen(v->text);
+    int letter = toupper((unsigned char)v->text[n - 1]);
+    bool uplink = !strcmp(k->name, "uplink-speed"), bits = uplink && letter == 'G';
+    char in_bits[CONFIG_VALUE + sizeof "bit/s"];
+    if (!strcmp(k->name, "disk-speed") || (letter != 'G' && (letter != 'M' || !uplink)))
+        return;
+
+    snprintf(in_bits, sizeof in_bits, "%sbit/s", v->text);
+    if (bits)
+        (void)config_number(in_bits, k->unit, NULL, number);
+    doubt(r, v, "`%.30s` for `%s` is read as %s, %.0f MiB/s: write `%.40s` or `%.30siB/s`", v->text,
+          k->name, bits ? "bits" : "bytes", *number, in_bits, v->text);
+}
+
 /* Earlier releases took 010 for an octal number. */
 static int take_number(struct reading *r, const struct key *k, const struct config_value *v,
                        char *why, size_t cap)
@@ -118,6 +152,8 @@ static int take_number(struct reading *r, const struct key *k, const struct conf
         doubt(r, v, "`%s` has no number, and is read as 0", k->name);
     if (*end)
         kind = config_number(v->text, k->unit, NULL, &number);
+    if (*end && kind == CONFIG_NUMBER && is_speed(k))
+        take_bare_letter(r, k, v, &number);
     if (kind == CONFIG_AMBIGUOUS) {
         snprintf(why, cap, "`%.60s` for `%s` is ambiguous: " CONFIG_THOUSANDS, v->text, k->name);
         return VI_EINVAL;
@@ -151,7 +187,7 @@ static int take_text(struct reading *r, const struct key *k, const struct config
     }
     all = n;
     n = without_signs(v, from, n);
-    if (!printable(v->text) || (k->kind == LIST && !n))
+    if (!printable(k, v->text) || (k->kind == LIST && !n))
         return refuse(k, v->text, why, cap);
     snprintf(out, CONFIG_TEXT, "%.*s", (int)n, from);
     if (n < all)
@@ -167,6 +203,17 @@ static int take_text(struct reading *r, const struct key *k, const struct config
     else if (n < strlen(v->text))
         doubt(r, v, "the blanks around `%.60s` don't count: remove them", out);
     return 0;
+}
+
+/* Has an entry of a list what people put between entries? A path may have blanks of its own. */
+static bool looks_like_several(const char *entry)
+{
+    if (entry[0] != '/')
+        return strpbrk(entry, ",; ");
+    for (const char *slash = entry; (slash = strchr(slash + 1, '/'));)
+        if (strchr(",;: ", slash[-1]))
+            return true;
+    return false;
 }
 
 static int take_entry(struct reading *r, const struct key *k, const struct config_value *v,
@@ -185,6 +232,10 @@ static int take_entry(struct reading *r, const struct key *k, const struct confi
         err = take_text(r, k, v, config_text_of(r->c, k) + (size_t)n * CONFIG_TEXT, why, cap);
         if (err)
             return err;
+        if (looks_like_several(config_text_of(r->c, k) + (size_t)n * CONFIG_TEXT) &&
+            (!v->list || strchr(v->text, ',')))
+            doubt(r, v, "`%.60s` is read as one entry of `%s`: write several as {\"one\", \"two\"}",
+                  v->text, k->name);
         n++;
     }
     memcpy(count, &n, sizeof n);
@@ -281,6 +332,7 @@ static int parse(struct reading *r, const char *text, size_t len, char *why, siz
     struct config_form form = {.name = r->name,
                                .arg = r,
                                .is_list = is_list,
+                               .is_command = is_command,
                                .take = take_value,
                                .note = note,
                                .wrong = r->out ? wrong : NULL};

@@ -27,6 +27,18 @@ static double bytes_of(const char *unit, bool speed)
     return n;
 }
 
+/* Bytes per second of "Mbit/s", "Gbit", "Gbps" and so on; 0: it is no such unit. "Mb/s" is none,
+ * since people write it for bytes, too. */
+static double of_bits(const char *unit)
+{
+    static const char letters[] = "kmgt";
+    const char *letter = *unit ? strchr(letters, *unit | 0x20) : NULL, *rest = unit + 1;
+    if (!letter || (strcasecmp(rest, "bit") && strcasecmp(rest, "bit/s") &&
+                    strcasecmp(rest, "bits/s") && strcmp(rest, "bps")))
+        return 0;
+    return pow(1000, (double)(letter - letters + 1)) / 8;
+}
+
 /* Seconds of "s", "secs", "Minutes" and so on; 0: it is no such unit. */
 static double seconds_of(const char *unit)
 {
@@ -65,6 +77,8 @@ static double factor(const char *unit, const char *in)
     if (!strcmp(in, "MiB"))
         return bytes_of(unit, false) / 1048576;
     if (!strcmp(in, "MiB/s")) {
+        if (of_bits(unit) > 0)
+            return of_bits(unit) / 1048576;
         memcpy(speed, unit, n + 1);
         if (n > 2 && !strcmp(speed + n - 2, "/s"))
             speed[n - 2] = '\0';
@@ -137,6 +151,8 @@ static enum config_number with_unit(const char **text, const char *unit, bool *h
     if (*has_unit)
         one = factor(word, unit);
     *out *= one;
+    if (of_bits(word) > 0 && *out >= 1) /* less must not become 0, which may mean "no limit" */
+        *out = round(*out);
     return one > 0 ? kind : CONFIG_NO_NUMBER;
 }
 

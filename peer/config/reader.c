@@ -27,6 +27,7 @@ struct reader {
     size_t len;
     bool plain;         /* the word has no quotes */
     char close;         /* '}' or ']' in such a list; 0: outside */
+    bool command;       /* the value is for a shell */
     bool ahead;         /* only looks ahead: it tells nothing */
     unsigned odd;       /* the last line with something that is skipped, and that was told */
     unsigned last_line; /* where the setting before this one ended */
@@ -157,11 +158,21 @@ static bool skip_blanks(struct reader *r)
 
 /* ---- quotes ---- */
 
+static void note_unset(const struct reader *r, const char *name)
+{
+    char what[300];
+    snprintf(what, sizeof what,
+             "the variable `%.60s` is not set, and is read as nothing: write its value, or "
+             "`${%.60s:-}` if it may be missing",
+             name, name);
+    note(r, r->line, what);
+}
+
 /* ${NAME} or ${NAME:-OTHERWISE}: a variable of the environment. False: it has no end. */
 static bool put_variable(struct reader *r, bool *fits)
 {
     const char *close = memchr(r->at, '}', (size_t)(r->end - r->at)), *value;
-    char name[CONFIG_VALUE], *otherwise;
+    char name[CONFIG_VALUE], whole[CONFIG_VALUE + sizeof "${}"], *otherwise;
     size_t n;
     if (!close)
         return false;
@@ -174,8 +185,13 @@ static bool put_variable(struct reader *r, bool *fits)
         if (otherwise)
             *otherwise = '\0';
         value = getenv(name);
-        if (!value && otherwise)
+        if (!value && r->command) {
+            snprintf(whole, sizeof whole, "%.*s", (int)(close + 1 - r->at), r->at);
+            value = whole;
+        } else if (!value && otherwise)
             value = otherwise + 2;
+        else if (!value)
+            note_unset(r, name);
         for (; value && *value && *fits; value++)
             *fits = put(r, *value);
     }
@@ -532,6 +548,7 @@ static int read_setting(struct reader *r)
     }
     v.further = r->sign == '+';
     list = r->form->is_list(key);
+    r->command = r->form->is_command && r->form->is_command(key);
     if (!skip_blanks(r))
         return VI_EINVAL;
     if (next(r, 0) != '{' && (next(r, 0) != '[' || !list))
@@ -554,7 +571,7 @@ static int read_all(struct reader *r)
             r->at++;
         r->last_line = err ? 0 : r->line;
         r->close = '\0';
-        r->told = false;
+        r->told = r->command = false;
     }
     return r->errors ? VI_EINVAL : 0;
 }

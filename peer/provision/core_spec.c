@@ -13,21 +13,22 @@
 #define HEAD_HOST  1  /* the head's address in the guests' network */
 #define FIRST_HOST 10 /* other guests have this plus their number */
 
-/* Allows only characters without a special meaning for a shell, libxl or a kernel. */
+/* No shell sees a command line, so it may have all that a guest's description may have. */
 static bool cmdline_ok(const char *s)
 {
     if (!memchr(s, 0, PROVISION_CMDLINE))
         return false;
-    for (; *s; s++) {
-        bool alnum =
-            (*s >= 'a' && *s <= 'z') || (*s >= 'A' && *s <= 'Z') || (*s >= '0' && *s <= '9');
-        if (*s == '%' && !strchr("nNap%", s[1]))
+    for (; *s; s++)
+        if (*s < ' ' || *s > '~')
             return false;
-        if (*s == '%' && s[1])
-            s++;
-        else if (*s == '%' || (!alnum && !strchr(" =,.:/_+@-[]", *s)))
+    return true;
+}
+
+static bool percents_ok(const char *s)
+{
+    for (; (s = strchr(s, '%')); s += 2)
+        if (!s[1] || !strchr("nNap%", s[1]))
             return false;
-    }
     return true;
 }
 
@@ -68,8 +69,9 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
     else if (s->no_kernel && (s->has_ramdisk || s->cmdline[0]))
         bad = "a guest without a kernel can have no ramdisk and no command line";
     else if (!cmdline_ok(s->cmdline))
-        bad = "the command line can have at most 191 letters, digits, blanks and =,.:/_+@-[], and "
-              "%n %N %a %p %%";
+        bad = "the command line can have at most 191 printable ASCII characters";
+    else if (!percents_ok(s->cmdline))
+        bad = "the command line has a % that begins none of %n, %N, %a and %p: write it as %%";
     else if (s->net && (s->prefix < 8 || s->prefix > 25 || s->net4[0] == 0 || s->net4[0] >= 224))
         bad = "network must be an IPv4 network with a prefix from 8 to 25";
     if (!bad)

@@ -54,7 +54,7 @@ bool setup_make_plain(char *line)
     return mark || end;
 }
 
-int setup_passphrase(const char *path, bool twice, char *out, size_t cap)
+int setup_passphrase(const char *path, bool is_new, char *out, size_t cap)
 {
     char again[BACKUP_PASSPHRASE_MAX + 2];
     FILE *in = path ? fopen(path, "r") : stdin;
@@ -67,7 +67,7 @@ int setup_passphrase(const char *path, bool twice, char *out, size_t cap)
     if (tty)
         fprintf(stderr, "Passphrase: ");
     err = read_line(in, out, cap);
-    if (!err && tty && twice) {
+    if (!err && tty && is_new) {
         fprintf(stderr, "Once more: ");
         err = read_line(in, again, sizeof again);
         if (!err && strcmp(out, again)) {
@@ -81,7 +81,7 @@ int setup_passphrase(const char *path, bool twice, char *out, size_t cap)
     }
     if (in != stdin)
         fclose(in);
-    if (!err && strlen(out) < BACKUP_PASSPHRASE_MIN) {
+    if (!err && is_new && strlen(out) < BACKUP_PASSPHRASE_MIN) {
         setup_fail("the passphrase is too short: use at least %d characters",
                    BACKUP_PASSPHRASE_MIN);
         err = VI_EINVAL;

@@ -27,9 +27,9 @@ int setup_found(const struct setup *s, const char *domain, const char *host,
                 const uint8_t authority_sk[64], char *why, size_t cap);
 
 /* authority_file.c: those that return an int return 0, or an error with its message printed. */
-/* Reads a passphrase from the first line of the file; NULL: of standard input. twice: a person at a
- * terminal types it again. */
-int setup_passphrase(const char *path, bool twice, char *out, size_t cap);
+/* Reads a passphrase from the first line of the file; NULL: of standard input. is_new: it must be
+ * long enough, and a person at a terminal types it again. */
+int setup_passphrase(const char *path, bool is_new, char *out, size_t cap);
 /* Takes away what Windows' editors add to a file with one line: a byte-order mark and a carriage
  * return. False: there was nothing. */
 bool setup_make_plain(char *line);

@@ -19,12 +19,17 @@
 #include "peer/supervisor/supervisor.h"
 #include "peer/web/server.h"
 
-#define FILE_MOST 65536 /* bytes of a token, a key or a chain of certificates */
+#define FILE_MOST       65536 /* bytes of a token, a key or a chain of certificates */
+#define BACKLOG         64
+#define BYTE_ORDER_MARK "\ufeff"
 
 struct web {
     struct server server;
+    struct mesh_addr at;
     char own[256]; /* this host's name */
 };
+
+static struct web web; /* the server's threads use it until the process ends */
 
 /* Says why the page can't be served, and returns the exit status for it. */
 static int wrong(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
@@ -65,14 +70,22 @@ static char *read_file(const char *path, const char *what, bool secret)
     return NULL;
 }
 
-/* The token is the first line of its file. */
+/* The token is the first line of its file, without what editors leave around it. */
 static int read_token(const char *path, struct access *a)
 {
     char *token = read_file(path, "access token", true);
+    const char *from = token;
     size_t n;
     if (!token)
         return CLI_CONFIGURATION;
-    n = strcspn(token, "\r\n");
+    if (!strncmp(token, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)))
+        from += strlen(BYTE_ORDER_MARK);
+    from += strspn(from, " \t");
+    n = strcspn(from, "\r\n");
+    while (n && strchr(" \t", from[n - 1]))
+        n--;
+
+    memmove(token, from, n);
     token[n] = 0;
     a->token = token;
     return n >= ACCESS_TOKEN_LEAST && n <= ACCESS_TOKEN_MOST
@@ -110,21 +123,31 @@ static int read_access(const struct config *c, struct web *w)
 
 /* ---- starting ---- */
 
-static int listen_at(const struct mesh_addr *a, const char *text)
+/* Returns a socket with this address, or -1 with errno set. */
+static int bound_to(const struct mesh_addr *a)
 {
     static const int on = 1, off = 0;
     struct sockaddr_storage at;
     socklen_t len = netaddr_to_sockaddr(a, &at);
-    int fd = socket(at.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && a->family == 6) /* `[::]` stands for all IPv4 addresses, too */
+    int fd = socket(at.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0), err;
+    if (fd < 0)
+        return -1;
+    if (a->family == 6) /* `[::]` stands for all IPv4 addresses, too */
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    if (fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) &&
-        !bind(fd, (const struct sockaddr *)&at, len) && !listen(fd, 64))
+    if (!setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) &&
+        !bind(fd, (const struct sockaddr *)&at, len))
         return fd;
-    wrong("`violin web` can't listen at %s: %s; set `web-listen`", text, strerror(errno));
-    if (fd >= 0)
-        close(fd);
+
+    err = errno;
+    close(fd);
+    errno = err;
     return -1;
+}
+
+static int cannot_listen(const char *text)
+{
+    wrong("`violin web` can't listen at %s: %s; set `web-listen`", text, strerror(errno));
+    return CLI_FAILED;
 }
 
 /* Root and the peer's own user may change everything through the control socket, so this process
@@ -148,38 +171,59 @@ static int become_nobody(const struct config *c)
     return 0;
 }
 
-static int serve(const struct config *c, const struct mesh_addr *at, const char *text,
-                 struct web *w)
+static int read_address(const char *text, struct web *w)
+{
+    if (mesh_addr_parse(&w->at, text))
+        return wrong("`%s` is not an address to listen at: set `web-listen` to one like "
+                     "`127.0.0.1:7412` or `[::1]:7412`",
+                     text);
+    w->server.access.loopback = netaddr_is_loopback(&w->at);
+    return 0;
+}
+
+/* With the rights that are left. text: the address. */
+static int read_settings(const struct config *c, const char *text, struct web *w)
 {
     struct server *s = &w->server;
-    sigset_t end;
-    int fd, number, err = become_nobody(c);
-    if (err)
-        return err;
-    err = read_access(c, w);
+    int err = read_access(c, w);
     if (!err)
         err = read_certificate(c, s);
-    if (err)
-        return err;
-    if (!s->access.loopback && !s->access.token && !s->access.n_proxies)
+    if (!err && !s->access.loopback && !s->access.token && !s->access.n_proxies)
         return wrong("others can reach %s: set `web-token-file`, or `web-proxies` if a proxy "
                      "authenticates the users",
                      text);
+    return err;
+}
+
+/* fd listens. */
+static int start(const struct config *c, struct server *s, int fd)
+{
+    s->snapshot = snapshot_new(c->socket);
+    if (s->snapshot && server_start(s, fd))
+        return 0;
+    wrong("`violin web` can't start: %s",
+          s->key ? "is `web-certificate` right, and does it belong to `web-key`?"
+                 : "out of memory");
+    return CLI_FAILED;
+}
+
+static int serve(const struct config *c, const char *text, struct web *w)
+{
+    struct server *s = &w->server;
+    sigset_t end;
+    int fd, number;
     /* Blocked before there are threads, so that none of them gets these signals. */
     sigemptyset(&end);
     sigaddset(&end, SIGTERM);
     sigaddset(&end, SIGINT);
     sigprocmask(SIG_BLOCK, &end, NULL);
-    fd = listen_at(at, text);
-    if (fd < 0)
+
+    fd = bound_to(&w->at);
+    if (fd < 0 || listen(fd, BACKLOG))
+        return cannot_listen(text);
+    if (start(c, s, fd))
         return CLI_FAILED;
-    s->snapshot = snapshot_new(c->socket);
-    if (!s->snapshot || !server_start(s, fd)) {
-        wrong("`violin web` can't start: %s",
-              s->key ? "is the certificate right, and does it belong to the key?"
-                     : "out of memory");
-        return CLI_FAILED;
-    }
+
     fprintf(stderr, "violin: the status page is at http%s://%s/\n", s->key ? "s" : "", text);
     systemd_tell("READY", "1");
     sigwait(&end, &number);
@@ -188,19 +232,59 @@ static int serve(const struct config *c, const struct mesh_addr *at, const char 
 
 int web_main(const struct config *c, const char *listen)
 {
-    struct web *w = calloc(1, sizeof *w);
     const char *text = listen ? listen : c->web_listen;
-    struct mesh_addr at;
-    int err;
-    if (!w)
-        return CLI_FAILED;
-    if (!mesh_addr_parse(&at, text)) {
-        w->server.access.loopback = netaddr_is_loopback(&at);
-        err = serve(c, &at, text, w);
-    } else
-        err = wrong("`%s` is not an address to listen at: use one like `127.0.0.1:7412` or "
-                    "`[::1]:7412`",
-                    text);
-    /* The threads may still use w, and end with the process. */
-    return err;
+    int err = read_address(text, &web);
+    if (!err)
+        err = become_nobody(c);
+    if (!err)
+        err = read_settings(c, text, &web);
+    return err ? err : serve(c, text, &web);
+}
+
+/* ---- for `violin config check` ---- */
+
+/* Only the server tells whether certificate and key fit. It gets a socket without a file, which is
+ * gone with the process. */
+static int try_certificate(const struct config *c, struct server *s)
+{
+    const struct sockaddr unnamed = {.sa_family = AF_UNIX};
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || bind(fd, &unnamed, sizeof unnamed.sa_family) || listen(fd, 0))
+        return wrong("`web-certificate` can't be tried: %s", strerror(errno));
+    return start(c, s, fd);
+}
+
+static bool is_configured(const struct config *c, const struct config *usual)
+{
+    struct config_setting s;
+    for (unsigned i = 0; config_setting(i, &s); i++)
+        if (!strncmp(s.name, "web-", strlen("web-")) && !config_is_same(c, usual, s.name))
+            return true;
+    return false;
+}
+
+int web_try(const struct config *c)
+{
+    struct config usual;
+    char why[400];
+    int err = read_address(c->web_listen, &web);
+    config_defaults(&usual);
+    if (err || !is_configured(c, &usual))
+        return err;
+
+    /* violin-web.service has a user of its own, so the default is right even if it is the peer's.
+     */
+    if (geteuid() == 0 && !config_is_same(c, &usual, "web-user"))
+        err = become_nobody(c);
+    else if (peer_child_prepare(c->web_user, c->group, why, sizeof why))
+        err = wrong("%s", why);
+    if (!err)
+        err = read_settings(c, c->web_listen, &web);
+    if (err)
+        return err;
+
+    /* A port that is taken is no mistake: the page may be served already. */
+    if (!config_is_same(c, &usual, "web-listen") && bound_to(&web.at) < 0 && errno != EADDRINUSE)
+        return cannot_listen(c->web_listen);
+    return web.server.key ? try_certificate(c, &web.server) : 0;
 }

@@ -7,4 +7,8 @@
 
 extern const struct cli_command cli_web_commands[];
 
+/* Does what a start does before it serves, and so gives up root's rights: the process must end
+ * afterwards. Returns an exit status, with the reason printed. */
+int web_try(const struct config *c);
+
 #endif

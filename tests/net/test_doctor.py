@@ -101,7 +101,7 @@ def settings_and_disk():
     finds("settings", "no-such-bridge", conf=other_conf("bridge.conf", 'outside-bridge = "no-such-bridge"'))
     r = run("ip", "netns", "exec", h1.ns, h1.program, "-c", other_conf("typo.conf", "prot = 7411"), "-s", h1.socket, "doctor", check=False)
     assert r.returncode == 1 and "did you mean `port`" in r.stdout, r
-    finds("disk", "MiB are free", before=f"mount -t tmpfs -o size=1m none {h1.dir}/state")
+    finds("disk", "MiB are free", before=f"mount -t tmpfs -o size=1m,mode=755 none {h1.dir}/state")
     finds("mtu", "`overlay-mtu` is 9000 here", conf=other_conf("mtu.conf", "overlay-mtu = 9000"))
 
 

@@ -49,12 +49,39 @@ def configuration():
 
 
 @test
+def what_a_start_refuses():
+    """`config check` names what only the peer's own user would meet"""
+    good = open(h2.conf).read()
+    for line, words in (('listen = "10.77.0.99"', "use an address of this host"), ("port = 80", "only root may listen"),
+                        (f'socket = "{lab.dir}/s"', "socket: the peer can't write"), (f'image-cache = "{lab.dir}/cache"', "image-cache: the peer can't write"),
+                        ('web-listen = "10.77.0.99:7412"\nweb-proxies = 10.77.0.1', "can't listen at")):
+        write(h2.conf, f"{good}{line}\n")
+        r = h2.violin("config", "check", check=False)
+        assert r.returncode == 1 and words in r.stderr, (line, r)
+    write(h2.conf, good)
+
+
+@test
 def token():
-    """a token that a mail has wrapped and quoted"""
+    """a token that a mail has wrapped and quoted; one in a file, and on standard input"""
     words = "\r\n".join("> " + l for l in textwrap.wrap(h1.json("invite")["token"], 72, break_on_hyphens=False))
     h2.violin("join", "--host", "host2", f"“violin join {words}”")
     h2.start()
     lab.wait_members(2)
+    line = h1.violin("invite").stdout
+    assert "already" in h2.violin("join", write(os.path.join(lab.dir, "token"), line)).stdout
+    assert "already" in h2.violin("join", "-", input=line).stdout
+    r = h2.violin("join", "/nowhere", check=False)
+    assert r.returncode == 2 and "no token can be read from /nowhere" in r.stderr, r
+
+
+@test
+def wrong_passphrase():
+    """a short passphrase is too short only for a new file"""
+    file = os.path.join(lab.dir, "authority")
+    assert "too short" in h1.violin("authority", "export", file, input="short\n", check=False).stderr
+    h1.violin("authority", "export", file, input="long enough\n")
+    assert "not the file's passphrase" in h2.violin("authority", "import", file, input="short\n", check=False).stderr
 
 
 @test
@@ -72,6 +99,8 @@ def image_names():
     assert h1.violin("image", "show", "vmlinuz", check=False).returncode == 1
     env = write(os.path.join(lab.dir, "web.env"), f"name = web\r\nguests = 1\r\nkernel = vmlinuz-6.1\r\nimage = '{name}'\r\nmemory = 128 MB\r\n")
     assert "1 guest(s) would be made" in h1.violin("env", "apply", env, "--check").stdout
+    write(env, open(env).read() + 'command-line = "ds=nocloud;s=http://10.9.0.1/%N/?a&b root=${NO_ROOT}"\n')
+    assert "web.env:6: the variable `NO_ROOT` is not set" in h1.violin("env", "apply", env, "--check").stderr
     r = h1.violin("image", "add", write(os.path.join(lab.dir, "a,b.img"), b"x"), check=False)
     assert r.returncode == 1 and "`a,b.img` can't be an image's name" in r.stderr and "--name" in r.stderr, r.stderr
     h1.violin("image", "add", os.path.join(images, name))

@@ -96,7 +96,7 @@ def token_and_proxies():
     """with a token everybody needs it but a proxy that has authenticated its users"""
     path = os.path.join(h1.dir, "token")
     with open(path, "w") as f:
-        f.write(TOKEN + "\n")
+        f.write(f" {TOKEN} \r\n")  # the blanks are no part of it
     group = os.stat(h1.socket).st_gid
     os.chown(path, 0, group)
     os.chmod(path, 0o640)
@@ -127,6 +127,12 @@ def https():
             assert web.get("/metrics")[0] != 200
         except (OSError, http.client.HTTPException):
             pass
+    check = [h1.program, "-c", web.conf, "config", "check"]
+    subprocess.run(check, check=True, stdout=subprocess.DEVNULL)
+    with open(certificate, "w") as f:
+        f.write("no certificate\n")
+    r = subprocess.run(check, capture_output=True, text=True)
+    assert r.returncode == 1 and "is `web-certificate` right" in r.stderr, r
 
 
 @test
@@ -141,6 +147,11 @@ def refuses_to_start_unsafely():
             out.write("".join(l for l in f if not settings or not l.startswith(settings.split()[0])) + settings)
         r = subprocess.run([h1.program, "-c", conf, "web", "--listen", listen], stderr=subprocess.PIPE, text=True, timeout=20)
         assert r.returncode == 78 and words in r.stderr, (settings, listen, r)
+        with open(conf, "a") as out:
+            out.write(f'web-listen = "{listen}"\n')
+        r = subprocess.run([h1.program, "-c", conf, "config", "check"], capture_output=True, text=True, timeout=20)
+        if settings != 'web-user = "nobody"\n':  # the default, which violin-web.service doesn't use
+            assert r.returncode == 1 and words in r.stderr, (settings, listen, r)
 
 
 @test

@@ -376,6 +376,7 @@ static int read_file(const char *path, struct envfile *f)
                      errno == EISDIR ? "that is a folder; name a file" : strerror(errno));
         else
             (void)envfile_parse(f, text, len, path, why, sizeof why);
+        envfile_warn(text, len, path, stderr);
     }
     if (in && in != stdin)
         fclose(in);

@@ -335,6 +335,29 @@ static int take_value(void *arg, const struct config_value *v, char *why, size_t
                            : take_scalar(r, v, why, cap);
 }
 
+static void print_note(void *out, const char *sentence)
+{
+    fprintf(out, "violin: warning: %s\n", sentence);
+}
+
+static int take_nothing(void *arg, const struct config_value *v, char *why, size_t cap)
+{
+    (void)arg;
+    (void)v;
+    (void)why;
+    (void)cap;
+    return 0;
+}
+
+void envfile_warn(const char *text, size_t len, const char *name, FILE *out)
+{
+    struct config_form form = {
+        .name = name, .arg = out, .is_list = is_list, .take = take_nothing, .note = print_note};
+    char why[400];
+    if (len <= ENVFILE_MAX)
+        (void)config_read(&form, text, len, why, sizeof why);
+}
+
 int envfile_parse(struct envfile *f, const char *text, size_t len, const char *name, char *why,
                   size_t cap)
 {

@@ -34,6 +34,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #define ENVFILE_TEXT    200        /* bytes of a value, with NUL */
 #define ENVFILE_UNSAID  UINT64_MAX /* the file doesn't say it */
@@ -80,5 +81,8 @@ int envfile_check(const struct envfile *f, char *why, size_t cap);
  * cause" in why. */
 int envfile_parse(struct envfile *f, const char *text, size_t len, const char *name, char *why,
                   size_t cap);
+/* Prints a warning for all that is read otherwise than it stands in the text, such as a variable
+ * that isn't set. */
+void envfile_warn(const char *text, size_t len, const char *name, FILE *out);
 
 #endif

@@ -199,7 +199,9 @@ static void test_description(void **state)
     assert_memory_equal(d.vifs[0].mac, e.vifs[0].mac,
                         6); /* of the environment and the number, always */
     assert_false(vi_id_equal(&d.uuid, &e.uuid));
-    snprintf(s.cmdline, sizeof s.cmdline, "a;b");
+    snprintf(s.cmdline, sizeof s.cmdline, "ds=nocloud;s=http://h/?a&b q=\"1 %%%%\"");
+    assert_int_equal(provision_spec_check(&s, why, sizeof why), 0);
+    snprintf(s.cmdline, sizeof s.cmdline, "a\nb");
     assert_int_equal(provision_spec_check(&s, why, sizeof why), VI_EINVAL);
     snprintf(s.cmdline, sizeof s.cmdline, "%%x");
     assert_int_equal(provision_spec_check(&s, why, sizeof why), VI_EINVAL);

@@ -224,6 +224,14 @@ static void test_typed(void **unused)
         {"memory-reserve = 512\n", "memory-reserve = 0,5 G\n"},
         {"memory-reserve = 512\nport = 9\n", "memory-reserve = 512 M port = 9\n"},
         {"relay-bandwidth = 30\n", "relay-bandwidth = 30 MB/s\n"},
+        {"uplink-speed = 1192\n", "uplink-speed = 10 Gbit/s\n"},
+        {"uplink-speed = 298\n", "uplink-speed = 2.5Gbps\n"},
+        {"migration-bandwidth = 60\n", "migration-bandwidth = 500 MBit\n"},
+        {"migration-bandwidth = 100\n", "migration-bandwidth = 100M\n"},
+        {"disk-speed = 2048\n", "disk-speed = 2G\n"},
+        {"user = x\n", "user = \"x${NOPE:-}\"\n"},
+        {"power-on = 'on ${NOPE%.*}-bmc'\n", "power-on = \"on ${NOPE%.*}-bmc\"\n"},
+        {"pinned = {'a b'}\n", "pinned = [\"a b\"]\n"},
         {"overlay-mtu = 8192\n", "overlay-mtu = 8 KiB\n"},
         {"cooldown = 5400\n", "cooldown = 1.5 h\n"},
         {"cooldown = 900\n", "cooldown = 15 minutes\n"},
@@ -274,6 +282,12 @@ static void test_doubts(void **unused)
         {"port = 9\n", "port = 9*\n", "`9*` is read as `9`"},
         {"mode = auto\n", "mode = auto+\n", "`auto+` is read as `auto`"},
         {"peer-nice = 0\n", "peer-nice = \"\"\n", "has no number, and is read as 0"},
+        {"user = x\n", "\nuser = \"x${NOPE}\"\n", "test.conf:2: the variable `NOPE` is not set"},
+        {"uplink-speed = 1192\n", "uplink-speed = 10G\n", "as bits, 1192 MiB/s: write `10Gbit/s`"},
+        {"uplink-speed = 100\n", "uplink-speed = 100M\n", "is read as bytes, 100 MiB/s"},
+        {"image-bandwidth = 1024\n", "image-bandwidth = 1G\n", "`1Gbit/s` or `1GiB/s`"},
+        {"pinned = {'a b'}\n", "pinned = \"a b\"\n", "`a b` is read as one entry of `pinned`"},
+        {"disk-adopt = {'/a:/b'}\n", "disk-adopt = /a:/b\n", "is read as one entry"},
         {"port = 7411\n", "port = {}\n", "`port` is not a list, and has no value here"},
     };
     (void)unused;
@@ -281,7 +295,26 @@ static void test_doubts(void **unused)
         same(cases[i].plain, cases[i].typed, cases[i].doubt);
     assert_int_equal(parse("user = \xfc\n"), 0);
     assert_non_null(strstr(c.doubts, "`user` has letters that are not in UTF-8"));
+    assert_int_equal(parse("disk-adopt = {\"/a, /b\"}\n"), 0);
+    assert_non_null(strstr(c.doubts, "`/a, /b` is read as one entry of `disk-adopt`"));
     same("port = 9\n", "port = 9\nport = 9\n", NULL); /* nothing can be misread here */
+}
+
+/* A variable that isn't set is the shell's, also after the file was printed and read again. */
+static void test_variables_in_commands(void **unused)
+{
+    char *text;
+    (void)unused;
+    assert_int_equal(setenv("TOOL", "ipmitool", 1), 0);
+    assert_int_equal(parse("power-on = \"${TOOL} -H ${VIOLIN_HOST}-bmc\"\n"), 0);
+    assert_string_equal(c.power_on, "ipmitool -H ${VIOLIN_HOST}-bmc");
+
+    text = printed(&c);
+    assert_int_equal(setenv("VIOLIN_HOST", "another", 1), 0);
+    assert_int_equal(parse(text), 0);
+    assert_string_equal(c.power_on, "ipmitool -H ${VIOLIN_HOST}-bmc");
+    assert_string_equal(c.doubts, "");
+    free(text);
 }
 
 /* What could mean several things is refused, with the line, the value and what to do. */
@@ -292,6 +325,7 @@ static void test_refused(void **unused)
           "test.conf:2: `20,480` for `image-cache-size` is ambiguous: write the number without");
     wrong("image-cache-size = 2.000 GB\n", "is ambiguous");
     wrong("relay-bandwidth = 30 Mb/s\n", "`30 Mb/s` is not allowed for `relay-bandwidth`");
+    wrong("image-bandwidth = 1 Mbit/s\n", "is not allowed"); /* 0 would be no limit */
     wrong("cooldown = 1 M\n", "`1 M` is not allowed for `cooldown`: use 0 to 86400 s");
     wrong("cooldown = 1h 30\n", "`1h 30` is not allowed for `cooldown`");
     wrong("cooldown = 1h -5m\n", "`1h -5m` is not allowed for `cooldown`");
@@ -391,7 +425,7 @@ static unsigned fits(const char *text, const char *word)
 
 static void test_surroundings(void **unused)
 {
-#define HERE "user = root\ngroup = root\n"
+#define HERE "user = nobody\ngroup = root\n"
     (void)unused;
     assert_int_equal(fits(HERE, ""), 0);
     assert_int_equal(fits(HERE "listen = \"host\"\n", "listen: `host`"), 1);
@@ -405,6 +439,12 @@ static void test_surroundings(void **unused)
         1);
     assert_int_equal(fits(HERE "image-dirs = {\"/dev/null\"}\n", "is not a folder"), 1);
     assert_int_equal(fits(HERE "outside-bridge = lo\n", "there is no bridge `lo`"), 1);
+    assert_int_equal(fits(HERE "run-dir = /tmp\n", "is shared by all users"), 1);
+    assert_int_equal(fits(HERE "run-dir = /proc/self\n", "is a symbolic link"), 1);
+    assert_int_equal(fits(HERE "run-dir = /nowhere/at/all\n", "can't be made"), 1);
+    assert_int_equal(fits(HERE "disk-folder = /tmp\n", "only root may write"), 1);
+    assert_int_equal(fits(HERE "socket = ''\n", "1 to 107 bytes"), 1);
+    assert_int_equal(fits("user = root\ngroup = root\n", "must not be root"), 1);
     assert_int_equal(fits(HERE "state-dir = \"here\"\n", "whole path"), 1);
     assert_int_equal(
         fits("user = nobody-at-all\ngroup = none-at-all\n", "useradd --system nobody-at-all"), 2);
@@ -413,13 +453,21 @@ static void test_surroundings(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_values),   cmocka_unit_test(test_wrong),
-        cmocka_unit_test(test_comments), cmocka_unit_test(test_form),
-        cmocka_unit_test(test_bounds),   cmocka_unit_test(test_prints_what_parses),
-        cmocka_unit_test(test_typed),    cmocka_unit_test(test_doubts),
-        cmocka_unit_test(test_refused),  cmocka_unit_test(test_rest),
-        cmocka_unit_test(test_example),  cmocka_unit_test(test_surroundings),
-        cmocka_unit_test(test_changes),  cmocka_unit_test(test_utf16),
+        cmocka_unit_test(test_values),
+        cmocka_unit_test(test_wrong),
+        cmocka_unit_test(test_comments),
+        cmocka_unit_test(test_form),
+        cmocka_unit_test(test_bounds),
+        cmocka_unit_test(test_prints_what_parses),
+        cmocka_unit_test(test_typed),
+        cmocka_unit_test(test_doubts),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_rest),
+        cmocka_unit_test(test_example),
+        cmocka_unit_test(test_surroundings),
+        cmocka_unit_test(test_changes),
+        cmocka_unit_test(test_utf16),
+        cmocka_unit_test(test_variables_in_commands),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
