@@ -23,6 +23,7 @@ for i in range(int(sys.argv[3])):
     s.send(f)
 """
 EVERYBODY = "ff:ff:ff:ff:ff:ff"
+ALL_SNOOPERS = socket.inet_aton("224.0.0.106")  # a new Linux bridge joins this group by IGMP (RFC 4286): that is nobody's frame
 
 
 def in_ns(ns, *cmd, **kw):
@@ -79,7 +80,7 @@ class Watch:
 
     def frames(self, h):
         lines = open(self.out[h]).read().split("\n")[1:-1]
-        return [bytes.fromhex(l) for l in lines]
+        return [f for f in map(bytes.fromhex, lines) if not (f[23:24] == b"\2" and f.endswith(ALL_SNOOPERS))]
 
     def count(self, h, what):
         """How often it is in frames (several may be one superframe here); not in the ICMP errors that quote them."""

@@ -242,9 +242,9 @@ static const struct {
     {"env unprotect web --force", "env.unprotect {name web force 1}\n"},
     {"env rehearse web host3 --yes", "env.rehearse {name web host host3}\n"},
     {"env show web", "env.show {name web}\n"},
-    {"env remove web", "absent {}\nenv.remove {name web}\n"},
-    {"env remove web --force", "absent {}\nenv.remove {name web force 1}\n"},
-    {"env start web", "env.start {name web}\n"},
+    {"env remove web", "env.show {name web}\nabsent {}\nenv.remove {name web}\n"},
+    {"env remove web --force", "env.show {name web}\nabsent {}\nenv.remove {name web force 1}\n"},
+    {"env start web", "env.takeover {name web}\nenv.start {name web}\n"},
     {"env stop web --force", "env.stop {name web force 1}\n"},
     {"env jobs", "env.jobs {}\n"},
     {"env create web --guests 2 --head=h1 --kernel k --image a --image b --memory 64 --append "
@@ -623,7 +623,7 @@ static void test_migrate(void **unused)
     assert_int_equal(run("migrate g south", moving), CLI_OK);
     assert_string_equal(
         asked, "migrate {guest g host south}\nhandover.show {id 0123}\nhandover.show {id 0123}\n"
-               "handover.show {id 0123}\n");
+               "handover.show {id 0123}\ndisk.list {}\n");
     says(err, "streaming    20 MiB sent, the guest has 96 MiB\n");
     assert_int_equal(run("migrate g --json", moving), CLI_OK);
     says(out, "\"state\":\"done\"");
