@@ -147,7 +147,7 @@ static void take(struct daemon *d, const struct vi_id *from, struct protection_p
                  const struct protection_question *q)
 {
     struct protect_report r;
-    if (vi_id_equal(from, &d->me.id) || net_caps_of(d, from) & CERT_ENV)
+    if (vi_id_equal(from, &d->me.id) || net_may_run_envs(d, from))
         protect_start_waiting(d, &q->env);
 
     for (unsigned pos = 0; protect_starting_next(d, &pos, &r);) {

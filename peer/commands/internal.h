@@ -83,5 +83,7 @@ bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap);
 
 /* revoke.c: names what is on the host, and asks a person. CLI_OK: go on. */
 int cli_before_revoke(struct cli_client *c, const struct args *a);
+/* Has standbys start the environment's guests that are off on absent hosts, and waits for them. */
+void cli_env_take_over(struct cli_client *c, const char *env);
 
 #endif

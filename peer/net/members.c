@@ -264,6 +264,14 @@ uint32_t net_caps_of(const struct daemon *d, const struct vi_id *peer)
     return keyring_caps(d->keyring, m.key, vi_clock_wall());
 }
 
+bool net_may_run_envs(const struct daemon *d, const struct vi_id *peer)
+{
+    struct gossip_member m;
+    struct cert c;
+    return gossip_member_find(d->gossip, peer, &m) && m.cert &&
+           !cert_decode(&c, m.cert, m.cert_len) && c.caps & CERT_ENV;
+}
+
 bool net_ours(const struct daemon *d, const struct cert *c)
 {
     return !strcmp(c->domain, d->me.cert.domain);

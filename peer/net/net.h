@@ -107,6 +107,8 @@ int net_member_by_name(struct daemon *d, struct rpc_call *call, const char *name
 bool net_key_of(void *arg, const struct vi_id *peer, uint8_t pk[32]);
 /* What the member may do now in the authority's place: a mask of enum cert_cap. */
 uint32_t net_caps_of(const struct daemon *d, const struct vi_id *peer);
+/* Does the member's own certificate let it create environments, and make and start their guests? */
+bool net_may_run_envs(const struct daemon *d, const struct vi_id *peer);
 /* Is the certificate of this host's own domain? */
 bool net_ours(const struct daemon *d, const struct cert *c);
 /* Is there a session with this peer, and is it of another domain? Then c is its certificate. */

@@ -164,10 +164,13 @@ static void start(struct ward *w)
     if (has_failed(w, w->hash ? 0 : VI_ENOTFOUND, "this host has lost its description"))
         return;
     if (!host_owns(d, &w->guest) || host_guest_epoch(d, &w->guest) < w->epoch) {
-        struct event *ev = daemon_event(d, EVENT_OF_PROTECT, name,
-                                        "%s takes %s over from %s, which has fallen silent",
-                                        d->me.name, name, net_member_name(d, &w->peer));
-        event_word(ev, "from", net_member_name(d, &w->peer));
+        char from[CERT_NAME_MAX + 1];
+        struct event *ev;
+        envs_absent_name(d, &w->peer, from);
+        ev = daemon_event(d, EVENT_OF_PROTECT, name,
+                          "%s takes %s over from %s, which has fallen silent", d->me.name, name,
+                          from);
+        event_word(ev, "from", from);
         event_word(ev, "to", d->me.name);
         daemon_history(d, ev);
         host_owner_set(d, &w->guest, &d->me.id, w->epoch);

@@ -136,6 +136,9 @@ struct provision_hooks {
     unsigned (*candidates)(void *arg, struct provision_host *out, unsigned most);
     /* Hosts of this domain that may have guests of the environment, this one too. */
     unsigned (*hosts)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
+    /* Further hosts, which a guest may have reached faster than the news of it. They are asked,
+     * too, but need not answer. May be NULL. */
+    unsigned (*others)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
     /* Reaches a named fault point, which may end the process. May be NULL. */
     void (*fault)(void *arg, const char *name);
     /* The environment's rules, and where its guests are; NULL: it has none. The pointer is valid

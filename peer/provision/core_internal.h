@@ -131,6 +131,7 @@ struct provision_job_host {
     unsigned planned; /* guests of this job that are to run there */
     bool refused;     /* it has no room for another guest */
     /* JOB_LOOKING */
+    bool other;     /* it isn't known to take part */
     bool listed;    /* it has told of all its guests */
     unsigned after; /* else: the number from which it is to go on */
     uint64_t token;

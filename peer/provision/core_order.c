@@ -39,12 +39,26 @@ static bool gives_way(struct provision *m, vi_time now, struct provision_job *j)
     return true;
 }
 
+static void choose_hosts(struct provision *m, struct provision_job *j)
+{
+    struct vi_id hosts[PROVISION_HOSTS];
+    unsigned known = m->cfg.hooks.hosts(m->cfg.hooks.arg, &j->env, hosts, PROVISION_HOSTS);
+
+    j->n_hosts = known;
+    if (m->cfg.hooks.others)
+        j->n_hosts +=
+            m->cfg.hooks.others(m->cfg.hooks.arg, &j->env, hosts + known, PROVISION_HOSTS - known);
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        j->host[i].h.id = hosts[i];
+        j->host[i].other = i >= known;
+    }
+}
+
 int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
                     size_t cap)
 {
-    struct vi_id hosts[PROVISION_HOSTS];
     struct provision_job *j;
     bool way = kind == PROVISION_REMOVE; /* no job stands in the way */
     int err;
@@ -66,9 +80,7 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
     j->fresh = kind == PROVISION_LOOK && spec;
     j->least = least;
     j->since = now;
-    j->n_hosts = m->cfg.hooks.hosts(m->cfg.hooks.arg, env, hosts, PROVISION_HOSTS);
-    for (unsigned i = 0; i < j->n_hosts; i++)
-        j->host[i].h.id = hosts[i];
+    choose_hosts(m, j);
     return 0;
 }
 
@@ -129,6 +141,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
     h->token = 0;
     if (err) {
         h->again = now + SOON;
+        h->listed = h->other && !h->after;
         return;
     }
     for (unsigned i = 0; i < a->n; i++)
@@ -249,7 +262,8 @@ static void looking(struct provision *m, vi_time now, struct provision_job *j)
             look(m, now, j, h);
             asking += h->token != 0;
         }
-        silent = h->listed ? silent : &h->h.id;
+        if (!h->listed && !(h->other && now - j->since > LOOK_MOST))
+            silent = &h->h.id;
     }
     if (!silent)
         all_listed(m, now, j);

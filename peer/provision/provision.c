@@ -149,6 +149,30 @@ static unsigned hosts(void *arg, const struct vi_id *id, struct vi_id *out, unsi
     return n;
 }
 
+static bool takes_part(const struct env *e, const struct vi_id *host)
+{
+    for (unsigned i = 0; e && i < e->n_participants; i++)
+        if (vi_id_equal(&e->participants[i], host))
+            return true;
+    return false;
+}
+
+/* None in a domain that has too many to ask them all. */
+static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, unsigned most)
+{
+    struct daemon *d = arg;
+    const struct env *e = envs_by_id(d, id);
+    struct gossip_member m;
+    unsigned n = 0;
+    if (gossip_alive(d->gossip) > PROVISION_HOSTS)
+        return 0;
+
+    for (size_t pos = 0; n < most && gossip_member_next(d->gossip, &pos, &m);)
+        if (!m.self && m.state == GOSSIP_ALIVE && !takes_part(e, &m.id))
+            out[n++] = m.id;
+    return n;
+}
+
 static const char *host_name(void *arg, const struct vi_id *host)
 {
     return net_member_name(arg, host);
@@ -181,6 +205,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .candidates = candidates,
                                        .rules = places_rules_of,
                                        .hosts = hosts,
+                                       .others = others,
                                        .name = host_name,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);
@@ -535,14 +560,10 @@ vi_time provision_next_turn(const struct daemon *d)
 
 /* ---- what other folders and hosts say and ask ---- */
 
-/* Every host that may create environments may also make their guests. */
 int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                           size_t len, uint8_t *out)
 {
-    struct gossip_member m;
-    struct cert c;
-    if (!gossip_member_find(d->gossip, from, &m) || !m.cert ||
-        cert_decode(&c, m.cert, m.cert_len) || !(c.caps & CERT_ENV))
+    if (!net_may_run_envs(d, from))
         return VI_EREFUSED;
     return provision_asked(d->provision->core, daemon_now(), from, body, len, out);
 }

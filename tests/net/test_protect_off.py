@@ -174,7 +174,7 @@ def the_site_shuts_down():
     (third,) = [h for h in left if h is not standby]
     assert not where() and bytes_of(standby) == bytes_of(owner)
     words = advice(third, "a protected guest of shop")
-    third.violin(*words, check=False, timeout=180)
+    third.violin(*words, timeout=180)
     assert where() == [standby]
     wait_for("nobody misses it", lambda: not any("absent" in warnings(h) for h in left), 120)
 

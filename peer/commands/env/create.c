@@ -7,9 +7,6 @@
 #include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
 
-#define TAKEOVER_POLL_MS 500
-#define TAKEOVER_POLLS   (150000 / TAKEOVER_POLL_MS)
-
 static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
                                                 {"host", "HOST", CLI_TEXT},
                                                 {"state", "STATE", CLI_TEXT},
@@ -189,33 +186,9 @@ static int by_name(struct cli_client *c, const struct args *a, const char *metho
     return run_and_show(c, a, method, &p, text);
 }
 
-/* Has standbys start the guests that are off on absent hosts. What is wrong with the environment,
- * the order after this says. */
-static void take_over(struct cli_client *c, const struct args *a)
-{
-    const msgpack_object *left = NULL;
-    struct cli_params p;
-    msgpack_object r;
-    cli_one_param(&p, "name", a->arg[0]);
-    for (unsigned i = 0; i < TAKEOVER_POLLS && (!i || cli_length(left)); i++) {
-        if (i)
-            cli_pause(TAKEOVER_POLL_MS);
-        left = cli_call_quietly(c, "env.takeover", &p, &r) ? NULL : cli_get(&r, "guests");
-    }
-
-    for (uint32_t i = 0; i < cli_length(left); i++) {
-        char name[80] = "", host[80] = "", why[256] = "";
-        (void)cli_get_text(&left->via.array.ptr[i], "name", name, sizeof name);
-        (void)cli_get_text(&left->via.array.ptr[i], "host", host, sizeof host);
-        (void)cli_get_text(&left->via.array.ptr[i], "missing", why, sizeof why);
-        fprintf(stderr, "violin: %s hasn't started on %s yet%s%s\n", name, host, why[0] ? ": " : "",
-                why);
-    }
-}
-
 static int do_start(struct cli_client *c, struct args *a)
 {
-    take_over(c, a);
+    cli_env_take_over(c, a->arg[0]);
     return by_name(c, a, "env.start", "started");
 }
 

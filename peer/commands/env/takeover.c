@@ -1,0 +1,83 @@
+/* The first step of `violin env start`: standbys start the guests that are off on absent hosts.
+ * What is wrong with the environment, the order after it says. */
+#include <string.h>
+
+#include "peer/commands/internal.h"
+
+#define POLL_MS     500
+#define START_POLLS (150000 / POLL_MS)
+#define KNOWN_POLLS (15000 / POLL_MS)
+#define HOSTS_MOST  64
+#define NAME        80
+
+struct takers {
+    unsigned n;
+    char host[HOSTS_MOST][NAME];
+};
+
+static void note_takers(struct takers *t, const msgpack_object *guests)
+{
+    for (uint32_t i = 0; i < cli_length(guests) && t->n < HOSTS_MOST; i++) {
+        unsigned k = 0;
+        if (!cli_get_text(&guests->via.array.ptr[i], "host", t->host[t->n], NAME))
+            continue;
+        while (strcmp(t->host[k], t->host[t->n]))
+            k++;
+        t->n += k == t->n;
+    }
+}
+
+static void name_late(const msgpack_object *guests)
+{
+    for (uint32_t i = 0; i < cli_length(guests); i++) {
+        char name[NAME] = "", host[NAME] = "", why[256] = "";
+        (void)cli_get_text(&guests->via.array.ptr[i], "name", name, sizeof name);
+        (void)cli_get_text(&guests->via.array.ptr[i], "host", host, sizeof host);
+        (void)cli_get_text(&guests->via.array.ptr[i], "missing", why, sizeof why);
+        fprintf(stderr, "violin: %s hasn't started on %s yet%s%s\n", name, host, why[0] ? ": " : "",
+                why);
+    }
+}
+
+static bool has_host(const msgpack_object *hosts, const char *name)
+{
+    char text[NAME];
+    for (uint32_t i = 0; i < cli_length(hosts); i++)
+        if (!strcmp(name, cli_format_value(&hosts->via.array.ptr[i], CLI_TEXT, text, sizeof text)))
+            return true;
+    return false;
+}
+
+/* An order goes to the hosts that are known to take part, and gossip takes a moment. */
+static bool all_take_part(struct cli_client *c, const struct cli_params *env,
+                          const struct takers *t)
+{
+    msgpack_object r;
+    if (!t->n || cli_call_quietly(c, "env.show", env, &r))
+        return true;
+
+    for (unsigned i = 0; i < t->n; i++)
+        if (!has_host(cli_get(&r, "hosts"), t->host[i]))
+            return false;
+    return true;
+}
+
+void cli_env_take_over(struct cli_client *c, const char *env)
+{
+    const msgpack_object *left = NULL;
+    struct takers takers = {0};
+    struct cli_params p;
+    msgpack_object r;
+
+    cli_one_param(&p, "name", env);
+    for (unsigned i = 0; i < START_POLLS && (!i || cli_length(left)); i++) {
+        if (i)
+            cli_pause(POLL_MS);
+        left = cli_call_quietly(c, "env.takeover", &p, &r) ? NULL : cli_get(&r, "guests");
+        note_takers(&takers, left);
+    }
+    name_late(left);
+
+    for (unsigned i = 0; i < KNOWN_POLLS && !all_take_part(c, &p, &takers); i++)
+        cli_pause(POLL_MS);
+}
