@@ -549,6 +549,22 @@ static void perform(struct daemon *d, const struct handover_effect *fx)
     }
 }
 
+/* Of another domain's host, gossip knows nothing. */
+bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v)
+{
+    struct gossip_member m;
+    return !v->over && daemon_now() - v->since > WAIT_WORTH_SAYING &&
+           !(gossip_member_find(d->gossip, &v->peer, &m) &&
+             (m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT));
+}
+
+/* Has all of the guest arrived, but not the word that it may run? */
+static bool is_stranded(struct daemon *d, const struct handover_view *v)
+{
+    return v->state == (v->guest->n_disks ? HANDOVER_DEST_COMPLETE : HANDOVER_DEST_RESTORED) &&
+           handover_peer_is_absent(d, v);
+}
+
 /* Is the guest suspended because the other host hasn't answered for a while? */
 static bool waits(const struct handover_view *v, vi_time now)
 {
@@ -578,7 +594,7 @@ static void warn(struct daemon *d, vi_time now)
     struct handover_view v, w;
     while (handover_next(d->handovers, &pos, &v)) {
         undecided += v.undecided;
-        if (waits(&v, now)) {
+        if (waits(&v, now) || is_stranded(d, &v)) {
             some_wait = true;
             w = v;
         }
@@ -591,6 +607,9 @@ static void warn(struct daemon *d, vi_time now)
                     w.state == HANDOVER_SOURCE_GO
                         ? "%s was given to %s, which does not answer: the copy here stays "
                           "suspended until that host says whether it runs the guest"
+                    : w.role == HANDOVER_DESTINATION
+                        ? "%s has come from %s, which is absent: the copy here stays paused until "
+                          "that host gives it"
                         : "%s is suspended here, because %s, to which it migrates, is slow or does "
                           "not answer",
                     w.guest->name, net_member_name(d, &w.peer));

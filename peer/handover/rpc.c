@@ -144,6 +144,11 @@ void handover_do_show(void *arg, struct rpc_call *call, struct vi_reader *params
     rpc_end(call);
 }
 
+static bool has_given_up(const struct handover_view *v)
+{
+    return v->state == HANDOVER_SOURCE_ABORTED || v->state == HANDOVER_DEST_ABORTED;
+}
+
 void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
@@ -164,7 +169,9 @@ void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *par
                   "there is no handover `%s`; `violin handover list` shows them", id);
         return;
     }
-    if (v.undecided && survive_find(d->survive, &v.guest->uuid, &stake)) {
+    ev.absent = handover_peer_is_absent(d, &v);
+    if ((v.undecided || (ev.absent && !has_given_up(&v))) &&
+        survive_find(d->survive, &v.guest->uuid, &stake)) {
         rpc_error(
             call, VI_ESTATE,
             "%s is protected, so its witnesses decide; if they are gone for good, use `violin "
@@ -175,8 +182,9 @@ void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *par
     ev.id = v.id;
     ev.keep = !strcmp(action, "keep-here");
     if (handovers_step(d->handovers, daemon_now(), &ev)) {
-        rpc_error(call, VI_ESTATE, "handover `%s` needs no decision: it is %s", id,
-                  handover_state_text(v.state));
+        rpc_error(call, VI_ESTATE, "handover `%s` needs no decision: it is %s%s", id,
+                  handover_state_text(v.state),
+                  v.over || ev.absent ? "" : ", and the other host isn't absent");
         return;
     }
     w = rpc_begin(call, 16);

@@ -429,8 +429,16 @@ static void recover(struct handovers *s, vi_time now)
     }
 }
 
+/* Nothing but the other host's word ends these states. */
+static bool awaits_word(const struct handover *h)
+{
+    return h->wait == WAIT_NONE &&
+           (h->state == HANDOVER_SOURCE_GO || h->state == HANDOVER_DEST_RESTORED ||
+            h->state == HANDOVER_DEST_COMPLETE);
+}
+
 /* keep-here: this host's copy is the true one. give-up: the other host's is. */
-static int resolve(struct handovers *s, vi_time now, struct handover *h, bool keep)
+static int resolve(struct handovers *s, vi_time now, struct handover *h, bool keep, bool absent)
 {
     if (!h->over && (h->state == HANDOVER_SOURCE_ABORTED || h->state == HANDOVER_DEST_ABORTED)) {
         /* This side has given up. The other one hasn't confirmed it, and may never come back. */
@@ -441,7 +449,7 @@ static int resolve(struct handovers *s, vi_time now, struct handover *h, bool ke
         dest_unpause_decided(s, h, keep);
         return 0;
     }
-    if (h->over || !h->undecided || h->wait == WAIT_HV)
+    if (h->over || !(h->undecided || (absent && awaits_word(h))) || h->wait == WAIT_HV)
         return VI_ESTATE;
     if (keep && h->guest.n_disks && h->state == HANDOVER_DEST_RESTORED)
         return VI_ESTATE; /* its disks aren't complete here, so it can't run */
@@ -499,7 +507,7 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
         break;
     case HANDOVER_EV_PROGRESS: source_progress(now, h, ev->done, ev->compared); break;
     case HANDOVER_EV_STREAM: stream_ended(s, now, h, ev->err, ev->why); break;
-    case HANDOVER_EV_RESOLVE: return resolve(s, now, h, ev->keep);
+    case HANDOVER_EV_RESOLVE: return resolve(s, now, h, ev->keep, ev->absent);
     case HANDOVER_EV_ALLOWED:
         if (h->held && h->next > now)
             h->next = now;

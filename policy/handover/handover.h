@@ -160,7 +160,7 @@ enum handover_event_kind {
     HANDOVER_EV_STREAM,   /* id: its bulk stream has ended; err */
     HANDOVER_EV_RECORD,   /* at start: a journal record, in the order in which they were written */
     HANDOVER_EV_RECORDS_END,
-    /* an operator decides: id; keep is true for keep-here, and false for give-up */
+    /* An operator decides: id; keep is true for keep-here, and false for give-up; absent. */
     HANDOVER_EV_RESOLVE,
     HANDOVER_EV_CANCEL,   /* an operator, or the end of the program, cancels it: id */
     HANDOVER_EV_PROGRESS, /* id: MIRROR is under way; done, compared */
@@ -185,6 +185,7 @@ struct handover_event {
     uint32_t domid;
     struct handover_domain domain;
     bool keep;
+    bool absent; /* the other host is away: what waits for its word may be decided, too */
     /* ADMITTED: for each disk, the handover that made the copy here an old one; zero: there is no
      * old copy. */
     struct vi_id bases[HANDOVER_DISKS];
