@@ -23,12 +23,23 @@ static bool read_filter(struct rpc_call *call, const struct vi_reader *params,
     return false;
 }
 
-static bool all_found(struct rpc_call *call, const struct member_filter *f)
+static bool was_revoked(const struct daemon *d, const char *name)
+{
+    for (unsigned i = 0; i < d->keyring->revoked.n; i++)
+        if (!strcmp(d->keyring->revoked.e[i].r.host, name))
+            return true;
+    return false;
+}
+
+static bool all_found(const struct daemon *d, struct rpc_call *call, const struct member_filter *f)
 {
     const char *missed = member_filter_missed(f);
     if (missed)
         rpc_error(call, VI_ENOTFOUND,
-                  "no member is or was called `%s`; `violin members` shows them", missed);
+                  was_revoked(d, missed)
+                      ? "%s was revoked: `violin revocations` says when and why"
+                      : "no member is or was called `%s`; `violin members` shows them",
+                  missed);
     return !missed;
 }
 
@@ -81,7 +92,7 @@ void answers_do_members(void *arg, struct rpc_call *call, struct vi_reader *para
         return;
     while (sleep_member_next(d, &counted, &m))
         (void)is_wanted(d, &f, &m); /* notes which of the names are found */
-    if (!all_found(call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
+    if (!all_found(d, call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
         return;
     vi_open_array(w);
     while (sleep_member_next(d, &written, &m))
@@ -223,7 +234,7 @@ void answers_do_members_why(void *arg, struct rpc_call *call, struct vi_reader *
     if (!read_filter(call, params, &f))
         return;
     n = walk(d, &f, NULL);
-    if (!all_found(call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
+    if (!all_found(d, call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
         return;
     vi_open_map(w);
     vi_write_str(w, "members");

@@ -93,6 +93,14 @@ static void say_displaced(struct cli_client *c, const char *handover)
         say_if_displaced(c, ids[i]);
 }
 
+static void say_moved(const msgpack_object *h, const char *guest)
+{
+    char to[80];
+    if (cli_get_text(h, "to", to, sizeof to))
+        fprintf(stderr, "%s is on %s now\n", guest, to);
+    print_lost(h);
+}
+
 /* In a refusal, "this host" is the other one. */
 static void say_not_moved(const msgpack_object *h, const char *state, const char *why)
 {
@@ -127,7 +135,7 @@ static int follow(struct cli_client *c, const struct args *a, const char *id)
             if (a->json)
                 cli_json(&h, true);
             else if (!strcmp(state, "done"))
-                print_lost(&h);
+                say_moved(&h, a->arg[0]);
             if (!strcmp(state, "done"))
                 return CLI_OK;
             cli_get_text(&h, "why", why, sizeof why);

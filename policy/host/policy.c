@@ -432,6 +432,10 @@ int policy_can_take(const struct policy *p, const struct policy_needs *needs, ui
         snprintf(why, cap, "%u guests are arriving already", arrivals);
         return VI_EAGAIN;
     }
+    if (p->load.guests + arrivals >= POLICY_GUESTS) {
+        snprintf(why, cap, "this host has %d guests, which is the most", POLICY_GUESTS);
+        return VI_EFULL;
+    }
     if (left < needs->kb) {
         snprintf(why, cap, "it needs %.0f MiB, %.0f are free", (double)needs->kb / 1024,
                  (double)left / 1024);

@@ -5,6 +5,9 @@
 
 /* Questions, a second apart, until nobody is expected to answer for the move any more. */
 #define LONG_GONE 60
+/* Orders, a second apart, until the other domain must have heard that the environment may come. */
+#define NEWS_TRIES 15
+#define TOO_EARLY  (-1)
 
 const struct cli_field cli_move_fields[] = {{"id", "ID", CLI_SHORT_ID},
                                             {"environment", "ENVIRONMENT", CLI_TEXT},
@@ -58,8 +61,15 @@ static void wait_for_another(const struct args *a, unsigned times)
                 a->arg[0]);
 }
 
+static bool is_too_early(const msgpack_object *move)
+{
+    char why[200] = "";
+    (void)cli_get_text(move, "why", why, sizeof why);
+    return cli_text_is(move, "phase", "refused") && strstr(why, "isn't known there yet");
+}
+
 /* Follows the move until it is over. It failed if any guest was left. */
-static int watch(struct cli_client *c, const struct args *a, const char *id)
+static int watch(struct cli_client *c, const struct args *a, const char *id, bool tries_again)
 {
     char last[320] = "", phase[48];
     unsigned in_vain = 0;
@@ -85,6 +95,8 @@ static int watch(struct cli_client *c, const struct args *a, const char *id)
             cli_pause(300);
             continue;
         }
+        if (tries_again && is_too_early(&r))
+            return TOO_EARLY;
         cli_get_text(&r, "phase", phase, sizeof phase);
         if (a->json)
             cli_json(&r, true);
@@ -99,15 +111,23 @@ static int do_move(struct cli_client *c, struct args *a)
     struct cli_params p;
     msgpack_object r;
     char id[64];
-    int err;
     cli_params_init(&p);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "domain", a->arg[1]);
-    err = cli_call(c, "env.move", &p, &r);
-    if (err)
-        return err;
-    cli_get_text(&r, "id", id, sizeof id);
-    return watch(c, a, id);
+
+    for (unsigned tries = 1;; tries++) {
+        int err;
+        c->quiet = false;
+        err = cli_call(c, "env.move", &p, &r);
+        if (err)
+            return err;
+
+        cli_get_text(&r, "id", id, sizeof id);
+        err = watch(c, a, id, tries < NEWS_TRIES);
+        if (err != TOO_EARLY)
+            return err;
+        cli_pause(1000);
+    }
 }
 
 static int do_moves(struct cli_client *c, struct args *a)
