@@ -83,6 +83,8 @@ static void turn(struct daemon *d)
         protect_turn(d, now); /* it may let a handover go on */
         handover_turn(d, now);
         sleep_turn(d, now);
+        envs_warn_of_absent(d, now, sleep_sleeps);
+        daemon_warnings_turn(d, now);
     }
     net_gossip_turn(d, now);
     net_twins_turn(d, now);

@@ -221,6 +221,8 @@ static void changed(struct daemon *d, unsigned kind, const uint8_t *bytes, size_
                             d->me.cert.domain));
         d->authority->next = 0;
         d->authority->rechecks = RECHECKS;
+        if (o.retired)
+            daemon_warn(d, WARN_ROLLOVER, NULL);
     }
 }
 

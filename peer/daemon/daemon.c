@@ -60,11 +60,24 @@ void daemon_warn(struct daemon *d, enum warning which, const char *fmt, ...)
         vsnprintf(text, sizeof text, fmt, ap);
         va_end(ap);
     }
+    d->services->lapses[which] = 0;
     if (!strcmp(text, d->services->warnings[which]))
         return;
     memcpy(d->services->warnings[which], text, sizeof text);
     if (text[0])
         daemon_event_done(d, daemon_event(d, EVENT_OF_WARNING, NULL, "%s", text));
+}
+
+void daemon_warning_lapses(struct daemon *d, enum warning which)
+{
+    d->services->lapses[which] = daemon_now() + WARNING_LAPSES;
+}
+
+void daemon_warnings_turn(struct daemon *d, vi_time now)
+{
+    for (unsigned i = 0; i < WARNINGS; i++)
+        if (d->services->lapses[i] && now >= d->services->lapses[i])
+            daemon_warn(d, i, NULL);
 }
 
 void daemon_warn_of_doubts(struct daemon *d, const char *doubts)
@@ -138,6 +151,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_HALTED] = "halted",
                                                [WARN_EXPOSED] = "unprotected",
                                                [WARN_ABSENT] = "absent",
+                                               [WARN_AWAY] = "absent",
                                                [WARN_CRASHED] = "crashed",
                                                [WARN_SLOW] = "standby",
                                                [WARN_ROOM] = "room",

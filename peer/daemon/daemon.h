@@ -112,7 +112,8 @@ enum warning {
     WARN_GIVEN,      /* a guest runs here that belongs to another host, and is paused */
     WARN_HALTED,     /* a protected guest may not run, or can't be started */
     WARN_EXPOSED,    /* a protected guest would not outlive this host */
-    WARN_ABSENT,     /* guests are on a host that is absent, and aren't started elsewhere */
+    WARN_ABSENT,     /* protected guests are on an absent host, and aren't started elsewhere */
+    WARN_AWAY,       /* an absent host may have guests that aren't protected */
     WARN_CRASHED,    /* a guest is down after a crash, or crashes again and again */
     WARN_SLOW,       /* a standby holds a guest's writes up */
     WARN_ROOM,       /* a file system that Violin writes to is full */
@@ -122,8 +123,15 @@ enum warning {
     WARNINGS
 };
 
+#define WARNING_TEXT 256
+
 /* Sets a warning, or clears it if fmt is NULL. A text that is new is also an event. */
 void daemon_warn(struct daemon *d, enum warning which, const char *fmt, ...);
+/* The warning that was just set tells of something that has happened, not of a state. So it ends by
+ * itself, unless it is set again. */
+#define WARNING_LAPSES (10 * VI_MIN)
+void daemon_warning_lapses(struct daemon *d, enum warning which);
+void daemon_warnings_turn(struct daemon *d, vi_time now);
 /* Warns of the first of these doubts about the configuration; "" clears the warning. */
 void daemon_warn_of_doubts(struct daemon *d, const char *doubts);
 /* The warning's text; "" if there is none. */

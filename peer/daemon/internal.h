@@ -6,7 +6,6 @@
 #include "peer/daemon/history.h"
 #include "peer/daemon/journal.h"
 
-#define WARNING_TEXT    256
 #define RECORDS_WAITING 512 /* records that may be on their way to the disk at once */
 
 struct record_written {
@@ -23,6 +22,7 @@ struct services {
     struct events *events;
     struct rpc *rpc;
     char warnings[WARNINGS][WARNING_TEXT]; /* "": there is no such warning */
+    vi_time lapses[WARNINGS];              /* 0: it lasts until it is cleared */
     struct history_memory said;            /* what the store needs no second record of */
 };
 

@@ -23,9 +23,16 @@ static const struct advice all[] = {
      "the way.",
      NULL},
     {"authority", false, "Hosts may come to trust different authorities, and refuse each other.",
-     "`man violin-security` says how to replace an authority's key.", NULL},
+     "`violin authority retire --force` on the host with the key that shall count. On each host "
+     "that follows the other key: `systemctl stop violin`, `violin join --new TOKEN` and "
+     "`systemctl start violin`.",
+     NULL},
     {"handover", true, "A guest is suspended until both hosts agree who has it.",
-     "`violin handover list` shows it, and `man violin-troubleshooting` what to decide.", NULL},
+     "Bring the other host back. If it is off for good, `violin handover list` shows the "
+     "migration, "
+     "and `violin handover resolve ID keep-here` runs the guest here: see `man "
+     "violin-troubleshooting`.",
+     NULL},
     {"mac", true, "The guest is paused.",
      "Destroy it if it is a copy; give a clone another `mac=`, and start it again.", NULL},
     {"copy", false, "The copy starts no guest, and is in no domain.",
@@ -54,15 +61,20 @@ static const struct advice all[] = {
      "has there.",
      NULL},
     {"watchdog", false, "If this host hangs for longer than that, a guest may run twice.",
-     "Set `watchdog = \"yes\"`, and leave one of dom0's two Xen watchdog timers to Violin.", NULL},
+     "Set `watchdog = \"yes\"`, leave one of dom0's two Xen watchdog timers to Violin, and use "
+     "`systemctl restart violin`.",
+     NULL},
     {"guest", false, "A guest or an environment can't be used on this host as it should.",
      "`violin explain NAME` shows what Violin knows about it.", NULL},
     {"network", false, "Other hosts may not reach this one, nor guests there the guests here.",
      "`violin reachability` shows the way to each host.", NULL},
     {"federation", false, "Guests of the other domain may not come here, or not be reached.",
-     "`violin domains` shows the limits and what is used of them.", NULL},
+     "The other domain's operator removes environments, or denies them this domain. `violin "
+     "domains` shows the limits and what is used of them.",
+     NULL},
     {"envmove", false, "Its guests reach each other only over the link between both domains.",
-     "`violin env moves` shows what hinders it; `violin env move` tries it again.", NULL},
+     "`violin env moves` shows what hinders it; `violin env move ENV DOMAIN` tries it again.",
+     NULL},
     {"start", true, "The guest doesn't run.",
      "`violin env show ENVIRONMENT` says why; `violin env start` tries it again. Start a guest "
      "that you made yourself with `xl create`.",
@@ -76,15 +88,19 @@ static const struct advice all[] = {
     {"devices", true, "Guests of an environment here may not reach each other, or the LAN.",
      "Run the command that the warning names; `man violin-troubleshooting` has more.", NULL},
     {"limit", false, "Some of what guests send doesn't arrive.",
-     "Raise the limit in the configuration, or find out which guest sends so much.", NULL},
+     "Raise the limit in the configuration and use `systemctl restart violin`, or find out which "
+     "guest sends so much.",
+     NULL},
     {"drain", false, "The guests that are left would stop with the host.",
      "`violin drain` says for each why it is still here.", NULL},
     {"placement", false, "Guests may migrate back and forth.",
-     "Set the same `placement` on all hosts.", NULL},
+     "Set the same `placement` on all hosts, and use `violin config reload` there.", NULL},
     {"sleep", false, "Guests may lack room, or the domain uses more energy than it needs.",
      "Switch a host that did not wake on by hand. `man violin-sleep` says what to check.", NULL},
     {"image", false, "Guests that need an image may not come here.",
-     "`violin image list` shows what is missing.", NULL},
+     "`violin image list` shows what this host has; check the disk of a host that gives wrong "
+     "images. The warning ends ten minutes after the last case.",
+     NULL},
     {"settings", false, "Violin may work otherwise than you meant.",
      "`violin config check` lists all doubtful lines; correct them, and use `violin config "
      "reload`.",

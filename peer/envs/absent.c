@@ -8,6 +8,9 @@
 
 #include "peer/base/err.h"
 
+#define LOOK_EVERY (5 * VI_SEC)
+#define RESTART    (30 * VI_SEC) /* a host whose Violin is restarted is back by then */
+
 struct search {
     struct daemon *d;
     envs_absent_each *each;
@@ -54,6 +57,8 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
             continue;
         envs_tag_none_made(e, none);
         h.made = !has_tag(t, none);
+        envs_tag_only_lan(e, none);
+        h.guests = !has_tag(t, none);
         s->each(s->arg, &h, e);
     }
 }
@@ -116,4 +121,52 @@ bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t ca
              "%.8s` if it is gone for good",
              c.first.name, more, vi_id_format(&c.first.id, id));
     return true;
+}
+
+/* ---- the warning ---- */
+
+struct missed {
+    struct daemon *d;
+    bool (*sleeps)(const struct daemon *d, const struct vi_id *host);
+    const struct env *env; /* NULL: nobody is missed */
+    struct absent_host first;
+    bool more;
+};
+
+/* Of protected guests, protect/ knows better where they are. */
+static void miss(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct missed *m = arg;
+    if (!h->guests || e->protection.on || e->removed || m->sleeps(m->d, &h->id))
+        return;
+
+    if (!m->env) {
+        m->env = e;
+        m->first = *h;
+    }
+    m->more |= !vi_id_equal(&h->id, &m->first.id);
+}
+
+void envs_warn_of_absent(struct daemon *d, vi_time now,
+                         bool (*sleeps)(const struct daemon *d, const struct vi_id *host))
+{
+    struct missed m = {.d = d, .sleeps = sleeps};
+    char id[VI_ID_TEXT];
+    if (now < d->envs->next_absent)
+        return;
+
+    d->envs->next_absent = now + LOOK_EVERY * (gossip_is_large(d->gossip) ? 6 : 1);
+    (void)envs_absent(d, miss, &m);
+    if (!m.env || !d->envs->absent_since)
+        d->envs->absent_since = m.env ? now : 0;
+    if (!m.env || now - d->envs->absent_since < RESTART) {
+        daemon_warn(d, WARN_AWAY, NULL);
+        return;
+    }
+
+    daemon_warn(d, WARN_AWAY,
+                "%s%s is absent, and guests of %s may be down with it: `systemctl start violin` "
+                "there, or `violin revoke %.8s` if it is gone for good",
+                m.first.name, m.more ? ", like others," : "", m.env->def.name,
+                vi_id_format(&m.first.id, id));
 }

@@ -115,8 +115,24 @@ static bool has_guests(struct daemon *d, const struct env *e)
            (e->lan.near && e->lan.others_lack) || envs_migrating(d, e) || has_incoming(d, e);
 }
 
+/* Those that still have no place or no bridge warn again. */
+static void try_ignored(struct daemon *d)
+{
+    struct gossip_record r;
+    d->envs->ignores = d->envs->has_made_way = false;
+    if (strstr(daemon_warning(d, WARN_GUEST), "can't be used on this host"))
+        daemon_warn(d, WARN_GUEST, NULL);
+
+    for (size_t pos = 0; gossip_record_next(d->gossip, &pos, &r);)
+        if (r.kind == ENV_RECORD_DEFINITION && !envs_by_id(d, &r.key) &&
+            !envs_spent(d, r.kind, r.bytes, r.len))
+            envs_record(d, r.kind, &r.key);
+}
+
 void envs_turn(struct daemon *d, vi_time now)
 {
+    if (d->envs->has_made_way)
+        try_ignored(d);
     if (d->envs->participants_due && now >= d->envs->participants_due)
         envs_participants(d);
     for (unsigned i = 0; i < envs_places(d); i++) {
@@ -179,6 +195,7 @@ static bool bridge_is_taken(struct daemon *d, const struct env_definition *def)
         "environment %s can't be used on this host: another environment has the same bridge "
         "name %s. Remove this environment and create it again to get another one",
         def->name, bridge);
+    d->envs->ignores = true;
     return true;
 }
 
@@ -187,6 +204,9 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
     struct env *e = envs_by_id(d, &def->id);
     char bridge[ENV_BRIDGE_MAX];
     if (def->removed) {
+        d->envs->has_made_way = d->envs->ignores;
+        if (e && strcmp(def->home, d->me.cert.domain))
+            daemon_warn(d, WARN_FEDERATION, NULL); /* if it still has too many, that comes again */
         if (e)
             forget_env(d, e);
         return;
@@ -231,6 +251,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
                 "environment %s can't be used on this host, which knows %d others already: remove "
                 "one that you don't need",
                 def->name, ENV_MAX);
+    d->envs->ignores = true;
 }
 
 void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)

@@ -134,7 +134,8 @@ void envs_leave(struct daemon *d);
 struct absent_host {
     struct vi_id id;
     char name[CERT_NAME_MAX + 1];
-    bool made; /* it may have guests of the environment that Violin made */
+    bool guests; /* it may have guests of the environment, */
+    bool made;   /* and such that Violin made */
 };
 /* As net_member_name(), but also for a host that this process has never heard. */
 void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);
@@ -144,6 +145,9 @@ typedef void envs_absent_each(void *arg, const struct absent_host *h, const stru
 int envs_absent(struct daemon *d, envs_absent_each *each, void *arg);
 /* May such a host have guests of e that Violin made? Then why names it, and what to do. */
 bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
+/* Warns of an absent host that may have guests which no other host starts. */
+void envs_warn_of_absent(struct daemon *d, vi_time now,
+                         bool (*sleeps)(const struct daemon *d, const struct vi_id *host));
 
 /* ---- a new list of guests: see struct host_hooks ---- */
 /* Records an event for each guest that has come or gone. */

@@ -21,8 +21,11 @@ struct envs {
         bool told;
         struct env_takes_part list;
     } published[ENV_LISTS];
-    vi_time participants_due; /* 0: they are up to date */
-    char warned[300];         /* by envs_warn() last; "": nothing */
+    vi_time participants_due;          /* 0: they are up to date */
+    char warned[300];                  /* by envs_warn() last; "": nothing */
+    bool ignores;                      /* a definition had no place or no bridge */
+    bool has_made_way;                 /* since then, an environment was removed */
+    vi_time next_absent, absent_since; /* absent.c; 0: nobody is */
     unsigned n_unmanaged;
     struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
 };
@@ -60,5 +63,7 @@ void envs_warn(struct daemon *d);
 /* A further tag in a host's list: it takes part in e, but has no guest that Violin made. Earlier
  * releases take it for an environment that they don't know. */
 void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+/* And this one says that the host takes part only because it has the environment's LAN. */
+void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 
 #endif

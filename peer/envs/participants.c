@@ -156,6 +156,12 @@ void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE])
         out[i] = (uint8_t)~e->def.id.b[i];
 }
 
+void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    envs_tag_none_made(e, out);
+    out[0] = e->def.id.b[0];
+}
+
 /* As far as there is room. Without such a tag, others assume that there are made guests. */
 static void add_none_made(struct daemon *d, unsigned list, struct env_takes_part *t)
 {
@@ -163,6 +169,16 @@ static void add_none_made(struct daemon *d, unsigned list, struct env_takes_part
         const struct env *e = envs_at(d, i);
         if (e->used && envs_takes_part(e) && !e->kept && !e->expecting && host_recovered(d))
             envs_tag_none_made(e, t->envs[t->n++]);
+    }
+}
+
+static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && (e->attached || e->lan.near) && !e->local_guests && !e->kept &&
+            !e->expecting && host_recovered(d))
+            envs_tag_only_lan(e, t->envs[t->n++]);
     }
 }
 
@@ -182,6 +198,7 @@ static void publish_list(struct daemon *d, unsigned list)
             memcpy(t.envs[t.n++], e->def.id.b, ENV_TAG_SIZE);
     }
     add_none_made(d, list, &t);
+    add_only_lan(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;

@@ -127,4 +127,7 @@ void federation_restate(struct daemon *d);
 void federation_load_trust(struct daemon *d);
 void federation_publish_trust(struct daemon *d);
 
+/* limits.c: something of another domain was ignored. What is offered again warns again. */
+void federation_warn(struct daemon *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
 #endif

@@ -2,8 +2,22 @@
  * reason. */
 #include "peer/federation/internal.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+void federation_warn(struct daemon *d, const char *fmt, ...)
+{
+    char text[WARNING_TEXT];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    daemon_warn(d, WARN_FEDERATION, "%s", text);
+    daemon_warning_lapses(d, WARN_FEDERATION);
+}
 
 bool federation_version_sane(uint64_t version)
 {
@@ -35,8 +49,8 @@ bool federation_room_presence(struct daemon *d, const struct gossip *g, const st
     }
     if (its < FEDERATION_HOSTS_EACH && all < FEDERATION_HOSTS)
         return true;
-    daemon_warn(
-        d, WARN_FEDERATION,
+    federation_warn(
+        d,
         "domain %s: too many of its hosts take part in environments; this host ignores the others",
         domain);
     return false;
@@ -62,9 +76,8 @@ bool federation_room_definition(struct daemon *d, const struct gossip *g,
     if (ever < FEDERATION_ENVS_EVER &&
         (e->removed || (its < FEDERATION_ENVS_EACH && all < FEDERATION_ENVS)))
         return true;
-    daemon_warn(d, WARN_FEDERATION,
-                "domain %s: too many of its environments may be here; this host ignores %s",
-                e->home, e->name);
+    federation_warn(d, "domain %s: too many of its environments may be here; this host ignores %s",
+                    e->home, e->name);
     return false;
 }
 

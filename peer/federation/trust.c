@@ -51,9 +51,9 @@ static bool revocation_good(struct daemon *d, const struct revocation *r)
     cert_peer_id(&id, r->key);
     federation_domain_key(&domain, r->domain);
     if (!federation_gone(d, &id) && gone_full(d, &domain)) {
-        daemon_warn(d, WARN_FEDERATION,
-                    "domain %s has revoked too many hosts; this host ignores a further revocation",
-                    r->domain);
+        federation_warn(
+            d, "domain %s has revoked too many hosts; this host ignores a further revocation",
+            r->domain);
         return false;
     }
     for (unsigned i = 0; i < TRUST_MAX; i++) {
@@ -96,10 +96,9 @@ static void keep_statement(struct daemon *d, const uint8_t *bytes, size_t len)
     if (store_get(d->store, STORE_FEDERATION_KEYS, &key, b, sizeof b, &had) == 0)
         return;
     if (d->federation->statements >= FEDERATION_STATEMENTS) {
-        daemon_warn(
-            d, WARN_FEDERATION,
-            "other domains have made too many statements about their keys; this host forgets "
-            "some of them when it starts again");
+        federation_warn(
+            d, "other domains have made too many statements about their keys; this host forgets "
+               "some of them when it starts again");
         return;
     }
     if (store_put(d->store, STORE_FEDERATION_KEYS, &key, bytes, len))
@@ -255,9 +254,8 @@ void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len)
         return;
     f = slot_of(d, t.with.domain);
     if (!f) {
-        daemon_warn(
-            d, WARN_FEDERATION,
-            "domain %s: this domain is federated with %d others already; this host ignores it",
+        federation_warn(
+            d, "domain %s: this domain is federated with %d others already; this host ignores it",
             t.with.domain, FEDERATION_DOMAINS);
         return;
     }
@@ -278,9 +276,11 @@ void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len)
     f->used = true;
     f->trust = t;
     if (!t.withdrawn && trust_add(d->keyring->trust, t.with.domain, t.with.authority, VI_NEVER))
-        daemon_warn(d, WARN_FEDERATION,
-                    "domain %s: its authority can't be trusted: this host trusts too many already",
-                    t.with.domain);
+        federation_warn(
+            d, "domain %s: its authority can't be trusted: this host trusts too many already",
+            t.with.domain);
+    if (was && t.withdrawn)
+        daemon_warn(d, WARN_FEDERATION, NULL);
     if (was == t.withdrawn)
         daemon_event_done(
             d, daemon_event(d, EVENT_OF_FEDERATION, t.with.domain,

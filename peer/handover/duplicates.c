@@ -2,9 +2,6 @@
  * and warns of them. copies.c does the same for guests that other hosts have, too. */
 #include "peer/handover/internal.h"
 
-/* The guest is paused by then, so nothing else ends the warning. */
-#define WARNED_FOR (10 * VI_MIN)
-
 /* If the guest runs although its handover hasn't given it to this host yet, returns the host that
  * it comes from; else NULL. Somebody has unpaused it by hand. */
 static const struct vi_id *not_given(struct daemon *d, const struct hv_guest *g)
@@ -36,13 +33,19 @@ static void tell_targets(struct daemon *d)
     }
 }
 
+static bool all_run(const struct daemon *d)
+{
+    for (unsigned i = 0; i < host_guests(d)->n; i++)
+        if (host_guests(d)->guest[i].state != HV_RUNNING)
+            return false;
+    return true;
+}
+
 void handover_guests(struct daemon *d)
 {
     handover_copies(d);
-    if (d->streams->warned_at && daemon_now() - d->streams->warned_at > WARNED_FOR) {
-        d->streams->warned_at = 0;
+    if (all_run(d))
         daemon_warn(d, WARN_GIVEN, NULL);
-    }
     tell_targets(d);
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
@@ -61,7 +64,7 @@ void handover_guests(struct daemon *d)
         else /* there are too many copies already */
             daemon_warn(d, WARN_GIVEN, "%s runs here, but it migrated to %s: this copy is paused",
                         g->name, net_member_name(d, &o->host));
-        d->streams->warned_at = daemon_now();
+        daemon_warning_lapses(d, WARN_GIVEN); /* other guests may be paused for good */
         host_pause(d, g);
     }
 }

@@ -67,8 +67,7 @@ struct handover_streams {
     struct moved moved[HANDOVERS_MAX]; /* a ring: the oldest entry is replaced */
     unsigned next_moved;
     struct rivalry rivalries[RIVALRIES];
-    vi_time warned_at; /* duplicates.c */
-    struct {           /* another host has paused a copy of a guest that runs here */
+    struct { /* another host has paused a copy of a guest that runs here */
         vi_time at;
         struct vi_id by;
         char name[HV_NAME_MAX];
@@ -172,5 +171,8 @@ void disk_streams_close(struct daemon *d);
 /* Incoming streams that the disks of all handovers may need at this host, for the limit of
  * BULK_STREAMS_MAX. */
 unsigned handover_disk_streams(const struct daemon *d);
+
+/* handover.c: has the handover stood still for a while, and is the other host not known to live? */
+bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v);
 
 #endif

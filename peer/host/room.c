@@ -65,6 +65,8 @@ void host_room_turn(struct daemon *d, vi_time now)
     h->state_is_full = v.f_flag & ST_RDONLY || (uint64_t)v.f_bavail * v.f_frsize < LEAST_FREE ||
                        (v.f_files && !v.f_favail);
     if (!h->state_is_full) {
+        if (daemon_warning(d, WARN_ROOM)[0])
+            daemon_warn(d, WARN_STORE, NULL);
         h->next_count = 0;
         daemon_warn(d, WARN_ROOM, NULL);
     } else if (v.f_flag & ST_RDONLY) {

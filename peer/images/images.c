@@ -140,6 +140,7 @@ void image_keep(struct daemon *d, const struct image_file *f)
         daemon_warn(d, WARN_IMAGE,
                     "this host has %d images already, which is the most: it ignores %.64s",
                     IMAGE_FILES_MAX, f->name);
+        daemon_warning_lapses(d, WARN_IMAGE);
         return;
     }
     if (i == im->n)
@@ -335,6 +336,7 @@ void image_enemy(struct daemon *d, const struct vi_id *peer, const char *why)
     d->images->enemy[i].at = daemon_now();
     daemon_warn(d, WARN_IMAGE, "%s gives wrong images: %s; it isn't asked again for ten minutes",
                 net_member_name(d, peer), why);
+    daemon_warning_lapses(d, WARN_IMAGE);
 }
 
 /* ---- images of arriving guests ---- */

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Another domain's environment has the bridge name of one of ours, and the smaller id. It never gets that bridge."""
+from advice import Advice
 from harness import main, test
 from lab import Lab, wait_for
 
@@ -28,6 +29,17 @@ def the_first_one_keeps_it_through_a_restart():
     here.stop()
     here.start()
     refuses_theirs()
+
+
+@test
+def the_advice_works():
+    """made anew, theirs has another bridge"""
+    with Advice(here, "guest", "same bridge name") as a:
+        a.says("Remove this environment and create it again")
+        there.violin("env", "remove", THEIRS)
+        there.violin("env", "create", THEIRS)
+        there.violin("env", "allow", THEIRS, "here")
+    wait_for("both are known", lambda: len(here.json("env", "list")) == 2, 90)
 
 
 with lab:

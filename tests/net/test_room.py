@@ -3,6 +3,7 @@
 import glob
 import os
 
+from advice import Advice
 from harness import main, part, test
 from lab import Lab, run, wait_for
 from mortal import kill, running_on
@@ -73,7 +74,14 @@ def the_destination_cannot_write():
     assert "shop-1" in running_on(h1)
 
     wait_for("it names what Violin has there", lambda: "MiB of images" in warnings(h2), 60)
-    os.unlink(f"{h2.dir}/state/ballast")
+    with Advice(h2, "store") as store, Advice(h2, "disk") as disk:
+        store.says("Make room on the disk that has `state-dir`")
+        disk.says("Make room there")
+        os.unlink(f"{h2.dir}/state/ballast")
+        run("mount", "-o", "remount,size=200m", f"{h2.dir}/state")
+        run("mount", "-o", "remount,size=200m", f"{h2.dir}/sim/disks")
+    for folder, size in ("state", "24m"), ("sim/disks", "32m"):
+        run("mount", "-o", f"remount,size={size}", f"{h2.dir}/{folder}")
     wait_for("the warnings go", lambda: not warnings(h2), 120)
     move("shop-1", h2)
 

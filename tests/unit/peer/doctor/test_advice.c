@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "peer/daemon/daemon.h"
+#include "peer/daemon/internal.h"
 #include "peer/doctor/doctor.h"
 
 static void test_all_warnings(void **unused)
@@ -21,8 +21,30 @@ static void test_all_warnings(void **unused)
     assert_null(doctor_advice("no such warning"));
 }
 
+/* Such as that of a host which gave wrong images. One of a state stays. */
+static void test_warnings_lapse(void **unused)
+{
+    static struct daemon d;
+    (void)unused;
+    d.services = daemon_services_new();
+    d.services->events = events_new(8);
+    daemon_warn(&d, WARN_IMAGE, "it has happened");
+    daemon_warning_lapses(&d, WARN_IMAGE);
+    daemon_warn(&d, WARN_GIVEN, "it has happened");
+    daemon_warning_lapses(&d, WARN_GIVEN);
+    daemon_warn(&d, WARN_GIVEN, "it is so");
+
+    daemon_warnings_turn(&d, daemon_now() + WARNING_LAPSES / 2);
+    assert_string_equal(daemon_warning(&d, WARN_IMAGE), "it has happened");
+    daemon_warnings_turn(&d, daemon_now() + WARNING_LAPSES);
+    assert_string_equal(daemon_warning(&d, WARN_IMAGE), "");
+    assert_string_equal(daemon_warning(&d, WARN_GIVEN), "it is so");
+    daemon_close(&d);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_all_warnings)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_all_warnings),
+                                       cmocka_unit_test(test_warnings_lapse)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
