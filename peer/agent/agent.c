@@ -210,6 +210,7 @@ static void drop_peer(struct agent *a)
     link_close(a->peer);
     a->peer = NULL;
     a->generation++;
+    agent_fence_end_lane(a);
     agent_end_streams(a);
     agent_disk_forget(a);
 }

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/agent/lane.h"
 #include "peer/agent/resident.h"
 #include "peer/agent/tenures.h"
 #include "peer/base/file.h"
@@ -27,6 +28,7 @@ struct fence {
     char path[512];
     bool threaded;
     pthread_t thread;
+    struct lane *lane; /* NULL: the peer hasn't asked for one */
     uv_timer_t timer;  /* gives the turns if there is no thread */
     uv_async_t report; /* the number of paused guests has changed, or one needs a flush */
     unsigned logged;   /* that number, as the log has it */
@@ -197,6 +199,8 @@ static void on_report(uv_async_t *h)
     struct hypervisor *hv = f->a->hv;
     while (f->a->fence && begin_flush(f))
         ;
+    if (f->a->fence && !f->threaded) /* the lane's thread can't look at simulated guests */
+        on_timer(&f->timer);
     unsigned paused = tenures_paused(enter(f));
     leave(f);
     if (paused != f->logged)
@@ -248,6 +252,49 @@ void agent_fence_serve(struct agent_job *j)
         agent_answer(j, err, NULL);
     else
         agent_result(j, &link_fence_facts, &facts, -1);
+}
+
+/* In the lane's thread. Only the event loop can end the reboot of a guest that is lost. */
+static bool take_list(void *arg, uint64_t life, const struct fence_tenure *list, unsigned n,
+                      struct fence_facts *facts)
+{
+    struct fence *f = arg;
+    struct tenures *t = enter(f);
+    bool taken = true;
+    for (unsigned i = 0; i < t->n && taken; i++)
+        taken = !tenures_is_lost(t, &t->of[i].times.guest, list, n);
+    taken = taken && !tenures_replace(t, life, list, n);
+    if (taken)
+        tenures_facts(t, facts);
+    uv_mutex_unlock(&f->lock);
+
+    if (f->threaded)
+        uv_cond_signal(&f->changed);
+    else
+        uv_async_send(&f->report);
+    return taken;
+}
+
+void agent_fence_end_lane(struct agent *a)
+{
+    if (!a->fence)
+        return;
+    lane_close(a->fence->lane);
+    a->fence->lane = NULL;
+}
+
+void agent_fence_serve_lane(struct agent_job *j)
+{
+    struct fence *f = j->a->fence;
+    int theirs = -1;
+    agent_fence_end_lane(j->a);
+    if (!f || !(f->lane = lane_open(take_list, f, &theirs))) {
+        agent_answer(j, VI_EAGAIN, NULL);
+        return;
+    }
+
+    agent_result(j, NULL, NULL, theirs);
+    close(theirs);
 }
 
 void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n)
@@ -348,6 +395,7 @@ void agent_fence_close(struct agent *a)
     struct fence *f = a->fence;
     if (!f)
         return;
+    agent_fence_end_lane(a);
     a->fence = NULL;
     enter(f)->ending = true;
     uv_cond_signal(&f->changed);

@@ -169,6 +169,8 @@ void agent_tell_troubles(struct agent *a);
 void agent_fence_open(struct agent *a);
 void agent_fence_close(struct agent *a);
 void agent_fence_serve(struct agent_job *j);
+void agent_fence_serve_lane(struct agent_job *j);
+void agent_fence_end_lane(struct agent *a);
 void agent_fence_seen(struct agent *a, const struct hv_guest *guests, unsigned n);
 /* For struct hypervisor_libxl_fence. */
 bool agent_fence_may_start(void *agent, const struct vi_id *guest);

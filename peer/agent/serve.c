@@ -517,6 +517,7 @@ static void go(struct agent_job *j)
     case AGENT_ENV_CLOSE: go_env_close(j); return;
     case AGENT_ANNOUNCE: go_announce(j); return;
     case AGENT_FENCE: agent_fence_serve(j); return;
+    case AGENT_FENCE_LANE: agent_fence_serve_lane(j); return;
     case AGENT_POWER_OFF:
     case AGENT_POWER_ON:
     case AGENT_POWER_CARD: agent_power(j); return;

@@ -201,6 +201,71 @@ static void on_lost(void *arg, const char *why)
         c->on_lost(c->arg, why);
 }
 
+/* ---- the fence's lane ------------------------------------------------------------------------ */
+
+/* What the lane hasn't taken goes to the agent's event loop. */
+static void leave_lane(struct agent_client *c)
+{
+    struct link_message m;
+    size_t len = c->on_lane_len;
+    int none = -1, err = len ? link_send(c->link, c->on_lane, len, -1) : 0;
+    c->on_lane_len = 0;
+    if (err && !link_decode(&m, c->on_lane, len) && find_call(c, m.id))
+        answer(find_call(c, m.id), err, "", NULL, &none);
+}
+
+static void on_lane_message(void *arg, const struct link_message *m, int *fd)
+{
+    struct agent_client *c = arg;
+    if (m->err) {
+        leave_lane(c);
+        return;
+    }
+
+    c->on_lane_len = 0;
+    on_message(c, m, fd);
+}
+
+static void on_lane_lost(void *arg, const char *why)
+{
+    struct agent_client *c = arg;
+    (void)why;
+    link_close(c->lane);
+    c->lane = NULL;
+    leave_lane(c);
+}
+
+static void on_lane(void *arg, int err, const char *detail, const struct vi_id *env, int fd)
+{
+    struct agent_client *c = arg;
+    (void)detail, (void)env;
+    c->lane_asked = false;
+    if (!err)
+        c->lane = link_open(c->loop, fd, on_lane_message, on_lane_lost, c);
+}
+
+void agent_want_lane(struct agent_client *c)
+{
+    struct agent_request q = {.method = AGENT_FENCE_LANE};
+    if (!c->lane && !c->lane_asked)
+        c->lane_asked =
+            !agent_call(c, &q, &(struct call){R_QUEUE, .cb.queue = on_lane, .arg = c}, -1);
+}
+
+/* Lists must not overtake each other. */
+static bool send_on_lane(struct agent_client *c, size_t len)
+{
+    for (unsigned i = 0; i < CALLS_MAX; i++)
+        if (c->calls[i].kind == R_FENCE)
+            return false;
+    if (!c->lane || link_send(c->lane, c->out, len, -1))
+        return false;
+
+    memcpy(c->on_lane, c->out, len);
+    c->on_lane_len = len;
+    return true;
+}
+
 /* ---- questions ------------------------------------------------------------------------------- */
 
 static struct call *free_slot(struct agent_client *c, bool for_fence, uint32_t *id)
@@ -223,7 +288,10 @@ int agent_call(struct agent_client *c, struct agent_request *q, const struct cal
 
     vi_writer_init(&w, c->out, sizeof c->out);
     agent_request_write(&w, q);
-    err = w.err ? VI_EINVAL : link_send(c->link, c->out, w.len, fd);
+    if (w.err)
+        return VI_EINVAL;
+    err =
+        how->kind == R_FENCE && send_on_lane(c, w.len) ? 0 : link_send(c->link, c->out, w.len, fd);
     if (err)
         return err;
 
@@ -252,6 +320,7 @@ struct agent_client *agent_client_open(uv_loop_t *loop, int fd, agent_on_lost *l
     }
     c->hv.ops = &agent_hypervisor_ops;
     c->disks.ops = &agent_disks_ops;
+    c->loop = loop;
     c->on_lost = lost;
     c->arg = arg;
     c->link = link_open(loop, fd, on_message, on_lost, c);
@@ -289,6 +358,7 @@ void agent_client_close(struct agent_client *c)
         return;
     c->dead = true;
     end_all(c, false, VI_ECANCELED, "closed");
+    link_close(c->lane);
     link_close(c->link);
     free(c);
 }

@@ -58,7 +58,12 @@ struct call {
 struct agent_client {
     struct hypervisor hv; /* must be first: the functions of its ops get &hv */
     struct disks disks;
+    uv_loop_t *loop;
     struct link *link;
+    struct link *lane; /* for the fence's lists (peer/agent/lane.h); NULL: there is none */
+    bool lane_asked;
+    size_t on_lane_len; /* 0: no request is under way there */
+    uint8_t on_lane[LINK_MESSAGE_MAX];
     agent_on_lost *on_lost;
     void *arg;
     agent_on_tap *on_tap;
@@ -82,6 +87,8 @@ int agent_call_with_stream(struct agent_client *c, struct agent_request *q, cons
     (&(struct call){R_DONE, .cb.done = (callback), .arg = (its_arg)})
 /* Copies a text into a request's array. False: it is too long. */
 #define SET_TEXT(array, text) ((size_t)snprintf(array, sizeof(array), "%s", text) < sizeof(array))
+/* Asks for the lane, unless there is one. */
+void agent_want_lane(struct agent_client *c);
 /* Ends the calls that were made through the hypervisor's ops. */
 void agent_cancel_remote(struct agent_client *c);
 

@@ -265,6 +265,8 @@ int agent_fence(struct agent_client *c, uint64_t life, const struct fence_tenure
     struct agent_request q = {.method = AGENT_FENCE, .life = life, .n_tenures = n, .list = t};
     if (n > FENCE_TENURES_MAX)
         return VI_EINVAL;
+    if (n)
+        agent_want_lane(c);
     return agent_call(c, &q, &(struct call){R_FENCE, .cb.fence = done, .arg = arg}, -1);
 }
 

@@ -105,6 +105,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_FENCE] = {"fence", 0, PARAMS(
         F_ANY(agent_request, life),
         F_CUSTOM_ALL(write_tenures, read_tenures))},
+    [AGENT_FENCE_LANE] = {"fence.lane", 0, NO_PARAMS},
 
     [AGENT_CAN_CREATE] = {"can_create", 0, PARAMS(DESCRIPTION)},
     [AGENT_CREATE] = {"create", 0, PARAMS(DESCRIPTION)},

@@ -354,6 +354,8 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
         say(c, "ok");
 }
 
+#define STALL_MOST 600 /* seconds */
+
 static void on_line(struct connection *c, char *line)
 {
     static const char *const with_guest[] = {"load",    "destroy",   "shutdown", "reboot",
@@ -370,6 +372,9 @@ static void on_line(struct connection *c, char *line)
         do_list(s, c);
     } else if (!strcmp(line, "reboot-host")) {
         do_reboot_host(s, c);
+    } else if (!strcmp(line, "stall")) {
+        sleep((unsigned)strtoul(rest, NULL, 10) % STALL_MOST);
+        say(c, "ok");
     } else {
         for (size_t i = 0; i < ARRAY_SIZE(with_guest); i++) {
             if (strcmp(line, with_guest[i]))

@@ -179,7 +179,9 @@ int sim_model_domains(struct sim_model *m, struct fencing_domain out[FENCING_DOM
 
 static int list_domains(struct fencing *f, struct fencing_domain out[FENCING_DOMAINS_MAX])
 {
-    return sim_model_domains(sim_of(f)->model, out);
+    uv_thread_t me = uv_thread_self();
+    return uv_thread_equal(&me, &sim_of(f)->owner) ? sim_model_domains(sim_of(f)->model, out)
+                                                   : VI_EAGAIN;
 }
 
 static void network_followed(void *arg, int err, const char *detail)
@@ -199,6 +201,7 @@ struct fencing *fencing_simulated(struct hypervisor *h)
     struct sim *s = (struct sim *)h;
     struct hv_host host;
     sim_model_host(s->model, &host);
+    s->owner = uv_thread_self();
     s->fencing = (struct fencing){host.boot_id, list_domains, set_paused, set_watchdog};
     return &s->fencing;
 }

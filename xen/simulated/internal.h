@@ -98,7 +98,8 @@ struct sim {
     struct sim_stream *streams;
     struct sim_control *control;
     struct fencing fencing;
-    pid_t watchdog; /* its process, if that is greater than 0 */
+    uv_thread_t owner; /* the only thread that may use the model */
+    pid_t watchdog;    /* its process, if that is greater than 0 */
     unsigned ticks;
     unsigned handles; /* handles and operations that are still open; the last one frees sim */
     bool closing;

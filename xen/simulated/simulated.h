@@ -36,6 +36,7 @@
  *   mem-set NAME MIB       sets the guest's memory target, as `xl mem-set` does
  *   unpause NAME           lets a paused guest run, as `xl unpause` does
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
+ *   stall SECONDS: holds the event loop up, as libxl does while it builds a large guest
  *
  * Keys of `create`:
  *   name=N uuid=U memory=MIB maxmem=MIB vcpus=N mac=M bridge=B   a bridge follows its mac
