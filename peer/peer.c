@@ -85,6 +85,7 @@ static void turn(struct daemon *d)
         sleep_turn(d, now);
         envs_warn_of_absent(d, now, sleep_sleeps);
         daemon_warnings_turn(d, now);
+        daemon_store_turn(d);
     }
     net_gossip_turn(d, now);
     net_twins_turn(d, now);

@@ -10,6 +10,11 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/stall.h"
+
+#define BUSY_MS      5000 /* that the other connection's write may take */
+#define BUSY_STEP_MS 10
+#define BUSY_TRIES   25 /* steps; then the disk is tried */
 
 struct store {
     sqlite3 *db;
@@ -17,8 +22,10 @@ struct store {
     char error[900];
     char path[512];
     unsigned fail_after;
-    int cause;  /* of the last failure, as store_open_whole() returns it */
-    int unread; /* the cause of the last read that failed; 0: none did */
+    struct stall *stall; /* NULL: it was never needed */
+    vi_time patience;    /* 0: it waits for the disk */
+    int cause;           /* of the last failure, as store_open_whole() returns it */
+    int unread;          /* the cause of the last read that failed; 0: none did */
 };
 
 static const char schema[] = "CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;"
@@ -125,13 +132,61 @@ static bool made_to_fail(struct store *s)
     return true;
 }
 
+/* ---- a disk that stalls ---- */
+
+bool store_stalls(struct store *s)
+{
+    return s->patience && stall_lasts(s->stall);
+}
+
+bool store_would_stall(struct store *s)
+{
+    if (!s->patience || !sqlite3_get_autocommit(s->db) || stall_answers(s->stall, s->patience))
+        return false;
+
+    snprintf(s->error, sizeof s->error, "%s: can't be written: its disk stalls; see `dmesg`",
+             s->path);
+    return true;
+}
+
+/* The other connection may hang in the middle of a write. */
+static int waits_on(void *arg, int steps)
+{
+    struct store *s = arg;
+    if (steps >= BUSY_MS / BUSY_STEP_MS || store_stalls(s) ||
+        (steps == BUSY_TRIES && !stall_answers(s->stall, s->patience)))
+        return 0;
+
+    sqlite3_sleep(BUSY_STEP_MS);
+    return 1;
+}
+
+void store_patience(struct store *s, vi_time patience)
+{
+    char dir[sizeof s->path];
+    if (patience == s->patience)
+        return;
+
+    snprintf(dir, sizeof dir, "%.*s", (int)(strrchr(s->path, '/') - s->path), s->path);
+    if (!s->stall && !(s->stall = stall_open(dir)))
+        return;
+
+    s->patience = patience;
+    if (patience)
+        sqlite3_busy_handler(s->db, waits_on, s);
+    else
+        sqlite3_busy_timeout(s->db, BUSY_MS);
+}
+
+/* ---- writing and reading ---- */
+
 /* Runs a statement that changes something, and frees it. */
 static int finish_write(struct store *s, sqlite3_stmt *st)
 {
     int err = 0;
     if (!st)
         return VI_EIO;
-    if (made_to_fail(s))
+    if (made_to_fail(s) || store_would_stall(s))
         err = VI_EIO;
     else if (sqlite3_step(st) != SQLITE_DONE)
         err = failed(s, "can't be written");
@@ -248,7 +303,7 @@ static int set_up(struct store *s)
 {
     int64_t v;
     int err;
-    sqlite3_busy_timeout(s->db, 5000);
+    sqlite3_busy_timeout(s->db, BUSY_MS);
     /* EXTRA also syncs the folder after the rollback journal was removed. With FULL, a power cut
      * could undo that removal, and with it a committed record. */
     err = exec(s, "PRAGMA journal_mode = DELETE; PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON;"
@@ -361,6 +416,7 @@ void store_close(struct store *s)
     if (!s)
         return;
     sqlite3_close_v2(s->db);
+    stall_close(s->stall);
     free(s);
 }
 

@@ -117,6 +117,13 @@ int store_history_each(struct store *s, unsigned limit,
                                     size_t len),
                        void *arg);
 
+/* For a caller that must not stand still: from now on the disk is tried before each write, and if
+ * it takes longer than `patience`, writes fail until it has answered. 0 ends that. */
+void store_patience(struct store *s, vi_time patience);
+bool store_stalls(struct store *s);
+/* Tries the disk in the same way, for another file beside the store. store_error() says it. */
+bool store_would_stall(struct store *s);
+
 /* For tests: the nth write from now (1: the next) and all later ones fail as if the disk were full.
  * 0: none fails. */
 void store_fail_after(struct store *s, unsigned n);

@@ -97,6 +97,39 @@ void daemon_stop(struct daemon *d, int status)
     d->stopping = true;
 }
 
+static void write_history(struct daemon *d, vi_time wall, const uint8_t *b, size_t len)
+{
+    struct services *s = d->services;
+    struct late_record *r;
+    if (!store_history_add(d->store, wall, b, len))
+        return;
+
+    daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (!store_stalls(d->store) || s->n_late == HISTORY_LATE_MOST || !(r = malloc(sizeof *r + len)))
+        return;
+    *r = (struct late_record){wall, len};
+    memcpy(r->bytes, b, len);
+    s->late[s->n_late++] = r;
+}
+
+void daemon_store_turn(struct daemon *d)
+{
+    struct services *s = d->services;
+    unsigned n = s->n_late;
+    bool was = s->stalled;
+    s->stalled = store_stalls(d->store);
+    if (s->stalled || !(was || n))
+        return;
+
+    daemon_warn(d, WARN_STORE, NULL);
+    s->n_late = 0;
+    for (unsigned i = 0; i < n; i++) {
+        struct late_record *r = s->late[i];
+        write_history(d, r->wall, r->bytes, r->len);
+        free(r);
+    }
+}
+
 void daemon_history(struct daemon *d, const struct event *ev)
 {
     uint8_t b[EVENT_BYTES_MAX];
@@ -106,8 +139,8 @@ void daemon_history(struct daemon *d, const struct event *ev)
         return;
     vi_writer_init(&w, b, sizeof b);
     event_write(&w, ev);
-    if (!w.err && store_history_add(d->store, ev->wall, b, w.len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (!w.err)
+        write_history(d, ev->wall, b, w.len);
 }
 
 void daemon_keep_number(struct daemon *d, const char *name, int64_t value)
@@ -208,5 +241,7 @@ void daemon_close(struct daemon *d)
 {
     store_close(d->store);
     events_free(d->services->events);
+    for (unsigned i = 0; i < d->services->n_late; i++)
+        free(d->services->late[i]);
     free(d->services);
 }

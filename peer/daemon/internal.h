@@ -14,6 +14,15 @@ struct record_written {
     record_done *done;
 };
 
+#define HISTORY_LATE_MOST 256
+
+/* A record of the history that waits for a disk that stalls. */
+struct late_record {
+    vi_time wall;
+    size_t len;
+    uint8_t bytes[];
+};
+
 struct services {
     int exit_status;
     struct journal *journal;
@@ -23,7 +32,10 @@ struct services {
     struct rpc *rpc;
     char warnings[WARNINGS][WARNING_TEXT]; /* "": there is no such warning */
     vi_time lapses[WARNINGS];              /* 0: it lasts until it is cleared */
-    struct history_memory said;            /* what the store needs no second record of */
+    bool stalled;
+    unsigned n_late;
+    struct late_record *late[HISTORY_LATE_MOST];
+    struct history_memory said; /* what the store needs no second record of */
 };
 
 /* records.c */

@@ -40,7 +40,7 @@ void guests_tell(struct daemon *d)
                       g->is.origin == ORIGIN_MIGRATED ? g->is.name : "-");
 
     sum = vi_bucket(text, n) | 1;
-    if (sum == d->guests->told)
+    if (sum == d->guests->told || store_would_stall(d->store))
         return;
     snprintf(path, sizeof path, "%s/guests", d->cfg.state_dir);
     if (!file_replace(path, text, n, FILE_DURABLE))

@@ -139,6 +139,16 @@ static void perform(struct daemon *d, const struct survive_effect *fx)
 
 /* ---- the turn ---- */
 
+/* While this process waits for its disk, it renews no tenure. */
+static void limit_waits(struct daemon *d)
+{
+    struct survive_view v;
+    bool owns = false;
+    for (unsigned pos = 0; !owns && survive_next(d->survive, &pos, &v);)
+        owns = protect_owns(&v);
+    store_patience(d->store, owns ? (vi_time)d->cfg.protect_tenure * VI_SEC / 4 : 0);
+}
+
 static void look(struct daemon *d, vi_time now)
 {
     struct protect *p = d->protect;
@@ -184,6 +194,7 @@ void protect_turn(struct daemon *d, vi_time now)
         (void)protect_step(d, &tick);
         while (survive_effect(d->survive, &fx))
             perform(d, &fx);
+        limit_waits(d);
     }
     protect_work_turn(d);
     stop_if_ready(d, now);
