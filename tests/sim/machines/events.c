@@ -113,7 +113,16 @@ static void restored(struct week *w, struct machine *m)
     memcpy(from.dir, w->host[m->n].backup, sizeof from.dir);
     machine_copy_disk(&from, m->dir);
     week_say(w, "%s is restored from its backup", m->name);
+    week_old_disk_used(w);
     on(w, m);
+}
+
+static void fills(struct week *w, struct machine *m)
+{
+    vi_time span = week_between(w, VI_MIN, 30 * VI_MIN);
+    week_say(w, "the disk of %s is full for %.0f s", m->name, (double)span / 1e6);
+    m->disk_full = true;
+    w->host[m->n].room_at = world_now(w->all->w) + span;
 }
 
 /* ---- several ---- */
@@ -184,7 +193,7 @@ static const struct {
     unsigned weight;
 } kinds[] = {{reboot, 4},      {away, 2},        {killed, 2},   {moves, 3},
              {wrong_clock, 3}, {reinstalled, 1}, {restored, 3}, {copied, 3},
-             {power_cut, 1},   {names_fail, 2},  {parted, 2}};
+             {power_cut, 1},   {names_fail, 2},  {parted, 2},   {fills, 3}};
 
 void week_event(struct week *w)
 {
@@ -211,6 +220,11 @@ void week_tend(struct week *w)
             m->clock_kept = true;
             week_say(w, "the clock of %s is right again", m->name);
             week_disturbed(w, m);
+        }
+        if (h->room_at && now >= h->room_at) {
+            h->room_at = 0;
+            m->disk_full = false;
+            week_say(w, "%s has room again", m->name);
         }
         if (!h->back_at || now < h->back_at)
             continue;
@@ -242,6 +256,7 @@ bool week_pending(const struct week *w)
     vi_time soon = world_now(w->all->w) + VI_HOUR;
     bool any = w->names_until || w->parted_until;
     for (unsigned i = 0; i < w->all->n; i++)
-        any |= w->host[i].clock_at || (w->host[i].back_at && w->host[i].back_at < soon);
+        any |= w->host[i].clock_at || w->host[i].room_at ||
+               (w->host[i].back_at && w->host[i].back_at < soon);
     return any;
 }

@@ -147,6 +147,7 @@ static void look_at_guest(struct week *w, struct week_guest *g)
         else
             on = m;
     }
+    week_look_at_stopped(w, g, on);
     if (!also) {
         g->twice = 0;
         return;
@@ -192,7 +193,8 @@ const char *week_warning(const struct week *w, const struct machine **by)
 {
     for (unsigned i = 0; i < w->all->n; i++)
         for (unsigned k = 0; k < WARNINGS && runs(&w->all->m[i]); k++)
-            if (daemon_warning(w->all->m[i].p->d, k)[0]) {
+            if (daemon_warning(w->all->m[i].p->d, k)[0] &&
+                !(k == WARN_AWAY && week_misses_rightly(w, &w->all->m[i]))) {
                 *by = &w->all->m[i];
                 return daemon_warning((*by)->p->d, k);
             }

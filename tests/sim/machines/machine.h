@@ -116,6 +116,7 @@ struct machine {
     vi_time wall;        /* what its wall clock shows beyond the engine's time */
     bool clock_kept;     /* by NTP */
     struct mesh_addr at; /* family 0: it has no address */
+    bool disk_full;
     struct sim_model *guests;
     struct machine_fence *fence; /* NULL: nobody has asked for it in this boot */
     struct process *p;           /* NULL: the daemon doesn't run */

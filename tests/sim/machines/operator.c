@@ -73,7 +73,7 @@ static void look_for(struct week *w, struct week_guest *g)
     bool there = false;
     for (unsigned i = 0; i < w->all->n; i++)
         there |= is_on(&w->all->m[i], &g->is.uuid);
-    if (there || !w->env.b[0])
+    if (there || g->stopped || !w->env.b[0])
         g->missing = 0;
     else if (!g->missing)
         g->missing = w->awake;
@@ -182,6 +182,7 @@ void week_operate(struct week *w)
         follow(w, &w->all->m[i]);
         introduce(w, &w->all->m[i]);
         week_follow_lapse(w, &w->all->m[i]);
+        week_follow_absence(w, &w->all->m[i]);
     }
     for (unsigned i = 0; i < WEEK_GUESTS; i++) {
         look_for(w, &w->guest[i]);

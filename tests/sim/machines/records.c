@@ -4,11 +4,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "peer/daemon/journal.h"
 #include "tests/sim/machines/machine.h"
+
+/* Makes its writes fail while the machine's disk is full. */
+static struct store *on_disk(struct store *s)
+{
+    store_fail_after(s, process_here()->m->disk_full);
+    return s;
+}
 
 /* ---- the journal: a record is on the disk after some milliseconds ---- */
 
@@ -65,8 +73,8 @@ static void written(void *arg, bool gone)
     struct journal *j = e->j;
     int err = 0;
     if (!gone)
-        err = e->forget ? store_journal_forget(j->store, &e->handover)
-                        : store_journal_put(j->store, &e->handover, e->record, e->len);
+        err = e->forget ? store_journal_forget(on_disk(j->store), &e->handover)
+                        : store_journal_put(on_disk(j->store), &e->handover, e->record, e->len);
     if (!gone && !e->forget)
         j->done(j->arg, e->handle, err, err ? store_error(j->store) : "");
     free(e);
@@ -116,22 +124,46 @@ int __real_store_history_add(struct store *s, vi_time wall, const void *record, 
 int __wrap_store_put(struct store *s, enum store_kind kind, const struct vi_id *key,
                      const void *value, size_t len)
 {
-    return process_here()->dead ? 0 : __real_store_put(s, kind, key, value, len);
+    return process_here()->dead ? 0 : __real_store_put(on_disk(s), kind, key, value, len);
 }
 
 int __wrap_store_delete(struct store *s, enum store_kind kind, const struct vi_id *key)
 {
-    return process_here()->dead ? 0 : __real_store_delete(s, kind, key);
+    return process_here()->dead ? 0 : __real_store_delete(on_disk(s), kind, key);
 }
 
 int __wrap_store_set_number(struct store *s, const char *name, int64_t value)
 {
-    return process_here()->dead ? 0 : __real_store_set_number(s, name, value);
+    return process_here()->dead ? 0 : __real_store_set_number(on_disk(s), name, value);
 }
 
 int __wrap_store_history_add(struct store *s, vi_time wall, const void *record, size_t len)
 {
-    return process_here()->dead ? 0 : __real_store_history_add(s, wall, record, len);
+    return process_here()->dead ? 0 : __real_store_history_add(on_disk(s), wall, record, len);
+}
+
+int __wrap_store_begin(struct store *s);
+int __real_store_begin(struct store *s);
+int __wrap_statvfs(const char *path, struct statvfs *v);
+struct stall *__wrap_stall_open(const char *dir);
+
+int __wrap_store_begin(struct store *s)
+{
+    return __real_store_begin(on_disk(s));
+}
+
+int __wrap_statvfs(const char *path, struct statvfs *v)
+{
+    (void)path;
+    *v = (struct statvfs){.f_frsize = 4096, .f_bavail = process_here()->m->disk_full ? 0 : 1 << 24};
+    return 0;
+}
+
+/* These disks never stall. */
+struct stall *__wrap_stall_open(const char *dir)
+{
+    (void)dir;
+    return NULL;
 }
 
 /* ---- the control socket ---- */

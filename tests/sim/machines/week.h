@@ -19,7 +19,9 @@ struct week_host {
     vi_time disturbed;  /* awake time: something happened to it */
     vi_time back_at;    /* it is off until then */
     vi_time clock_at;   /* its clock is put right then */
+    vi_time room_at;    /* its disk is full until then */
     vi_time copy_since; /* awake time: it says that it is a copy */
+    struct vi_id id;    /* that its daemon had last */
     bool kept;          /* there is a backup of its disk */
     char backup[MACHINE_PATH];
     unsigned started;  /* how often its daemon did */
@@ -29,7 +31,9 @@ struct week_host {
 struct week_guest {
     struct sim_guest_config is;
     vi_time missing, twice,
-        still; /* awake time: it runs nowhere; on two hosts; it is only paused */
+        still;    /* awake time: it runs nowhere; on two hosts; it is only paused */
+    bool stopped; /* by the operator, who wants it off */
+    bool stale;   /* since then, a host has started from an older disk */
 };
 
 struct week {
@@ -43,6 +47,7 @@ struct week {
     unsigned lapses;       /* certificates that had to be replaced by hand */
     unsigned hosts;        /* without the spare machine, which is the last one */
     vi_time awake;         /* how long */
+    vi_time revoked;       /* awake time: the operator has last revoked a host */
     vi_time names_until, parted_until;
     uint8_t next_ip;
     struct {
@@ -90,6 +95,17 @@ bool week_is_settled(const struct week *w, const struct machine *m);
 void week_operate(struct week *w);
 bool week_has_work(const struct week *w);
 void week_guests(struct week *w);
+
+/* stopped.c: when all is well, the operator may shut a guest down, or start one again */
+void week_stop_or_start(struct week *w);
+void week_old_disk_used(struct week *w);
+void week_look_at_stopped(struct week *w, struct week_guest *g, const struct machine *runs_on);
+
+/* absent.c */
+/* Revokes a host that a warning misses, and that no machine is any more. */
+void week_follow_absence(struct week *w, struct machine *m);
+/* Does m's warning of an absent host name a machine that is off indeed? */
+bool week_misses_rightly(const struct week *w, const struct machine *m);
 
 /* years.c */
 void week_keep_authority(struct week *w); /* and the delegation, after a host was installed anew */

@@ -1,12 +1,13 @@
 /* Whole daemons through days and weeks in which hosts lose power, get other addresses, are off for
- * long, have wrong clocks, and are copied, restored and installed anew; the network is parted, and
- * names aren't found. All the time this must hold:
+ * long, have wrong clocks and full disks, and are copied, restored and installed anew; the network
+ * is parted, and names aren't found. All the time this must hold:
  *
  *   members   hosts that have reached each other for some minutes are members for each other
  *   copies    of two machines with the same keys exactly one is silent
  *   guests    no guest runs on two hosts that reach each other
+ *   stopped   a guest that was shut down stays off, and starts when the operator says so
  *   warnings  each has a remedy; once all is well again, and the remedies were followed, there are
- *             none
+ *             none, but of a host that is still off
  *   keys      over years, all hosts keep valid certificates, and a delegate its rights
  *
  * YEARS=2 lets every seed go on for years.
@@ -81,6 +82,8 @@ static void play(struct week *w, vi_time end)
             week_pass(w, week_between(w, 0, 2 * VI_MIN));
         }
         settle(w);
+        if (!w->failed[0])
+            week_stop_or_start(w);
         if (!w->failed[0])
             week_sleep(w, week_between(w, VI_MIN, 5 * VI_HOUR));
     }
