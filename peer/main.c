@@ -28,7 +28,7 @@
 #include "peer/base/log.h"
 #include "peer/base/systemd.h"
 #include "peer/base/trace.h"
-#include "peer/cli/cli.h"
+#include "peer/cli/command.h"
 #include "peer/config/config.h"
 #include "peer/peer.h"
 #include "peer/setup/setup.h"
@@ -234,7 +234,9 @@ int main(int argc, char **argv)
 {
     static const struct option options[] = {{"config", required_argument, NULL, 'c'},
                                             {"socket", required_argument, NULL, 's'},
+                                            {"host", required_argument, NULL, 'H'},
                                             {"help", no_argument, NULL, 'h'},
+                                            {"h", no_argument, NULL, 'h'}, /* stays short for it */
                                             {"version", no_argument, NULL, 'V'},
                                             {NULL, 0, NULL, 0}};
     struct cli_context x = {.config_file = CONFIG_FILE, .run_peer = run_supervisor};
@@ -247,10 +249,15 @@ int main(int argc, char **argv)
         return CLI_FAILED;
     }
     signal(SIGPIPE, SIG_IGN);
-    while ((opt = getopt_long(argc, argv, "+:c:s:hV", options, NULL)) != -1) {
+    while ((opt = getopt_long(argc, argv, "+:c:s:H:hV", options, NULL)) != -1) {
         switch (opt) {
         case 'c': x.config_file = optarg; break;
         case 's': x.socket = optarg; break;
+        case 'H':
+            if (!optarg[0])
+                return cli_usage("`--host` needs the name of a member");
+            x.host = optarg;
+            break;
         case 'h': cli_help(stdout); return cli_finish(CLI_OK);
         case 'V': printf("violin %s\n", violin_version()); return cli_finish(CLI_OK);
         default:

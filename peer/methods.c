@@ -3,9 +3,13 @@
  * deploy/doc/api.md describes them and the results; tests/net/test_rpc.py compares the names. */
 #include "peer/methods.h"
 
+#include <string.h>
+
 #include "peer/answers/answers.h"
+#include "peer/base/array.h"
 #include "peer/power/power.h"
 #include "peer/protect/protect.h"
+#include "peer/remote/remote.h"
 #include "peer/service/service.h"
 
 /* what guests are made from, and how many */
@@ -25,6 +29,11 @@ const struct rpc_entry methods[] = {{"status", answers_do_status, false},
                                     {"doctor", net_do_doctor, false},
                                     {"guests", answers_do_guests, false},
                                     RPC_TAKES("unmanaged off"),
+                                    {"guests.all", remote_do_guests_all, false},
+                                    {"locate", remote_do_locate, false},
+                                    RPC_TAKES("guest disk"),
+                                    {RPC_USE, remote_do_use, false},
+                                    RPC_TAKES("host"),
                                     {"guest.show", protect_do_guest_show, false},
                                     RPC_TAKES("guest"),
                                     {"guest.file", guests_do_file, true},
@@ -112,6 +121,8 @@ const struct rpc_entry methods[] = {{"status", answers_do_status, false},
                                     {"mode.get", host_do_mode_get, false},
                                     {"mode.set", host_do_mode_set, true},
                                     RPC_TAKES("mode"),
+                                    {"mode.domain", remote_do_domain_mode, true},
+                                    RPC_TAKES("mode"),
                                     {"image.list", images_do_image_list, false},
                                     {"image.show", images_do_image_show, false},
                                     RPC_TAKES("image"),
@@ -157,7 +168,7 @@ const struct rpc_entry methods[] = {{"status", answers_do_status, false},
                                     RPC_TAKES("for_s"),
                                     {"resume", host_do_resume, true},
                                     {"invite", authority_do_invite, true},
-                                    RPC_TAKES("uses ttl_s"),
+                                    RPC_TAKES("uses ttl_s operate"),
                                     {"cert", authority_do_cert, false},
                                     {"cert.renew", authority_do_cert_renew, true},
                                     {"revoke", authority_do_revoke, true},
@@ -179,3 +190,21 @@ const struct rpc_entry methods[] = {{"status", answers_do_status, false},
                                     {"authority.retire", authority_do_retire, true},
                                     RPC_TAKES("force"),
                                     {NULL, NULL, false}};
+
+/* Of those that change something, only the ones that begin so. Others would lend out this host's
+ * keys, or name files of the asker. */
+bool methods_from_afar(const struct rpc_entry *e)
+{
+    static const char *const changing[] = {
+        "guest.",        "disk.",      "migrate",     "handover.resolve",
+        "config.reload", "mode.set",   "image.fetch", "image.cancel",
+        "image.remove",  "env.attach", "env.detach",  "pause",
+        "resume",        "trace",      "cert.renew",  "wake"};
+    if (!e->changes)
+        return strcmp(e->name, "events.follow") && strcmp(e->name, RPC_USE);
+
+    for (unsigned i = 0; i < ARRAY_SIZE(changing); i++)
+        if (!strncmp(e->name, changing[i], strlen(changing[i])))
+            return true;
+    return false;
+}

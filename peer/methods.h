@@ -6,4 +6,7 @@
 
 extern const struct rpc_entry methods[];
 
+/* May another member have it carried out here? If it changes something, that needs a right, too. */
+bool methods_from_afar(const struct rpc_entry *e);
+
 #endif

@@ -17,6 +17,7 @@
 #include "peer/base/log.h"
 #include "peer/methods.h"
 #include "peer/protect/protect.h"
+#include "peer/remote/remote.h"
 #include "peer/service/service.h"
 #include "peer/standby/standby.h"
 #include "peer/sleep/sleep.h"
@@ -47,7 +48,7 @@ static vi_time earliest(struct daemon *d)
         ethernet_deadline(d),         ethernet_lan_deadline(d),   federation_deadline(d),
         envmove_deadline(d),          provision_next_turn(d),     guests_deadline(d),
         images_deadline(d),           net_twins_deadline(d),      protect_deadline(d),
-        gathers_deadline(d->gathers), daemon_now() + VI_SEC};
+        gathers_deadline(d->gathers), remote_deadline(d),         daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -84,6 +85,7 @@ static void turn(struct daemon *d)
         handover_turn(d, now);
         sleep_turn(d, now);
         envs_warn_of_absent(d, now, sleep_sleeps);
+        remote_turn(d, now);
         daemon_warnings_turn(d, now);
         daemon_store_turn(d);
     }
@@ -177,6 +179,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     if (!err)
         err = sleep_open(d, why, cap);
     if (!err)
+        err = remote_open(d, why, cap);
+    if (!err)
         err = net_mesh_open(d, why, cap);
     if (!err)
         err = net_gossip_open(d, why, cap);
@@ -216,6 +220,7 @@ static void load_all(struct daemon *d)
     envs_load(d);
     places_rules_load(d);
     sleep_load(d);
+    remote_mode_load(d);
 }
 
 static void on_walk_close(uv_handle_t *h, void *arg)
@@ -253,6 +258,7 @@ static void close_all(struct peer *p)
 /* Frees the folders' states after the loop has ended, when no callback can come any more. */
 static void free_all(struct daemon *d)
 {
+    remote_end_calls(d);
     service_free(d);
     standby_free(d);
     protect_free(d);
@@ -276,6 +282,7 @@ static void free_all(struct daemon *d)
     host_free(d);
     authority_free(d);
     free(d->net);
+    remote_free(d);
     daemon_close(d);
 }
 

@@ -10,7 +10,9 @@
 #include "peer/answers/answers.h"
 #include "peer/base/err.h"
 #include "peer/envmove/quota.h"
+#include "peer/methods.h"
 #include "peer/protect/protect.h"
+#include "peer/remote/remote.h"
 #include "peer/shared/shared.h"
 #include "peer/standby/standby.h"
 #include "peer/sleep/sleep.h"
@@ -64,6 +66,9 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_NEWS: return answers_news_answer(d, body, len, out);
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
+    case CALL_REMOTE:
+        return remote_answer_peer(d, methods, methods_from_afar, from, body, len, out);
+    case CALL_ROSTER: return remote_roster_answer(d, body, len, out);
     case CALL_RENEW: return authority_renew_answer(d, from, body, len, out);
     case CALL_REVOKED: authority_told(d, body, len); return 0;
     default: return VI_EUNSUPPORTED;
@@ -98,6 +103,7 @@ static bool accept_record(void *arg, uint8_t kind, const struct vi_id *key,
     struct daemon *d = arg;
     return envs_accept(d, kind, key, origin, version, bytes, len) ||
            federation_accepts(d, kind, key, origin, version, bytes, len) ||
+           remote_mode_accept(d, kind, key, origin, version, bytes, len) ||
            sleep_accept(d, kind, key, origin, version, bytes, len) ||
            authority_accept(d, kind, key, origin, version, bytes, len);
 }
@@ -109,6 +115,7 @@ static void record(struct daemon *d, unsigned kind, const struct vi_id *key)
     authority_record(d, kind, key);
     federation_record(d, kind, key);
     sleep_record(d, kind, key);
+    remote_mode_record(d, kind, key);
 }
 
 static void member(struct daemon *d, const struct gossip_effect *fx)

@@ -29,13 +29,15 @@
 #define CERT_SKEW      VI_HOUR /* how far two clocks may differ at a handshake */
 
 enum cert_cap {
-    CERT_ADMIT = 1,    /* admits hosts */
-    CERT_RENEW = 2,    /* renews certificates of members */
-    CERT_REVOKE = 4,   /* revokes certificates */
-    CERT_ENV = 8,      /* creates environments */
-    CERT_FEDERATE = 16 /* represents the domain to other domains */
+    CERT_ADMIT = 1,     /* admits hosts */
+    CERT_RENEW = 2,     /* renews certificates of members */
+    CERT_REVOKE = 4,    /* revokes certificates */
+    CERT_ENV = 8,       /* creates environments */
+    CERT_FEDERATE = 16, /* represents the domain to other domains */
+    CERT_OPERATE = 32   /* changes something on other hosts; all of the others together imply it */
 };
-#define CERT_CAPS_ALL 31U
+#define CERT_CAPS_ALL   31U /* of the authority's power */
+#define CERT_CAPS_KNOWN (CERT_CAPS_ALL | CERT_OPERATE)
 
 struct cert_delegation {
     uint8_t issuer[CERT_KEY];      /* Ed25519 public key of the delegate */

@@ -86,4 +86,7 @@ void authority_renew_turn(struct daemon *d, vi_time now);
  * begun and the caller answers. */
 int authority_renew_now(struct daemon *d, struct rpc_call *call, char *why, size_t cap);
 
+/* issue.c: a host has joined with a token of `invite --operate`. */
+void authority_let_operate(void *daemon, const struct cert *admitted);
+
 #endif

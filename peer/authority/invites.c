@@ -17,6 +17,7 @@ struct invite {
     uint8_t secret[32];
     unsigned uses;
     vi_time expires; /* wall */
+    bool operates;
 };
 
 /* A certificate that was issued lately. */
@@ -33,6 +34,7 @@ struct invites {
     unsigned next_admitted;
     vi_time life;
     bool (*refused)(void *arg, const uint8_t ed[CERT_KEY], const char *host, char *why, size_t cap);
+    void (*operator_admitted)(void *arg, const struct cert *c);
     void *refused_arg;
 };
 
@@ -40,7 +42,8 @@ struct invites {
 static const struct codec invite_codec = CODEC(invite, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(invite, secret),
     F_UINT(invite, uses, INVITE_USES_MAX),
-    F_ANY(invite, expires)));
+    F_ANY(invite, expires),
+    F_OPTIONAL(F_BOOL(invite, operates))));
 /* clang-format on */
 
 static int save(struct invites *v, const struct invite *i)
@@ -86,6 +89,11 @@ void invites_rules(struct invites *v, vi_time life,
     v->refused_arg = arg;
 }
 
+void invites_on_operator(struct invites *v, void (*admitted)(void *arg, const struct cert *c))
+{
+    v->operator_admitted = admitted;
+}
+
 void invites_free(struct invites *v)
 {
     if (!v)
@@ -116,8 +124,8 @@ static struct invite *place(struct invites *v, vi_time wall)
 }
 
 int invites_make(struct invites *v, struct vi_rng *rng, vi_time wall, unsigned uses, vi_time ttl,
-                 const char *address, char token[TOKEN_TEXT], vi_time *expires, char *why,
-                 size_t cap)
+                 bool operates, const char *address, char token[TOKEN_TEXT], vi_time *expires,
+                 char *why, size_t cap)
 {
     struct token t = {.seeds = 1};
     struct invite *i;
@@ -145,6 +153,7 @@ int invites_make(struct invites *v, struct vi_rng *rng, vi_time wall, unsigned u
     vi_rng_id(rng, &i->id);
     vi_rng_bytes(rng, i->secret, sizeof i->secret);
     i->uses = uses;
+    i->operates = operates;
     i->expires = wall + ttl;
     if (save(v, i)) {
         snprintf(why, cap, "%s", store_error(v->store));
@@ -249,6 +258,8 @@ static void admit(struct invites *v, vi_time wall, struct invite *i, const struc
     kept->token = r->token;
     kept->cert = a->cert;
     snprintf(admitted, CERT_NAME_MAX + 1, "%s", r->host);
+    if (i->operates && v->operator_admitted)
+        v->operator_admitted(v->refused_arg, &a->cert);
 }
 
 size_t invites_admit(struct invites *v, vi_time wall, const struct vi_id *token,

@@ -27,12 +27,15 @@ void invites_rules(struct invites *v, vi_time life,
                                    char *why, size_t cap),
                    void *arg);
 
+/* Is called, with the arg of invites_rules(), for a host whose invitation says `operates`. */
+void invites_on_operator(struct invites *v, void (*admitted)(void *arg, const struct cert *c));
+
 /* Makes an invitation and writes it to the store. token is the text for `violin join`; address is
  * where the new host reaches this one. Returns 0, or VI_EAUTH (this host may not admit others),
  * VI_EFULL or VI_EIO with a sentence in why, or VI_EINVAL. */
 int invites_make(struct invites *v, struct vi_rng *rng, vi_time wall, unsigned uses, vi_time ttl,
-                 const char *address, char token[TOKEN_TEXT], vi_time *expires, char *why,
-                 size_t cap);
+                 bool operates, const char *address, char token[TOKEN_TEXT], vi_time *expires,
+                 char *why, size_t cap);
 
 /* The secret of a token, as mesh_config.lookup_psk; arg is the struct invites. */
 bool invites_secret(void *arg, const struct vi_id *token, uint8_t psk[32]);

@@ -261,10 +261,27 @@ int authority_delegate(struct daemon *d, const char *who, uint32_t caps, vi_time
     return err;
 }
 
+void authority_let_operate(void *daemon, const struct cert *admitted)
+{
+    struct daemon *d = daemon;
+    uint32_t caps = keyring_caps(d->keyring, admitted->ed, vi_clock_wall());
+    uint8_t secret[64];
+    if (caps_operate(caps))
+        return;
+
+    if (!authority_authority(d, secret) ||
+        say_delegation(d, admitted->ed, caps | CERT_OPERATE | DELEGATION_RENEWS, vi_clock_wall(),
+                       vi_clock_wall() + DELEGATION_YEAR, secret))
+        daemon_history(d, daemon_event(d, EVENT_OF_KEYS, admitted->host,
+                                       "%s can't be given `operate`: use `violin delegate`",
+                                       admitted->host));
+    sodium_memzero(secret, sizeof secret);
+}
+
 /* Earlier releases made theirs without the bit. */
 bool authority_delegation_renews(const struct cert_delegation *e)
 {
-    return (e->caps & CERT_CAPS_ALL) &&
+    return (e->caps & CERT_CAPS_KNOWN) &&
            ((e->caps & DELEGATION_RENEWS) ||
             llabs(e->not_after - e->not_before - DELEGATION_YEAR) < VI_MIN);
 }

@@ -338,7 +338,7 @@ static void warn_of_delegation(struct daemon *d)
     const struct cert_delegation *e = &d->me.delegation;
     vi_time left = e->not_after - vi_clock_wall();
     char at[WHEN_TEXT], caps[CAPS_TEXT];
-    if (d->me.has_delegation && (e->caps & CERT_CAPS_ALL) && llabs(left) < WARN_BEFORE &&
+    if (d->me.has_delegation && (e->caps & CERT_CAPS_KNOWN) && llabs(left) < WARN_BEFORE &&
         (authority_delegation_renews(e) || e->not_after - e->not_before > DELEGATION_YEAR))
         daemon_warn(d, WARN_CERT,
                     "this host's delegation %s %s: use `violin delegate %s %s` on a host with the "

@@ -76,6 +76,7 @@ void authority_do_cert(void *arg, struct rpc_call *call, struct vi_reader *param
     put_number(w, "not_after", (double)c->not_after / 1e6);
     put_number(w, "renews_at", (double)authority_renew_at(d) / 1e6);
     put_text(w, "rights", caps_format(c->caps, text));
+    put_bool(w, "may_operate", caps_operate(caps));
     put_bool(w, "authority_here", here);
     if (caps) {
         put_text(w, "capabilities", caps_format(caps, text));
@@ -162,9 +163,8 @@ void authority_do_delegate(void *arg, struct rpc_call *call, struct vi_reader *p
         return;
     if (caps_parse(&caps, text) || ttl == 0) {
         rpc_error(call, VI_EINVAL,
-                  "`%s` is not a list of capabilities: use admit, renew, revoke, env and federate, "
-                  "separated by "
-                  "commas, or none",
+                  "`%s` is not a list of capabilities: use admit, renew, revoke, env, federate and "
+                  "operate, separated by commas, or none",
                   text);
         return;
     }
@@ -217,21 +217,26 @@ void authority_do_retire(void *arg, struct rpc_call *call, struct vi_reader *par
 void authority_do_invite(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    uint64_t uses = 1, ttl = 3600;
+    uint64_t uses = 1, ttl = 3600, operate = 0;
     char token[TOKEN_TEXT], why[300] = "";
     vi_time expires;
     struct vi_writer *w;
     int err;
     if (!rpc_param_uint(call, *params, "uses", INVITE_USES_MAX, &uses) ||
-        !rpc_param_uint(call, *params, "ttl_s", 366 * 86400, &ttl))
+        !rpc_param_uint(call, *params, "ttl_s", 366 * 86400, &ttl) ||
+        !rpc_param_uint(call, *params, "operate", 1, &operate))
         return;
+    if (operate && identity_authority(d->cfg.state_dir) == AUTHORITY_ELSEWHERE) {
+        rpc_error(call, VI_EAUTH, "only the host with the authority's key can give `operate`");
+        return;
+    }
     if (!net_own_address(d)->family) {
         rpc_error(call, VI_ESTATE,
                   "this host's address isn't known; set `advertise` in the configuration");
         return;
     }
     err = invites_make(d->authority->invites, &d->rng, vi_clock_wall(), (unsigned)uses,
-                       (vi_time)ttl * VI_SEC,
+                       (vi_time)ttl * VI_SEC, operate,
                        d->cfg.advertise[0] ? d->cfg.advertise : net_address_text(d), token,
                        &expires, why, sizeof why);
     if (err) {

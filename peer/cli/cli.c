@@ -363,9 +363,16 @@ static int run_command(const struct cli_context *x, struct args *a)
     struct cli_host host;
     struct config c;
     int err;
+    if (x->host && (a->command->here || a->command->only_here))
+        return cli_usage("`violin %s` works only on the host on which it is used",
+                         a->command->name);
     if (a->command->here)
         return a->command->here(x, a);
+
     cli_client_init(&client, x->socket);
+    snprintf(client.other, sizeof client.other, "%s", x->host ? x->host : "");
+    client.finds = a->n ? a->command->finds : NULL;
+    client.name = a->arg[0];
     if (!x->socket) {
         find_socket(x, &c, &client);
         host = (struct cli_host){.state_dir = c.state_dir, .run_dir = c.run_dir, .config = &c};

@@ -16,7 +16,8 @@ enum cli_exit {
 /* What was said before the command. */
 struct cli_context {
     const char *config_file;
-    const char *socket;                       /* NULL: the configured one */
+    const char *socket; /* NULL: the configured one */
+    const char *host;   /* the member that shall carry it out; NULL: this one */
     int (*run_peer)(const char *config_file); /* `violin peer`; main.c knows its processes */
 };
 

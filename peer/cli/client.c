@@ -98,6 +98,7 @@ static int open_connection(struct cli_client *c)
 
 void cli_disconnect(struct cli_client *c)
 {
+    c->uses_other = false;
     if (c->has_answer)
         msgpack_unpacked_destroy(&c->answer);
     c->has_answer = false;
@@ -205,8 +206,8 @@ static void close_params(struct cli_params *closed, const struct cli_params *ope
     vi_close(&closed->w);
 }
 
-int cli_call(struct cli_client *c, const char *method, const struct cli_params *params,
-             msgpack_object *result)
+int cli_call_plain(struct cli_client *c, const char *method, const struct cli_params *params,
+                   msgpack_object *result)
 {
     struct cli_params closed;
     uint8_t head[128];

@@ -34,6 +34,9 @@ struct cli_client {
     char error[1024];    /* why the socket can't be used, or the latest error in an answer; for
                             cli_print_error() */
     const struct cli_host *host; /* for what is said when nobody answers; NULL: it isn't known */
+    char other[80];              /* the member that gets the calls; "": this peer does */
+    bool uses_other;             /* the connection knows that */
+    const char *finds, *name;    /* as in struct cli_command, until that was tried */
     msgpack_unpacked answer;     /* the last message */
     bool has_answer;
 };
@@ -54,6 +57,11 @@ void cli_params_init(struct cli_params *p);
  * dropped. */
 int cli_call(struct cli_client *c, const char *method, const struct cli_params *params,
              msgpack_object *result);
+/* The same, but at this connection's host in any case. */
+int cli_call_plain(struct cli_client *c, const char *method, const struct cli_params *params,
+                   msgpack_object *result);
+/* Says on standard error which hosts lack in an answer of `guests.all` or `locate`. */
+void cli_print_lacking(const msgpack_object *roster, const char *consequence);
 /* Prints the latest error. Returns CLI_FAILED. */
 int cli_print_error(const struct cli_client *c);
 /* The same call, for something that may exist already: that error is not printed, and returned as

@@ -18,7 +18,8 @@ struct args {
     unsigned n;
     const char *arg[CLI_ARGS_MAX]; /* without the command's own words */
     bool anew, json, follow, force, why_doubted, card, by_name, strict, spread, check, wait,
-        within_domain, disks, yes, salvage, spare, unmanaged, here, off, empty;
+        within_domain, disks, yes, salvage, spare, unmanaged, here, off, empty, all, operate,
+        whole_domain;
     const char *after, *append, *bridge, *cpu, *deadline, *domain, *duration, *env, *guest, *guests,
         *head, *host, *interval, *kernel, *kind, *limit, *listen, *max_memory, *memory, *name,
         *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *passphrase_file, *priority,
@@ -70,7 +71,11 @@ struct cli_command {
      * of a family has neither; the family's commands follow it. */
     int (*ask)(struct cli_client *c, struct args *a);
     int (*here)(const struct cli_context *x, struct args *a);
-    bool hidden; /* from lists and manual pages: for programs that build or pack violin */
+    /* "guest" or "disk": its first argument is one. If this host hasn't it, the command acts on the
+     * host that has. NULL: it stays here. */
+    const char *finds;
+    bool only_here; /* it reads this host's files, so `--host` is refused */
+    bool hidden;    /* from lists and manual pages: for programs that build or pack violin */
 };
 
 /* A part of the list of commands. */
@@ -144,6 +149,7 @@ int cli_order(struct cli_client *c, const struct args *a, const char *method,
               const struct cli_params *p);
 
 bool cli_is_true(const msgpack_object *map, const char *key);
+bool cli_text_is(const msgpack_object *map, const char *key, const char *text);
 uint32_t cli_length(const msgpack_object *list); /* 0 if it is no list */
 double cli_seconds_now(void);                    /* for durations */
 void cli_pause(unsigned ms);

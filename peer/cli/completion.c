@@ -51,7 +51,7 @@ static void print_names(FILE *out)
     for (const struct cli_command *c = cli_next(NULL); c; c = cli_next(c))
         if (!c->hidden && !strchr(c->name, ' '))
             fprintf(out, "%s ", c->name);
-    fprintf(out, "--config --socket --help --version' ;;\n    esac\n}\n");
+    fprintf(out, "--config --socket --host --help --version' ;;\n    esac\n}\n");
 }
 
 const char cli_completion_values[] =
@@ -83,6 +83,7 @@ static const char engine[] =
     "        word=${COMP_WORDS[i]} value=\n"
     "        case $word in\n"
     "        -c | --config | -s | --socket) [ -z \"$command\" ] && value=FILE ;;\n"
+    "        -H) [ -z \"$command\" ] && value=HOST ;;\n"
     "        --*) for option in $options; do\n"
     "                 [ \"${option%%=*}\" = \"$word\" ] && [ \"$option\" != \"$word\" ] && "
     "value=${option#*=}\n"

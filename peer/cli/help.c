@@ -135,11 +135,12 @@ void cli_print_usage(const struct cli_command *c, FILE *out)
 
 void cli_help(FILE *out)
 {
-    fprintf(out, "Usage: violin [-c FILE] [-s SOCKET] COMMAND [ARGUMENT...]\n\n"
+    fprintf(out, "Usage: violin [-c FILE] [-s SOCKET] [-H HOST] COMMAND [ARGUMENT...]\n\n"
                  "Runs private clusters of virtual machines across Xen hosts.\n\n"
                  "  -c, --config FILE    Read this configuration instead of\n"
                  "                       " CONFIG_FILE ".\n"
                  "  -s, --socket SOCKET  Ask the peer at this control socket.\n"
+                 "  -H, --host HOST      Have this member carry the command out.\n"
                  "  -h, --help           Print this list.\n"
                  "  -V, --version        Print the version.\n");
     for (const struct cli_topic *t = cli_topics; t->commands; t++) {

@@ -15,6 +15,8 @@ const struct manual_section manual_before[] = {
      "`-c`, `--config` FILE\tRead this configuration instead of /etc/violin/violin.conf.\n"
      "`-s`, `--socket` SOCKET\tAsk the peer at this control socket. The default is `socket` of the "
      "configuration.\n"
+     "`-H`, `--host` HOST\tHave this member carry the command out. Every member may look; to "
+     "change something, this host needs the capability `operate`.\n"
      "`-h`, `--help`\tPrint the list of commands.\n"
      "`-V`, `--version`\tPrint the version.\n"
      "Every command has `--help`. Every command that asks the running peer also has `-j`, "

@@ -142,6 +142,12 @@ bool cli_is_true(const msgpack_object *map, const char *key)
     return v && v->type == MSGPACK_OBJECT_BOOLEAN && v->via.boolean;
 }
 
+bool cli_text_is(const msgpack_object *map, const char *key, const char *text)
+{
+    char has[160];
+    return cli_get_text(map, key, has, sizeof has) && !strcmp(has, text);
+}
+
 uint32_t cli_length(const msgpack_object *list)
 {
     return list && list->type == MSGPACK_OBJECT_ARRAY ? list->via.array.size : 0;

@@ -57,7 +57,7 @@ static int do_reload(struct cli_client *c, struct args *a)
         printf("nothing has changed\n");
 
     fflush(stdout);
-    if (c->host && config_check_allowed(c->host->config, stderr))
+    if (c->host && !c->other[0] && config_check_allowed(c->host->config, stderr))
         fprintf(stderr, "violin: warning: that has no effect until you have mended it\n");
     return CLI_OK;
 }

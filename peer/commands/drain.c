@@ -320,15 +320,24 @@ static int do_resume(struct cli_client *c, struct args *a)
 
 static int do_mode(struct cli_client *c, struct args *a)
 {
-    static const struct cli_field fields[] = {{"mode", "mode", CLI_TEXT}, {NULL, NULL, CLI_TEXT}};
+    static const struct cli_field fields[] = {{"mode", "mode", CLI_TEXT},
+                                              {"domain_mode", "of the domain", CLI_TEXT},
+                                              {NULL, NULL, CLI_TEXT}};
     struct cli_params p;
     if (a->n == 0)
         return cli_ask(c, a, "mode.get", NULL, fields, "");
-    if (strcmp(a->arg[0], "observe") && strcmp(a->arg[0], "auto"))
+    if (strcmp(a->arg[0], "observe") && strcmp(a->arg[0], "auto") &&
+        (!a->whole_domain || strcmp(a->arg[0], "own")))
         return cli_usage("`%s` is not a mode: use `observe` or `auto`", a->arg[0]);
     cli_one_param(&p, "mode", a->arg[0]);
-    return cli_ask(c, a, "mode.set", &p, fields, "");
+    return cli_ask(c, a, a->whole_domain ? "mode.domain" : "mode.set", &p, fields, "");
 }
+
+static const struct cli_option mode_options[] = {
+    CLI_FLAG("domain", 'd', whole_domain,
+             "Set it for all hosts, also those that are away or join later. It outlasts restarts, "
+             "and counts instead of the configuration until `violin mode --domain own`."),
+    {0}};
 
 const struct cli_command cli_drain_commands[] = {
     {.name = "drain",
@@ -381,5 +390,6 @@ const struct cli_command cli_drain_commands[] = {
              "auto\tThe policy does it.\n"
              "What is set holds until the peer is restarted. `mode` in the configuration says how "
              "the peer starts.",
+     .options = mode_options,
      .ask = do_mode},
     {.name = NULL}};

@@ -326,6 +326,7 @@ static int do_todo(struct cli_client *c, struct args *a)
 
 const struct cli_command cli_explain_commands[] = {
     {.name = "explain",
+     .finds = "guest",
      .args = "[GUEST|HOST|ENV]",
      .what = "Explain the state of a guest, host or environment.",
      .text =

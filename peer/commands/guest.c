@@ -1,4 +1,4 @@
-/* `violin guest`: one guest that an operator has made and Violin has migrated. */
+/* `violin guest`: one guest, on whichever host it is. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,6 +8,16 @@
 #define POLL_MS     250
 #define ENDED_POLLS (20000 / POLL_MS)  /* until the peer knows that it doesn't reboot */
 #define START_POLLS (180000 / POLL_MS) /* other hosts are asked first */
+
+static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
+                                               {"uuid", "uuid", CLI_TEXT},
+                                               {"host", "host", CLI_TEXT},
+                                               {"environment", "environment", CLI_TEXT},
+                                               {"state", "state", CLI_TEXT},
+                                               {"vcpus", "CPUs", CLI_COUNT},
+                                               {"memory_mib", "memory", CLI_MIB},
+                                               {"addresses", "addresses", CLI_TEXT},
+                                               {NULL, NULL, CLI_TEXT}};
 
 static int do_file(struct cli_client *c, struct args *a)
 {
@@ -92,6 +102,33 @@ static int do_start(struct cli_client *c, struct args *a)
     return CLI_FAILED;
 }
 
+static int do_show(struct cli_client *c, struct args *a)
+{
+    struct cli_params p;
+    msgpack_object r;
+    int err;
+
+    cli_one_param(&p, "guest", a->arg[0]);
+    if ((err = cli_call(c, "locate", &p, &r)))
+        return err;
+
+    const msgpack_object *found = cli_get(&r, "found");
+    if (a->json)
+        cli_json(&r, true);
+    for (uint32_t i = 0; !a->json && i < cli_length(found); i++) {
+        printf("%s", i ? "\n" : "");
+        cli_list(&found->via.array.ptr[i], show_fields);
+    }
+    if (cli_length(found))
+        return CLI_OK;
+
+    fprintf(stderr,
+            "violin: no host that answers has a guest `%s`: `violin guests --all` shows them\n",
+            a->arg[0]);
+    cli_print_lacking(&r, "it may be there");
+    return CLI_FAILED;
+}
+
 static int do_forget(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
@@ -124,12 +161,18 @@ static const struct cli_option start_options[] = {
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
-     .what = "Show the file of a guest, start or forget it.",
+     .what = "Show a guest or its file, start or forget it.",
      .text =
          "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
          "keeps it there, also after `xl shutdown`: `violin guests` then shows it as off. GUEST "
          "is its name or its UUID."},
+    {.name = "guest show",
+     .args = "GUEST",
+     .what = "Show where a guest is, its state and its addresses.",
+     .fails = "no host that answers has it",
+     .ask = do_show},
     {.name = "guest file",
+     .finds = "guest",
      .args = "GUEST",
      .what = "Print the guest's own configuration file.",
      .text = "That is the file in /etc/xen or /etc/xen/auto of its first host. It travels with the "
@@ -139,6 +182,7 @@ const struct cli_command cli_guest_commands[] = {
      .fails = "no file of the guest is known",
      .ask = do_file},
     {.name = "guest start",
+     .finds = "guest",
      .args = "GUEST",
      .what = "Start a guest that is off.",
      .text = "It starts as it last ran on this host, with the same disks and MAC addresses. The "
@@ -150,6 +194,7 @@ const struct cli_command cli_guest_commands[] = {
      .fails = "it does not run in the end",
      .ask = do_start},
     {.name = "guest forget",
+     .finds = "guest",
      .args = "GUEST",
      .what = "Forget a guest that is off, and its file.",
      .text = "Its disks stay; `violin disk remove` removes them. A guest that is in no "

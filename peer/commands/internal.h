@@ -73,7 +73,6 @@ void cli_print_guest_protection(const msgpack_object *guest); /* may be NULL */
 void cli_print_missing(const msgpack_object *env);
 /* Waits a moment, and calls `protection` for one environment. Returns as cli_call(). */
 int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r);
-bool cli_text_is(const msgpack_object *map, const char *key, const char *text);
 
 /* obstacles.c. Prints the obstacles and pauses of n guests, whose names are under name_key, and
  * then the lines that root should add to the configuration. */

@@ -15,6 +15,7 @@ static const struct cli_field cert_fields[] = {
     {"renews_at", "  is renewed from", CLI_TIME},
     {"rights", "  rights", CLI_TEXT},
     {"trouble", "  last renewal failed", CLI_TEXT},
+    {"may_operate", "may change other hosts", CLI_YESNO},
     {"capabilities", "may act for the authority", CLI_TEXT},
     {"capabilities_until", "  until", CLI_TIME},
     {"authority", "authority", CLI_TEXT},
@@ -38,6 +39,8 @@ static int do_invite(struct cli_client *c, struct args *a)
     cli_params_init(&p);
     cli_put_number(&p, "uses", uses);
     cli_put_number(&p, "ttl_s", ttl);
+    if (a->operate)
+        cli_put_number(&p, "operate", 1);
     err = cli_call(c, "invite", &p, &r);
     if (err)
         return err;
@@ -195,6 +198,9 @@ static const struct cli_option invite_options[] = {
     CLI_VALUE("uses", 'u', "N", uses, "How many hosts may join with it; the default is 1."),
     CLI_VALUE("ttl", 't', "TIME", ttl,
               "How long it is valid, like 90s, 30m, 1h or 7d; the default is 1h."),
+    CLI_FLAG("operate", 0, operate,
+             "Hosts that join with it may change something on other hosts, as after `violin "
+             "delegate HOST operate`."),
     {0}};
 static const struct cli_option revoke_options[] = {
     CLI_VALUE("why", 'w', "TEXT", why, "The reason, for people; at most 120 bytes."),
@@ -263,6 +269,7 @@ const struct cli_command cli_keys_commands[] = {
              "revoke\tRevoke keys.\n"
              "env\tGive other hosts the right to make environments.\n"
              "federate\tSpeak for the domain to other domains.\n"
+             "operate\tChange something on other hosts. The five others together include it.\n"
              "none\tTake all of these back.\n"
              "The authority's key must be on this host. Afterwards it may be kept off line.",
      .options = delegate_options,

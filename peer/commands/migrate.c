@@ -184,6 +184,7 @@ static const struct cli_option options[] = {
 
 const struct cli_command cli_migrate_commands[] = {
     {.name = "migrate",
+     .finds = "guest",
      .args = "GUEST [HOST]",
      .what = "Migrate a guest live to another host.",
      .text =

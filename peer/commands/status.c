@@ -152,9 +152,36 @@ static int ask_all_guests(struct cli_client *c, const struct args *a, msgpack_ob
     return cli_call(c, "guests", a->json && !a->unmanaged && !a->off ? NULL : &p, result);
 }
 
+static int do_domain_guests(struct cli_client *c, const struct args *a)
+{
+    static const struct cli_field fields[] = {{"name", "NAME", CLI_TEXT},
+                                              {"host", "HOST", CLI_TEXT},
+                                              {"environment", "ENVIRONMENT", CLI_TEXT},
+                                              {"state", "STATE", CLI_TEXT},
+                                              {"vcpus", "CPUS", CLI_COUNT | CLI_SPARE},
+                                              {"memory_mib", "MEMORY", CLI_MIB | CLI_SPARE},
+                                              {"addresses", "ADDRESSES", CLI_TEXT},
+                                              {NULL, NULL, CLI_TEXT}};
+    msgpack_object r;
+    int err = cli_call(c, "guests.all", NULL, &r);
+    if (err)
+        return err;
+
+    if (a->json) {
+        cli_json(&r, true);
+        return CLI_OK;
+    }
+    cli_table(cli_get(&r, "guests"), fields, "no guests on the hosts that answer");
+    cli_print_lacking(&r, "its guests aren't shown");
+    return CLI_OK;
+}
+
 static int do_guests(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
+    if (a->all)
+        return do_domain_guests(c, a);
+
     int err = ask_all_guests(c, a, &r);
     if (err)
         return err;
@@ -168,6 +195,9 @@ static int do_guests(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option guests_options[] = {
+    CLI_FLAG("all", 'a', all,
+             "Show the guests of all hosts, stopped ones too, with host, state and addresses, and "
+             "name the hosts that don't answer."),
     CLI_FLAG("unmanaged", 0, unmanaged,
              "With `--json`, also list the guests that are in no environment. The table always has "
              "them."),

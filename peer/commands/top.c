@@ -1,4 +1,4 @@
-/* `violin top`: the domain's hosts and this host's guests as bars, drawn again and again. The first
+/* `violin top`: the domain's hosts and guests, drawn again and again. The first
  * half makes lines of text from the peer's answers; the second half shows them. */
 #include <math.h>
 #include <stdlib.h>
@@ -31,6 +31,7 @@ enum top_sort { TOP_AS_GIVEN, TOP_BY_CPU, TOP_BY_MEMORY, TOP_BY_NAME };
 struct top_picture {
     int columns; /* of the terminal; 0: lines are as long as they need to be */
     enum top_sort sort;
+    char host[80];
     struct top_lines head, hosts, guests; /* the last two begin with their headings */
 };
 
@@ -160,6 +161,7 @@ static void head(struct top_picture *p, const msgpack_object *s)
     struct tm tm;
     double alive = cli_get_number(s, "members.alive", 0);
     cli_get_text(s, "host", host, sizeof host);
+    snprintf(p->host, sizeof p->host, "%s", host);
     cli_get_text(s, "domain", domain, sizeof domain);
     cli_get_text(s, "mode", mode, sizeof mode);
     if (localtime_r(&now, &tm))
@@ -237,6 +239,44 @@ static void guests(struct cli_client *c, struct top_picture *p, const msgpack_ob
     free(k);
 }
 
+static void add_plain(struct top_picture *p, enum cli_colour colour, const char *name,
+                      const char *state, const char *host, const char *addresses)
+{
+    char line[TOP_LINE];
+    snprintf(line, sizeof line, "%-*.63s %-9.15s %-*.63s %.180s", p->columns ? NAME : 16, name,
+             state, NAME, host, addresses);
+    add(&p->guests, colour, line);
+}
+
+/* Those of other hosts, and those that are off. */
+static void other_guests(struct top_picture *p, const msgpack_object *roster)
+{
+    const msgpack_object *rows = cli_get(roster, "guests"), *missing = cli_get(roster, "missing");
+    char name[80], state[32], host[80], text[200], line[TOP_LINE];
+    bool any = false;
+
+    for (uint32_t i = 0; i < cli_length(missing); i++) {
+        cli_get_text(&missing->via.array.ptr[i], "host", host, sizeof host);
+        cli_get_text(&missing->via.array.ptr[i], "why", text, sizeof text);
+        snprintf(line, sizeof line, "%s %s: its guests aren't shown", host, text);
+        add(&p->guests, CLI_YELLOW, line);
+    }
+    for (uint32_t i = 0; i < cli_length(rows); i++) {
+        const msgpack_object *o = &rows->via.array.ptr[i];
+        cli_get_text(o, "name", name, sizeof name);
+        cli_get_text(o, "state", state, sizeof state);
+        cli_get_text(o, "host", host, sizeof host);
+        if (!strcmp(host, p->host) && cli_get(o, "vcpus"))
+            continue;
+
+        if (!any)
+            add_plain(p, CLI_BOLD, "OTHER GUEST", "STATE", "HOST", "ADDRESSES");
+        any = true;
+        add_plain(p, CLI_PLAIN, name, state, host,
+                  cli_format_value(cli_get(o, "addresses"), CLI_TEXT, text, sizeof text));
+    }
+}
+
 static void top_free(struct top_picture *p)
 {
     free(p->head.line);
@@ -261,6 +301,8 @@ static int top_ask(struct cli_client *c, struct top_picture *p)
     }
     if (!err)
         guests(c, &new, &r);
+    if (!err && !cli_call_quietly(c, "guests.all", NULL, &r))
+        other_guests(&new, &r);
     top_free(err ? &new : p);
     if (!err)
         *p = new;
@@ -492,7 +534,8 @@ const struct cli_command cli_top_commands[] = {
     {.name = "top",
      .args = "",
      .what = "Show hosts and guests as bars, again and again.",
-     .text = "It shows all hosts of the domain and the guests of this one. With `--json` each "
+     .text = "It shows all hosts of the domain, the guests of this one, and below them all others. "
+             "With `--json` each "
              "picture is one line.\n"
              "q\tQuit.\n"
              "space\tPause, and go on.\n"

@@ -59,6 +59,7 @@ struct daemon {
     struct power *power;
     struct protect *protect;
     struct sleep_daemon *sleep;
+    struct remote *remote;
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */
     struct protection_surveys *surveys; /* answers/ */

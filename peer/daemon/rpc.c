@@ -23,6 +23,7 @@
 #include "peer/daemon/rpc_params.h"
 
 #define CALLS_PER_CLIENT 64
+#define REQUEST_VALUES   4096
 #define WARN_EVERY       VI_MIN /* a client may repeat its mistake every second */
 
 struct client {
@@ -34,6 +35,8 @@ struct client {
     uint8_t *in;
     size_t in_len, in_cap;
     bool may_change, follows, closing;
+    rpc_forward *forward; /* NULL: its calls are for this host */
+    struct vi_id host;
 };
 
 struct rpc_call {
@@ -41,7 +44,10 @@ struct rpc_call {
     struct client *client; /* NULL once it went away */
     uint32_t id;
     uint8_t *out;
+    size_t result_at; /* in out */
     struct vi_writer w;
+    rpc_done *done; /* of a call without a client */
+    void *done_arg;
 };
 
 TAILQ_HEAD(client_list, client);
@@ -160,6 +166,7 @@ struct vi_writer *rpc_begin(struct rpc_call *call, size_t max)
     vi_write_uint(&call->w, 1);
     vi_write_uint(&call->w, call->id);
     vi_write_nil(&call->w);
+    call->result_at = call->w.len;
     return &call->w;
 }
 
@@ -173,6 +180,8 @@ void rpc_end(struct rpc_call *call)
         rpc_error(call, VI_EFULL, "the answer is too large to be sent");
         return;
     }
+    if (call->done)
+        call->done(call->done_arg, 0, call->out + call->result_at, call->w.len - call->result_at);
     if (call->client) {
         uint8_t *fit = realloc(call->out, call->w.len);
         client_send(call->client, fit ? fit : call->out, call->w.len);
@@ -213,9 +222,40 @@ void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
+    if (call->done)
+        call->done(call->done_arg, code < 0 ? code : VI_EIO, text, strlen(text));
     if (call->client)
         send_error(call->client, call->id, code, text);
     call_free(call);
+}
+
+void rpc_pass(struct rpc_call *call, const void *result, size_t len)
+{
+    struct vi_writer *w = rpc_begin(call, len);
+    if (!w)
+        return;
+
+    if (len > w->cap - w->len) {
+        w->err = VI_EFULL;
+    } else {
+        memcpy(w->data + w->len, result, len);
+        w->len += len;
+    }
+    rpc_end(call);
+}
+
+bool rpc_is_awaited(const struct rpc_call *call)
+{
+    return call->client || call->done;
+}
+
+void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forward)
+{
+    if (!call->client)
+        return;
+
+    call->client->host = *host;
+    call->client->forward = forward;
 }
 
 void rpc_follow(struct rpc_call *call)
@@ -259,14 +299,49 @@ void rpc_notify(struct rpc *r, const char *method, const void *params, size_t le
 
 /* ---- requests ---- */
 
+const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len)
+{
+    for (const struct rpc_entry *e = table; e->name; e++)
+        if (e->method && strlen(e->name) == len && !memcmp(e->name, name, len))
+            return e;
+    return NULL;
+}
+
+static const char *takes(const struct rpc_entry *e)
+{
+    return e[1].name && !e[1].method ? e[1].name : "";
+}
+
+void rpc_run(const struct rpc_entry *e, void *arg, const uint8_t *params, size_t len,
+             rpc_done *done, void *done_arg)
+{
+    struct rpc_call *call = calloc(1, sizeof *call);
+    char why[RPC_PARAMS_WHY] = "the parameters can't be read";
+    struct vi_reader r;
+    size_t used;
+    if (!call) {
+        done(done_arg, VI_ENOMEM, "out of memory", strlen("out of memory"));
+        return;
+    }
+
+    call->done = done;
+    call->done_arg = done_arg;
+    vi_reader_init(&r, params, len);
+    /* A parameter that this version doesn't know must not be ignored. */
+    if (vi_wire_walk(params, len, VI_WIRE_DEPTH, REQUEST_VALUES, &used) ||
+        rpc_params_find(&r, e->name, takes(e), why) != RPC_PARAMS_GOOD)
+        rpc_error(call, VI_EINVAL, "%s", why);
+    else
+        e->method(arg, call, &r);
+}
+
 /* Moves params to the map that the method reads, or answers with an error and returns false. */
 static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id,
                         struct vi_reader *params)
 {
     struct rpc *r = c->rpc;
-    const char *takes = e[1].name && !e[1].method ? e[1].name : "";
     char why[RPC_PARAMS_WHY];
-    switch (rpc_params_find(params, e->name, takes, why)) {
+    switch (rpc_params_find(params, e->name, takes(e), why)) {
     case RPC_PARAMS_GOOD: return true;
     case RPC_PARAMS_IGNORED:
         if (vi_clock_boottime() >= r->warn_at) {
@@ -281,12 +356,10 @@ static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id
 static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t id,
                      struct vi_reader *params)
 {
-    const struct rpc_entry *e;
+    const struct rpc_entry *e = rpc_find(c->rpc->table, method, mlen);
+    const struct vi_reader whole = *params;
     struct rpc_call *call;
-    for (e = c->rpc->table; e->name; e++)
-        if (e->method && strlen(e->name) == mlen && !memcmp(e->name, method, mlen))
-            break;
-    if (!e->name) {
+    if (!e) {
         char text[128];
         snprintf(text, sizeof text, "`%.*s` is not a method of this peer", (int)mlen, method);
         send_error(c, id, VI_ENOTFOUND, text);
@@ -312,7 +385,10 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     call->id = id;
     LIST_INSERT_HEAD(&c->calls, call, link);
     c->n_calls++;
-    e->method(c->rpc->arg, call, params);
+    if (c->forward && strcmp(e->name, RPC_USE))
+        c->forward(c->rpc->arg, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
+    else
+        e->method(c->rpc->arg, call, params);
 }
 
 /* Takes one complete message. VI_EPROTO: this client doesn't speak the protocol. */
@@ -346,7 +422,7 @@ static void take_bytes(struct client *c)
 {
     size_t at = 0, used;
     while (at < c->in_len && !c->closing) {
-        int err = vi_wire_walk(c->in + at, c->in_len - at, VI_WIRE_DEPTH, 4096, &used);
+        int err = vi_wire_walk(c->in + at, c->in_len - at, VI_WIRE_DEPTH, REQUEST_VALUES, &used);
         if (err == VI_EAGAIN && c->in_len - at < RPC_REQUEST_MAX)
             break;
         if (!err)

@@ -18,6 +18,7 @@
 #include <stddef.h>
 #include <uv.h>
 
+#include "peer/base/id.h"
 #include "peer/base/wire.h"
 
 #define RPC_CLIENTS_MAX 512
@@ -63,6 +64,25 @@ void rpc_end(struct rpc_call *call);
 /* Answers the call with an error: a map of code and message. */
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Sends a result that is encoded already. */
+void rpc_pass(struct rpc_call *call, const void *result, size_t len);
+/* False: its client has gone. */
+bool rpc_is_awaited(const struct rpc_call *call);
+
+/* From now on, the calls of this connection go to `forward`, which answers them like a method; NULL
+ * ends that. The client's own rights are checked first. Only RPC_USE is never forwarded. */
+#define RPC_USE "host.use"
+typedef void rpc_forward(void *arg, struct rpc_call *call, const struct vi_id *host,
+                         const struct rpc_entry *e, const uint8_t *params, size_t len);
+void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forward);
+
+/* NULL: the table has no such method. */
+const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len);
+/* Calls a method without a client. `done` gets the encoded result, or an error and its sentence. */
+typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);
+void rpc_run(const struct rpc_entry *e, void *arg, const uint8_t *params, size_t len,
+             rpc_done *done, void *done_arg);
 
 /* From now on this connection gets the notifications that rpc_notify() sends. */
 void rpc_follow(struct rpc_call *call);

@@ -172,7 +172,9 @@ void disk_streams_close(struct daemon *d);
  * BULK_STREAMS_MAX. */
 unsigned handover_disk_streams(const struct daemon *d);
 
-/* handover.c: has the handover stood still for a while, and is the other host not known to live? */
+/* waits.c */
+void handover_warn(struct daemon *d, vi_time now);
+/* Has the handover stood still for a while, and is the other host not known to live? */
 bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v);
 
 #endif

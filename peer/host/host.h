@@ -157,6 +157,9 @@ bool host_drained(const struct daemon *d);
 unsigned host_env_guests(const struct daemon *d);
 void host_set_env_guests(struct daemon *d, unsigned n);
 void host_mode_open(struct daemon *d);
+/* The domain's mode, a constant text, is in force from now on. NULL: the configuration's is. */
+void host_domain_mode(struct daemon *d, const char *mode);
+void host_mode_configured(struct daemon *d, const char *mode);
 void host_mode_turn(struct daemon *d);
 void host_do_mode_get(void *arg, struct rpc_call *call, struct vi_reader *params);
 void host_do_mode_set(void *arg, struct rpc_call *call, struct vi_reader *params);

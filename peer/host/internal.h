@@ -25,8 +25,10 @@ struct host {
     unsigned machine_asked; /* answers that are on their way */
     struct host_disks *disks;
     struct host_copy copies[HOST_COPIES];
-    bool recovered;       /* the journal was read, and its migrations are resumed */
-    vi_time paused_until; /* by the wall clock; 0: not paused */
+    bool recovered;          /* the journal was read, and its migrations are resumed */
+    const char *domain_mode; /* NULL: none is set */
+    char own_mode[16];       /* of the configuration */
+    vi_time paused_until;    /* by the wall clock; 0: not paused */
     bool draining;
     uint64_t promised_kb; /* in the policy's last snapshot */
 };

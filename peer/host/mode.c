@@ -12,9 +12,22 @@
 void host_mode_open(struct daemon *d)
 {
     d->host->paused_until = store_number(d->store, "paused-until", 0);
+    host_mode_configured(d, d->cfg.mode);
 }
 
 /* ---- mode ---- */
+
+void host_domain_mode(struct daemon *d, const char *mode)
+{
+    d->host->domain_mode = mode;
+    snprintf(d->cfg.mode, sizeof d->cfg.mode, "%s", mode ? mode : d->host->own_mode);
+    d->host->hooks->mode_changed(d);
+}
+
+void host_mode_configured(struct daemon *d, const char *mode)
+{
+    snprintf(d->host->own_mode, sizeof d->host->own_mode, "%.15s", mode);
+}
 
 void host_do_mode_get(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
@@ -25,6 +38,8 @@ void host_do_mode_get(void *arg, struct rpc_call *call, struct vi_reader *params
         return;
     vi_open_map(w);
     put_text(w, "mode", d->cfg.mode);
+    if (d->host->domain_mode)
+        put_text(w, "domain_mode", d->host->domain_mode);
     rpc_end(call);
 }
 

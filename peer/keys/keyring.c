@@ -67,7 +67,7 @@ uint32_t keyring_caps(const struct keyring *k, const uint8_t ed[CERT_KEY], vi_ti
     const uint8_t *authority = d ? trusted(k, &d->authority) : NULL;
     if (!authority || blocklist_has_key(&k->revoked, ed) || delegation_verify(d, authority, wall))
         return 0;
-    return d->d.caps & CERT_CAPS_ALL;
+    return d->d.caps & CERT_CAPS_KNOWN;
 }
 
 const struct cert_delegation *keyring_mine(const struct keyring *k, uint32_t cap, vi_time wall,

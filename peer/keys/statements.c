@@ -209,7 +209,13 @@ int delegation_verify(const struct delegation *d, const uint8_t authority[CERT_K
     return cert_delegation_verify(&d->d, d->domain, authority, wall);
 }
 
-const char *const caps_names[5] = {"admit", "renew", "revoke", "env", "federate"};
+const char *const caps_names[CAPS_NAMES] = {"admit", "renew",    "revoke",
+                                            "env",   "federate", "operate"};
+
+bool caps_operate(uint32_t caps)
+{
+    return caps & CERT_OPERATE || (caps & CERT_CAPS_ALL) == CERT_CAPS_ALL;
+}
 
 int caps_parse(uint32_t *caps, const char *text)
 {
@@ -219,10 +225,10 @@ int caps_parse(uint32_t *caps, const char *text)
     while (*text) {
         size_t n = strcspn(text, ",");
         unsigned i;
-        for (i = 0; i < 5; i++)
+        for (i = 0; i < CAPS_NAMES; i++)
             if (strlen(caps_names[i]) == n && !memcmp(text, caps_names[i], n))
                 break;
-        if (i == 5)
+        if (i == CAPS_NAMES)
             return VI_EINVAL;
         *caps |= 1U << i;
         text += n;
@@ -235,7 +241,7 @@ int caps_parse(uint32_t *caps, const char *text)
 char *caps_format(uint32_t caps, char out[CAPS_TEXT])
 {
     out[0] = '\0';
-    for (unsigned i = 0; i < 5; i++)
+    for (unsigned i = 0; i < CAPS_NAMES; i++)
         if (caps & 1U << i)
             vi_text_item(out, CAPS_TEXT, ",", "%s", caps_names[i]);
     if (!out[0])

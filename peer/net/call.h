@@ -51,7 +51,9 @@ enum call_method {
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
     CALL_PROTECTION = 51,  /* how are your guests protected? (answers/protection_wire.h) */
     CALL_PROOFS = 52,      /* how can I prove that I see this guest's disks? (shared/wire.h) */
-    CALL_WRITERS = 53      /* has a guest of yours one of these shared disks? */
+    CALL_WRITERS = 53,     /* has a guest of yours one of these shared disks? */
+    CALL_REMOTE = 56,      /* carry out this call of the control socket (remote/wire.h) */
+    CALL_ROSTER = 57       /* which guests or disks have you? (remote/roster_wire.h) */
 };
 
 /* err is 0 with the answer in body, or the error that the other peer returned, or VI_ETIMEDOUT. */

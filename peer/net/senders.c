@@ -61,6 +61,8 @@ unsigned senders_of_call(unsigned method)
     case CALL_PROTECTION:
     case CALL_PROOFS:
     case CALL_WRITERS:
+    case CALL_REMOTE:
+    case CALL_ROSTER:
     case CALL_QUOTA: return SENDER_MEMBER;
     }
     return 0;

@@ -40,6 +40,7 @@ static void take_over(struct daemon *d, const struct config *now, struct changes
         return;
     (void)vi_log_level(d->cfg.log_level);
     (void)service_tell(d, "log-level", d->cfg.log_level);
+    host_mode_configured(d, now->mode);
     authority_configure(d);
     policy_reconfigure(d);
     envmove_configure(d);

@@ -83,7 +83,7 @@ static const char *by_data(struct daemon *d)
 
 static const char *by_domain(struct daemon *d)
 {
-    if (net_caps_of(d, &d->me.id))
+    if (net_caps_of(d, &d->me.id) & CERT_CAPS_ALL)
         return "it admits hosts, or renews or revokes their certificates";
     if (federation_any(d) && federation_represents(d))
         return "it represents the domain to other domains";

@@ -214,6 +214,7 @@ static const struct cli_option options[] = {
 
 const struct cli_command watch_doctor_commands[] = {
     {.name = "doctor",
+     .only_here = true,
      .args = "",
      .what = "Find what spoils Violin's work on this host, and say what to do.",
      .text = "It looks at the settings, the clock, Xen and dom0's memory, `xendomains`, kernel "

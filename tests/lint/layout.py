@@ -6,7 +6,7 @@ PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/keeper", "pe
         "peer/cli", "peer/watch", "peer/web", "peer/commands",
         "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
         "peer/shared", "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/guests", "peer/disks",
-        "peer/policy", "peer/power", "peer/protect", "peer/sleep", "peer/answers", "peer/service"]
+        "peer/policy", "peer/power", "peer/protect", "peer/sleep", "peer/remote", "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
@@ -38,7 +38,7 @@ PUBLIC = {
     "peer/standby": {"standby.h"}, "peer/keeper": {"keeper.h", "may_run.h", "record.h"}, "peer/guests": {"guests.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h", "quota.h"}, "peer/provision": {"provision.h"},
     "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
-    "peer/protect": {"protect.h"}, "peer/sleep": {"sleep.h"}, "policy/sleep": set(),
+    "peer/protect": {"protect.h"}, "peer/sleep": {"sleep.h"}, "peer/remote": {"remote.h"}, "policy/sleep": set(),
     "peer": {"peer.h"},
 }
 

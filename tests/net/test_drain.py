@@ -52,9 +52,8 @@ def drains():
     assert "drained" in h2.violin("members").stdout
     wait_for("its event", lambda: any(e["kind"] == "drain" and "is drained" in e["text"] for e in h1.json("events")), 30)
     there = lab.where("g0")[0]
-    for order, said in ((["g0"], f"is on {there.name}: use the command there"), (["g0", there.name], f"is on {there.name} already")):
-        r = h1.violin("migrate", *order, check=False)
-        assert r.returncode == 1 and said in r.stderr, r
+    r = h1.violin("migrate", "g0", there.name, check=False)
+    assert r.returncode == 1 and f"g0 is on {there.name}" in r.stderr, r
 
     def refused():
         r = there.violin("migrate", "g0", "host1", check=False, timeout=60)

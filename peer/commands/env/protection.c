@@ -37,12 +37,6 @@ static const struct cli_field host_columns[] = {
     {"wait_s", "RESTART AFTER", CLI_SECONDS | CLI_SPARE},
     {NULL, NULL, CLI_TEXT}};
 
-bool cli_text_is(const msgpack_object *map, const char *key, const char *text)
-{
-    char has[160];
-    return cli_get_text(map, key, has, sizeof has) && !strcmp(has, text);
-}
-
 void cli_print_missing(const msgpack_object *env)
 {
     const msgpack_object *list = cli_get(env, "missing");

@@ -21,10 +21,11 @@ static void test_all_warnings(void **unused)
     assert_null(doctor_advice("no such warning"));
 }
 
+static struct daemon d;
+
 /* Such as that of a host which gave wrong images. One of a state stays. */
 static void test_warnings_lapse(void **unused)
 {
-    static struct daemon d;
     (void)unused;
     d.services = daemon_services_new();
     d.services->events = events_new(8);

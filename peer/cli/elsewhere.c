@@ -1,0 +1,133 @@
+/* Leads a command's calls to another member: the one of `--host`, or the one that has the guest or
+ * disk which this host lacks. */
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/text.h"
+#include "peer/cli/command.h"
+
+#define MISSING_NAMED 5
+
+static int use_other(struct cli_client *c)
+{
+    struct cli_params p;
+    msgpack_object r;
+    int err;
+    if (!c->other[0] || c->uses_other)
+        return 0;
+
+    cli_one_param(&p, "host", c->other);
+    err = cli_call_plain(c, "host.use", &p, &r);
+    c->uses_other = !err;
+    return err;
+}
+
+void cli_print_lacking(const msgpack_object *roster, const char *consequence)
+{
+    const msgpack_object *missing = cli_get(roster, "missing");
+    uint32_t n = cli_length(missing), named = n < MISSING_NAMED ? n : MISSING_NAMED;
+    double more = n - named + cli_get_number(roster, "unasked", 0);
+
+    fflush(stdout);
+    for (uint32_t i = 0; i < named; i++) {
+        char host[80] = "", why[80] = "";
+        (void)cli_get_text(&missing->via.array.ptr[i], "host", host, sizeof host);
+        (void)cli_get_text(&missing->via.array.ptr[i], "why", why, sizeof why);
+        fprintf(stderr, "violin: %s %s: %s\n", host, why, consequence);
+    }
+    if (more > 0)
+        fprintf(stderr, "violin: the same holds for %.0f more host(s)\n", more);
+}
+
+static void name_missing(struct cli_client *c, const msgpack_object *missing)
+{
+    char host[80] = "", why[80] = "";
+    if (!cli_length(missing) || c->code != VI_ENOTFOUND)
+        return;
+
+    (void)cli_get_text(&missing->via.array.ptr[0], "host", host, sizeof host);
+    (void)cli_get_text(&missing->via.array.ptr[0], "why", why, sizeof why);
+    vi_text_add(c->error, sizeof c->error, ". It may be on %s, which %s%s", host, why,
+                cli_length(missing) > 1 ? ", or on another that `violin guests --all` names" : "");
+}
+
+/* Both hosts list a guest that migrates. */
+static bool counts(const msgpack_object *found, uint32_t i)
+{
+    return cli_length(found) == 1 || !cli_text_is(&found->via.array.ptr[i], "state", "arriving");
+}
+
+/* The one host that has it, if that is another. Else NULL, and the first error is printed. */
+static const msgpack_object *choose(struct cli_client *c, const msgpack_object *roster)
+{
+    const msgpack_object *found = cli_get(roster, "found"), *one = NULL;
+    char hosts[300] = "", host[80];
+    unsigned n = 0;
+    bool here = false;
+    for (uint32_t i = 0; i < cli_length(found); i++) {
+        if (!counts(found, i) || !cli_get_text(&found->via.array.ptr[i], "host", host, sizeof host))
+            continue;
+        one = &found->via.array.ptr[i];
+        here |= cli_is_true(one, "here");
+        vi_text_item(hosts, sizeof hosts, ", ", "%s", host);
+        n++;
+    }
+    if (n == 1 && !here)
+        return one;
+
+    if (n > 1 && !here) {
+        c->code = VI_EEXIST;
+        snprintf(c->error, sizeof c->error,
+                 "there is a `%.80s` on each of %s: choose with `violin --host HOST`", c->name,
+                 hosts);
+    }
+    if (!n)
+        name_missing(c, cli_get(roster, "missing"));
+    if (!c->quiet)
+        cli_print_error(c);
+    return NULL;
+}
+
+/* After an error of this host. False: that error stands, and is printed. */
+static bool go_where_it_is(struct cli_client *c, const char *kind)
+{
+    const msgpack_object *there;
+    struct cli_params p;
+    msgpack_object r;
+    bool quiet = c->quiet;
+    int code = c->code;
+    char host[80];
+
+    cli_one_param(&p, kind, c->name);
+    if (cli_call_quietly(c, "locate", &p, &r))
+        r = (msgpack_object){.type = MSGPACK_OBJECT_NIL};
+    c->quiet = quiet;
+    c->code = code;
+    if (!(there = choose(c, &r)) || !cli_get_text(there, "host_id", c->other, sizeof c->other))
+        return false;
+
+    if (cli_get_text(there, "host", host, sizeof host))
+        fprintf(stderr, "%s is on %s\n", c->name, host);
+    return true;
+}
+
+int cli_call(struct cli_client *c, const char *method, const struct cli_params *params,
+             msgpack_object *result)
+{
+    const char *finds = c->other[0] ? NULL : c->finds;
+    bool quiet = c->quiet;
+    int err = use_other(c);
+    if (err || !finds)
+        return err ? err : cli_call_plain(c, method, params, result);
+
+    c->finds = NULL;
+    c->code = 0;
+    c->quiet = true;
+    err = cli_call_plain(c, method, params, result);
+    c->quiet = quiet;
+    if (err != CLI_FAILED || !c->code)
+        return err;
+    if (c->code != VI_ENOTFOUND && c->code != VI_ESTATE)
+        return quiet ? err : cli_print_error(c);
+    return go_where_it_is(c, finds) ? cli_call(c, method, params, result) : err;
+}

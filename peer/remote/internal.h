@@ -1,0 +1,27 @@
+/* What the files of remote/ share. */
+#ifndef PEER_REMOTE_INTERNAL_H
+#define PEER_REMOTE_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "peer/remote/outcomes.h"
+#include "peer/remote/remote.h"
+
+struct remote {
+    struct vi_id run; /* of this process */
+    LIST_HEAD(, remote_call) calls;
+    unsigned n_calls;
+    uint64_t mode_version; /* of the domain's mode that is in force */
+    vi_time next_sweep;
+    struct outcomes outcomes;
+};
+
+/* remote.c */
+bool remote_may_operate(const struct daemon *d, const uint8_t key[CERT_KEY]);
+/* The sentence that refuses this host or another, and says how to get the right. */
+void remote_say_no_right(const char *host, char *out, size_t cap);
+
+/* ask.c */
+void remote_calls_turn(struct daemon *d, vi_time now);
+
+#endif

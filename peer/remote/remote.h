@@ -1,0 +1,39 @@
+/* Any command on any host: finds guests and disks, has other members carry out calls of the control
+ * socket, and keeps the mode of the whole domain. deploy/doc/anywhere.md has the rules. */
+#ifndef PEER_REMOTE_REMOTE_H
+#define PEER_REMOTE_REMOTE_H
+
+#include "peer/sleep/sleep.h"
+
+/* remote.c */
+int remote_open(struct daemon *d, char *why, size_t cap);
+/* Call this when no answer of another host can come any more, */
+void remote_end_calls(struct daemon *d);
+/* and this when no method can answer any more. */
+void remote_free(struct daemon *d);
+void remote_turn(struct daemon *d, vi_time now);
+vi_time remote_deadline(const struct daemon *d);
+
+/* ask.c: the connection's further calls go to another member. */
+void remote_do_use(void *arg, struct rpc_call *call, struct vi_reader *params);
+
+/* serve.c: CALL_REMOTE. `from_afar` says which methods of the table another host may have done. */
+int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
+                       bool (*from_afar)(const struct rpc_entry *e), const struct vi_id *from,
+                       const uint8_t *body, size_t len, uint8_t *out);
+
+/* roster_tell.c: CALL_ROSTER */
+int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+/* roster_ask.c */
+void remote_do_guests_all(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_do_locate(void *arg, struct rpc_call *call, struct vi_reader *params);
+
+/* mode.c */
+void remote_do_domain_mode(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_mode_load(struct daemon *d);
+bool remote_mode_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
+                        const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
+                        size_t len);
+void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key);
+
+#endif

@@ -1,0 +1,51 @@
+/* A host's list of its guests, stopped ones too, or of its disks' true copies (CALL_ROSTER). It
+ * comes in pages, sorted by id, so that nothing is missed if it changes meanwhile. Pure. */
+#ifndef PEER_REMOTE_ROSTER_WIRE_H
+#define PEER_REMOTE_ROSTER_WIRE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "peer/base/id.h"
+
+#define ROSTER_NAME      64
+#define ROSTER_STATE     16
+#define ROSTER_ADDRESSES 4
+#define ROSTER_IP_BYTES  16
+#define ROSTER_PAGE      16
+
+struct roster_question {
+    bool disks;
+    char name[2 * ROSTER_NAME]; /* only those with this name or id; "": all */
+    struct vi_id after;
+};
+
+struct roster_entry {
+    struct vi_id id, env; /* env: zero if it is in none */
+    char name[ROSTER_NAME], state[ROSTER_STATE];
+    uint32_t vcpus, memory_mib;
+    unsigned n_ips;
+    uint8_t ip[ROSTER_ADDRESSES][ROSTER_IP_BYTES]; /* IPv4 is mapped into IPv6 */
+};
+
+struct roster_page {
+    bool unknown; /* its hypervisor doesn't answer */
+    bool more;
+    unsigned n;
+    struct roster_entry entry[ROSTER_PAGE];
+};
+
+/* Keeps the first entries behind `after`, in their order. What is added first about an id stays. */
+void roster_page_add(struct roster_page *p, const struct vi_id *after,
+                     const struct roster_entry *e);
+
+/* Encoders return the length; decoders 0, VI_EPROTO or VI_EVERSION. */
+int roster_question_encode(const struct roster_question *q, uint8_t *out, size_t cap);
+int roster_question_decode(struct roster_question *q, const uint8_t *data, size_t len);
+/* Leaves the entries that don't fit to the next page. */
+int roster_page_encode(const struct roster_page *p, uint8_t *out, size_t cap);
+/* Refuses a page that doesn't get on from `after`. */
+int roster_page_decode(struct roster_page *p, const struct vi_id *after, const uint8_t *data,
+                       size_t len);
+
+#endif

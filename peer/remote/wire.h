@@ -1,0 +1,49 @@
+/* A call of the control socket that one member has another carry out (CALL_REMOTE). Pure.
+ *
+ * Questions are repeated, and an order must be carried out once. So the asker names each call by an
+ * id, and the other host by the `run` of its process, which remembers the ids. The first question
+ * only learns that run. Later ones fetch the result, piece by piece. */
+#ifndef PEER_REMOTE_WIRE_H
+#define PEER_REMOTE_WIRE_H
+
+#include <stddef.h>
+
+#include "peer/base/id.h"
+
+#define REMOTE_METHOD     32
+#define REMOTE_PARAMS_MAX 860
+#define REMOTE_PIECE      920
+#define REMOTE_RESULT_MAX (7U << 20)
+
+struct remote_question {
+    struct vi_id id, run;
+    uint32_t offset;
+    char method[REMOTE_METHOD]; /* "": the call has begun already */
+    unsigned n_params;
+    uint8_t params[REMOTE_PARAMS_MAX];
+};
+
+enum remote_state {
+    REMOTE_OTHER_RUN, /* nothing was done for this question */
+    REMOTE_WORKS,
+    REMOTE_DONE,   /* the pieces are the result, in msgpack */
+    REMOTE_FAILED, /* they are a sentence */
+    REMOTE_FORGOTTEN
+};
+
+struct remote_answer {
+    enum remote_state state;
+    struct vi_id run;
+    unsigned code; /* FAILED: minus its vi_err */
+    uint32_t total;
+    unsigned n;
+    uint8_t piece[REMOTE_PIECE];
+};
+
+/* Encoders return the length; decoders 0, VI_EPROTO or VI_EVERSION. */
+int remote_question_encode(const struct remote_question *q, uint8_t *out, size_t cap);
+int remote_question_decode(struct remote_question *q, const uint8_t *data, size_t len);
+int remote_answer_encode(const struct remote_answer *a, uint8_t *out, size_t cap);
+int remote_answer_decode(struct remote_answer *a, const uint8_t *data, size_t len);
+
+#endif

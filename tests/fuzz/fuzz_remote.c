@@ -1,0 +1,57 @@
+/* What hosts ask and tell each other for commands on other hosts. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/net/call.h"
+#include "peer/remote/mode_record.h"
+#include "peer/remote/roster_wire.h"
+#include "peer/remote/wire.h"
+
+static void calls(const uint8_t *data, size_t size)
+{
+    struct remote_question q, q_again;
+    struct remote_answer a, a_again;
+    uint8_t out[CALL_BODY_MAX];
+    int n;
+
+    if (!remote_question_decode(&q, data, size)) {
+        n = remote_question_encode(&q, out, sizeof out);
+        if (n < 0 || remote_question_decode(&q_again, out, (size_t)n) ||
+            memcmp(&q, &q_again, sizeof q))
+            abort();
+    }
+    if (!remote_answer_decode(&a, data, size)) {
+        n = remote_answer_encode(&a, out, sizeof out);
+        if (n < 0 || remote_answer_decode(&a_again, out, (size_t)n) ||
+            memcmp(&a, &a_again, sizeof a))
+            abort();
+    }
+}
+
+static void rosters(const uint8_t *data, size_t size)
+{
+    static const struct vi_id first;
+    struct roster_question q;
+    struct roster_page p, again;
+    uint8_t out[CALL_BODY_MAX];
+    int n;
+
+    if (!roster_question_decode(&q, data, size) && roster_question_encode(&q, out, sizeof out) < 0)
+        abort();
+    if (!roster_page_decode(&p, &first, data, size)) {
+        n = roster_page_encode(&p, out, sizeof out);
+        if (n < 0 || roster_page_decode(&again, &first, out, (size_t)n) ||
+            again.more != (p.more || again.n < p.n))
+            abort();
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct mode_record r;
+    calls(data, size);
+    rosters(data, size);
+    (void)mode_record_read(&r, data, size);
+    return 0;
+}
