@@ -87,7 +87,7 @@ static void turn(struct daemon *d)
         envs_warn_of_absent(d, now, sleep_sleeps);
         remote_turn(d, now);
         daemon_warnings_turn(d, now);
-        daemon_store_turn(d);
+        daemon_store_turn(d, now);
     }
     net_gossip_turn(d, now);
     net_twins_turn(d, now);

@@ -22,6 +22,8 @@
 #include "xen/libxl/backend.h"
 
 #define THREAD_NICE (-20)
+/* An event loop that stands still for longer hangs, and its guests are better taken over. */
+#define LOOP_BUSY_MOST (10 * VI_MIN)
 
 struct fence {
     struct agent *a;
@@ -38,6 +40,7 @@ struct fence {
     uv_mutex_t lock; /* for all that follows */
     uv_cond_t changed;
     unsigned paused;
+    vi_time loop_at; /* when the event loop was last here */
     struct tenures tenures;
     uint8_t record[TENURES_RECORD_MAX];
 };
@@ -125,6 +128,7 @@ static struct tenures *enter(struct fence *f)
 static void leave(struct fence *f)
 {
     vi_time wait = after_turn(f);
+    f->loop_at = vi_clock_boottime();
     uv_mutex_unlock(&f->lock);
     if (wait == VI_NEVER)
         return;
@@ -260,7 +264,7 @@ static bool take_list(void *arg, uint64_t life, const struct fence_tenure *list,
 {
     struct fence *f = arg;
     struct tenures *t = enter(f);
-    bool taken = true;
+    bool taken = vi_clock_boottime() - f->loop_at < LOOP_BUSY_MOST;
     for (unsigned i = 0; i < t->n && taken; i++)
         taken = !tenures_is_lost(t, &t->of[i].times.guest, list, n);
     taken = taken && !tenures_replace(t, life, list, n);

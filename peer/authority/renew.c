@@ -88,8 +88,13 @@ static void answer_waiting(struct daemon *d, int err, const char *why)
 static int store_cert(struct daemon *d, const struct cert *c, const uint8_t *bytes, size_t len,
                       const uint8_t *authority, char *why, size_t cap)
 {
-    int err = identity_write_file(d->cfg.state_dir, "cert", bytes, len, why, cap);
     (void)c;
+    if (store_would_stall(d->store)) {
+        snprintf(why, cap, "%s", store_error(d->store));
+        return VI_EIO;
+    }
+
+    int err = identity_write_file(d->cfg.state_dir, "cert", bytes, len, why, cap);
     if (!err && memcmp(authority, d->me.authority, CERT_KEY))
         err = identity_write_file(d->cfg.state_dir, "authority.pub", authority, CERT_KEY, why, cap);
     return err;

@@ -13,6 +13,7 @@ struct stall {
     uv_mutex_t lock;
     uv_cond_t changed;
     bool trying, closed;
+    vi_time since; /* of the try */
 };
 
 static void stall_free(struct stall *s)
@@ -75,24 +76,33 @@ void stall_close(struct stall *s)
     uv_mutex_unlock(&s->lock);
 }
 
-bool stall_answers(struct stall *s, vi_time patience)
+void stall_try(struct stall *s)
 {
     uv_mutex_lock(&s->lock);
-    bool waits = !s->trying;
+    if (!s->trying)
+        s->since = vi_clock_boottime();
     s->trying = true;
     uv_cond_broadcast(&s->changed);
-    while (waits && s->trying)
-        waits = !uv_cond_timedwait(&s->changed, &s->lock, (uint64_t)patience * 1000);
+    uv_mutex_unlock(&s->lock);
+}
 
+bool stall_answers(struct stall *s, vi_time patience)
+{
+    vi_time left;
+    stall_try(s);
+
+    uv_mutex_lock(&s->lock);
+    while (s->trying && (left = s->since + patience - vi_clock_boottime()) > 0)
+        (void)uv_cond_timedwait(&s->changed, &s->lock, (uint64_t)left * 1000);
     bool answers = !s->trying;
     uv_mutex_unlock(&s->lock);
     return answers;
 }
 
-bool stall_lasts(struct stall *s)
+bool stall_lasts(struct stall *s, vi_time patience)
 {
     uv_mutex_lock(&s->lock);
-    bool lasts = s->trying;
+    bool lasts = s->trying && vi_clock_boottime() - s->since >= patience;
     uv_mutex_unlock(&s->lock);
     return lasts;
 }

@@ -11,10 +11,11 @@
 struct stall *stall_open(const char *dir);
 /* Doesn't wait for the disk. s may be NULL. */
 void stall_close(struct stall *s);
-/* Tries the disk, and waits for `patience` at most. While an earlier try hangs, this is false at
- * once. A write that fails is an answer. */
+/* Begins a try, unless one is under way. A write that fails is an answer, too. */
+void stall_try(struct stall *s);
+/* The same, and waits until the try has ended or has taken `patience`. */
 bool stall_answers(struct stall *s, vi_time patience);
-/* Does a try hang? */
-bool stall_lasts(struct stall *s);
+/* Has a try been under way for so long? */
+bool stall_lasts(struct stall *s, vi_time patience);
 
 #endif

@@ -12,7 +12,8 @@
 #include "peer/base/err.h"
 #include "peer/base/stall.h"
 
-#define BUSY_MS      5000 /* that the other connection's write may take */
+#define BUSY_MS      5000          /* that the other connection's write may take */
+#define STALLS_AFTER (10 * VI_SEC) /* for a caller without a patience of its own */
 #define BUSY_STEP_MS 10
 #define BUSY_TRIES   25 /* steps; then the disk is tried */
 
@@ -134,9 +135,22 @@ static bool made_to_fail(struct store *s)
 
 /* ---- a disk that stalls ---- */
 
+static bool can_try(struct store *s)
+{
+    char dir[sizeof s->path];
+    snprintf(dir, sizeof dir, "%.*s", (int)(strrchr(s->path, '/') - s->path), s->path);
+    return s->stall || (s->stall = stall_open(dir));
+}
+
+void store_try_disk(struct store *s)
+{
+    if (can_try(s))
+        stall_try(s->stall);
+}
+
 bool store_stalls(struct store *s)
 {
-    return s->patience && stall_lasts(s->stall);
+    return s->stall && stall_lasts(s->stall, s->patience ? s->patience : STALLS_AFTER);
 }
 
 bool store_would_stall(struct store *s)
@@ -163,12 +177,7 @@ static int waits_on(void *arg, int steps)
 
 void store_patience(struct store *s, vi_time patience)
 {
-    char dir[sizeof s->path];
-    if (patience == s->patience)
-        return;
-
-    snprintf(dir, sizeof dir, "%.*s", (int)(strrchr(s->path, '/') - s->path), s->path);
-    if (!s->stall && !(s->stall = stall_open(dir)))
+    if (patience == s->patience || !can_try(s))
         return;
 
     s->patience = patience;

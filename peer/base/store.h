@@ -121,6 +121,8 @@ int store_history_each(struct store *s, unsigned limit,
 /* For a caller that must not stand still: from now on the disk is tried before each write, and if
  * it takes longer than `patience`, writes fail until it has answered. 0 ends that. */
 void store_patience(struct store *s, vi_time patience);
+/* Tries the disk without waiting for it: store_stalls() tells later. */
+void store_try_disk(struct store *s);
 bool store_stalls(struct store *s);
 /* Tries the disk in the same way, for another file beside the store. store_error() says it. */
 bool store_would_stall(struct store *s);

@@ -11,6 +11,8 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 
+#define NUMBERS_AGAIN (2 * VI_SEC)
+
 vi_time daemon_now(void)
 {
     return vi_clock_boottime();
@@ -112,12 +114,31 @@ static void write_history(struct daemon *d, vi_time wall, const uint8_t *b, size
     s->late[s->n_late++] = r;
 }
 
-void daemon_store_turn(struct daemon *d)
+static void write_late_numbers(struct daemon *d, vi_time now)
+{
+    struct services *s = d->services;
+    if (now < s->next_numbers)
+        return;
+
+    s->next_numbers = now + NUMBERS_AGAIN;
+    for (struct late_number *n = s->number; n < s->number + NUMBERS_LATE_MOST; n++)
+        if (n->name)
+            daemon_keep_number(d, n->name, n->value);
+}
+
+void daemon_store_turn(struct daemon *d, vi_time now)
 {
     struct services *s = d->services;
     unsigned n = s->n_late;
     bool was = s->stalled;
     s->stalled = store_stalls(d->store);
+    if (s->stalled && !daemon_warning(d, WARN_STORE)[0])
+        daemon_warn(d, WARN_STORE, "%.150s can't be written: its disk stalls; see `dmesg`",
+                    d->cfg.state_dir);
+    if (was)
+        s->next_numbers = 0;
+    if (!s->stalled)
+        write_late_numbers(d, now);
     if (s->stalled || !(was || n))
         return;
 
@@ -145,8 +166,19 @@ void daemon_history(struct daemon *d, const struct event *ev)
 
 void daemon_keep_number(struct daemon *d, const char *name, int64_t value)
 {
-    if (store_set_number(d->store, name, value))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    struct late_number *late = d->services->number, *place = NULL;
+    for (struct late_number *n = late; n < late + NUMBERS_LATE_MOST; n++) {
+        if (n->name && !strcmp(n->name, name))
+            n->name = NULL;
+        if (!n->name && !place)
+            place = n;
+    }
+    if (!store_set_number(d->store, name, value))
+        return;
+
+    daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (place)
+        *place = (struct late_number){name, value};
 }
 
 const char *daemon_warning(const struct daemon *d, unsigned which)

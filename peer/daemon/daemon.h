@@ -142,8 +142,9 @@ const char *daemon_warning_name(unsigned which);
 
 /* ---- journal and store ---- */
 
-/* When a disk that has stalled answers again: ends its warning, and writes the history since. */
-void daemon_store_turn(struct daemon *d);
+/* Warns while the disk stalls. Later it writes the history since, and numbers that were refused:
+ * their names must be constants. */
+void daemon_store_turn(struct daemon *d, vi_time now);
 /* err is 0 once the record is on the disk; otherwise why says what went wrong. */
 typedef void record_done(struct daemon *d, const struct vi_id *id, int err, const char *why);
 

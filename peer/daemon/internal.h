@@ -23,6 +23,14 @@ struct late_record {
     uint8_t bytes[];
 };
 
+#define NUMBERS_LATE_MOST 16
+
+/* A number that couldn't be written yet. */
+struct late_number {
+    const char *name; /* NULL: this place is free */
+    int64_t value;
+};
+
 struct services {
     int exit_status;
     struct journal *journal;
@@ -33,6 +41,8 @@ struct services {
     char warnings[WARNINGS][WARNING_TEXT]; /* "": there is no such warning */
     vi_time lapses[WARNINGS];              /* 0: it lasts until it is cleared */
     bool stalled;
+    struct late_number number[NUMBERS_LATE_MOST];
+    vi_time next_numbers;
     unsigned n_late;
     struct late_record *late[HISTORY_LATE_MOST];
     struct history_memory said; /* what the store needs no second record of */

@@ -59,6 +59,8 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
         h.made = !has_tag(t, none);
         envs_tag_only_lan(e, none);
         h.guests = !has_tag(t, none);
+        envs_tag_exposed(e, none);
+        h.exposed = e->protection.on ? has_tag(t, none) : h.guests;
         s->each(s->arg, &h, e);
     }
 }
@@ -137,7 +139,7 @@ struct missed {
 static void miss(void *arg, const struct absent_host *h, const struct env *e)
 {
     struct missed *m = arg;
-    if (!h->guests || e->protection.on || e->removed || m->sleeps(m->d, &h->id))
+    if (!h->exposed || e->removed || m->sleeps(m->d, &h->id))
         return;
 
     if (!m->env) {

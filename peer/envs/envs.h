@@ -37,6 +37,7 @@ struct env {
     /* After its last guest has left, this host takes part until then, and passes on frames that
      * still arrive for the guest. */
     vi_time lingers_until;
+    vi_time exposed_since; /* it is protected, but a guest here isn't; 0: that isn't so */
     struct env_protection protection; /* what an operator has ordered; it may not hold yet */
     uint32_t priority;                /* this and the rules are kept by peer/places/rules.c */
     unsigned n_rules;
@@ -134,8 +135,9 @@ void envs_leave(struct daemon *d);
 struct absent_host {
     struct vi_id id;
     char name[CERT_NAME_MAX + 1];
-    bool guests; /* it may have guests of the environment, */
-    bool made;   /* and such that Violin made */
+    bool guests;  /* it may have guests of the environment, */
+    bool exposed; /* such that no other host starts, */
+    bool made;    /* and such that Violin made */
 };
 /* As net_member_name(), but also for a host that this process has never heard. */
 void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);

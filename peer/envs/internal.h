@@ -65,5 +65,7 @@ void envs_warn(struct daemon *d);
 void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* And this one says that the host takes part only because it has the environment's LAN. */
 void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+/* And this one that it has a guest without protection, though the environment is protected. */
+void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 
 #endif

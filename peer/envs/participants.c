@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "policy/survive/survive.h"
 
-#define GATHER (500 * VI_MSEC) /* reading the lists of 10,000 hosts takes milliseconds */
+#define PROTECTION_BEGINS (8 * VI_SEC)
+#define GATHER            (500 * VI_MSEC) /* reading the lists of 10,000 hosts takes milliseconds */
 
 /* The environments of this host by their tags. */
 struct tagged {
@@ -162,6 +164,12 @@ void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE])
     out[0] = e->def.id.b[0];
 }
 
+void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    envs_tag_none_made(e, out);
+    out[1] = e->def.id.b[1];
+}
+
 /* As far as there is room. Without such a tag, others assume that there are made guests. */
 static void add_none_made(struct daemon *d, unsigned list, struct env_takes_part *t)
 {
@@ -182,6 +190,34 @@ static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part 
     }
 }
 
+static bool has_exposed_guest(struct daemon *d, const struct env *e)
+{
+    struct survive_view v;
+    for (unsigned i = 0; e->protection.on && i < host_guests(d)->n; i++) {
+        const struct hv_guest *g = &host_guests(d)->guest[i];
+        if (!g->incoming && envs_of_guest(d, g) == e &&
+            (!survive_find(d->survive, &g->uuid, &v) || v.free))
+            return true;
+    }
+    return false;
+}
+
+static void add_exposed(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        struct env *e = envs_at(d, i);
+        if (!e->used)
+            continue;
+
+        if (!e->local_guests || !has_exposed_guest(d, e))
+            e->exposed_since = 0;
+        else if (!e->exposed_since)
+            e->exposed_since = daemon_now();
+        else if (daemon_now() - e->exposed_since > PROTECTION_BEGINS)
+            envs_tag_exposed(e, t->envs[t->n++]);
+    }
+}
+
 static void publish_list(struct daemon *d, unsigned list)
 {
     unsigned kind = list ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
@@ -199,6 +235,7 @@ static void publish_list(struct daemon *d, unsigned list)
     }
     add_none_made(d, list, &t);
     add_only_lan(d, list, &t);
+    add_exposed(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;

@@ -2,14 +2,21 @@
 #include "peer/handover/internal.h"
 
 #define WAIT_WORTH_SAYING (15 * VI_SEC)
+#define FOREIGN_SILENT    VI_MIN
 
-/* Of another domain's host, gossip knows nothing. */
+/* Of another domain's host, gossip knows nothing. But a peer that runs answers what a handover
+ * repeats, and the probes of its path. */
 bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v)
 {
+    struct mesh_peer_info p;
     struct gossip_member m;
-    return !v->over && daemon_now() - v->since > WAIT_WORTH_SAYING &&
-           !(gossip_member_find(d->gossip, &v->peer, &m) &&
-             (m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT));
+    if (v->over || daemon_now() - v->since <= WAIT_WORTH_SAYING)
+        return false;
+    if (gossip_member_find(d->gossip, &v->peer, &m))
+        return m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT;
+
+    return !mesh_peer_find(mesh_io_core(d->mesh), &v->peer, &p) || !p.last_rx ||
+           daemon_now() - p.last_rx > FOREIGN_SILENT;
 }
 
 /* Has all of the guest arrived, but not the word that it may run? */

@@ -15,6 +15,7 @@
 /* A dom0 that is short of CPU should not spend it on lists. So the interval is at least so many
  * times what the last list took, up to a limit. */
 #define LIST_REST       10
+#define LIST_HANGS      (20 * VI_SEC)
 #define LIST_EVERY_MOST (12 * VI_SEC)
 
 const struct hv_guest *host_guest_named(const struct daemon *d, const char *name_or_uuid)
@@ -68,6 +69,8 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
 {
     struct daemon *d = arg;
     d->host->listing = false;
+    if (d->host->hv_there)
+        daemon_warn(d, WARN_HYPERVISOR, NULL);
     if (err)
         return;
     rest_after_list(d);
@@ -179,6 +182,10 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
 
 void host_guests_turn(struct daemon *d, vi_time now)
 {
+    if (d->host->listing && now - d->host->look > LIST_HANGS)
+        daemon_warn(d, WARN_HYPERVISOR,
+                    "the agent doesn't answer: unless it builds a very large guest, use `systemctl "
+                    "restart violin`");
     if (d->host->next_list > now || d->host->listing)
         return;
     d->host->next_list = now + LIST_EVERY;

@@ -69,7 +69,7 @@ struct host_hooks {
 
 /* ---- room.c: the file systems that Violin writes to ---- */
 void host_room_turn(struct daemon *d, vi_time now);
-/* Is there no room for another record in `state-dir`, or is that read-only? */
+/* Is there no room for another record in `state-dir`, is that read-only, or does its disk stall? */
 bool host_state_is_full(const struct daemon *d);
 
 /* ---- guests.c: guests, and the hypervisor that runs them ---- */

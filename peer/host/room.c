@@ -80,5 +80,5 @@ void host_room_turn(struct daemon *d, vi_time now)
 
 bool host_state_is_full(const struct daemon *d)
 {
-    return d->host->state_is_full;
+    return d->host->state_is_full || store_stalls(d->store);
 }

@@ -62,6 +62,8 @@ struct protect {
     bool fence_known;
     struct fence_facts fence;
     vi_time opened, next_look, next_warning;
+    bool ails;
+    vi_time next_try;    /* of the disk */
     vi_time next_absent; /* absent.c */
     bool leaving;
     vi_time stop_by; /* 0: Violin isn't being stopped */

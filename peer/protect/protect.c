@@ -149,6 +149,23 @@ static void limit_waits(struct daemon *d)
     store_patience(d->store, owns ? (vi_time)d->cfg.protect_tenure * VI_SEC / 4 : 0);
 }
 
+/* A witness writes nothing until a takeover, and must know before then whether it could. */
+static void look_at_store(struct daemon *d, vi_time now)
+{
+    struct survive_event ev = {.kind = SURVIVE_EV_AILS, .ails = host_state_is_full(d)};
+    unsigned pos = 0;
+    vi_time until;
+    if (now >= d->protect->next_try &&
+        (!LIST_EMPTY(&d->protect->wards) || survive_witnessed(d->survive, &pos, &until))) {
+        d->protect->next_try = now + (vi_time)d->cfg.protect_tenure * VI_SEC;
+        store_try_disk(d->store);
+    }
+
+    if (ev.ails != d->protect->ails)
+        (void)protect_step(d, &ev);
+    d->protect->ails = ev.ails;
+}
+
 static void look(struct daemon *d, vi_time now)
 {
     struct protect *p = d->protect;
@@ -158,6 +175,7 @@ static void look(struct daemon *d, vi_time now)
         p->drained = ev.drained;
         (void)protect_step(d, &ev);
     }
+    look_at_store(d, now);
     protect_look_at_guests(d, now);
     wards_sweep(d, now);
     protect_settle_strays(d);

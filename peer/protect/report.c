@@ -83,6 +83,12 @@ static void say_lack(struct daemon *d, const struct survive_view *v, char out[PR
                  net_member_name(d, &v->invited.host), v->why);
         break;
     case SURVIVE_LACKS_QUORUM:
+        if (v->ailing) {
+            snprintf(out, PROTECT_WHY,
+                     "its witness %s can't write to its `state-dir`: see `violin status` there",
+                     net_member_name(d, &v->entry->seat[__builtin_ctz(v->ailing)].host));
+            break;
+        }
         say_witnesses(d, v, "too few of its witnesses would be left",
                       "Violin is being stopped on one of its witnesses", out);
         break;

@@ -30,7 +30,7 @@ struct witnessed {
 struct voice {
     struct survive_seat seat;
     vi_time heard; /* or when it was first asked */
-    bool spoke;
+    bool spoke, ails;
     enum survive_stay stay;
     /* The rest is about the present round. */
     bool agrees;
@@ -132,6 +132,7 @@ struct stake {
 struct acquaintance {
     struct survive_seat seat;
     enum survive_stay stay;
+    bool ails;
     vi_time heard, asked, asking_since;
 };
 
@@ -151,6 +152,7 @@ struct survive {
     struct vi_id boot;
     enum survive_stay stay;
     vi_time stopped_at;
+    bool ails; /* this host can't write its store */
     bool leaving;
     vi_time left_at;
     struct {
@@ -294,6 +296,8 @@ bool seats_choose(struct survive *s, const struct stake *k, struct survive_entry
 void seats_wish(struct survive *s, struct stake *k, struct survive_entry *e);
 /* The mask of the seats that answer, and whose stay is `worst` or better. */
 unsigned seats_answering(const struct survive *s, const struct stake *k, enum survive_stay worst);
+/* The mask of the other hosts' seats that can't write. */
+unsigned seats_ailing(const struct survive *s, const struct stake *k);
 
 /* standbys.c */
 void invitation_begin(struct survive *s, struct invitation *v, const struct survive_copy *copy);

@@ -234,7 +234,8 @@ static enum survive_lack lack_of(const struct survive *s, const struct stake *k)
         return SURVIVE_LACKS_WHOLE_COPY;
     if (best->fitness != SURVIVE_FIT)
         return SURVIVE_LACKS_ROOM;
-    return survive_quorum(e, others) ? SURVIVE_LACKS_NOTHING : SURVIVE_LACKS_QUORUM;
+    return survive_quorum(e, others & ~seats_ailing(s, k)) ? SURVIVE_LACKS_NOTHING
+                                                           : SURVIVE_LACKS_QUORUM;
 }
 
 void owner_tend(struct survive *s, struct stake *k)

@@ -122,6 +122,7 @@ void register_answered(struct survive *s, const struct vi_id *from, const struct
     v->heard = s->now;
     v->spoke = true;
     v->stay = a->stay;
+    v->ails = a->ails;
     if (survive_ballot_compare(&a->ballot, &k->highest) > 0)
         k->highest = a->ballot;
     if (a->token != k->round.token || !a->agrees || a->asked > s->now ||

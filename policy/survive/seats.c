@@ -45,13 +45,15 @@ enum acquainted seats_acquaint(struct survive *s, const struct vi_id *host,
 
 void seats_greeted(struct survive *s, const struct vi_id *from, const struct survive_item *item)
 {
-    struct survive_item here = {.kind = ITEM_HERE, .life = s->cfg.life, .stay = s->stay};
+    struct survive_item here = {
+        .kind = ITEM_HERE, .life = s->cfg.life, .stay = s->stay, .ails = s->ails};
     struct acquaintance *a = acquaintance_place(s, from);
     if (item->kind == ITEM_HELLO) {
         outbox_put(s, from, &here, false);
     } else if (vi_id_equal(&a->seat.host, from)) {
         a->seat.life = item->life;
         a->stay = item->stay;
+        a->ails = item->ails;
         a->heard = s->now;
     }
 }
@@ -76,7 +78,7 @@ static void find_candidates(struct survive *s, const struct vi_id *env,
         const struct acquaintance *a;
         enum acquainted is = seats_acquaint(s, &hosts[i], &a);
         out->asking |= is == HOST_ASKED;
-        if (is == HOST_KNOWN && a->stay <= worst && survive_seat_index(e, &a->seat) < 0)
+        if (is == HOST_KNOWN && a->stay <= worst && !a->ails && survive_seat_index(e, &a->seat) < 0)
             out->seat[out->n++] = a->seat;
     }
 }
@@ -117,6 +119,18 @@ unsigned seats_answering(const struct survive *s, const struct stake *k, enum su
     return seats;
 }
 
+/* An owner that can't write is better left alone: each change of its seats would need a record. */
+unsigned seats_ailing(const struct survive *s, const struct stake *k)
+{
+    unsigned seats = 0;
+    for (unsigned i = 0; i < k->note.entry.n_seats; i++) {
+        const struct voice *v = register_voice(k, &k->note.entry.seat[i]);
+        if (v && v->ails && !is_self(s, &v->seat.host))
+            seats |= 1U << i;
+    }
+    return seats;
+}
+
 /* The seat that needs another host most, or -1. *worst: the stay that is good enough for it. */
 static int weakest_seat(const struct survive *s, const struct stake *k, enum survive_stay *worst)
 {
@@ -125,7 +139,8 @@ static int weakest_seat(const struct survive *s, const struct stake *k, enum sur
         const struct voice *v = register_voice(k, &k->note.entry.seat[i]);
         if (!v)
             continue;
-        if (v->stay == STAY_STOPPING || k->quorum_at - v->heard > SILENT_TENURES * s->cfg.tenure) {
+        if (v->stay == STAY_STOPPING || seats_ailing(s, k) & 1U << i ||
+            k->quorum_at - v->heard > SILENT_TENURES * s->cfg.tenure) {
             *worst = STAY_DRAINED;
             return (int)i;
         }
@@ -158,7 +173,8 @@ static void begin_change(const struct survive *s, const struct stake *k, struct 
         next.coming &= ~(1U << going);
     if (coming)
         add_seat(&next, coming);
-    if (survive_quorum(&next, seats_answering(s, k, STAY_STOPPING) | 1U << e->n_seats))
+    if (survive_quorum(&next, (seats_answering(s, k, STAY_STOPPING) & ~seats_ailing(s, k)) |
+                                  1U << e->n_seats))
         *e = next;
 }
 

@@ -118,6 +118,7 @@ void stake_view(const struct survive *s, const struct stake *k, struct survive_v
         .lack = k->lack,
         .since = k->since,
         .answering = seats_answering(s, k, STAY_STOPPING),
+        .ailing = seats_ailing(s, k),
         .invited = best ? best->copy : (struct survive_copy){.host = k->refused_by},
         .why = best ? best->why : k->why};
     off_view(s, k, out);

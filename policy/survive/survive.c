@@ -172,6 +172,7 @@ int survive_step(struct survive *s, vi_time now, const struct survive_event *ev)
     case SURVIVE_EV_PROTECT: return owner_protect(s, &ev->id);
     case SURVIVE_EV_FENCED: fencing_answered(s, ev->err, ev->watchdog); return 0;
     case SURVIVE_EV_DRAINED: set_stay(s, ev->drained ? STAY_DRAINED : STAY_ON); return 0;
+    case SURVIVE_EV_AILS: s->ails = ev->ails; return 0;
     case SURVIVE_EV_LEAVE: leave(s); return 0;
     case SURVIVE_EV_STOP: set_stay(s, STAY_STOPPING); return 0;
     default: return on_guest(s, ev);

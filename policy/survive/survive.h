@@ -109,8 +109,8 @@ struct survive_view {
     bool resigned; /* it doesn't renew, so that a standby takes over */
     vi_time until; /* of the tenure */
     enum survive_lack lack;
-    vi_time since;      /* when `lack` became NOTHING, or ceased to be */
-    unsigned answering; /* mask of entry->seat */
+    vi_time since;              /* when `lack` became NOTHING, or ceased to be */
+    unsigned answering, ailing; /* masks of entry->seat */
     /* The standby that is getting ready or is crowded, or else the last host that refused. */
     struct survive_copy invited;
     const char *why; /* that host's reason; for a standby, its own. Never NULL. */
@@ -203,8 +203,10 @@ enum survive_event_kind {
      * VI_EREFUSED: it is `unsure`. */
     SURVIVE_EV_TAKE,
     SURVIVE_EV_DRAINED, /* drained: owners look for other witnesses than this host */
-    SURVIVE_EV_LEAVE,   /* this host shuts down: see survive_may_leave() */
-    SURVIVE_EV_STOP     /* Violin is being stopped on purpose: see survive_stopped() */
+    SURVIVE_EV_AILS,  /* ails: the store can't be written. Owners then don't count on this witness.
+                       */
+    SURVIVE_EV_LEAVE, /* this host shuts down: see survive_may_leave() */
+    SURVIVE_EV_STOP   /* Violin is being stopped on purpose: see survive_stopped() */
 };
 
 struct survive_event {
@@ -216,7 +218,7 @@ struct survive_event {
     int err;
     const char *why;
     bool watchdog; /* this host has one that works */
-    bool drained;
+    bool drained, ails;
     bool force;
 };
 

@@ -69,6 +69,7 @@ static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TU
     IN(IS(ITEM_WRITE) | IS(ITEM_JOIN) | IS(ITEM_INHERIT) | IS(ITEM_JOINED), F_OPTIONAL(
         F_BOOL(survive_item, off),
         F_BOOL(survive_item, leaves))),
+    IN(IS(ITEM_HERE) | IS(ITEM_ANSWER), F_OPTIONAL(F_BOOL(survive_item, ails))),
     F_LATER));
 
 static const struct codec memory_codec = CODEC(survive_memory, CODEC_UNBOUNDED,

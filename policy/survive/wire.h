@@ -48,6 +48,7 @@ struct survive_item {
     char why[SURVIVE_WHY];
     bool off;    /* JOIN: the guest is off. JOINED: the standby has stored that. */
     bool leaves; /* WRITE and JOIN: the owner shuts down, and needs the receiver until it is done */
+    bool ails;   /* ANSWER and HERE: the witness renews, but can't store a takeover */
 };
 
 /* What a witness stores of a register. */

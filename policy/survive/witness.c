@@ -148,7 +148,8 @@ void witness_asked(struct survive *s, const struct vi_id *from, const struct sur
                              .token = q->token,
                              .asked = q->asked,
                              .life = s->cfg.life,
-                             .stay = s->stay};
+                             .stay = s->stay,
+                             .ails = s->ails};
     struct witnessed *w = witnessed_named(s, &q->name);
     if (q->life != s->cfg.life)
         return;

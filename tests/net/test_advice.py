@@ -8,7 +8,7 @@ import subprocess
 from advice import Advice, configure, findings
 from harness import main, part, test
 from lab import ROOT, Lab, run, wait_for
-from mortal import kill, running_on
+from mortal import kill, running_on, stays
 from watch import EVERYBODY, send, udp
 
 # Kinds that are followed where their cause is made anyway.
@@ -234,6 +234,23 @@ def a_host_with_guests_is_absent():
     h3.stop()
     with Advice(h1, "absent", "host3") as a:
         a.run("violin revoke")
+
+
+part("two", lab.form, all_there)
+
+
+@test
+def a_guest_that_could_not_be_protected():
+    """its absent host is named, though its environment is protected"""
+    guest(h2, "exposed")
+    h3.stop()
+    h1.violin("revoke", h3.name)
+    h1.violin("env", "protect", "of-exposed", timeout=120)
+    wait_for("its host warns", lambda: "waits for three hosts" in str(h2.status()["warnings"]), 120)
+    stays("the others hear of it", h2.status, 5)
+    h2.stop()
+    with Advice(h1, "absent", "host2 is absent") as a:
+        a.run("systemctl start", on=h2)
 
 
 part("migrations", lab.form, all_there)

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""A protected guest runs on while its host builds a large guest, and while the disk of its `state-dir` stalls."""
+"""A protected guest runs on while its host builds a large guest, and while the disk of its `state-dir` stalls.
+A witness that can't write doesn't count."""
 import os
 import signal
 import socket
 
+from advice import configure
 from harness import main, part, test
 from lab import Lab, run, wait_for
 from mortal import events, guests_of, running_on, stays
@@ -29,8 +31,17 @@ def protect():
     wait_for("it is protected", holds, 120)
 
 
-def runs_on():
-    stays("it runs on its host alone", lambda: [h for h in lab.hosts if "dear" in running_on(h)] == [h1], LONG)
+def own_disk(h):
+    run("truncate", "-s", "128M", image := f"{h.dir}/system.img")
+    run("mkfs.ext4", "-q", "-m", "0", "-E", "nodiscard", image)
+    run("mount", "-o", "loop", image, state := f"{h.dir}/state")
+    os.rmdir(f"{state}/lost+found")
+    os.chmod(state, 0o700)
+    return state
+
+
+def runs_on(seconds):
+    stays("it runs on its host alone", lambda: [h for h in lab.hosts if "dear" in running_on(h)] == [h1], seconds)
 
 
 def was_left_alone(before):
@@ -45,8 +56,9 @@ def the_agent_builds_a_large_guest():
     domid = guests_of(h1)["dear"]["domid"]
     with socket.socket(socket.AF_UNIX) as s:
         s.connect(f"{h1.dir}/sim/sim.sock")
-        s.sendall(f"stall {LONG}\n".encode())
-        runs_on()
+        s.sendall(f"stall {LONG + 2 * TENURE}\n".encode())
+        wait_for("that is named", lambda: "the agent doesn't answer" in str(h1.status()["warnings"]))
+        runs_on(TENURE)
         assert s.recv(99).startswith(b"ok")
     was_left_alone(domid)
 
@@ -71,27 +83,52 @@ part("disk")
 @test
 def the_system_disk_stalls():
     """that is named, and the history has what happened meanwhile"""
-    run("truncate", "-s", "128M", image := f"{lab.dir}/system.img")
-    run("mkfs.ext4", "-q", "-E", "nodiscard", image)
-    run("mount", "-o", "loop", image, STATE)
-    os.rmdir(f"{STATE}/lost+found")
-    os.chmod(STATE, 0o700)
+    own_disk(h1)
     protect()
     domid = guests_of(h1)["dear"]["domid"]
 
     freeze_between_writes()
     h1.violin("mode", "auto", check=False, timeout=60)
+    h1.violin("pause", "--for", "2h", timeout=60)
     wait_for("it is named", lambda: "its disk stalls" in str(h1.status()["warnings"]))
-    runs_on()
+    runs_on(LONG)
     run("fsfreeze", "--unfreeze", STATE)
     was_left_alone(domid)
-    assert "CPU weight" in h1.violin("history").stdout
+    assert "mode is now auto" in h1.violin("history").stdout
+
+    h1.stop()
+    h1.start()
+    assert h1.json("todo")["mode"] == "paused"
+
+
+part("witness")
+
+
+@test
+def a_witness_cannot_write():
+    """its disk is full, or stalls: a takeover wouldn't work, so the guest isn't called protected"""
+    def named():
+        return "its witness host3 can't write" in str(h1.status()["warnings"])
+    state = own_disk(h3)
+    configure(h3, 'hypervisor = "none"')
+    protect()
+
+    run("dd", "if=/dev/zero", f"of={state}/ballast", "bs=64k", check=False)
+    wait_for("the guest's host names it", named, 120)
+    os.unlink(f"{state}/ballast")
+    wait_for("it is protected again", holds, 120)
+
+    run("fsfreeze", "--freeze", state)
+    wait_for("the guest's host warns", lambda: "dear would not outlive" in str(h1.status()["warnings"]), 120)
+    run("fsfreeze", "--unfreeze", state)
+    wait_for("it is protected again", holds, 120)
+    assert "dear" in running_on(h1)
 
 
 with lab:
     try:
         main()
     finally:
-        if os.path.ismount(STATE):
-            run("fsfreeze", "--unfreeze", STATE, check=False)
-            run("umount", "--lazy", STATE)
+        for folder in filter(os.path.ismount, (f"{h.dir}/state" for h in lab.hosts)):
+            run("fsfreeze", "--unfreeze", folder, check=False)
+            run("umount", "--lazy", folder)
