@@ -104,6 +104,7 @@ void cli_disconnect(struct cli_client *c)
     c->has_answer = false;
     free(c->in);
     c->in = NULL;
+    c->in_len = c->in_cap = c->in_used = 0;
     if (c->fd >= 0)
         close(c->fd);
     c->fd = -1;

@@ -35,6 +35,7 @@ struct cli_client {
                             cli_print_error() */
     const struct cli_host *host; /* for what is said when nobody answers; NULL: it isn't known */
     char other[80];              /* the member that gets the calls; "": this peer does */
+    bool found;                  /* the command itself has chosen that one */
     bool uses_other;             /* the connection knows that */
     const char *finds, *name;    /* as in struct cli_command, until that was tried */
     msgpack_unpacked answer;     /* the last message */

@@ -106,6 +106,7 @@ static bool go_where_it_is(struct cli_client *c, const char *kind)
     if (!(there = choose(c, &r)) || !cli_get_text(there, "host_id", c->other, sizeof c->other))
         return false;
 
+    c->found = true;
     if (cli_get_text(there, "host", host, sizeof host))
         fprintf(stderr, "%s is on %s\n", c->name, host);
     return true;

@@ -287,6 +287,8 @@ static int do_attach(struct cli_client *c, struct args *a)
     cli_put(&p, "guest", a->arg[1]);
     if (a->n == 3)
         cli_put(&p, "vdev", a->arg[2]);
+    c->finds = "guest";
+    c->name = a->arg[1];
     err = ask_attachment(c, "disk.attach", &p, a->json, &t, &shown);
     if (shown)
         return err;
@@ -406,7 +408,6 @@ const struct cli_command cli_disk_commands[] = {
      .what = "Show a disk, and the copies that other hosts of the domain have.",
      .ask = do_show},
     {.name = "disk attach",
-     .finds = "disk",
      .args = "DISK GUEST [DEVICE]",
      .what = "Give a disk to a guest that runs.",
      .text =

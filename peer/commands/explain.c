@@ -245,6 +245,17 @@ static void print_env(const msgpack_object *r)
 
 /* ---- the commands ---- */
 
+/* Only the host that a guest has left knows why. */
+static void print_why_it_left(struct cli_client *c, const char *guest)
+{
+    if (!c->found)
+        return;
+
+    cli_disconnect(c);
+    c->other[0] = '\0';
+    cli_print_moves(c, guest, "Migrations, as this host has seen them");
+}
+
 static int do_explain(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
@@ -266,7 +277,8 @@ static int do_explain(struct cli_client *c, struct args *a)
     err = cli_call(c, "explain", &p, &r);
     if (err == CLI_FAILED && !a->json && !a->host && !a->on) {
         cli_explain_protection(c, a->arg[0]);
-        cli_print_moves(c, a->arg[0]); /* it may have been here, and people ask why it left */
+        cli_print_moves(c, a->arg[0],
+                        "Migrations"); /* it may have been here, and people ask why it left */
     }
     if (err)
         return err;
@@ -278,7 +290,8 @@ static int do_explain(struct cli_client *c, struct args *a)
         print_guest(&r);
         cli_print_obstacles(&r, 1, "guest");
         cli_print_guest_protection(cli_get(&r, "protection"));
-        cli_print_moves(c, a->arg[0]);
+        cli_print_moves(c, a->arg[0], "Migrations");
+        print_why_it_left(c, a->arg[0]);
     } else if (cli_get(&r, "takes"))
         print_host(&r);
     else {

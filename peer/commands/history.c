@@ -77,7 +77,7 @@ static void print_record(const msgpack_object *r)
     cli_line(line, 19);
 }
 
-void cli_print_moves(struct cli_client *c, const char *guest)
+void cli_print_moves(struct cli_client *c, const char *guest, const char *heading)
 {
     struct cli_params p;
     msgpack_object r;
@@ -93,13 +93,13 @@ void cli_print_moves(struct cli_client *c, const char *guest)
     list = err ? NULL : cli_get(&r, "records");
     if (!cli_length(list))
         return;
-    printf("\nMigrations\n");
+    printf("\n%s\n", heading);
     for (uint32_t i = 0; i < cli_length(list); i++)
         print_record(&list->via.array.ptr[i]);
     r = list->via.array.ptr[cli_length(list) - 1];
     cli_get_text(&r, "kind", kind, sizeof kind);
     if (!strcmp(kind, "arrived") && cli_get_text(&r, "words.from", from, sizeof from))
-        printf("%s knows why it left: use the same command there\n", from);
+        printf("%s knows why it left: `violin -H %s history %s`\n", from, from, guest);
 }
 
 static void print_summary(const msgpack_object *r)

@@ -45,7 +45,7 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
 void cli_print_rules(const msgpack_object *env);
 /* history.c: prints the latest migrations of a guest that this host remembers, with their reasons;
  * nothing if there are none. */
-void cli_print_moves(struct cli_client *c, const char *guest);
+void cli_print_moves(struct cli_client *c, const char *guest, const char *heading);
 /* env/job.c: calls a method that begins a job, and shows its progress until it is over. *job is its
  * last state, valid until the next call. Returns 0, or an exit status with the reason printed. */
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,

@@ -93,8 +93,8 @@ def why_it_moved():
     lab.guest(a, "web", bridge=bridge)
     wait_for("the peer knows it", lambda: "web" in [g["name"] for g in a.json("guests")], 30)
     a.violin("migrate", "web", "host2", timeout=60)
-    r = a.violin("explain", "web", check=False)
-    assert r.returncode == 1 and "host1 → host2" in r.stdout and "ordered by an operator" in r.stdout, r
+    r = wait_for("it is found there", lambda: a.violin("explain", "web"), 30)
+    assert "web is on host2" in r.stderr and "host1 → host2" in r.stdout and "ordered by an operator" in r.stdout, r
     wait_for("host2 explains it", lambda: "host1 → host2" in b.violin("explain", "web").stdout, 30)
     assert "host1 knows why it left" in b.violin("explain", "web").stdout
     [record] = a.json("history", "web", "--kind", "moved")["records"]

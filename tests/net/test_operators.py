@@ -159,8 +159,8 @@ def explains_why_not_there():
     wait_for("they are listed no more", lambda: not {"big", "same"} & {g["name"] for g in other.json("guests")}, 30)
     wrong = at.violin("explain", "g1", "--on", at.name, check=False)
     assert wrong.returncode == 1 and "already" in wrong.stderr, wrong
-    left = h1.violin("explain", "g1", check=False)  # it was drained, and still knows why the guest left
-    assert left.returncode == 1 and f"is on {at.name}" in left.stderr and "this host is being drained" in left.stdout, left
+    left = h1.violin("explain", "g1")  # it was drained, and still knows why the guest left
+    assert f"is on {at.name}" in left.stderr and "this host is being drained" in left.stdout, left
 
 
 @test

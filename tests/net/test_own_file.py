@@ -67,7 +67,7 @@ def travels():
     wait_for("host3 has it", lambda: file_on(h3) == FILE)
     move(h3, h2)
     wait_for("host2 has it", lambda: file_on(h2) == FILE)
-    refused(h1, "has no guest", "guest", "file", "web")
+    refused(h1, "has no guest", "-H", "host1", "guest", "file", "web")
 
     here = file_on(h2, "--here")
     assert f"target={h2.json('disk', 'show', 'root')['device']}'" in here and "\n#disk = [" in here, here

@@ -6,9 +6,9 @@ from lab import run, wait_for
 # Frames at one TAP, as lines of hex; says so when it listens.
 WATCH = """
 import socket, sys
-s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
+s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)  # with a protocol, it would hear all interfaces until it is bound
 s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8 << 20)
-s.bind((sys.argv[1], 0))
+s.bind((sys.argv[1], 3))
 print("ready", flush=True)
 while True:
     print(s.recv(65536)[:4096].hex(), flush=True)
