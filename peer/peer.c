@@ -84,6 +84,7 @@ static void turn(struct daemon *d)
         protect_turn(d, now); /* it may let a handover go on */
         handover_turn(d, now);
         sleep_turn(d, now);
+        answers_load_turn(d, now);
         envs_warn_of_absent(d, now, sleep_sleeps);
         remote_turn(d, now);
         daemon_warnings_turn(d, now);
@@ -276,6 +277,7 @@ static void free_all(struct daemon *d)
     places_free(d);
     ethernet_free(d);
     answers_news_free(d);
+    answers_load_free(d);
     answers_protection_free(d);
     envs_free(d);
     guests_free(d);

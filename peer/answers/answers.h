@@ -25,6 +25,15 @@ int answers_news_answer(struct daemon *d, const uint8_t *body, size_t len, uint8
 /* Call this when no answers of other hosts can come any more. */
 void answers_news_free(struct daemon *d);
 
+/* details/ask.c: the load of all hosts in the past day, and the details of their guests */
+void answers_do_domain_details(void *arg, struct rpc_call *call, struct vi_reader *params);
+/* details/tell.c: another host asks for those of this one (CALL_DETAILS). Returns the answer's
+ * length, or an error. */
+int answers_details_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+/* details/load_log.c: takes a sample of this host's load when one is due. */
+void answers_load_turn(struct daemon *d, vi_time now);
+void answers_load_free(struct daemon *d);
+
 /* members.c */
 void answers_do_members(void *arg, struct rpc_call *call, struct vi_reader *params);
 /* Why members are or were suspected. */

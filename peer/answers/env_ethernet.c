@@ -60,6 +60,20 @@ static const char *mac_text(const uint8_t m[6], char out[18])
     return out;
 }
 
+void answers_write_mac(struct vi_writer *w, const uint8_t mac[6])
+{
+    char text[18];
+    vi_write_str(w, mac_text(mac, text));
+}
+
+void answers_write_ip(struct vi_writer *w, const uint8_t ip[IP_BYTES])
+{
+    static const uint8_t v4[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
+    bool four = !memcmp(ip, v4, sizeof v4);
+    char text[INET6_ADDRSTRLEN];
+    vi_write_str(w, inet_ntop(four ? AF_INET : AF_INET6, ip + (four ? 12 : 0), text, sizeof text));
+}
+
 static void write_traffic(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     static struct matrix_row rows[TRAFFIC_ROWS];
@@ -79,8 +93,7 @@ static void write_traffic(struct daemon *d, struct vi_writer *w, const struct en
 
 static void write_place(struct daemon *d, struct vi_writer *w, const struct switch_place *p)
 {
-    static const uint8_t v4[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
-    char text[INET6_ADDRSTRLEN], uuid[VI_UUID_TEXT];
+    char text[18], uuid[VI_UUID_TEXT];
     uint8_t tag[POLICY_RULE_TAG];
     const char *name;
     policy_rule_tag(&p->guest, tag);
@@ -97,11 +110,8 @@ static void write_place(struct daemon *d, struct vi_writer *w, const struct swit
     }
     vi_write_str(w, "addresses");
     vi_write_array(w, p->n_ips);
-    for (unsigned i = 0; i < p->n_ips; i++) {
-        bool four = !memcmp(p->ips[i], v4, sizeof v4);
-        vi_write_str(w, inet_ntop(four ? AF_INET : AF_INET6, p->ips[i] + (four ? 12 : 0), text,
-                                  sizeof text));
-    }
+    for (unsigned i = 0; i < p->n_ips; i++)
+        answers_write_ip(w, p->ips[i]);
     vi_close(w);
 }
 

@@ -1,5 +1,5 @@
-/* Tells other members this host's warnings, and which of its guests migrate or did lately
- * (CALL_NEWS). */
+/* Tells other members this host's warnings, and which of its guests migrate, did lately or were
+ * taken over (CALL_NEWS). */
 #include "peer/answers/news.h"
 
 #include <stdio.h>
@@ -29,8 +29,24 @@ static void copy_word(char *out, size_t cap, const struct event *ev, const char 
     snprintf(out, cap, "%s", value ? value : "");
 }
 
+/* The host that lost the guest has a record with the same words, if it has come back. */
+static bool read_takeover(struct past *p, const struct event *ev, const char *me)
+{
+    struct news_item *i = &p->item;
+    const char *from = event_word_of(ev, "from"), *to = event_word_of(ev, "to");
+    if (strcmp(ev->kind, "protect") != 0 || !from || !to || strcmp(to, me) != 0)
+        return false;
+
+    *p = (struct past){.item = {.kind = NEWS_ARRIVED, .taken_over = true}};
+    snprintf(i->guest, sizeof i->guest, "%s", ev->subject);
+    snprintf(i->from, sizeof i->from, "%s", from);
+    snprintf(i->to, sizeof i->to, "%s", to);
+    snprintf(i->text, sizeof i->text, "%s had fallen silent", from);
+    return true;
+}
+
 /* False: the event is not about the end of a migration. */
-static bool read_past(struct past *p, const struct event *ev)
+static bool read_migration(struct past *p, const struct event *ev)
 {
     struct news_item *i = &p->item;
     bool failed = !strcmp(ev->kind, "failed");
@@ -63,6 +79,7 @@ static bool read_past(struct past *p, const struct event *ev)
 }
 
 struct reading {
+    const char *me; /* this host's name */
     uint64_t until, newest;
     unsigned n;
     struct past *past; /* [PAST_MOST] */
@@ -71,22 +88,23 @@ struct reading {
 static bool one_row(void *arg, uint64_t seq, vi_time wall, const void *record, size_t len)
 {
     struct reading *r = arg;
+    struct past *p = &r->past[r->n];
     struct event ev;
     if (seq <= r->until || vi_clock_wall() - wall > NEWS_SINCE_MAX * VI_SEC)
         return false;
     if (seq > r->newest)
         r->newest = seq;
-    if (event_read(&ev, record, len) || !read_past(&r->past[r->n], &ev))
+    if (event_read(&ev, record, len) || !(read_migration(p, &ev) || read_takeover(p, &ev, r->me)))
         return true;
-    r->past[r->n].wall = wall;
-    r->past[r->n].item.number = seq;
+    p->wall = wall;
+    p->item.number = seq;
     return ++r->n < PAST_MOST;
 }
 
 /* Reads only the rows that came since the last time. */
 static void read_history(struct daemon *d, struct news_past *s)
 {
-    struct reading r = {.until = s->newest, .newest = s->newest};
+    struct reading r = {.me = d->me.name, .until = s->newest, .newest = s->newest};
     unsigned stay;
     r.past = malloc(PAST_MOST * sizeof *r.past);
     if (!r.past)

@@ -59,23 +59,49 @@ static void write_migration(struct vi_writer *w, const struct news_item *i)
     vi_close(w);
 }
 
-/* Writes the items from one kind to another. */
-static void write_list(struct vi_writer *w, const struct told *h, const char *name,
-                       enum news_kind from, enum news_kind to)
+static void write_takeover(struct vi_writer *w, const struct news_item *i)
+{
+    vi_open_map(w);
+    put_text(w, "guest", i->guest);
+    put_text(w, "from", i->from);
+    put_text(w, "to", i->to);
+    put_uint(w, "seq", i->number);
+    put_number(w, "at", (double)vi_clock_wall() / 1e6 - i->ago_s);
+    vi_close(w);
+}
+
+static void write_warning(struct vi_writer *w, const struct news_item *i)
+{
+    vi_write_str(w, i->text);
+}
+
+enum list { LIST_WARNINGS, LIST_MIGRATIONS, LIST_PAST, LIST_TAKEOVERS, LISTS };
+
+static const struct {
+    const char *name;
+    void (*write)(struct vi_writer *w, const struct news_item *i);
+} lists[LISTS] = {[LIST_WARNINGS] = {"warnings", write_warning},
+                  [LIST_MIGRATIONS] = {"migrations", write_migration},
+                  [LIST_PAST] = {"past", write_migration},
+                  [LIST_TAKEOVERS] = {"takeovers", write_takeover}};
+
+static enum list list_of(const struct news_item *i)
+{
+    if (i->kind < NEWS_MOVED)
+        return i->kind == NEWS_WARNING ? LIST_WARNINGS : LIST_MIGRATIONS;
+    return i->taken_over ? LIST_TAKEOVERS : LIST_PAST;
+}
+
+static void write_list(struct vi_writer *w, const struct told *h, enum list list)
 {
     struct news_page p;
-    vi_write_str(w, name);
+    vi_write_str(w, lists[list].name);
     vi_open_array(w);
     for (unsigned i = 0; i < h->n; i++) {
         (void)news_page_decode(&p, h->page[i].bytes, h->page[i].len); /* it was decoded before */
-        for (unsigned k = 0; k < p.n; k++) {
-            if (p.item[k].kind < from || p.item[k].kind > to)
-                continue;
-            if (from == NEWS_WARNING)
-                vi_write_str(w, p.item[k].text);
-            else
-                write_migration(w, &p.item[k]);
-        }
+        for (unsigned k = 0; k < p.n; k++)
+            if (list_of(&p.item[k]) == list)
+                lists[list].write(w, &p.item[k]);
     }
     vi_close(w);
 }
@@ -91,9 +117,8 @@ static void write_host(struct vi_writer *w, const struct roll_host *who, const s
     put_uint(w, "suggestions", last.suggestions);
     if (last.more)
         put_bool(w, "more", true);
-    write_list(w, h, "warnings", NEWS_WARNING, NEWS_WARNING);
-    write_list(w, h, "migrations", NEWS_MIGRATING, NEWS_MIGRATING);
-    write_list(w, h, "past", NEWS_MOVED, NEWS_FAILED);
+    for (enum list list = 0; list < LISTS; list++)
+        write_list(w, h, list);
     vi_close(w);
 }
 

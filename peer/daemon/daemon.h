@@ -62,6 +62,7 @@ struct daemon {
     struct remote *remote;
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */
+    struct load_log *load_log;          /* answers/ */
     struct protection_surveys *surveys; /* answers/ */
     struct service *service;
 };

@@ -48,6 +48,7 @@ enum call_method {
     CALL_OFFERS = 37,      /* do you take an offer in parts? (handover/start.c) */
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
     CALL_NEWS = 40,        /* your warnings and migrations, by pages (answers/news_wire.h) */
+    CALL_DETAILS = 43,     /* your past load and your guests, by pages (answers/details/wire.h) */
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
     CALL_PROTECTION = 51,  /* how are your guests protected? (answers/protection_wire.h) */
     CALL_PROOFS = 52,      /* how can I prove that I see this guest's disks? (shared/wire.h) */

@@ -57,6 +57,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_DRAIN:
     case CALL_WHOSE:
     case CALL_NEWS:
+    case CALL_DETAILS:
     case CALL_RECIPE:
     case CALL_PROTECTION:
     case CALL_PROOFS:

@@ -122,6 +122,9 @@ def rehearsal():
     wait_for("frames go there", lambda: [m["host"] for m in h1.json("env", "show", "shop")["macs"] if m["guest"] == till["uuid"]] == [till["host"]])
     stands(h1, "holds")
     assert not [e for h in lab.hosts for e in h.json("events") if "is claimed by" in e["text"]]
+    news = wait_for("all tell their news", lambda: [n for n in [call(h2.socket, "domain.news", {})] if len(n["hosts"]) == 3])[0]["hosts"]
+    taken = [(h["host"], t["guest"], t["from"], t["to"]) for h in news for t in h["takeovers"]]
+    assert taken == [(till["host"], "till", "host2", till["host"])] and not any(h["past"] for h in news), news
 
 
 @test

@@ -23,6 +23,7 @@ static struct news_item item(enum news_kind kind, uint64_t number)
     snprintf(i.to, sizeof i.to, "south.example.org");
     snprintf(i.environment, sizeof i.environment, "shop");
     i.undecided = kind == NEWS_MIGRATING;
+    i.taken_over = kind == NEWS_ARRIVED && number % 4 == 0;
     i.ago_s = 12.5;
     i.duration_s = 3.25;
     i.pause_s = 0.125;
@@ -118,9 +119,25 @@ static void test_largest(void **unused)
     assert_true(news_page_encode(&p, b, BODY) > 0);
 }
 
+/* Earlier releases refuse unknown kinds and fields, so a takeover differs from an arrival only in
+ * the bool that they read as `undecided`. */
+static void test_takeover_is_an_arrival(void **unused)
+{
+    struct news_page p = {.n = 1, .item = {item(NEWS_ARRIVED, 1)}};
+    uint8_t arrival[BODY], takeover[BODY];
+    int len = news_page_encode(&p, arrival, BODY), differ = 0;
+    (void)unused;
+    p.item[0].taken_over = true;
+    assert_int_equal(news_page_encode(&p, takeover, BODY), len);
+    for (int i = 0; i < len; i++)
+        differ += arrival[i] != takeover[i];
+    assert_int_equal(differ, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_pages), cmocka_unit_test(test_refuses),
-                                       cmocka_unit_test(test_largest)};
+                                       cmocka_unit_test(test_largest),
+                                       cmocka_unit_test(test_takeover_is_an_arrival)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
