@@ -17,6 +17,9 @@ INCLUDE(js, "page.js");
 INCLUDE(model, "model.js");
 INCLUDE(view, "view.js");
 INCLUDE(timeline, "timeline.js");
+INCLUDE(elements, "elements.js");
+INCLUDE(guest, "guest.js");
+INCLUDE(load, "load.js");
 INCLUDE(icon, "icon.svg");
 
 const struct web_file web_files[] = {
@@ -26,5 +29,8 @@ const struct web_file web_files[] = {
     {"/model.js", "text/javascript; charset=utf-8", web_begin_model, web_end_model},
     {"/view.js", "text/javascript; charset=utf-8", web_begin_view, web_end_view},
     {"/timeline.js", "text/javascript; charset=utf-8", web_begin_timeline, web_end_timeline},
+    {"/elements.js", "text/javascript; charset=utf-8", web_begin_elements, web_end_elements},
+    {"/guest.js", "text/javascript; charset=utf-8", web_begin_guest, web_end_guest},
+    {"/load.js", "text/javascript; charset=utf-8", web_begin_load, web_end_load},
     {"/icon.svg", "image/svg+xml", web_begin_icon, web_end_icon},
     {NULL, NULL, NULL, NULL}};

@@ -41,15 +41,27 @@ static double seconds(clockid_t clock)
 
 /* ---- asking ---- */
 
-enum question { STATUS, MEMBERS, ENVIRONMENTS, GUESTS, NEWS, PROTECTION, QUESTIONS };
-static const char *const methods[QUESTIONS] = {"status",        "members",     "env.list",
-                                               "domain.guests", "domain.news", "protection"};
+enum question {
+    STATUS,
+    MEMBERS,
+    ABSENT,
+    ENVIRONMENTS,
+    GUESTS,
+    NEWS,
+    PROTECTION,
+    DETAILS,
+    QUESTIONS
+};
+static const char *const methods[QUESTIONS] = {"status",     "members",       "absent",
+                                               "env.list",   "domain.guests", "domain.news",
+                                               "protection", "domain.details"};
 
 struct round {
     struct cli_client client[QUESTIONS]; /* each keeps its answer */
     msgpack_object answer[QUESTIONS];
     bool has[QUESTIONS];
     bool whole_day;
+    double day_at;   /* by this the page sees that there is a new day's part */
     const char *why; /* why the peer doesn't answer; NULL: it does */
 };
 
@@ -75,6 +87,8 @@ static void ask_all(struct snapshot *s, struct round *r)
     for (unsigned i = 0; i < QUESTIONS; i++) {
         struct cli_client *c = &r->client[i];
         int err;
+        if (i == DETAILS && !r->whole_day)
+            continue;
         cli_client_init(c, s->socket);
         c->silent = true;
         c->patience_s = GIVE_UP;
@@ -88,6 +102,7 @@ static void ask_all(struct snapshot *s, struct round *r)
     }
     if (r->whole_day && r->has[NEWS])
         s->day_at = now;
+    r->day_at = s->day_at;
 }
 
 static const msgpack_object *result(const struct round *r, enum question q)
@@ -123,7 +138,11 @@ static void write_only(FILE *out, const msgpack_object *v, const char *const *ke
     fputc('}', out);
 }
 
-/* The day is only the news. */
+static bool belongs(enum question q, enum snapshot_part part)
+{
+    return q == NEWS || (q == DETAILS) == (part == SNAPSHOT_DAY);
+}
+
 static void write_json(FILE *out, const struct round *r, enum snapshot_part part)
 {
     static const char *const of_status[] = {"host",      "domain",       "version",  "mode",
@@ -150,14 +169,14 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
     static const char *const of_envs[] = {"id", "name", "home", "shares", "removed", NULL};
     static const char *const *const only[QUESTIONS] = {
         [STATUS] = of_status, [MEMBERS] = of_members, [ENVIRONMENTS] = of_envs};
-    static const char *const names[QUESTIONS] = {"status", "members", "environments",
-                                                 "guests", "news",    "protection"};
-    fprintf(out, "{\"at\":%.3f", seconds(CLOCK_REALTIME));
+    static const char *const names[QUESTIONS] = {"status", "members", "absent",     "environments",
+                                                 "guests", "news",    "protection", "details"};
+    fprintf(out, "{\"at\":%.3f,\"day\":%.3f", seconds(CLOCK_REALTIME), r->day_at);
     if (r->why)
         fprintf(out, ",\"error\":\"%s\"", r->why);
     for (unsigned i = 0; i < QUESTIONS; i++) {
         const msgpack_object *v = result(r, i);
-        if (!v || (part == SNAPSHOT_DAY && i != NEWS))
+        if (!v || !belongs(i, part))
             continue;
         fprintf(out, ",\"%s\":", names[i]);
         if (only[i])

@@ -9,7 +9,7 @@
 
 enum snapshot_part {
     SNAPSHOT_NOW,     /* JSON: the present, and the migrations of the last minutes */
-    SNAPSHOT_DAY,     /* JSON: the migrations of the past day, but perhaps not of the last minute */
+    SNAPSHOT_DAY,     /* JSON: the past day and the guests' details, up to a minute old */
     SNAPSHOT_METRICS, /* Prometheus' text format */
     SNAPSHOT_PARTS
 };

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """`violin web` without a browser: who gets an answer, and that it tells of all hosts. tests/web/ looks at the page in Chromium."""
-import base64, http.client, json, os, socket, ssl, subprocess, time
+import base64, contextlib, http.client, json, os, socket, sqlite3, ssl, subprocess, time
+
+import msgpack
 
 from harness import main, test
 from lab import Lab, call, wait_for
@@ -72,6 +74,50 @@ def tells_of_all_hosts():
         metrics = web.get("/metrics")[1]
         assert "violin_up 1\n" in metrics and 'guest="till",environment="shop"' in metrics and metrics.count("violin_host_up{") == 3, metrics
         assert 'result="left"} 1\n' in metrics and 'result="arrived"} 1\n' in metrics, metrics
+
+
+def details_of(host):
+    return next(h for h in call(h1.socket, "domain.details", {})["hosts"] if h["host"] == host.name)
+
+
+@test
+def tells_details():
+    """of each guest of another host, also if that takes several datagrams"""
+    shelf = lab.guest(h2, "shelf", ip="10.9.0.11", bridge=bridge, vcpus=2, used=100, cpu=30)
+    crowd = [lab.guest(h2, f"g{n}", bridge=bridge, memory=32, maxmem=32, used=16, cpu=1) for n in range(17)]
+
+    def told():
+        lab.in_guest("shelf", "ping", "-c1", "-W1", "10.9.0.12", stdout=subprocess.DEVNULL).wait()  # its ARP tells its address
+        guests = {g["uuid"]: g for g in details_of(h2)["guests"]}
+        g = guests.get(shelf["uuid"], {})
+        if set(guests) != {x["uuid"] for x in [shelf, *crowd]} or "10.9.0.11" not in g["addresses"] or not {"memory_used_mib", "cpu_used_pct"} <= set(g):
+            raise ValueError(guests)
+        return g
+
+    g = wait_for("all is told", told, 90)
+    assert (g["vcpus"], g["macs"]) == (2, [shelf["mac"]]) and 50 < g["memory_used_mib"] < 150 and "uptime_s" in g, g
+    with Web(h1) as web:
+        day, now = (json.loads(web.get(p)[1]) for p in ("/day.json", "/now.json"))
+        assert day["details"]["step_s"] == 600 and "details" not in now and "members" not in day and now["day"], (day, now)
+    for x in crowd:
+        h2.sim(f"destroy {x['name']}")
+
+
+@test
+def absent_host_and_its_load():
+    """a host that has left is named with its environments; when it is back, it has the load that it had stored"""
+    with Web(h1) as web:
+        h2.stop()
+        wait_for("it is named", lambda: [(a["host"], a["environment"]) for a in json.loads(web.get("/now.json")[1])["absent"]] == [("host2", "shop")], 90)
+    step = int(time.time()) // 600
+    stored = [[n, 60, n % 100, 200, 512, 2048] for n in range(step - 100, step - 1)]
+    with contextlib.closing(sqlite3.connect(os.path.join(h2.dir, "state", "violin.db"))) as db, db:
+        db.execute("INSERT OR REPLACE INTO records (kind, key, value) VALUES (77, ?, ?)", (bytes(16), msgpack.packb([1, stored])))
+    h2.start()
+    lab.wait_members(3)
+    load = wait_for("it has taken a sample", lambda: [x for x in [details_of(h2)["load"]] if len(x) > len(stored)], 90)[0]
+    assert [(s["at"] / 600, s["cpu_wanted_pct"]) for s in load[:len(stored)]] == [(s[0], s[2]) for s in stored], load
+    assert load[-1]["at"] >= 600 * step and 256 <= load[-1]["memory_used_mib"] < load[-1]["memory_total_mib"], load[-1]
 
 
 @test

@@ -41,6 +41,22 @@ def a_move_is_seen():
     assert browser.run("return window.loadedOnce") and browser.complaints() == []
 
 
+@test
+def details_and_an_absent_host():
+    """real peers tell a guest's details and their load; a host that leaves stays on the page with its guests"""
+    browser.run("[...document.querySelectorAll('#guest-rows button')].find((b) => b.textContent === 'till').click()")
+    browser.until("return /MAC addresses\\s+00:16:3e/.test(document.getElementById('facts').innerText)", seconds=150)
+    browser.until("return /Uptime\\s+since before .* migrated to host3/.test(document.getElementById('facts').innerText)")
+    browser.picture(os.path.join(PICTURES, "moved-guest.png"))
+    browser.press("escape")
+    browser.until("return document.querySelectorAll('#load-of option').length === 4 && document.querySelector('#curves .curve')", seconds=150)
+    lab.hosts[2].stop()
+    browser.until("return document.getElementById('issues').innerText.includes('host3 is absent')", seconds=90)
+    browser.until("return /till.*its host is absent/.test(document.getElementById('guest-rows').innerText)")
+    browser.picture(os.path.join(PICTURES, "absent.png"), whole=True)
+    assert browser.run("return window.loadedOnce") and browser.complaints() == []
+
+
 if __name__ == "__main__":
     try:
         main()

@@ -55,7 +55,7 @@ def attention_comes_first():
     assert levels == sorted(levels, key=["bad", "warn", "info"].index) and levels.count("bad") == 2, levels
     text = browser.run("return document.querySelector('main').innerText")
     assert text.index("node07 can't be reached") < text.index("Migrating now") < text.index("node01") and "dom0_mem=2048M" in text, text[:1500]
-    assert browser.run("return document.title").startswith("(6) lab.example.org")
+    assert browser.run("return document.title").startswith("(7) lab.example.org")
 
 
 @test
@@ -84,6 +84,116 @@ def sleeping_hosts():
     finally:
         domain.sleepers = []
     browser.until("return !document.querySelector('#figures').innerText.includes('asleep')")
+
+
+def text_of(selector):
+    return browser.run("return document.querySelector(arguments[0]).innerText", selector)
+
+
+def click(selector):
+    browser.run("document.querySelector(arguments[0]).click()", selector)
+
+
+def count(selector):
+    return browser.run("return document.querySelectorAll(arguments[0]).length", selector)
+
+
+@test
+def takeovers():
+    """they are in the timeline, in what needs attention, and in the short list although ten migrations are later"""
+    open_page(1280, 900)
+    for t in domain.takeovers:
+        assert f"{t['guest']} was taken over from node07 by {t['to']}" in text_of("#past"), text_of("#past")
+    assert count("#past li") == 10 and count("#timeline .takeover") == 2
+    assert "node07 fell silent in the past day, and other hosts took over 2 guests" in text_of("#issues"), text_of("#issues")
+
+
+@test
+def absent_hosts():
+    """a host that has left with guests stays on the page, and is named once although every host warns of it"""
+    open_page(1280, 900)
+    issues = text_of("#issues")
+    assert issues.count("node21 is absent") == 1 and "took part in billing, physics" in issues and "violin revoke 21abcdef" in issues, issues
+    assert "18 of 21" in text_of("#figures") and "2 absent" in text_of("#figures"), text_of("#figures")
+    assert text_of(".host:last-child").split()[:2] == ["node21", "absent"]
+
+
+@test
+def reasons_name_their_hosts():
+    """no reason says "this host", a command says where it is typed, and fetching an image is no failure"""
+    open_page(1280, 900)
+    click("#more-past")
+    past, short = text_of("#past"), min((g for g in domain.guests if "short_of" in g and g["host"] != "node13"), key=lambda g: int(g["name"].split("-")[1]))
+    assert "this host" not in past and "try again" not in past and "node03 is being drained" in past, past
+    assert all(f"{p['from']} can't give its guests" in past for p in domain.past if "this host can't" in p.get("why", "")), past
+    assert past.count("fetcher") == 1 and "waiter waited to go" in text_of("#past .waits") and count("#past .failed") == 4, past
+    assert f"violin explain {short['name']} on {short['host']}" in text_of("#issues"), text_of("#issues")
+    assert "dom0" in text_of("#legend") and browser.run("return [...document.querySelectorAll('#guest-rows .state')].every((e) => e.textContent)")
+
+
+@test
+def details_of_a_guest():
+    """its name opens them, also by keyboard; they follow the guest, and Escape leads back"""
+    guest = next(g for g in domain.guests if g["name"] == domain.takeovers[0]["guest"])
+    for name, *window in (("guest-phone", 390, 844, True, 2), ("guest-wide", 1280, 900, False, 1)):
+        open_page(*window)
+        browser.press("/", *guest["name"])
+        browser.run("document.querySelector(`[data-key='${arguments[0]}'] button`).focus()", guest["uuid"])
+        browser.press("enter")
+        browser.picture(os.path.join(PICTURES, name + ".png"))
+        assert browser.run("const d = document.getElementById('guest'); return d.open && d.scrollWidth <= d.clientWidth")
+    facts = dict(browser.run("return [...document.querySelectorAll('#facts div')].map((e) => [...e.children].map((c) => c.textContent))"))
+    assert facts["Host"] == guest["host"] and facts["Addresses"].startswith("10.9.") and facts["Uptime"].startswith("19 h "), facts
+    assert facts["Memory in use"].endswith("iB") and facts["More"] == f"violin explain {guest['name']} on {guest['host']}", facts
+    assert "was taken over from node07" in text_of("#guest-past")
+    guest["running"] = False
+    try:
+        browser.until("return document.getElementById('facts').innerText.includes(\"doesn't run\")")
+    finally:
+        guest["running"] = True
+    browser.press("escape")
+    assert browser.run("return document.activeElement.textContent") == guest["name"] and browser.complaints() == []
+
+
+@test
+def load_of_the_day():
+    """of all hosts together or of one; the lines break where a host told nothing"""
+    pieces = "return [...document.querySelectorAll('#curves .curve')].map((e) => e.getAttribute('d').split('M').length - 1)"
+    open_page(390, 844, False, 2)
+    browser.run("document.getElementById('load').scrollIntoView()")
+    browser.picture(os.path.join(PICTURES, "load-phone.png"))
+    assert browser.run(pieces) == [1, 1] and count("#curves .step") >= 142
+    assert "The load of node07, node13, node21 is not known" in text_of("#peaks"), text_of("#peaks")
+    browser.run("const e = document.getElementById('load-of'); e.value = arguments[0]; e.dispatchEvent(new Event('change'))", domain.hosts[0]["id"])
+    most = max(100 * s["memory_used_mib"] / s["memory_total_mib"] for s in domain.domain_details()["hosts"][0]["load"])
+    assert browser.run(pieces) == [2, 2] and abs(int(re.search(r"memory in use: (\d+) %", text_of("#peaks"))[1]) - most) < 1, (most, text_of("#peaks"))
+
+
+@test
+def short_with_300_environments():
+    """the page grows by less than a window, and each environment can still be chosen"""
+    height = "return document.documentElement.scrollHeight"
+    windows, usual = {"many-phone": (390, 844, False, 2), "many-wide": (1280, 900, False, 1)}, {}
+    for name, window in windows.items():
+        open_page(*window)
+        usual[name] = browser.run(height)
+    before = {name: list(getattr(domain, name)) for name in ("guests", "environments", "protected")}
+    domain.grow(294)
+    try:
+        for name, window in windows.items():
+            open_page(*window)
+            browser.until("return document.getElementById('more-environments').innerText === 'Show all 300' && document.getElementById('more-protected').innerText === 'Show all 296'")
+            browser.picture(os.path.join(PICTURES, name + ".png"), whole=True)
+            assert browser.run(height) < usual[name] + window[1], (name, browser.run(height), usual)
+        assert "197 environments lack protection" in text_of("#issues") and count("#protected .holds") == 0, text_of("#issues")
+        click("#more-environments")
+        assert count("#environments button") == 300
+        click("#environments [data-key='course-250']")
+        click("#more-environments")
+        assert count("#environments button") == 8 and "course-250" in text_of("#environments") and browser.run(ROWS) == ["pupil-250"]
+    finally:
+        vars(domain).update(before)
+    browser.until("return document.getElementById('more-environments').hidden && document.getElementById('more-protected').hidden")
 
 
 @test

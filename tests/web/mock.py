@@ -7,7 +7,7 @@ import msgpack
 
 HOSTILE = ["<img src=x onerror=document.title='taken'>", "\"'><script>document.title='taken'</script>", "\u202egnp.exe\u202c"]
 ENVIRONMENTS = {"physics": 34, "web-shop": 22, "render-farm": 18, "billing": 9, "students": 12, "build": 5}
-REASONS = ["host {} is short of memory: its guests want 9.1 of 7.8 GiB", "the guest gets 0.4 of the 1.0 CPUs that it wants on {}",
+REASONS = ["host {} is short of memory: its guests want 9.1 of 7.8 GiB", "this host can't give its guests the CPU that they want",
            "ordered by an operator", "{} is being drained"]
 
 
@@ -22,6 +22,9 @@ class Domain:
         self.hosts[6]["state"], self.hosts[12]["state"] = "dead", "suspect"
         self.guests = []
         self.sleepers = []  # further entries of `members`
+        self.environments = list(ENVIRONMENTS)
+        self.protected = self.environments[:2]
+        self.gone = {"host": "node21", "id": "%032x" % (0x21abcdef << 96)}  # it has left, and is no member any more
         alive = [h for h in self.hosts if h["state"] != "dead"][:-1]  # the last one is drained
         for env, count in ENVIRONMENTS.items():
             for n in range(count):
@@ -45,6 +48,20 @@ class Domain:
                               "bytes": g["memory_mib"] << 20})
             if self.past[-1]["kind"] == "failed":
                 self.past[-1] |= {"why": "its copy can't keep up with what the guest writes", "pause_s": 0}
+        fetched = {"kind": "failed", "why": "its image 0123456789ab is being fetched (40 %): try again when it is here"}
+        refused = {"kind": "failed", "why": "this host is being drained"}
+        for seq, guest, ago, outcome in ((30, "fetcher", 400, fetched), (31, "fetcher", 300, {"kind": "moved"}), (32, "waiter", 200, fetched), (33, "refused", 100, refused)):
+            self.past.append({"guest": guest, "from": "node02", "to": "node03", "memory_mib": 512, "seq": seq, "at": self.began - ago, **outcome})
+        self.takeovers = [{"guest": g["name"], "from": "node07", "to": g["host"], "seq": 40 + n, "at": self.began - 70000 + n}
+                          for n, g in enumerate([g for g in self.guests[3:] if g["host"] != "node13"][:2])]
+
+    def grow(self, count):
+        """Further environments, each with a small guest. Two of three lack protection."""
+        for n in range(count):
+            self.environments.append(f"course-{n + 1}")
+            self.protected.append(f"course-{n + 1}")
+            self.guests.append({**self.guests[5], "name": f"pupil-{n + 1}", "uuid": str(uuid.UUID(int=n)), "environment": f"course-{n + 1}",
+                                "memory_mib": 64, "wants_mib": 64, "wants_pct": 1, "host": self.hosts[n % 6]["name"]})
 
     def of(self, host):
         return [g for g in self.guests if g["host"] == host["name"]]
@@ -73,7 +90,27 @@ class Domain:
         return found + self.sleepers
 
     def env_list(self):
-        return [{"name": e, "id": "%032x" % n, "home": "lab.example.org", "shares": 100, "hosts": 3, "guests": 1} for n, e in enumerate(ENVIRONMENTS)]
+        return [{"name": e, "id": "%032x" % n, "home": "lab.example.org", "shares": 100, "hosts": 3, "guests": 1} for n, e in enumerate(self.environments)]
+
+    def absent(self):
+        dead = [{"host": h["name"], "id": h["id"]} for h in self.hosts if h["state"] == "dead"]
+        asleep = [{"host": m["name"], "id": m["id"]} for m in self.sleepers]
+        return [{**h, "environment": e, "made": True} for h in (self.gone, *dead, *asleep) for e in ("billing", "physics")]
+
+    def domain_details(self):
+        found = []
+        for n, h in enumerate(self.hosts):
+            if h["state"] != "alive":
+                continue
+            cpu, cpus, free, memory = self.load(h)
+            steps = [at for at in range(int(time.time()) // 600 * 600 - 143 * 600, int(time.time()) + 1, 600) if n or not 30000 < self.began - at < 40000]
+            load = [{"at": at, "cpu_wanted_pct": cpu * (1 + 0.6 * math.sin(at / 13751) + 0.2 * math.sin(at / 900 + n)), "cpu_capacity_pct": cpus,
+                     "memory_used_mib": (memory - free) * (0.9 + 0.1 * math.sin(at / 13751)), "memory_total_mib": memory} for at in steps]
+            guests = [{"uuid": g["uuid"], "vcpus": 2, "uptime_s": 69990, "cpu_used_pct": g["wants_pct"], "memory_used_mib": g["memory_mib"] // 2,
+                       "disks_mib": 20480, "macs": [f"00:16:3e:00:{n:02x}:{k:02x}"], "addresses": [f"10.9.{n}.{k + 10}", f"fe80::216:3eff:fe00:{n:x}{k:02x}"]}
+                      for k, g in enumerate(self.of(h))]
+            found.append({"host": h["name"], "id": h["id"], "load": load, "guests": guests})
+        return {"step_s": 600, "hosts": found, "silent": [], "unasked": 0}
 
     def domain_guests(self, unmanaged=0):
         found = []
@@ -101,19 +138,21 @@ class Domain:
                           "memory_mib": 2048, "why": "the other host has not answered since it got the guest"}]
             found.append({"host": h["name"], "id": h["id"], "suggestions": 2 if n == 3 else 0, "migrations": going,
                           "warnings": ["dom0 has all memory, so no guest can come: start Xen with dom0_mem=2048M"] * (n == 5) +
-                                      [f"the guest {HOSTILE[0]} has the MAC address of another one"] * (n == 8),
+                                      [f"the guest {HOSTILE[0]} has the MAC address of another one"] * (n == 8) +
+                                      ["node21 is absent, and guests of billing may be down with it: `systemctl start violin` there"],
+                          "takeovers": [t for t in self.takeovers if t["to"] == h["name"] and time.time() - t["at"] < since_s],
                           "past": [p for p in self.past if p["from"] == h["name"] and time.time() - p["at"] < since_s]})
         return {"hosts": found, "silent": ["node13"], "unasked": 0}
 
     def protection(self):
         """The first environment lacks something for its first guest; the second one is protected."""
-        names = list(ENVIRONMENTS)[:2]
+        names = self.protected
         guests = [{**g, "holds": True, "since": self.began - 7200, "wait_s": 22.1, "witnesses": ["node01", "node04", "node09"], "standbys": ["node02"]}
                   for g in self.guests if g["environment"] in names]
         guests[0] |= {"holds": False, "missing": "its disks are being copied to node02 (40 %)"}
         summaries = [f"should be protected, but 1 of {ENVIRONMENTS[names[0]]} guest(s) are not",
                      "is protected: the domain could carry the guests of any one host, and would restart them after 22 s"]
-        return {"environments": [{"name": e, "id": "%032x" % n, "holds": n > 0, "since": self.began - 7200, "summary": summaries[n], "missing": []}
+        return {"environments": [{"name": e, "id": "%032x" % n, "holds": n % 3 == 1, "since": self.began - 7200, "summary": summaries[n % 3 == 1], "missing": []}
                                  for n, e in enumerate(names)],
                 "guests": guests, "unasked": 0,
                 "hosts": [{"host": h["name"], "id": h["id"], "watchdog": True, "no_room": 0, "witness_for": 3, "standby_for": 2} for h in self.hosts]}

@@ -6,22 +6,38 @@ const SAME = 120;  // s: two hosts tell of one migration with so much between th
 const order = new Intl.Collator(undefined, { numeric: true }).compare;
 export const byName = (a, b) => order(a.name, b.name);
 
-// ---- migrations that are over ----
+export const names = (list, most = 4) =>
+  list.slice(0, most).join(", ") + (list.length > most ? ` and ${list.length - most} more` : "");
+export const many = (n, one, more = one + "s") => `${n} ${n === 1 ? one : more}`;
 
-const past = new Map();  // "host's id/number" → migration
+// ---- migrations that are over, and takeovers ----
 
-export function forget() {
-  past.clear();
+const past = new Map();  // "host's id/number" → migration or takeover
+
+// A host words its reasons for its own operator. Why a guest should go, its old host says. Why it could not, either of the two may say.
+const REFUSAL = /^the destination|this host (is being drained|is only a witness|has not measured|has \d|still waits)/;
+function reasonOf(m) {
+  const host = m.kind !== "failed" && !m.undecided ? m.from : REFUSAL.test(m.why) ? m.to : null;
+  return m.why?.replace(/\bthis host\b/g, () => host ?? "one of the two hosts");
+}
+
+// It is no failure that the destination must fetch an image first. Every release says it in these words.
+function worded(m) {
+  if (m.kind !== "failed" || !m.why?.includes("is being fetched")) return { ...m, why: reasonOf(m) };
+  return { ...m, kind: "waits", why: `${m.to} had to fetch its image first`, duration_s: 0 };
 }
 
 export function remember(news) {
-  for (const host of news?.hosts ?? [])
-    for (const m of host.past) past.set(`${host.id}/${m.seq}`, m);
+  for (const host of news?.hosts ?? []) {
+    for (const m of host.past) past.set(`${host.id}/${m.seq}`, worded(m));
+    for (const t of host.takeovers ?? [])
+      past.set(`${host.id}/${t.seq}`, { ...t, kind: "takeover", why: `${t.from} had fallen silent, so the guest boots anew on ${t.to}` });
+  }
 }
 
 const way = (m) => `${m.guest}\n${m.from}\n${m.to}`;
 
-// Both hosts tell of a migration. The one that the guest left knows more.
+// Both hosts tell of a migration. The one that the guest left knows more. That a guest waited is left out once more is known.
 function pastDay(now) {
   const all = [];
   for (const [key, m] of past) {
@@ -30,7 +46,10 @@ function pastDay(now) {
   }
   const left = new Map();
   for (const m of all) if (m.kind === "moved") left.set(way(m), [...(left.get(way(m)) ?? []), m.at]);
+  const latest = new Map();
+  for (const m of all) latest.set(way(m), Math.max(m.at, latest.get(way(m)) ?? 0));
   return all
+    .filter((m) => m.kind !== "waits" || m.at === latest.get(way(m)))
     .filter((m) => m.kind !== "arrived" || !left.get(way(m))?.some((at) => Math.abs(at - m.at) < SAME))
     .sort((a, b) => b.at - a.at);
 }
@@ -43,33 +62,56 @@ function migrating(news) {
       const other = found.get(key);
       if (!other || host.host === m.from) found.set(key, { ...other, ...m, key, undecided: m.undecided || other?.undecided });
     }
-  return [...found.values()];
+  return [...found.values()].map(worded);
 }
 
 // ---- hosts and guests ----
 
 let known = new Map();  // host's id → the latest that it told of itself and its guests
 
+const days = new Map();  // host's id → its load of the past day, and its guests' details by UUID
+let step = 0;            // seconds over which each figure of the load is a mean
+
+export function rememberDay({ at, news, details }) {
+  remember(news);
+  step = details?.step_s ?? step;
+  for (const h of details?.hosts ?? [])
+    days.set(h.id, { load: h.load, guests: new Map(h.guests.map((g) => [g.uuid, { ...g, started: g.uptime_s != null && at - g.uptime_s }])) });
+}
+
+// A host that has left is soon no member any more. It stays on the page if it took part in an environment.
+function membersOf(answer) {
+  const found = new Map((answer.members ?? []).map((m) => [m.id, { ...m, environments: [] }]));
+  const there = new Set((answer.environments ?? []).filter((e) => !e.removed).map((e) => e.name));
+  for (const a of answer.absent ?? []) {
+    if (!there.has(a.environment)) continue;
+    if (!found.has(a.id)) found.set(a.id, { id: a.id, name: a.host, state: "left", environments: [] });
+    found.get(a.id).environments.push(a.environment);
+  }
+  return [...found.values()].filter((m) => m.state !== "left" || m.environments.length);
+}
+
 // A host that is silent for a moment keeps its guests on the page, marked as old.
-function detailsOf(answer) {
+function detailsOf(answer, members) {
   const details = new Map((answer.guests?.hosts ?? []).map((h) => [h.id, h]));
-  for (const m of answer.members ?? []) {
+  for (const m of members) {
     const old = known.get(m.id);
-    if (!details.has(m.id) && old && m.state !== "left" && !m.sleep) details.set(m.id, { ...old, arriving: 0, old: true });
+    if (!details.has(m.id) && old && !m.sleep) details.set(m.id, { ...old, arriving: 0, old: true });
   }
   return (known = details);
 }
 
 function hostsOf(answer) {
-  const details = detailsOf(answer);
+  const members = membersOf(answer), details = detailsOf(answer, members);
   const news = new Map((answer.news?.hosts ?? []).map((h) => [h.id, h]));
-  return (answer.members ?? [])
-    .filter((m) => m.state !== "left")
+  return members
     .map((m) => {
       const d = details.get(m.id);
       return {
         ...m,
         alive: m.state === "alive",
+        absent: m.state === "dead" || m.state === "left",
+        load: days.get(m.id)?.load.filter((s) => answer.at - s.at < DAY) ?? [],
         mode: d?.mode ?? m.mode,
         draining: d?.draining ?? "no",
         arriving: d?.arriving ?? 0,
@@ -93,7 +135,7 @@ function guestsOf(hosts) {
     for (const g of host.guests ?? []) {
       const other = found.get(g.uuid);
       const surer = other?.old || (!host.old && g.running && !g.moving);
-      if (!other || surer) found.set(g.uuid, { ...g, host: host.name, old: host.old });
+      if (!other || surer) found.set(g.uuid, { ...g, host: host.name, old: host.old, absent: host.absent, details: days.get(host.id)?.guests.get(g.uuid) });
     }
   return [...found.values()].sort(byName);
 }
@@ -133,44 +175,60 @@ function protectionOf(answer)
 
 // ---- what needs attention ----
 
-const names = (list, most = 4) =>
-  list.slice(0, most).join(", ") + (list.length > most ? ` and ${list.length - most} more` : "");
-const many = (n, one, more = one + "s") => `${n} ${n === 1 ? one : more}`;
+// Each host warns of these, and the page says them once by itself.
+const SAID_ONCE = / did not wake: | is absent, and guests of .* may be down with it/;
 
 function ofHosts(hosts, add) {
   for (const h of hosts) {
     const accused = h.accuser ? `First doubted by ${h.accuser}${h.reason ? `: ${h.reason}` : ""}.` : h.reason;
-    if (h.state === "dead")
-      add("bad", h.name, "can't be reached. Its guests may still run there.", `violin members --why ${h.name}`, accused);
-    if (h.state === "suspect") add("warn", h.name, "doesn't answer other hosts at the moment.", `violin members --why ${h.name}`, accused);
-    if (h.sleep?.failed) add("warn", h.name, "did not wake. The domain does not count on its room.", `violin wake ${h.name}`);
-    // Every host warns of one that did not wake, and once is enough.
-    for (const text of h.news?.warnings ?? []) if (!text.includes(" did not wake: ")) add("warn", h.name, text);
+    const why = `\`violin members --why ${h.name}\``;
+    const had = h.environments.length ? `It took part in ${names(h.environments)}. If it is gone for good, use \`violin revoke ${h.id.slice(0, 8)}\`.` : "";
+    if (h.state === "dead") add("bad", h.name, "can't be reached. Its guests may still run there.", why, [accused, had].filter(Boolean).join(" "));
+    if (h.state === "left") add("warn", h.name, "is absent. Guests that it still has may be down with it.", `\`systemctl start violin\` on ${h.name}`, had);
+    if (h.state === "suspect") add("warn", h.name, "doesn't answer other hosts at the moment.", why, accused);
+    if (h.sleep?.failed) add("warn", h.name, "did not wake. The domain does not count on its room.", `\`violin wake ${h.name}\``);
+    for (const text of h.news?.warnings ?? []) if (!SAID_ONCE.test(text)) add("warn", h.name, text);
   }
 }
 
 function ofGuests(guests, add) {
   for (const what of ["Memory", "CPU"]) {
-    const short = guests.filter((g) => g.short_of?.toLowerCase().includes(what.toLowerCase())).map((g) => g.name);
+    const short = guests.filter((g) => g.short_of?.toLowerCase().includes(what.toLowerCase()));
     if (short.length)
-      add("info", what, `is short for ${many(short.length, "guest")}: ${names(short)}.`, `violin explain ${short[0]}`);
+      add("info", what, `is short for ${many(short.length, "guest")}: ${names(short.map((g) => g.name))}.`,
+        `\`violin explain ${short[0].name}\` on ${short[0].host}`);
   }
 }
 
-function attention(answer, hosts, guests, moves) {
+function ofTakeovers(over, add) {
+  const taken = over.filter((x) => x.kind === "takeover");
+  for (const host of new Set(taken.map((x) => x.from))) {
+    const its = taken.filter((x) => x.from === host), guests = [...new Set(its.map((x) => x.guest))].sort(order);
+    add("info", host, `fell silent in the past day, and other hosts took over ${many(guests.length, "guest")}: ${names(guests)}.`,
+      `\`violin history --kind protect\` on ${its[0].to}`);
+  }
+}
+
+function ofProtection(environments, add) {
+  const open = environments.filter((e) => !e.holds);
+  if (open.length > 3)
+    add("warn", many(open.length, "environment"), `lack protection: ${names(open.map((e) => e.name))}.`, `\`violin env protection ${open[0].name}\``);
+  else for (const e of open) add("warn", e.name, `${e.summary}.`, `\`violin env protection ${e.name}\``);
+}
+
+function attention(answer, hosts, guests, moves, over) {
   const found = [];
-  const add = (level, subject, text, command, detail) => found.push({ key: `${level}\n${subject}\n${text}`, level, subject, text, command, detail });
+  const add = (level, subject, text, command, detail) => found.push({ key: `${level}\n${subject}\n${text}\n${command}\n${detail}`, level, subject, text, command, detail });
   for (const m of moves)
-    if (m.undecided) add("bad", m.guest, `is suspended between ${m.from} and ${m.to}, and waits for your decision.`, "violin handover list", m.why);
+    if (m.undecided) add("bad", m.guest, `is suspended between ${m.from} and ${m.to}, and waits for your decision.`, `\`violin handover list\` on ${m.from}`, m.why);
   ofHosts(hosts, add);
   ofGuests(guests, add);
-  for (const e of answer.protection?.environments ?? [])
-      if (!e.holds)
-          add("warn", e.name, `${e.summary}.`, `violin env protection ${e.name}`);
+  ofTakeovers(over, add);
+  ofProtection(answer.protection?.environments ?? [], add);
   const suggest = hosts.filter((h) => h.news?.suggestions);
   const suggestions = suggest.reduce((n, h) => n + h.news.suggestions, 0);
   if (suggestions)
-    add("info", "Policy", `would make ${many(suggestions, "change")} on ${names(suggest.map((h) => h.name))}, but only observes.`, "violin todo");
+    add("info", "Policy", `would make ${many(suggestions, "change")} on ${names(suggest.map((h) => h.name))}, but only observes.`, `\`violin todo\` on ${suggest[0].name}`);
   const silent = [...new Set([...(answer.guests?.silent ?? []), ...(answer.news?.silent ?? [])])].filter((n) => hosts.some((h) => h.name === n && h.alive));
   if (silent.length) add("info", names(silent), "did not tell everything: busy, just started, or of an earlier version.");
   if (answer.guests?.unasked) add("info", "This page", `has no guests of ${many(answer.guests.unasked, "further host")}: it asks 64 hosts.`);
@@ -182,7 +240,7 @@ function attention(answer, hosts, guests, moves) {
 export function combine(answer) {
   const hosts = hostsOf(answer);
   const guests = guestsOf(hosts);
-  const moves = migrating(answer.news);
+  const moves = migrating(answer.news), over = pastDay(answer.at);
   const protection = new Map((answer.protection?.guests ?? []).map((g) => [g.uuid, g]));
   for (const g of guests)
       g.protection = protection.get(g.uuid);
@@ -195,7 +253,8 @@ export function combine(answer) {
       moves : moves.filter((m) => !m.undecided),
       environments : environmentsOf(answer, guests),
       protection : protectionOf(answer),
-      past : pastDay(answer.at),
-      issues : attention(answer, hosts, guests, moves),
+      past : over,
+      step,
+      issues : attention(answer, hosts, guests, moves, over),
   };
 }

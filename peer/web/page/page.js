@@ -1,15 +1,14 @@
 // Asks for the present every two seconds while the page is visible, and shows it.
-import { combine, forget, remember } from "/model.js";
+import { combine, remember, rememberDay } from "/model.js";
 import { show, showTrouble } from "/view.js";
 
-const EVERY = 2000;          // ms between an answer and the next question
-const SLOWEST = 16000;       // ms, when no answer comes
-const DAY_IS_LOST = 150000;  // ms: /now.json tells only the migrations of the last three minutes
+const EVERY = 2000;     // ms between an answer and the next question
+const SLOWEST = 16000;  // ms, when no answer comes
 
 let timer = 0;
 let asking = false;
 let failures = 0;
-let heard = 0;  // when the last answer came; 0: never
+let day = null;  // names the /day.json that was read last; the server makes one each minute
 
 async function get(path) {
   const response = await fetch(path, { cache: "no-store" });
@@ -24,14 +23,10 @@ async function ask() {
   asking = true;
   clearTimeout(timer);
   try {
-    if (!heard || Date.now() - heard > DAY_IS_LOST) {
-      const day = await get("/day.json");
-      forget();
-      remember(day.news);
-    }
     const answer = await get("/now.json");
+    if (answer.day !== day) rememberDay(await get("/day.json"));
+    day = answer.day;
     remember(answer.news);
-    heard = Date.now();
     failures = 0;
     show(combine(answer));
   } catch (error) {

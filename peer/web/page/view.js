@@ -1,57 +1,25 @@
 // Shows the model. All texts of hosts and guests are put in as text nodes, never as HTML.
+import { $, button, cpus, date, keep, make, memory, pastRow, percent, prose, put, time } from "/elements.js";
+import { openGuest, showGuest, stateOf } from "/guest.js";
+import { drawLoad, peaks, together } from "/load.js";
+import { byName, many, names } from "/model.js";
 import { drawTimeline } from "/timeline.js";
-import { byName } from "/model.js";
 
-const $ = (id) => document.getElementById(id);
-const PAST_ROWS = 10;
-const GUEST_ROWS = 40;
-const HOST_CARDS = 60;
+// So many items of each list are shown until the reader asks for all. The button for that is "more-" and the list's name.
+const FOLDS = { issues: 12, environments: 8, hosts: 60, protected: 4, past: 10, guests: 40 };
+const unfolded = new Set();
 
-// ---- making elements, and keeping those that stay ----
-
-// make("p.note", "text", child …)
-function make(kind, ...children) {
-  const [tag, ...classes] = kind.split(".");
-  const element = document.createElement(tag);
-  element.className = classes.join(" ");
-  element.append(...children.filter((c) => c != null));
-  return element;
+// The items that are shown, in their order. rank: which ones stay, the lowest first.
+function fold(list, items, rank = () => 0) {
+  const whole = unfolded.has(list), long = items.length > FOLDS[list];
+  $(`more-${list}`).hidden = !long;
+  $(`more-${list}`).setAttribute("aria-expanded", whole);
+  put($(`more-${list}`), whole ? "Show fewer" : `Show all ${items.length}`);
+  if (whole || !long) return items;
+  const stay = new Set(items.toSorted((a, b) => rank(a) - rank(b)).slice(0, FOLDS[list]));
+  return items.filter((x) => stay.has(x));
 }
 
-// Sentences of the program have commands between backquotes.
-const prose = (text) => (text ?? "").split("`").map((part, i) => (i % 2 ? make("code", part) : part));
-
-const put = (element, text) => {
-  if (element.textContent !== text) element.textContent = text;
-};
-
-// One child for each item, in their order. A child stays the same element as long as its item's key does, so that the focus,
-// the selection and transitions outlive an update.
-function keep(parent, items, key, create, update) {
-  const have = new Map([...parent.children].map((c) => [c.dataset.key, c]));
-  let at = parent.firstElementChild;
-  for (const item of items) {
-    const name = key(item);
-    let child = have.get(name);
-    have.delete(name);
-    if (!child) {
-      child = create(item);
-      child.dataset.key = name;
-    }
-    update?.(child, item);
-    if (child === at) at = at.nextElementSibling;
-    else parent.insertBefore(child, at);
-  }
-  for (const child of have.values()) child.remove();
-}
-
-// ---- figures ----
-
-const memory = (mib) => (mib >= 10485760 ? `${Math.round(mib / 1048576)} TiB` : mib >= 1024 ? `${(mib / 1024).toFixed(mib < 10240 ? 1 : 0)} GiB` : `${Math.round(mib)} MiB`);
-const cpus = (pct) => (pct / 100).toFixed(pct < 995 ? 1 : 0);
-const percent = (part, whole) => (whole > 0 ? Math.round((100 * part) / whole) : 0);
-const clock = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
-const time = (at) => clock.format(new Date(at * 1000));
 const sum = (list, of) => list.reduce((n, x) => n + (of(x) ?? 0), 0);
 
 const COLOURS = 8;
@@ -80,10 +48,12 @@ function showFigures(m) {
   const alive = m.hosts.filter((h) => h.alive);
   const all = sum(alive, (h) => h.memoryAll), free = sum(alive, (h) => h.memoryFree);
   const cpuAll = sum(alive, (h) => h.cpuAll), cpu = sum(alive, (h) => h.cpu);
-  const asleep = m.hosts.filter((h) => h.sleep).length;
+  const asleep = m.hosts.filter((h) => h.sleep).length, absent = m.hosts.filter((h) => h.absent).length;
+  const others = ["alive", asleep && `${asleep} asleep`, absent && `${absent} absent`].filter(Boolean).join(", ");
+  const stranded = m.guests.filter((g) => g.absent).length;
   const figures = [
-    ["Hosts", alive.length === m.hosts.length ? `${alive.length}` : `${alive.length} of ${m.hosts.length}`, alive.length === m.hosts.length ? "all alive" : asleep ? `alive, ${asleep} asleep` : "alive"],
-    ["Guests", `${sum(m.hosts, (h) => h.count)}`, `in ${m.environments.length} environment${m.environments.length === 1 ? "" : "s"}`],
+    ["Hosts", alive.length === m.hosts.length ? `${alive.length}` : `${alive.length} of ${m.hosts.length}`, alive.length === m.hosts.length ? "all alive" : others],
+    ["Guests", `${sum(m.hosts.filter((h) => !h.absent), (h) => h.count)}`, `in ${many(m.environments.length, "environment")}${stranded ? `; ${stranded} more on absent hosts` : ""}`],
     ["Memory in use", `${percent(all - free, all)} %`, `${memory(free)} free`],
     ["CPU wanted", `${percent(cpu, cpuAll)} %`, `${cpus(cpu)} of ${cpus(cpuAll)} CPUs`],
   ];
@@ -98,9 +68,9 @@ function showFigures(m) {
 function showIssues(issues) {
   const well = { key: "well", level: "good", subject: "All is well.", text: "Every awake host answers, and no guest lacks anything." };
   const words = { bad: "Serious", warn: "Warning", info: "Note", good: "Good" };
-  keep($("issues"), issues.length ? issues : [well], (i) => i.key, (i) =>
+  keep($("issues"), fold("issues", issues.length ? issues : [well]), (i) => i.key, (i) =>
     make(`li.${i.level}`, make("span.level", words[i.level]), make("p", make("bdi.name", i.subject), " ", ...prose(i.text)),
-      i.command && make("code.command", i.command), i.detail && make("p.note", ...prose(i.detail))));
+      i.command && make("span.command", ...prose(i.command)), i.detail && make("p.note", ...prose(i.detail))));
 }
 
 function showMoves(moves) {
@@ -119,53 +89,48 @@ function showMoves(moves) {
 
 // ---- protection ----
 
-const date = new Intl.DateTimeFormat(
-    undefined, {dateStyle : "medium", timeStyle : "short", hourCycle : "h23"});
-
-function showProtection(environments)
-{
-    $("protection").hidden = !environments.length;
-    const facts = (e) => [e.since && `Since ${date.format(e.since * 1000)}.`,
-                          e.witnesses && `Witnesses: ${e.witnesses}.`,
-                          e.standbys && `Standbys: ${e.standbys}.`]
-                             .filter(Boolean)
-                             .join(" ");
-    keep($("protected"), environments, (e) => [e.id, e.summary, facts(e), ...e.missing].join("\n"),
-         (e) => make(
-             e.holds ? "li.holds" : "li", make("p", make("bdi.name", e.name), ` ${e.summary}.`),
-             make("p.note", facts(e)), ...e.missing.map((text) => make("p.note", ...prose(text)))));
+function showProtection(environments) {
+  const facts = (e) => [e.since && `Since ${date(e.since)}.`, e.witnesses && `Witnesses: ${e.witnesses}.`, e.standbys && `Standbys: ${e.standbys}.`]
+    .filter(Boolean).join(" ");
+  const rows = fold("protected", environments, (e) => (e.name === chosen ? 0 : e.holds ? 2 : 1));
+  $("protection").hidden = !environments.length;
+  keep($("protected"), rows, (e) => [e.id, e.summary, facts(e), ...e.missing].join("\n"), (e) =>
+    make(e.holds ? "li.holds" : "li", make("p", make("bdi.name", e.name), ` ${e.summary}.`),
+      make("p.note", facts(e)), ...e.missing.map((text) => make("p.note", ...prose(text)))));
 }
 
 // ---- hosts ----
 
 const BADGES = [
-  [(h) => h.state === "dead", "unreachable", "bad"], [(h) => h.state === "suspect", "no answer", "warn"],
+  [(h) => h.state === "dead", "unreachable", "bad"], [(h) => h.state === "left", "absent", "warn"],
+  [(h) => h.state === "suspect", "no answer", "warn"],
   [(h) => h.draining === "yes", "being drained", "info"], [(h) => h.draining === "drained", "drained", "info"],
   [(h) => h.saturated?.includes("uplink"), "uplink saturated", "warn"], [(h) => h.saturated?.includes("disk"), "disk saturated", "warn"],
-  [(h) => h.mode === "paused", "paused", "info"], [(h) => h.mode === "observe", "observes", "quiet"],
+  [(h) => h.mode === "paused", "paused", "info"], [(h) => h.mode === "observe" && !h.absent, "observes", "quiet"],
   [(h) => h.arriving > 0, "receiving", "info"], [(h) => h.witness_only, "witness only", "quiet"],
   [(h) => h.sleep, "asleep", "quiet"], [(h) => h.sleep?.waking, "being woken", "info"], [(h) => h.sleep?.failed, "did not wake", "warn"],
 ];
 
 function updateHost(e, h) {
-  const used = (h.memoryAll ?? 0) - (h.memoryFree ?? 0), whole = h.memoryAll || 1;
-  const parts = (h.guests ?? []).map((g) => ({ key: g.uuid, env: g.environment, name: g.name, share: g.memory_mib / whole, moving: g.moving }));
+  const used = h.absent ? 0 : (h.memoryAll ?? 0) - (h.memoryFree ?? 0), whole = h.memoryAll || 1;
+  const parts = (h.absent ? [] : h.guests ?? []).map((g) => ({ key: g.uuid, env: g.environment, name: g.name, share: g.memory_mib / whole, moving: g.moving }));
   parts.sort((a, b) => (a.env === b.env ? byName(a, b) : a.env < b.env ? -1 : 1));
   const rest = used / whole - sum(parts, (p) => p.share);
-  if (rest > 0.005) parts.push({ key: "rest", name: h.guests ? "kept or promised" : "in use", share: rest });
+  if (rest > 0.005) parts.push({ key: "rest", name: h.guests ? "dom0, the reserve, and arriving guests" : "in use", share: rest });
   e.classList.toggle("away", !h.alive);
   keep(e.querySelector(".badges"), BADGES.filter((b) => b[0](h)), (b) => b[1], (b) => make(`li.${b[2]}`, b[1]));
   keep(e.querySelector(".memory"), parts, (p) => p.key, (p) => make(`i.${p.env ? colour(p.env) : "rest"}`), (i, p) => {
     i.style.width = `${100 * Math.min(p.share, 1)}%`;
     i.title = p.name;
     i.classList.toggle("moving", Boolean(p.moving));
+    i.classList.toggle("thin", p.share < 0.012);  // a line between such parts would hide them
     i.classList.toggle("other", Boolean(chosen) && p.env !== chosen);
   });
-  const wanted = percent(h.cpu ?? 0, h.cpuAll);
+  const wanted = h.absent ? 0 : percent(h.cpu ?? 0, h.cpuAll);
   const cpu = e.querySelector(".cpu").firstElementChild;
   cpu.style.width = `${Math.min(wanted, 100)}%`;
   cpu.className = wanted > 100 ? "bad" : wanted > 80 ? "warn" : "";
-  const [ram, cores] = e.querySelectorAll("dd"), known = h.state !== "dead";
+  const [ram, cores] = e.querySelectorAll("dd"), known = !h.absent;
   e.title = h.sleep ? h.reason : "";
   if (h.sleep) {
     put(ram, `none of ${memory(h.sleep.memory_mib)}`);
@@ -179,15 +144,10 @@ function updateHost(e, h) {
   put(e.querySelector(".count"), known && h.count != null ? `${h.count} guest${h.count === 1 ? "" : "s"}` : "");
 }
 
-let wholeHosts = false;
-
 function showHosts(hosts) {
-  more($("more-hosts"), hosts.length > HOST_CARDS && !wholeHosts, `Show all ${hosts.length}`);
-  keep($("host-list"), wholeHosts ? hosts : hosts.slice(0, HOST_CARDS), (h) => h.id, (h) => {
-    const name = make("button.name", make("bdi", h.name));
-    name.type = "button";
+  keep($("host-list"), fold("hosts", hosts, (h) => (h.alive || h.sleep ? 1 : 0)), (h) => h.id, (h) => {
+    const name = button("name", () => choose(h.name), make("bdi", h.name));
     name.title = "Show its guests";
-    name.addEventListener("click", () => choose(h.name));
     return make("li.host", make("h3", name), make("ul.badges"), make("span.count.note"),
       make("dl", make("dt", "Memory"), make("dd"), make("div.meter.memory"), make("dt", "CPU wanted"), make("dd"),
         make("div.meter.cpu", make("i"))));
@@ -196,33 +156,32 @@ function showHosts(hosts) {
 
 // ---- the past day ----
 
-let wholePast = false;
+function showLoad(m) {
+  const told = m.hosts.filter((h) => h.load.length), choice = $("load-of");
+  $("load").hidden = !told.length;
+  if (!told.length) return;
+  keep(choice, [{ id: "", name: "all hosts" }, ...told], (h) => h.id, (h) => new Option(h.name, h.id));
+  const steps = together(told.filter((h) => !choice.value || h.id === choice.value));
+  const missing = choice.value ? [] : m.hosts.filter((h) => !h.load.length && !h.witness_only).map((h) => h.name);
+  drawLoad($("curves"), steps, m.step, m.at);
+  put($("peaks"), `${peaks(steps)}${missing.length ? ` The load of ${names(missing)} is not known.` : ""}`);
+}
 
 function showPast(m) {
-  const rows = wholePast ? m.past : m.past.slice(0, PAST_ROWS);
-  const failed = (x) => x.kind === "failed";
   drawTimeline($("timeline"), m, (key) => {
-    wholePast = true;
+    unfolded.add("past");
     render();
     const row = [...$("past").children].find((e) => e.dataset.key === key);
     row?.scrollIntoView({ block: "center" });
     row?.animate?.([{ background: "var(--mark)" }, {}], 1500);
   });
-  keep($("past"), rows, (x) => x.key, (x) => {
-    const took = [x.duration_s && `took ${x.duration_s.toFixed(1)} s`, x.pause_s && `paused for ${x.pause_s.toFixed(2)} s`].filter(Boolean).join(", ");
-    const when = make("time", time(x.at));
-    when.dateTime = new Date(x.at * 1000).toISOString();
-    return make(failed(x) ? "li.failed" : "li", when,
-      make("p", make("bdi.name", x.guest), failed(x) ? " did not go from " : " from ", make("bdi", x.from), " to ", make("bdi", x.to)),
-      make("p.note", ...prose([x.why, took].filter(Boolean).join("; "))));
-  });
-  if (!m.past.length) keep($("past"), [""], () => "empty", () => make("li.empty", "No guest has migrated."));
-  more($("more-past"), m.past.length > PAST_ROWS && !wholePast, `Show all ${m.past.length}`);
+  keep($("past"), fold("past", m.past, (x) => (x.kind === "takeover" ? 0 : 1)), (x) => x.key, pastRow);
+  if (!m.past.length) keep($("past"), [""], () => "empty", () => make("li.empty", "No guest has migrated or was taken over."));
 }
 
 // ---- guests ----
 
-let sorted = "name", downwards = false, wholeList = false;
+let sorted = "name", downwards = false;
 
 const SORTS = {
     name : (g) => g.name,
@@ -245,30 +204,15 @@ function inOrder(guests) {
   });
 }
 
-function stateOf(g) {
-  if (g.old) return ["its host doesn't answer", "quiet"];
-  if (g.moving) return ["migrates", "info"];
-  if (g.short_of) return [`lacks ${g.short_of}`, "warn"];
-  if (!g.running) return ["doesn't run", "quiet"];
-  if (g.protection)
-      return g.protection.holds ? [ `protected by ${g.protection.standbys.join(", ")}`, "quiet" ]
-                                : [ "not protected", "warn" ];
-  if (!g.movable) return [`stays here: ${obstaclesOf(g)}`, "quiet"];
-  return [g.pause_s ? `migrates with a pause of about ${g.pause_s} s` : "", "quiet"];
-}
-
-function obstaclesOf(g) {
-  if (g.obstacles?.length) return g.obstacles.map((o) => (o.remedy ? `${o.what} (${o.remedy})` : o.what)).join("; ");
-  return g.several_obstacles ? `${g.why_not}; \`violin guests\` on its host shows more` : g.why_not;
-}
-
 function showGuests(m) {
   const words = $("filter").value.toLowerCase().split(/\s+/).filter(Boolean);
   const all = inOrder(m.guests.filter((g) => (!chosen || g.environment === chosen) &&
     words.every((w) => [g.name, g.environment ?? "", g.host].some((t) => t.toLowerCase().includes(w)))));
-  const rows = wholeList ? all : all.slice(0, GUEST_ROWS);
+  const rows = fold("guests", all);
   keep($("guest-rows"), rows, (g) => g.uuid, (g) => {
-    const row = make("tr", make("th", make("bdi.name", g.name)), make("td.env", g.environment && dot(g.environment), make("bdi", g.environment ?? "–")),
+    const name = button("guest", () => openGuest(model, g.uuid), make("bdi.name", g.name));
+    name.setAttribute("aria-haspopup", "dialog");
+    const row = make("tr", make("th", name), make("td.env", g.environment && dot(g.environment), make("bdi", g.environment ?? "–")),
       make("td.at", make("bdi")), make("td.number"), make("td.number"), make("td.state"));
     row.firstChild.scope = "row";
     return row;
@@ -286,29 +230,20 @@ function showGuests(m) {
   $("no-guests").hidden = m.guests.length > 0;
   $("guest-table").hidden = !m.guests.length;
   put($("shown"), all.length === m.guests.length ? "" : `${all.length} of ${m.guests.length}${chosen && `, only ${chosen}`}`);
-  more($("more-guests"), all.length > rows.length, `Show all ${all.length}`);
   for (const b of document.querySelectorAll("[data-sort]"))
     b.parentElement.setAttribute("aria-sort", b.dataset.sort !== sorted ? "none" : downwards ? "descending" : "ascending");
 }
 
+// Of many environments, the largest stay.
 function showEnvironments({ environments, unasked }) {
-  keep($("environments"), environments, (e) => e.name, (e) => {
-    const button = make("button.env", dot(e.name), make("bdi", e.name), make("span.note"));
-    button.type = "button";
-    button.addEventListener("click", () => {
-      chosen = chosen === e.name ? "" : e.name;
-      render();
-    });
-    return button;
-  }, (b, e) => {
-    put(b.lastChild, `${unasked ? "at least " : ""}${e.guests} guest${e.guests === 1 ? "" : "s"}, ${memory(e.memory)}`);
+  const rows = fold("environments", environments, (e) => (e.name === chosen ? -Number.MAX_VALUE : -e.memory));
+  keep($("environments"), rows, (e) => e.name, (e) => button("env", () => {
+    chosen = chosen === e.name ? "" : e.name;
+    render();
+  }, dot(e.name), make("bdi", e.name), make("span.note")), (b, e) => {
+    put(b.lastChild, `${unasked ? "at least " : ""}${many(e.guests, "guest")}, ${memory(e.memory)}`);
     b.setAttribute("aria-pressed", chosen === e.name);
   });
-}
-
-function more(button, wanted, text) {
-  button.hidden = !wanted;
-  put(button, text);
 }
 
 // ---- all of it ----
@@ -325,9 +260,11 @@ function render() {
   showMoves(model.moves);
   showHosts(model.hosts);
   showProtection(model.protection);
+  showLoad(model);
   showPast(model);
   showEnvironments(model);
   showGuests(model);
+  showGuest(model);
 }
 
 export function show(m) {
@@ -355,9 +292,14 @@ function choose(host) {
 }
 
 $("filter").addEventListener("input", render);
-$("more-hosts").addEventListener("click", () => { wholeHosts = true; render(); });
-$("more-past").addEventListener("click", () => { wholePast = true; render(); });
-$("more-guests").addEventListener("click", () => { wholeList = true; render(); });
+$("load-of").addEventListener("change", render);
+for (const list of Object.keys(FOLDS))
+  $(`more-${list}`).addEventListener("click", (e) => {
+    const folds = unfolded.delete(list);
+    if (!folds) unfolded.add(list);
+    render();
+    if (folds) e.target.scrollIntoView({ block: "nearest" });
+  });
 for (const b of document.querySelectorAll("[data-sort]"))
   b.addEventListener("click", () => {
     downwards = sorted === b.dataset.sort && !downwards;
@@ -371,3 +313,4 @@ document.addEventListener("keydown", (e) => {
   }
 });
 new ResizeObserver(() => model && showPast(model)).observe($("timeline"));
+new ResizeObserver(() => model && showLoad(model)).observe($("load-title"));

@@ -1,0 +1,70 @@
+// A guest's state in a few words, and the dialog with all that is known of one guest.
+import { $, cpus, date, keep, make, memory, pastRow, prose, put, span, time } from "/elements.js";
+
+const PAST_ROWS = 5;
+
+function obstaclesOf(g) {
+  if (g.obstacles?.length) return g.obstacles.map((o) => (o.remedy ? `${o.what} (${o.remedy})` : o.what)).join("; ");
+  return g.several_obstacles ? `${g.why_not}; \`violin guests\` on ${g.host} shows more` : g.why_not;
+}
+
+// [text, level]
+export function stateOf(g) {
+  if (g.old) return [g.absent ? "its host is absent" : "its host doesn't answer", g.absent ? "warn" : "quiet"];
+  if (g.moving) return ["migrates", "info"];
+  if (g.short_of) return [`lacks ${g.short_of}`, "warn"];
+  if (!g.running) return ["doesn't run", "quiet"];
+  if (g.protection) return g.protection.holds ? [`runs, protected by ${g.protection.standbys.join(", ")}`, "quiet"] : ["runs, not protected", "warn"];
+  if (!g.movable) return [`runs, can't migrate: ${obstaclesOf(g)}`, "quiet"];
+  return [g.pause_s ? `runs, would migrate with a pause of about ${g.pause_s} s` : "runs", "quiet"];
+}
+
+// Only the host on which a guest was started knows when that was.
+function uptimeOf(g, past, now) {
+  if (g.old || !g.running) return null;
+  if (g.details?.started) return `${span(now - g.details.started)}, since ${date(g.details.started)}`;
+  const came = past.find((x) => x.to === g.host && (x.kind === "moved" || x.kind === "arrived"));
+  return came ? `since before ${time(came.at)}, when it migrated to ${g.host}` : "not known";
+}
+
+// [name, text], without those that don't apply.
+function factsOf(g, past, now) {
+  const d = g.details, p = g.protection, untold = `${g.host} has not told yet`;
+  return [
+    ["State", stateOf(g)[0]],
+    ["Host", g.host],
+    ["Environment", g.environment ?? "none"],
+    ["Uptime", uptimeOf(g, past, now)],
+    ["Addresses", d ? d.addresses.join(", ") || "none seen" : untold],
+    ["MAC addresses", d?.macs.join(", ")],
+    ["Memory", `has ${memory(g.memory_mib)}, should have ${memory(g.wants_mib)}, may have ${memory(g.max_mib)}`],
+    ["Memory in use", !d ? untold : d.memory_used_mib != null ? memory(d.memory_used_mib) : "the guest doesn't report it"],
+    ["CPUs", [d && `has ${d.vcpus}`, d?.cpu_used_pct != null && `uses ${cpus(d.cpu_used_pct)}`, `wants ${cpus(g.wants_pct)}`].filter(Boolean).join(", ")],
+    ["Disks", d?.disks_mib && `${memory(d.disks_mib)} that migrate with it`],
+    ["Protection", p && (p.holds ? `standby on ${p.standbys.join(", ")}; witnesses ${p.witnesses.join(", ")}` : p.missing)],
+    ["Can't migrate", !g.movable && obstaclesOf(g)],
+    ["UUID", g.uuid],
+    ["More", `\`violin explain ${g.name}\` on ${g.host}`],
+  ].filter((f) => f[1]);
+}
+
+let shown = null;  // the guest of the dialog, as it was seen last
+
+export function showGuest(model) {
+  if (!$("guest").open) return;
+  const now = model.guests.find((g) => g.uuid === shown.uuid), g = (shown = now ?? shown);
+  const past = model.past.filter((x) => x.guest === g.name && (!x.environment || x.environment === g.environment));
+  const facts = now ? factsOf(g, past, model.at) : [["State", `no host tells of it any more; it was on ${g.host}`], ["UUID", g.uuid]];
+  put($("guest-name"), g.name);
+  keep($("facts"), facts, (f) => f.join("\n"), (f) => make("div", make("dt", f[0]), make("dd", ...prose(f[1]))));
+  keep($("guest-past"), past.slice(0, PAST_ROWS), (x) => x.key, pastRow);
+}
+
+export function openGuest(model, uuid) {
+  shown = model.guests.find((g) => g.uuid === uuid);
+  $("guest").showModal();
+  showGuest(model);
+}
+
+$("close-guest").addEventListener("click", () => $("guest").close());
+$("guest").addEventListener("click", (e) => e.target === $("guest") && $("guest").close());  // beside it
