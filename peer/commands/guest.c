@@ -6,7 +6,8 @@
 #include "peer/commands/internal.h"
 
 #define POLL_MS     250
-#define ENDED_POLLS (20000 / POLL_MS)  /* until the peer knows that it doesn't reboot */
+#define ENDED_POLLS (20000 / POLL_MS) /* until the peer knows that it doesn't reboot */
+#define STOP_POLLS  (180000 / POLL_MS)
 #define START_POLLS (180000 / POLL_MS) /* other hosts are asked first */
 
 static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
@@ -102,6 +103,47 @@ static int do_start(struct cli_client *c, struct args *a)
     return CLI_FAILED;
 }
 
+static bool is_there(const msgpack_object *guest)
+{
+    return cli_text_is(guest, "state", "running") || cli_text_is(guest, "state", "paused");
+}
+
+static int do_stop(struct cli_client *c, struct args *a)
+{
+    struct cli_params p, name;
+    msgpack_object r;
+    bool forgotten, there = true;
+    int err;
+
+    cli_one_param(&name, "guest", a->arg[0]);
+    cli_one_param(&p, "guest", a->arg[0]);
+    cli_put_number(&p, "force", a->force);
+    if ((err = cli_call(c, "guest.stop", &p, &r)))
+        return err;
+    forgotten = cli_is_true(&r, "forgotten");
+
+    for (unsigned i = 0; there && i < STOP_POLLS; i++) {
+        cli_pause(POLL_MS);
+        c->quiet = true;
+        c->code = 0;
+        err = cli_call(c, "guest.show", &name, &r);
+        if (err && c->code != VI_ENOTFOUND)
+            return c->code ? cli_print_error(c) : err;
+        there = !err && is_there(&r);
+    }
+
+    if (there)
+        fprintf(stderr, "violin: %s hasn't powered off within %d s: `--force` destroys it\n",
+                a->arg[0], STOP_POLLS * POLL_MS / 1000);
+    else if (a->json)
+        printf("{\"state\":\"off\",\"forgotten\":%s}\n", forgotten ? "true" : "false");
+    else
+        printf("%s is off%s\n", a->arg[0],
+               forgotten ? ". Violin doesn't keep it: `xl create` on its host starts it again"
+                         : "");
+    return there ? CLI_FAILED : CLI_OK;
+}
+
 static int do_show(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
@@ -158,10 +200,13 @@ static const struct cli_option start_options[] = {
              "here even if that lacks writes. They are lost then."),
     {0}};
 
+static const struct cli_option stop_options[] = {
+    CLI_FLAG("force", 'F', force, "Destroy it at once, as if its power were cut."), {0}};
+
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
-     .what = "Show a guest or its file, start or forget it.",
+     .what = "Show, start, stop or forget a guest.",
      .text =
          "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
          "keeps it there, also after `xl shutdown`: `violin guests` then shows it as off. GUEST "
@@ -193,6 +238,15 @@ const struct cli_command cli_guest_commands[] = {
      .options = start_options,
      .fails = "it does not run in the end",
      .ask = do_start},
+    {.name = "guest stop",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Ask a guest to power off, and wait for it.",
+     .text = "A guest that Violin has made or migrated stays off until `violin guest start`. Any "
+             "other is started with `xl create`.",
+     .options = stop_options,
+     .fails = "it still runs after three minutes",
+     .ask = do_stop},
     {.name = "guest forget",
      .finds = "guest",
      .args = "GUEST",

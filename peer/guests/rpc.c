@@ -122,8 +122,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct meant *
 static bool takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     if (!is_migrated(m->kept))
-        rpc_error(call, VI_ESTATE,
-                  "Violin has made %s: use `violin env start`, `env shrink` or `env remove`",
+        rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin env shrink` or `env remove`",
                   m->name);
     else if (host_is_moving(d, &m->kept->is.uuid))
         rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
@@ -141,12 +140,106 @@ void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params)
         answer(arg, call, &m);
 }
 
+static bool is_made(const struct meant *m)
+{
+    return m->kept && m->kept->is.origin == ORIGIN_MADE;
+}
+
+/* As `violin env start` and `env stop` do it, for one guest. */
+static void want_of_made(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         enum guest_want want)
+{
+    if (host_is_moving(d, &m->kept->is.uuid)) {
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+        return;
+    }
+
+    struct guest_view view;
+    keeper_view(d->keeper, &m->kept->is.uuid, &view);
+    if (want == WANT_RUN && !view.known) {
+        rpc_error(call, VI_EAGAIN, "this host is just reading its guests: try again in a moment");
+        return;
+    }
+
+    keeper_want(d->keeper, m->kept, want);
+    if ((m->kept->is.want == WANT_RUN) != (want == WANT_RUN))
+        rpc_error(call, VI_EIO, "%s stays as it is: %s", m->name,
+                  m->kept->why[0] ? m->kept->why : "it is being removed");
+    else
+        answer(d, call, m);
+}
+
+struct stopping {
+    struct daemon *d;
+    struct rpc_call *call;
+    bool kept;
+};
+
+static void on_stopped(void *arg, int err, const char *detail)
+{
+    struct stopping *s = arg;
+    struct vi_writer *w = err ? NULL : rpc_begin(s->call, 64);
+    host_look_again(s->d);
+    if (err)
+        rpc_error(s->call, err, "it can't be stopped: %s", detail[0] ? detail : vi_strerror(err));
+    if (w) {
+        vi_open_map(w);
+        put_bool(w, "forgotten", !s->kept);
+        rpc_end(s->call);
+    }
+    free(s);
+}
+
+static void stop_listed(struct daemon *d, struct rpc_call *call, const struct meant *m, bool force)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct stopping *s = malloc(sizeof *s);
+    if (!s) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    *s = (struct stopping){d, call, m->kept != NULL};
+    int err = (force ? h->ops->destroy : h->ops->shutdown)(h, m->listed->domid, &m->listed->uuid,
+                                                           on_stopped, s);
+    if (err)
+        on_stopped(s, err, "");
+}
+
+void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    uint64_t force = 0;
+    struct meant m;
+    if (!rpc_param_uint(call, *params, "force", 1, &force) || !find(d, call, *params, &m))
+        return;
+
+    if (is_made(&m))
+        want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
+    else if (!m.listed)
+        answer(d, call, &m);
+    else if (!envs_of_guest(d, m.listed))
+        rpc_error(call, VI_EREFUSED,
+                  "%s is in no environment, so Violin leaves it alone: use `xl shutdown` on %s",
+                  m.name, d->me.name);
+    else if (host_is_moving(d, &m.listed->uuid) || m.listed->incoming)
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m.name);
+    else
+        stop_listed(d, call, &m, force);
+}
+
 void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
     struct meant m;
     int err;
-    if (!find(d, call, *params, &m) || (!m.listed && !takes_orders(d, call, &m)))
+    if (!find(d, call, *params, &m))
+        return;
+    if (is_made(&m)) {
+        want_of_made(d, call, &m, WANT_RUN);
+        return;
+    }
+    if (!m.listed && !takes_orders(d, call, &m))
         return;
 
     if (!m.listed && guests_is_let_go(d, m.kept)) {

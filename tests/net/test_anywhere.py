@@ -113,10 +113,30 @@ def guests_and_disks_are_found():
     fails(h3, "disk", "remove", "data", "--force")
     assert [k["name"] for k in h1.json("disk", "list")["disks"]] == ["data"]
 
-    h1.sim("shutdown web")
+    assert h3.violin("guest", "stop", "web", timeout=240).stdout == "web is off\n" and not lab.where("web")
     wait_for("it is listed as off", lambda: everywhere(h2)["web"]["state"] == "off")
     h3.violin("guest", "start", "web", timeout=120)
     assert lab.where("web") == [h1]
+
+
+@test
+def one_guest_stops_and_starts():
+    """of those that Violin made; one that `xl` made is gone then, and one in no environment is left alone"""
+    with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
+        f.write("a kernel")
+    h1.violin("image", "add", kernel)
+    h1.violin("env", "create", "made", "--guests", "2", "--kernel", "vmlinuz", "--memory", "64", timeout=180)
+    for options in [], ["--force"]:
+        h3.violin("guest", "stop", "made-1", *options, timeout=240)
+        assert not lab.where("made-1") and lab.where("made-2")
+        wait_for("it is listed as off", lambda: everywhere(h2)["made-1"]["state"] == "off")
+        h3.violin("guest", "start", "made-1", timeout=240)
+        assert lab.where("made-1")
+
+    assert "`xl create` on its host" in h3.violin("guest", "stop", "db", timeout=240).stdout and not lab.where("db")
+    lab.guest(h2, "other", bridge="xenbr0", memory=64)
+    wait_for("it is listed", lambda: "other" in everywhere(h3))
+    assert "leaves it alone" in fails(h3, "guest", "stop", "other") and lab.where("other")
 
 
 part("trouble", form)

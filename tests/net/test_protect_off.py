@@ -86,8 +86,7 @@ def its_host_dies_while_it_is_off():
     h1.violin("env", "stop", "shop", timeout=180)
     wait_for("its host needs no watchdog for it", lambda: not os.path.exists(f"{owner.dir}/sim/watchdog"), 120)
     assert roles() == [owner, standby, third]
-    assert f"shop-1 is on {owner.name}" in standby.violin("guest", "start", "shop-1", check=False).stderr
-    assert not where()
+    assert "belongs to" in standby.violin("-H", standby.name, "guest", "start", "shop-1", check=False).stderr
 
     power_cut(owner)
     words = advice(standby, "shop-1 is off")
