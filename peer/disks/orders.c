@@ -137,9 +137,11 @@ static void create(struct order *o)
         m->used = !err;
     }
     if (err) {
-        failed(o, err,
-               m ? "the agent can't be asked now: try again in a moment"
-                 : "too many disks are being created at the same time: try again when one is done");
+        char full[96];
+        snprintf(full, sizeof full,
+                 "%d disks are being created, which is the most: try again when one is done",
+                 DISK_MAKINGS);
+        failed(o, err, m ? "the agent can't be asked now: try again in a moment" : full);
         return;
     }
     w = rpc_begin(o->call, 128);

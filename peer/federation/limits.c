@@ -49,10 +49,10 @@ bool federation_room_presence(struct daemon *d, const struct gossip *g, const st
     }
     if (its < FEDERATION_HOSTS_EACH && all < FEDERATION_HOSTS)
         return true;
-    federation_warn(
-        d,
-        "domain %s: too many of its hosts take part in environments; this host ignores the others",
-        domain);
+    federation_warn(d,
+                    "domain %s: too many of its hosts take part in environments (at most %d, and "
+                    "%d of all domains); this host ignores the others",
+                    domain, FEDERATION_HOSTS_EACH, FEDERATION_HOSTS);
     return false;
 }
 
@@ -76,8 +76,10 @@ bool federation_room_definition(struct daemon *d, const struct gossip *g,
     if (ever < FEDERATION_ENVS_EVER &&
         (e->removed || (its < FEDERATION_ENVS_EACH && all < FEDERATION_ENVS)))
         return true;
-    federation_warn(d, "domain %s: too many of its environments may be here; this host ignores %s",
-                    e->home, e->name);
+    federation_warn(d,
+                    "domain %s: too many of its environments may be here (at most %d, %d with "
+                    "removed ones, and %d of all domains); this host ignores %s",
+                    e->home, FEDERATION_ENVS_EACH, FEDERATION_ENVS_EVER, FEDERATION_ENVS, e->name);
     return false;
 }
 

@@ -51,9 +51,10 @@ static bool revocation_good(struct daemon *d, const struct revocation *r)
     cert_peer_id(&id, r->key);
     federation_domain_key(&domain, r->domain);
     if (!federation_gone(d, &id) && gone_full(d, &domain)) {
-        federation_warn(
-            d, "domain %s has revoked too many hosts; this host ignores a further revocation",
-            r->domain);
+        federation_warn(d,
+                        "domain %s has revoked too many hosts (at most %d, and %d of all domains); "
+                        "this host ignores a further revocation",
+                        r->domain, FEDERATION_GONE_EACH, FEDERATION_GONE);
         return false;
     }
     for (unsigned i = 0; i < TRUST_MAX; i++) {

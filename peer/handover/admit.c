@@ -60,7 +60,10 @@ static void look_again_soon(struct admission *w)
 {
     struct transit *t = handover_transit(w->d, &w->id); /* made when the handover began */
     if (!t) { /* there was no room for it, so nobody would look again */
-        admitted(w, VI_EFULL, "too many migrations are under way on this host");
+        char why[80];
+        snprintf(why, sizeof why, "this host takes part in %d migrations, which is the most",
+                 HANDOVERS_MAX);
+        admitted(w, VI_EFULL, why);
         return;
     }
     t->looks = true;

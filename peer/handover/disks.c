@@ -52,7 +52,8 @@ int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
             err = offer_one(d, &desc->disks[i], g, why, cap);
     if (!err && g->n_disks &&
         handover_disk_streams(d) + 2 * g->n_disks > BULK_STREAMS_MAX - STREAMS_ELSE) {
-        snprintf(why, cap, "too many disks are being copied to and from this host already");
+        snprintf(why, cap, "at most %d disks can be copied to and from this host at a time",
+                 (BULK_STREAMS_MAX - STREAMS_ELSE) / 2);
         err = VI_EFULL;
     }
     return err;
@@ -138,7 +139,8 @@ static int judge(struct daemon *d, const struct vi_id *peer, const struct handov
     }
     /* This handover's own streams are counted already. */
     if (handover_disk_streams(d) > BULK_STREAMS_MAX - STREAMS_ELSE) {
-        snprintf(why, cap, "too many disks are being copied to and from this host already");
+        snprintf(why, cap, "at most %d disks can be copied to and from this host at a time",
+                 (BULK_STREAMS_MAX - STREAMS_ELSE) / 2);
         return VI_EFULL;
     }
     return 0;

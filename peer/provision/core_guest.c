@@ -312,7 +312,8 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
         provision_say(a->why, g->why);
     } else if (q->ask == PROVISION_ASK_LEASE) {
         a->state = GUEST_REFUSED;
-        provision_say(a->why, "this host keeps as many guests as it can");
+        snprintf(a->why, sizeof a->why,
+                 "this host has %d guests that Violin made, which is the most", PROVISION_HERE);
     }
 }
 

@@ -299,7 +299,7 @@ static const struct env *environment(struct making *m, bool *fresh, int *err, ch
         e = envs_by_name(m->d, m->name);
         if (!e) {
             *err = VI_EFULL;
-            snprintf(why, cap, "this host has as many environments as it can have");
+            snprintf(why, cap, "this host knows %d environments, which is the most", ENV_MAX);
         } else
             *err = places_rules_priority(m->d, m->name, m->priority, why, cap);
     }

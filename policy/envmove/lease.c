@@ -217,10 +217,12 @@ static void ask(struct envmoves *s, vi_time now, const struct vi_id *from,
     if (e)
         let_go(s, e); /* a lease of an earlier move that failed */
     e = place(s);
+    if (!e)
+        snprintf(why, sizeof why,
+                 "room is reserved for %d guests, which is the most; try again in a minute",
+                 ENVMOVE_LEASES);
     if (!e || judge(s, m, why, sizeof why)) {
-        refuse(s, now, from, m,
-               e ? why
-                 : "room is kept for as many guests as is possible already; try again in a minute");
+        refuse(s, now, from, m, why);
         return;
     }
     *e = (struct envmove_lease){.used = true,

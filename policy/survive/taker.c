@@ -132,8 +132,12 @@ static struct stake *new_stake(struct survive *s, const struct survive_item *q,
     if (other)
         return NULL;
     k = stake_add(s, &note);
-    if (!k)
-        say(a, SURVIVE_UNFIT, "it has as many protected guests as it can");
+    if (!k) {
+        char why[SURVIVE_WHY];
+        snprintf(why, sizeof why, "it runs or stands by for %d protected guests, which is the most",
+                 SURVIVE_STAKES);
+        say(a, SURVIVE_UNFIT, why);
+    }
     return k;
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <cmocka.h>
 
+#include "peer/base/err.h"
 #include "tests/sim/balance/policy_host.h"
 
 static struct policy_host h;
@@ -331,6 +332,22 @@ static void test_shrunk_after_a_window(void **unused)
 static uint64_t free_mib(void)
 {
     return policy_own_load(h.p)->free_kb / PH_MIB;
+}
+
+static void test_full_host_takes_no_guest(void **unused)
+{
+    struct policy_needs needs = {.kb = 64 * PH_MIB};
+    char why[120];
+    (void)unused;
+    h.s.total_kb = (uint64_t)1000000 * PH_MIB;
+    for (unsigned i = 0; i < POLICY_GUESTS - 1; i++)
+        (void)ph_guest(&h, 128, 64, 128);
+    ph_open(&h);
+    ph_run(&h, 2);
+
+    assert_int_equal(policy_can_take(h.p, &needs, 0, 0, 0, why, sizeof why), 0);
+    assert_int_equal(policy_can_take(h.p, &needs, 0, 0, 1, why, sizeof why), VI_EFULL);
+    assert_string_equal(why, "this host has 256 guests, which is the most");
 }
 
 /* What a guest is about to need is kept from arrivals before it is above its range; who stays where
@@ -695,6 +712,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_floor, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_swapping_is_not_shrunk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_shrink_then_grow, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_full_host_takes_no_guest, set_up, tear_down),
         cmocka_unit_test(test_observing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
