@@ -3,7 +3,8 @@
 
 #include "peer/commands/internal.h"
 
-#define SAY_AGAIN_S 10 /* while `--wait` sees no further guest protected */
+#define SAY_AGAIN_S 10  /* while `--wait` sees no further guest protected */
+#define GIVE_UP_S   120 /* the same, if nothing is copied or migrates either */
 
 int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
                          msgpack_object *r)
@@ -17,32 +18,73 @@ int cli_order_protection(struct cli_client *c, const char *env, bool disks, cons
     return cli_call(c, "env.protect", &p, r);
 }
 
+/* Copies and migrations may take hours, and end by themselves. */
+static bool is_under_way(const msgpack_object *guests)
+{
+    for (uint32_t i = 0; i < cli_length(guests); i++) {
+        char why[400] = "";
+        (void)cli_get_text(&guests->via.array.ptr[i], "missing", why, sizeof why);
+        if (strstr(why, "are being copied") || strstr(why, "it migrates,") ||
+            strstr(why, "after its migration"))
+            return true;
+    }
+    return false;
+}
+
+static int say_in_vain(const msgpack_object *r, const msgpack_object *env, const char *name)
+{
+    const msgpack_object *missing = cli_get(env, "missing"), *guests = cli_get(r, "guests");
+    const msgpack_object *reason = cli_length(missing) ? missing->via.array.ptr : NULL;
+    char why[400], guest[80] = "";
+    if (cli_text_is(env, "protect", "no")) {
+        fprintf(stderr, "violin: `violin env unprotect` has ended the protection of %s\n", name);
+        return CLI_FAILED;
+    }
+
+    for (uint32_t i = 0; !reason && i < cli_length(guests); i++)
+        if ((reason = cli_get(&guests->via.array.ptr[i], "missing")))
+            (void)cli_get_text(&guests->via.array.ptr[i], "name", guest, sizeof guest);
+    fprintf(stderr,
+            "violin: the protection of %s has made no progress for two minutes: %s%s%s\n"
+            "It stays ordered, and `violin env protection %s` shows when it holds.\n",
+            name, guest, guest[0] ? ": " : "", cli_format_value(reason, CLI_TEXT, why, sizeof why),
+            name);
+    return CLI_FAILED;
+}
+
 static int wait_until_it_holds(struct cli_client *c, const struct args *a)
 {
-    double said_at = cli_seconds_now(), most = 0;
+    double said_at = cli_seconds_now(), progress_at = said_at, most = 0;
     for (;;) {
-        const msgpack_object *envs, *env;
+        const msgpack_object *env;
         msgpack_object r;
-        bool over;
+        bool more, over;
         int err = cli_poll_protection(c, a->arg[0], &r);
         if (err)
             return err;
-        envs = cli_get(&r, "environments");
-        if (!cli_length(envs))
+        if (!cli_length(cli_get(&r, "environments"))) {
+            fprintf(stderr, "violin: the environment %s was removed meanwhile\n", a->arg[0]);
             return CLI_FAILED;
-        env = envs->via.array.ptr;
-        over = cli_is_true(env, "holds") || cli_text_is(env, "protect", "no");
-        if (!a->json && (over || cli_get_number(env, "holding", 0) > most ||
-                         cli_seconds_now() - said_at > SAY_AGAIN_S)) {
+        }
+
+        env = cli_get(&r, "environments")->via.array.ptr;
+        more = cli_get_number(env, "holding", 0) > most;
+        if (more)
+            most = cli_get_number(env, "holding", 0);
+        if (more || is_under_way(cli_get(&r, "guests")))
+            progress_at = cli_seconds_now();
+        over = cli_is_true(env, "holds") || cli_text_is(env, "protect", "no") ||
+               cli_seconds_now() - progress_at > GIVE_UP_S;
+
+        if (!a->json && (over || more || cli_seconds_now() - said_at > SAY_AGAIN_S)) {
             cli_print_protection(&r, over ? CLI_PROTECTED_GUESTS : 0);
             fflush(stdout);
-            most = cli_get_number(env, "holding", 0);
             said_at = cli_seconds_now();
         }
         if (over && a->json)
             cli_json(&r, true);
         if (over)
-            return cli_is_true(env, "holds") ? CLI_OK : CLI_FAILED;
+            return cli_is_true(env, "holds") ? CLI_OK : say_in_vain(&r, env, a->arg[0]);
     }
 }
 
@@ -119,7 +161,9 @@ static const struct cli_option protect_options[] = {
     CLI_FLAG("disks", 0, disks, "Keep a standby copy of each writable disk on another host."),
     CLI_CHOICE("witnesses", 0, "N", witnesses,
                "Use 3 or 5 witnesses. The default is 3, or as many as the environment has.", "3 5"),
-    CLI_FLAG("wait", 'w', wait, "Show the progress until the protection holds for all guests."),
+    CLI_FLAG("wait", 'w', wait,
+             "Show the progress until the protection holds for all guests. If there is none for "
+             "two minutes, the command ends and says what is missing."),
     {0}};
 
 static const struct cli_option unprotect_options[] = {
@@ -138,6 +182,7 @@ const struct cli_command cli_env_protect_commands[] = {
              "The command refuses if a guest can't be protected, and says why. Guests that are "
              "started later are protected, too. See violin-protection(7).",
      .options = protect_options,
+     .fails = "a guest can't be protected, or `--wait` has ended before the protection held",
      .ask = do_protect},
     {.name = "env unprotect",
      .args = "ENV",
