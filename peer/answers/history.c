@@ -46,6 +46,7 @@ static void write_summary(struct vi_writer *w, const struct asked *a)
     put_uint(w, "moved", s->moved);
     put_uint(w, "arrived", s->arrived);
     put_uint(w, "failed", s->failed);
+    put_uint(w, "takeovers", s->takeovers);
     put_uint(w, "environments", s->environments);
     put_number(w, "bytes", s->bytes);
     if (s->pauses)

@@ -82,13 +82,13 @@ static const char *meant(const char *family, const char *word)
 {
     static const struct {
         const char *typed, *means;
-    } words[] = {{"delete", "remove"},  {"del", "remove"},   {"rm", "remove"},
-                 {"destroy", "remove"}, {"add", "create"},   {"new", "create"},
-                 {"make", "create"},    {"info", "show"},    {"shutdown", "stop"},
-                 {"list", "guests"},    {"ls", "guests"},    {"ls", "list"},
-                 {"ps", "guests"},      {"move", "migrate"}, {"hosts", "members"},
-                 {"nodes", "members"},  {"log", "events"},   {"logs", "events"},
-                 {"why", "explain"},    {"token", "invite"}, {"version", "status"}};
+    } words[] = {
+        {"delete", "remove"},  {"del", "remove"},    {"rm", "remove"},      {"destroy", "remove"},
+        {"add", "create"},     {"new", "create"},    {"make", "create"},    {"info", "show"},
+        {"shutdown", "stop"},  {"list", "guests"},   {"ls", "guests"},      {"ls", "list"},
+        {"ps", "guests"},      {"move", "migrate"},  {"hosts", "members"},  {"nodes", "members"},
+        {"log", "events"},     {"logs", "events"},   {"why", "explain"},    {"token", "invite"},
+        {"version", "status"}, {"stop", "env stop"}, {"start", "env start"}};
     char name[80];
     unsigned used;
     for (unsigned i = 0; i < ARRAY_SIZE(words); i++) {

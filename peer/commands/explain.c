@@ -1,7 +1,10 @@
 /* `violin explain`: why a guest, a host or an environment is as it is. `violin todo`: what the
  * policy would do. */
+#include <math.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 static const struct cli_option options[] = {
@@ -39,35 +42,129 @@ static bool only_said(const msgpack_object *decision)
             !strcmp(kind, "move"));
 }
 
-static void print_decision(const msgpack_object *d)
+static bool has_ending(const char *text, const char *ending)
 {
+    size_t n = strlen(text), m = strlen(ending);
+    return n > m && !strcmp(text + n - m, ending);
+}
+
+/* Adds "before 256 MiB" for the key before_mib: a figure's name ends with its unit. */
+static void add_figure(char *line, size_t cap, const msgpack_object *numbers, char *key)
+{
+    static const struct {
+        const char *ending, *unit;
+    } units[] = {{"_cpu_s", " CPU seconds"}, {"_mib_s", " MiB/s"}, {"_kb_s", " KiB/s"},
+                 {"_mib", " MiB"},           {"_pct", " %"},       {"_s", " s"}};
+    double value = cli_get_number(numbers, key, 0);
+    const char *unit = "";
+    if (strstr(key, "utilisation")) {
+        value *= 100;
+        unit = " %";
+    }
+    for (unsigned i = 0; i < ARRAY_SIZE(units) && !unit[0]; i++)
+        if (has_ending(key, units[i].ending)) {
+            key[strlen(key) - strlen(units[i].ending)] = '\0';
+            unit = units[i].unit;
+        }
+
+    for (char *p = key; (p = strchr(p, '_'));)
+        *p = ' ';
+    vi_text_item(line, cap, ", ", "%s %.*f%s", key, fabs(value) < 10 && value != floor(value),
+                 value, unit);
+}
+
+static void print_figures(const msgpack_object *numbers)
+{
+    char line[1024] = "            ", key[64];
+    size_t indent = strlen(line);
+    if (!numbers || numbers->type != MSGPACK_OBJECT_MAP || !numbers->via.map.size)
+        return;
+
+    for (uint32_t i = 0; i < numbers->via.map.size; i++)
+        add_figure(line + indent, sizeof line - indent, numbers,
+                   cli_format_value(&numbers->via.map.ptr[i].key, CLI_TEXT, key, sizeof key));
+    cli_line(line, (int)indent + 4);
+}
+
+/* The policy repeats a suggestion or a refusal each minute for as long as it holds. */
+static bool repeats(const msgpack_object *a, const msgpack_object *b)
+{
+    char kind[32] = "", text[512] = "", other[512] = "";
+    (void)cli_get_text(a, "kind", kind, sizeof kind);
+    (void)cli_get_text(a, "text", text, sizeof text);
+    (void)cli_get_text(b, "text", other, sizeof other);
+    return cli_text_is(b, "kind", kind) && !cli_is_true(a, "done") && !cli_is_true(b, "done") &&
+           (only_said(a) || !strcmp(text, other));
+}
+
+/* Decisions come latest first. One stands for all of its earlier repetitions. */
+static void print_decision(const msgpack_object *list, uint32_t at)
+{
+    const msgpack_object *all = list->via.array.ptr, *d = &all[at], *first = d;
     char text[512], when[32];
+    unsigned times = 1;
+    for (uint32_t i = 0; i < cli_length(list); i++) {
+        if (i == at || !repeats(d, &all[i]))
+            continue;
+        if (i < at)
+            return;
+        first = &all[i];
+        times++;
+    }
+
     printf("  %s  %s", cli_format_value(cli_get(d, "at"), CLI_TIME, when, sizeof when),
            cli_format_value(cli_get(d, "text"), CLI_TEXT, text, sizeof text));
     printf("%s\n", only_said(d) ? " (not done)" : "");
-    cli_print_numbers(cli_get(d, "numbers"), "            ");
+    print_figures(cli_get(d, "numbers"));
+    if (times > 1)
+        printf("            %u times since %s\n", times,
+               cli_format_value(cli_get(first, "at"), CLI_TIME, when, sizeof when));
     if (cli_get(d, "command"))
         printf("            to do it: %s\n",
                cli_format_value(cli_get(d, "command"), CLI_TEXT, text, sizeof text));
 }
 
+static void print_numbers(const msgpack_object *numbers)
+{
+    static const struct cli_field fields[] = {
+        {"memory_mib", "memory", CLI_MIB},
+        {"memory_used_mib", "  used", CLI_MIB},
+        {"memory_utilisation", "  used part", CLI_RATIO},
+        {"memory_desired_mib", "  it should have", CLI_MIB},
+        {"memory_maximum_mib", "  maximum", CLI_MIB},
+        {"vcpus", "CPUs", CLI_COUNT},
+        {"cpu_used_pct", "  used, of one CPU", CLI_PERCENT},
+        {"cpu_demand_pct", "  demand", CLI_PERCENT},
+        {"cpu_entitlement_pct", "  entitled to", CLI_PERCENT},
+        {"cpu_utilisation", "  demand, of its entitlement", CLI_RATIO},
+        {"weight", "  weight", CLI_COUNT},
+        {"shares_of_environment", "  its environment's shares", CLI_COUNT},
+        {"disks_mib", "disks that migrate with it", CLI_MIB},
+        {NULL, NULL, CLI_TEXT}};
+    if (!numbers)
+        return;
+
+    cli_list(numbers, fields);
+    if (cli_get(numbers, "disk_mib_s"))
+        printf("It sends %.1f MiB/s, receives %.1f MiB/s, and reads and writes %.1f MiB/s on its "
+               "disks.\n",
+               cli_get_number(numbers, "network_sent_mib_s", 0),
+               cli_get_number(numbers, "network_received_mib_s", 0),
+               cli_get_number(numbers, "disk_mib_s", 0));
+}
+
 static void print_guest(const msgpack_object *r)
 {
-    const msgpack_object *list = cli_get(r, "numbers");
+    const msgpack_object *list = cli_get(r, "decisions");
     char text[512], when[32];
     printf("%s", cli_format_value(cli_get(r, "guest"), CLI_TEXT, text, sizeof text));
     if (cli_get(r, "environment"))
         printf(" of %s", cli_format_value(cli_get(r, "environment"), CLI_TEXT, text, sizeof text));
     printf(", %s\n", cli_format_value(cli_get(r, "state"), CLI_TEXT, text, sizeof text));
-    for (uint32_t i = 0; list && list->type == MSGPACK_OBJECT_MAP && i < list->via.map.size; i++) {
-        const msgpack_object_kv *kv = &list->via.map.ptr[i];
-        printf("  %-28s ", cli_format_value(&kv->key, CLI_TEXT, text, sizeof text));
-        printf("%s\n", cli_format_value(&kv->val, CLI_TEXT, text, sizeof text));
-    }
-    list = cli_get(r, "decisions");
+    print_numbers(cli_get(r, "numbers"));
     printf("%s", cli_length(list) ? "\nDecisions\n" : "\nNothing was decided about it yet.\n");
     for (uint32_t i = 0; i < cli_length(list); i++)
-        print_decision(&list->via.array.ptr[i]);
+        print_decision(list, i);
     list = cli_get(r, "obstacles") ? NULL : cli_get(r, "advice"); /* of an older peer */
     if (cli_length(list))
         printf("\nTo do\n");
@@ -214,8 +311,12 @@ static void print_env(const msgpack_object *r)
     char text[256], when[32];
     printf("%s", cli_format_value(cli_get(r, "environment"), CLI_TEXT, text, sizeof text));
     printf(", at home in %s", cli_format_value(cli_get(r, "home"), CLI_TEXT, text, sizeof text));
-    names(r, "allowed", ", may also be in ");
-    names(r, "hosts", "\n  on ");
+    if (cli_length(cli_get(r, "allowed")))
+        names(r, "allowed", ", may also be in ");
+    if (cli_length(cli_get(r, "hosts")))
+        names(r, "hosts", "\n  on ");
+    else
+        printf("\n  no host has a running guest of it");
     if (cli_get(r, "traffic_bytes"))
         printf("\n  shares %.0f; its guests here sent %s", cli_get_number(r, "shares", 0),
                cli_format_value(cli_get(r, "traffic_bytes"), CLI_BYTES, text, sizeof text));
@@ -253,7 +354,7 @@ static void print_why_it_left(struct cli_client *c, const char *guest)
 
     cli_disconnect(c);
     c->other[0] = '\0';
-    cli_print_moves(c, guest, "Migrations, as this host has seen them");
+    cli_print_moves(c, guest, "Migrations and takeovers, as this host has seen them");
 }
 
 static int do_explain(struct cli_client *c, struct args *a)
@@ -277,8 +378,9 @@ static int do_explain(struct cli_client *c, struct args *a)
     err = cli_call(c, "explain", &p, &r);
     if (err == CLI_FAILED && !a->json && !a->host && !a->on) {
         cli_explain_protection(c, a->arg[0]);
-        cli_print_moves(c, a->arg[0],
-                        "Migrations"); /* it may have been here, and people ask why it left */
+        cli_print_moves(
+            c, a->arg[0],
+            "Migrations and takeovers"); /* it may have been here, and people ask why it left */
     }
     if (err)
         return err;
@@ -290,7 +392,7 @@ static int do_explain(struct cli_client *c, struct args *a)
         print_guest(&r);
         cli_print_obstacles(&r, 1, "guest");
         cli_print_guest_protection(cli_get(&r, "protection"));
-        cli_print_moves(c, a->arg[0], "Migrations");
+        cli_print_moves(c, a->arg[0], "Migrations and takeovers");
         print_why_it_left(c, a->arg[0]);
     } else if (cli_get(&r, "takes"))
         print_host(&r);
@@ -303,11 +405,40 @@ static int do_explain(struct cli_client *c, struct args *a)
     return 0;
 }
 
+static void print_suggestion(const msgpack_object *s)
+{
+    char text[512], command[256];
+    printf("%s\n    %s", cli_format_value(cli_get(s, "command"), CLI_TEXT, command, sizeof command),
+           cli_format_value(cli_get(s, "text"), CLI_TEXT, text, sizeof text));
+    if (cli_get(s, "gain_cpu_s"))
+        printf(": gains %.0f CPU seconds, costs %.1f", cli_get_number(s, "gain_cpu_s", 0),
+               cli_get_number(s, "cost_cpu_s", 0));
+    printf("\n");
+}
+
+/* Nearly every guest of an idle host has one, so they come last, and have one explanation. */
+static void print_weights(const msgpack_object *list)
+{
+    char command[256];
+    unsigned n = 0;
+    for (uint32_t i = 0; i < cli_length(list); i++) {
+        const msgpack_object *s = &list->via.array.ptr[i];
+        if (!cli_text_is(s, "kind", "weight"))
+            continue;
+        printf("%s\n", cli_format_value(cli_get(s, "command"), CLI_TEXT, command, sizeof command));
+        n++;
+    }
+    if (n)
+        cli_line("    CPU weights follow what each guest needs. They count only while all CPUs are "
+                 "busy: a guest with a low weight can still use all idle CPU time.",
+                 4);
+}
+
 static int do_todo(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     const msgpack_object *list;
-    char text[512], command[256], mode[32];
+    char mode[32];
     int err = cli_call(c, "todo", NULL, &r);
     if (err)
         return err;
@@ -324,16 +455,10 @@ static int do_todo(struct cli_client *c, struct args *a)
                            : "nothing to do: in mode auto the policy acts by itself");
         return 0;
     }
-    for (uint32_t i = 0; i < cli_length(list); i++) {
-        const msgpack_object *s = &list->via.array.ptr[i];
-        printf("%s\n    %s",
-               cli_format_value(cli_get(s, "command"), CLI_TEXT, command, sizeof command),
-               cli_format_value(cli_get(s, "text"), CLI_TEXT, text, sizeof text));
-        if (cli_get(s, "gain_cpu_s"))
-            printf(": gains %.0f CPU seconds, costs %.1f", cli_get_number(s, "gain_cpu_s", 0),
-                   cli_get_number(s, "cost_cpu_s", 0));
-        printf("\n");
-    }
+    for (uint32_t i = 0; i < cli_length(list); i++)
+        if (!cli_text_is(&list->via.array.ptr[i], "kind", "weight"))
+            print_suggestion(&list->via.array.ptr[i]);
+    print_weights(list);
     return 0;
 }
 

@@ -63,7 +63,7 @@ static void print_record(const msgpack_object *r)
     cli_format_value(cli_get(r, "kind"), CLI_TEXT, kind, sizeof kind);
     vi_text_add(line, sizeof line, "%s  %-8s ", when, kind);
     cli_get_text(r, "text", text, sizeof text);
-    if (ways && strcmp(kind, "failed") != 0) {
+    if (ways && strcmp(kind, "failed") != 0 && strcmp(kind, "protect") != 0) {
         cli_get_text(r, "subject", text, sizeof text);
         cli_get_text(r, "words.from", from, sizeof from);
         cli_get_text(r, "words.to", to, sizeof to);
@@ -87,7 +87,7 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
     snprintf(subject, sizeof subject, "%s%s", strncmp(guest, "guest:", 6) ? "guest:" : "", guest);
     cli_params_init(&p);
     cli_put(&p, "subject", subject);
-    cli_put(&p, "kind", "move");
+    cli_put(&p, "kind", "move,protect");
     cli_put_number(&p, "limit", 5);
     err = cli_call_quietly(c, "history", &p, &r);
     list = err ? NULL : cli_get(&r, "records");
@@ -109,14 +109,16 @@ static void print_summary(const msgpack_object *r)
     bool sent = cli_get_number(s, "bytes", 0) > 0;
     double pause;
     cli_get_text(r, "host", host, sizeof host);
-    vi_text_add(line, sizeof line, "%s: %.0f moved away", host, cli_get_number(s, "moved", 0));
+    vi_text_add(line, sizeof line, "%s: %.0f migrated away", host, cli_get_number(s, "moved", 0));
     if (sent)
         vi_text_add(line, sizeof line, " (%s sent",
                     cli_format_value(cli_get(s, "bytes"), CLI_BYTES, bytes, sizeof bytes));
     if (is_number(s, "mean_pause_s", &pause))
         vi_text_add(line, sizeof line, "%s mean pause %.2f s", sent ? "," : " (", pause);
-    vi_text_add(line, sizeof line, "%s, %.0f came, %.0f failed", sent || pause >= 0 ? ")" : "",
+    vi_text_add(line, sizeof line, "%s, %.0f arrived, %.0f failed", sent || pause >= 0 ? ")" : "",
                 cli_get_number(s, "arrived", 0), cli_get_number(s, "failed", 0));
+    if (cli_get_number(s, "takeovers", 0) > 0)
+        vi_text_add(line, sizeof line, ", %.0f taken over", cli_get_number(s, "takeovers", 0));
     if (cli_get_number(s, "environments", 0) > 0)
         vi_text_add(line, sizeof line, ", %.0f environments moved to other domains",
                     cli_get_number(s, "environments", 0));

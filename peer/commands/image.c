@@ -14,22 +14,19 @@
 
 #define COPY_BYTES (1U << 20)
 
-static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
-                                               {"also", "ALSO", CLI_TEXT},
-                                               {"hash", "HASH", CLI_SHORT_ID},
-                                               {"size", "SIZE", CLI_BYTES},
-                                               {"state", "STATE", CLI_TEXT},
-                                               {"here_pct", "HERE", CLI_PERCENT},
-                                               {"used_by", "USED BY", CLI_TEXT},
-                                               {"used_at", "LAST USED", CLI_TIME},
-                                               {NULL, NULL, CLI_TEXT}};
+static const struct cli_field list_fields[] = {
+    {"name", "NAME", CLI_TEXT},     {"also", "ALSO", CLI_TEXT},
+    {"hash", "HASH", CLI_SHORT_ID}, {"size", "SIZE", CLI_BYTES},
+    {"state", "STATE", CLI_TEXT},   {"here_pct", "HERE", CLI_PERCENT},
+    {"users", "USED BY", CLI_TEXT}, {"used_at", "LAST USED", CLI_TIME},
+    {NULL, NULL, CLI_TEXT}};
 static const struct cli_field show_fields[] = {{"name", "name", CLI_TEXT},
                                                {"also", "  also", CLI_TEXT},
                                                {"hash", "hash", CLI_TEXT},
                                                {"size", "size", CLI_BYTES},
                                                {"state", "state", CLI_TEXT},
                                                {"path", "path", CLI_TEXT},
-                                               {"used_by", "used by", CLI_TEXT},
+                                               {"users", "used by", CLI_TEXT},
                                                {"used_at", "last used", CLI_TIME},
                                                {"here_pct", "here", CLI_PERCENT},
                                                {"bytes_fetched", "fetched", CLI_BYTES},

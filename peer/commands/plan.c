@@ -40,7 +40,10 @@ static void print_moves(const msgpack_object *r)
     unsigned n = 0, first = 0;
     for (uint32_t i = 0; i < cli_length(list); i++)
         n += !cli_is_true(&list->via.array.ptr[i], "makes_room");
-    printf(n ? "%u guest(s) would move, in this order:\n" : "no guest would move\n", n);
+    if (n)
+        printf("%u guest(s) would move, in this order:\n", n);
+    else if (!cli_get(r, "elsewhere"))
+        printf("no guest would move\n");
     for (uint32_t i = 0; i < cli_length(list); i++)
         if (!cli_is_true(&list->via.array.ptr[i], "makes_room"))
             print_move(&list->via.array.ptr[i], ++first);

@@ -29,7 +29,7 @@ static const struct cli_field status_fields[] = {
     {"load.cpu_demand_pct", "CPU demand", CLI_PERCENT},
     {"load.cpu_entitled_pct", "  entitled", CLI_PERCENT},
     {"load.cpu_capacity_pct", "  of", CLI_PERCENT},
-    {"load.memory_charged_mib", "memory of guests", CLI_MIB},
+    {"load.memory_charged_mib", "memory of guests and dom0", CLI_MIB},
     {"load.memory_promised_mib", "  promised to guests that come", CLI_MIB},
     {"load.memory_reserve_mib", "  reserved", CLI_MIB},
     {"load.memory_free_mib", "  free", CLI_MIB},
@@ -38,8 +38,6 @@ static const struct cli_field status_fields[] = {
     {"load.disk_busy_pct", "disk busy", CLI_PERCENT},
     {"load.saturated", "saturated", CLI_TEXT},
     {"standing.local_health", "local health (0 is good)", CLI_COUNT},
-    {"standing.guarded", "  suspects nobody just now", CLI_YESNO},
-    {"standing.aside", "  stands aside", CLI_YESNO},
     {"handovers.active", "handovers under way", CLI_COUNT},
     {"handovers.undecided", "  undecided", CLI_COUNT},
     {NULL, NULL, CLI_TEXT}};
@@ -86,6 +84,9 @@ static int do_status(struct cli_client *c, struct args *a)
     if (cli_length(cli_get(&r, "warnings")))
         printf("`violin doctor` says what to do about them\n");
     cli_list(&r, status_fields);
+    if (cli_is_true(&r, "standing.aside") || cli_is_true(&r, "standing.guarded"))
+        printf("this host can't tell just now whether others are dead: `violin members --why` "
+               "says why\n");
     if (cli_get_text(&r, "hypervisor.kind", kind, sizeof kind) && !strcmp(kind, "none"))
         printf("this host is only a witness, and runs no guests\n");
     for (const struct cli_field *f = env_moves_fields; f->key; f++)

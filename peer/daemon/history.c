@@ -131,6 +131,7 @@ void history_count(struct history_summary *s, const struct event *ev)
     /* A failed migration leaves two records, one of the decision and one of the attempt. Only the
      * attempt has `to`, and only that counts. */
     s->failed += !strcmp(ev->kind, "failed") && event_word_of(ev, "to");
+    s->takeovers += !strcmp(ev->kind, "protect") && event_word_of(ev, "from");
     s->environments += !strcmp(ev->kind, "envmove") && end && strcmp(end, "refused") != 0;
     if (strcmp(ev->kind, "moved") != 0)
         return;

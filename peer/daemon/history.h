@@ -46,6 +46,7 @@ bool history_again(struct history_memory *m, vi_time now, const struct event *ev
 struct history_summary {
     unsigned records;
     unsigned moved, arrived, failed; /* migrations of guests */
+    unsigned takeovers;              /* of protected guests, by this host or from it */
     unsigned environments;           /* that moved to other domains, wholly or in part */
     unsigned pauses;                 /* how many migrations pause_s is the sum of */
     double pause_s, bytes;           /* sums over the migrations that left this host */

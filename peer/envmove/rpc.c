@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/move_words.h"
 #include "peer/daemon/rpc_fields.h"
 
 static const char *domain_name(struct daemon *d, const struct vi_id *id)
@@ -35,18 +36,32 @@ static unsigned count(const struct envmove_view *v, enum envmove_guest_state st)
     return n;
 }
 
+/* A guest that has left is still known from its migration. NULL: this host has never met it. */
+static const char *guest_name(struct daemon *d, const struct vi_id *guest)
+{
+    struct handover_view v;
+    uint8_t tag[POLICY_RULE_TAG];
+    unsigned pos = 0;
+    while (handover_next(d->handovers, &pos, &v))
+        if (vi_id_equal(&v.guest->uuid, guest) && v.guest->name[0])
+            return v.guest->name;
+
+    policy_rule_tag(guest, tag);
+    return places_guest_name(d, tag);
+}
+
 static void write_guests(struct daemon *d, struct vi_writer *w, const struct envmove_view *v)
 {
     char uuid[VI_UUID_TEXT];
     vi_write_str(w, "guests");
     vi_write_array(w, v->n);
     for (unsigned i = 0; i < v->n; i++) {
-        const struct hv_guest *g = host_guest_named(d, vi_uuid_format(&v->guest[i].uuid, uuid));
+        const char *name = guest_name(d, &v->guest[i].uuid);
         bool to = !vi_id_is_zero(&v->guest[i].to);
         vi_open_map(w);
-        if (g)
-            put_text(w, "name", g->name);
-        put_text(w, "uuid", uuid);
+        if (name)
+            put_text(w, "name", name);
+        put_text(w, "uuid", vi_uuid_format(&v->guest[i].uuid, uuid));
         put_text(w, "from", net_member_name(d, &v->guest[i].from));
         if (to)
             put_text(w, "to", net_member_name(d, &v->guest[i].to));
@@ -63,6 +78,12 @@ static void write_move(struct daemon *d, struct vi_writer *w, const struct envmo
                                         [ENVMOVE_ROOM] = "room",
                                         [ENVMOVE_GRANT] = "grant",
                                         [ENVMOVE_LEASE] = "lease"};
+    static const char *const roles[] = {[ENVMOVE_LEAD] = "leads",
+                                        [ENVMOVE_ROOM] = "finds room",
+                                        [ENVMOVE_GRANT] = "sends guests",
+                                        [ENVMOVE_LEASE] = "takes a guest"};
+    /* A grant is kept for ten minutes after its end, in the phase that it had. */
+    const char *phase = v->over && v->part == ENVMOVE_GRANT ? "over" : envmove_phase_text(v->phase);
     const struct env *e = envs_by_id(d, &v->env);
     char id[VI_ID_TEXT];
     bool domain = v->part != ENVMOVE_LEASE;
@@ -71,9 +92,9 @@ static void write_move(struct daemon *d, struct vi_writer *w, const struct envmo
     if (e)
         put_text(w, "environment", e->def.name);
     put_text(w, "part", parts[v->part]);
-    /* A grant is kept for ten minutes after its end, in the phase that it had. */
-    put_text(w, "phase",
-             v->over && v->part == ENVMOVE_GRANT ? "over" : envmove_phase_text(v->phase));
+    put_text(w, "role", roles[v->part]);
+    put_text(w, "phase", phase);
+    put_text(w, "step", move_phase_words(phase));
     put_bool(w, "over", v->over);
     if (domain)
         put_text(w, "domain", domain_name(d, &v->domain));
@@ -82,7 +103,7 @@ static void write_move(struct daemon *d, struct vi_writer *w, const struct envmo
     put_uint(w, "left", count(v, ENVMOVE_LEFT));
     put_uint(w, "of", v->n);
     if (v->why[0])
-        put_text(w, "why", v->why);
+        put_text(w, "why", move_phase_words(v->why));
     write_guests(d, w, v);
     vi_close(w);
 }
@@ -247,7 +268,10 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
     static const char *const fields[] = {"phase", "over", "moved", "left", "of", "why"};
     struct vi_reader r;
     struct vi_writer *w;
-    char id[VI_ID_TEXT];
+    char id[VI_ID_TEXT], full[120];
+    snprintf(full, sizeof full,
+             "too many moves are under way: at most %d environments can leave a domain at a time",
+             ENVMOVE_LEADS);
     if (!o->call) {
         if (o->done)
             o->done(o->d, &o->env, err);
@@ -258,7 +282,7 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
         rpc_error(o->call, err, "%s",
                   err == VI_ESTATE   ? too_early_or_late(o->what)
                   : err == VI_EEXIST ? "it is moving already"
-                  : err == VI_EFULL  ? "too many environments are moving"
+                  : err == VI_EFULL  ? full
                   : err == VI_ENOTFOUND
                       ? (o->what == ENVMOVE_ASK_START
                              ? "the environment or the other domain's representative isn't known; "

@@ -10,6 +10,7 @@
 
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/base/thread.h"
 #include "peer/base/log.h"
 
@@ -236,6 +237,33 @@ const char *image_used_by(struct daemon *d, const uint8_t hash[IMAGE_HASH])
             among(of, image_of_description(&desc, of), hash))
             return v.guest->name;
     return kept_guest(d, hash);
+}
+
+static bool is_listed(struct daemon *d, const struct vi_id *guest)
+{
+    for (unsigned i = 0; i < host_guests(d)->n; i++)
+        if (vi_id_equal(&host_guests(d)->guest[i].uuid, guest))
+            return true;
+    return false;
+}
+
+void image_users(struct daemon *d, const uint8_t hash[IMAGE_HASH], char *out, size_t cap)
+{
+    const struct hv_description *kept;
+    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
+    unsigned pos = 0, n = 0;
+    out[0] = '\0';
+    for (unsigned i = 0; i < host_guests(d)->n; i++)
+        if (among(of, image_of_guest(&host_guests(d)->guest[i], of), hash) &&
+            n++ < IMAGE_USERS_NAMED)
+            vi_text_item(out, cap, ", ", "%s", host_guests(d)->guest[i].name);
+    while ((kept = d->images->hooks->kept_guest(d, &pos)))
+        if (among(of, image_of_description(kept, of), hash) && !is_listed(d, &kept->uuid) &&
+            n++ < IMAGE_USERS_NAMED)
+            vi_text_item(out, cap, ", ", "%s", kept->name);
+
+    if (n > IMAGE_USERS_NAMED)
+        vi_text_add(out, cap, " and %u more", n - IMAGE_USERS_NAMED);
 }
 
 /* ---- room ---- */

@@ -144,6 +144,9 @@ void image_forget(struct daemon *d, struct image_file *f);
 unsigned image_of_guest(const struct hv_guest *g, uint8_t out[][IMAGE_HASH]);
 /* Returns the name of a guest that needs the image, or NULL if it may be removed. */
 const char *image_used_by(struct daemon *d, const uint8_t hash[IMAGE_HASH]);
+/* This host's guests that use an image, as "a, b, c and 4 more"; "" if there are none. */
+#define IMAGE_USERS_NAMED 3
+void image_users(struct daemon *d, const uint8_t hash[IMAGE_HASH], char *out, size_t cap);
 /* Bytes that the running downloads still have to write, which the disk still counts as free. `but`
  * is a download to leave out, or NULL. */
 uint64_t image_to_come(const struct daemon *d, const uint8_t *but);

@@ -46,8 +46,12 @@ static void write_file(struct daemon *d, struct vi_writer *w, const struct image
     put_text(w, "state", state_of(f));
     put_text(w, "path", f->path);
     put_number(w, "used_at", (double)f->used / 1e6);
-    if (by)
+    if (by) {
+        char users[IMAGE_USERS_NAMED * (HV_NAME_MAX + 2) + 24];
+        image_users(d, f->hash, users, sizeof users);
         put_text(w, "used_by", by);
+        put_text(w, "users", users[0] ? users : by);
+    }
     if (!further_names(f))
         return;
     vi_write_str(w, "also");
@@ -345,7 +349,7 @@ static void on_work(uv_work_t *req)
 
 static void answer_begin(struct disk_job *j)
 {
-    struct vi_writer *w = rpc_begin(j->call, 1024);
+    struct vi_writer *w = rpc_begin(j->call, 2048);
     uint8_t random[8];
     char file[32];
     if (!w)

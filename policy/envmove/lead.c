@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/move_words.h"
 
 #define ATTEMPTS 6
 
@@ -40,8 +41,8 @@ void envmove_lead_phase(struct envmoves *s, vi_time now, struct envmove_lead *l,
         memcpy(l->why, before, sizeof l->why);
     }
     if (l->phase != p || why)
-        envmove_tell(s, &l->id, &l->plan.env, "%s%s%s", envmove_phase_text(p),
-                     l->why[0] ? ": " : "", l->why);
+        envmove_tell(s, &l->id, &l->plan.env, "%s%s%s", move_phase_words(envmove_phase_text(p)),
+                     l->why[0] ? ": " : "", move_phase_words(l->why));
     l->phase = p;
     l->entered = now;
     l->next = now;

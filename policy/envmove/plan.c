@@ -426,7 +426,8 @@ int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_
     }
     if (!evicted)
         snprintf(why, cap,
-                 "no room for its %u guests on %u hosts%s, not even if up to %u small ones move", n,
-                 n_bins, rules && rules->n ? " that rules allow" : "", p.most);
+                 "no room for its %u guests on %u hosts%s, even if up to %u guests there migrate "
+                 "to make room",
+                 n, n_bins, rules && rules->n ? " that rules allow" : "", p.most);
     return evicted ? 0 : VI_EFULL;
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/move_words.h"
 #include "policy/host/host.h"
 
 static struct envmove_room *find(struct envmoves *s, const struct vi_id *move)
@@ -31,8 +32,8 @@ static void phase(struct envmoves *s, vi_time now, struct envmove_room *r, enum 
     if (why)
         snprintf(r->why, sizeof r->why, "%s", why);
     if (r->phase != p)
-        envmove_tell(s, &r->move, &r->plan.env, "asked for room: %s%s%s", envmove_phase_text(p),
-                     r->why[0] ? ": " : "", r->why);
+        envmove_tell(s, &r->move, &r->plan.env, "asked for room: %s%s%s",
+                     move_phase_words(envmove_phase_text(p)), r->why[0] ? ": " : "", r->why);
     if (p == ROOM_ROOM)
         envmove_remember(s, now, &r->plan.env);
     r->phase = p;
@@ -442,8 +443,10 @@ static void begin(struct envmoves *s, vi_time now, const struct vi_id *from,
         if (s->room[i].phase == ROOM_REFUSED)
             r = &s->room[i];
     if (!r) {
-        answer(s, now, from, m, ENVMOVE_MSG_REFUSE,
-               "too many environments are moving here already");
+        char full[ENVMOVE_WHY];
+        snprintf(full, sizeof full, "%d environments are moving here already, which is the most",
+                 ENVMOVE_ROOMS);
+        answer(s, now, from, m, ENVMOVE_MSG_REFUSE, full);
         return;
     }
     if (r->used) {

@@ -80,8 +80,9 @@ static void set_weight(struct policy *p, vi_time now, struct guest_state *g)
     if (fabs(w - have) <= have * WEIGHT_STEP || g->in.frozen)
         return;
     d = policy_decide(p, now, g, POLICY_WEIGHT,
-                      "%s: CPU weight %u → %u, entitled to %.0f %% of a CPU (wants %.0f %%)",
-                      g->in.name, g->in.weight, w, g->entitlement, g->demand_pct);
+                      "%s: CPU weight %u → %u, entitled to %.0f %% of a CPU (wants %.0f %%)%s",
+                      g->in.name, g->in.weight, w, g->entitlement, g->demand_pct,
+                      w < have ? "; it can still use all idle CPU time" : "");
     if (d) {
         policy_number(d, "weight_before", g->in.weight);
         policy_number(d, "weight", w);

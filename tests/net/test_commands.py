@@ -101,6 +101,14 @@ def why_it_moved():
     assert isinstance(record["at"], float) and re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d", record["time"]), record
 
 
+@test
+def where_it_went():
+    """`migrate` without a host names the one that it chose"""
+    for source, to in ((b, a), (a, b)):
+        r = wait_for("it migrates", lambda: source.violin("migrate", "web", timeout=60), 90)
+        assert f"web is on {to.name} now" in r.stderr and lab.where("web") == [to], r
+
+
 class Terminal:
     """A program on a terminal of its own."""
     def __init__(self, h, *args, columns=80, rows=24, env=None):

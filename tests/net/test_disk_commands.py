@@ -183,7 +183,7 @@ def an_environment_with_disks():
     with open(path, "a") as f:
         f.write("disk = 1M\n")
     r = h3.violin("env", "apply", path, check=False, timeout=60)
-    assert r.returncode == 1 and "something else" in r.stdout, r.stdout
+    assert r.returncode == 1 and "differ from the file" in r.stdout, r.stdout
 
 
 @test

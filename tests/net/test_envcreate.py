@@ -175,7 +175,7 @@ def a_file():
     assert run_whole(), guests()
     write(memory=512)
     r = h1.violin("env", "apply", path, check=False, timeout=60)
-    assert r.returncode and "something else" in r.stdout and run_whole(), r.stdout
+    assert r.returncode and "differ from the file" in r.stdout and run_whole(), r.stdout
     with open(path, "a") as f:
         f.write("gusts = 4\n")
     r = h1.violin("env", "apply", path, check=False, timeout=60)

@@ -95,7 +95,7 @@ def fetched_because_a_guest_comes():
     assert lab.where("needs") == [h3] and whole(h3)
     by = bytes_of(h3)
     assert set(by) == {"host1", "host2"} and sum(by.values()) == SIZE and min(by.values()) > SIZE / 10, by
-    assert show(h3)["used_by"] == "needs"
+    assert show(h3)["used_by"] == show(h3)["users"] == "needs"
     r = h3.violin("image", "remove", "root", check=False)
     assert r.returncode == 1 and "in use: needs" in r.stderr, r.stderr
 

@@ -164,6 +164,7 @@ def revokes():
         wait_for(f"{h.name} has dropped host4", lambda h=h: state_of(h, "host4") == [], 30)
         r = h.json("revocations")
         assert [(e["host"], e["why"], e["by"]) for e in r] == [("host4", "stolen from the rack", "host2")], r
+        wait_for("it is called revoked", lambda h=h: "host4 was revoked" in h.violin("members", "host4", check=False).stderr, 30)
     wait_for("host4 says that it was revoked", lambda: any("revoked" in w and "stolen" in w for w in h4.status()["warnings"]), 30)
     assert cert(h4)["state"] == "revoked"
     wait_for("host4 is alone", lambda: [m for m in h4.json("members") if m["state"] == "alive" and not m["self"]] == [], 180)

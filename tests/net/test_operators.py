@@ -49,7 +49,7 @@ def history_outlives_restarts():
         assert m["words"]["from"] == "host1" and m["words"]["to"] == "host2", m
     assert not h2.json("history", "env:g0")["records"] and not h2.json("history", "host3")["records"]
     out = h1.violin("history", "g0").stdout
-    assert "host1 → host2" in out and "1 moved away" in out, out
+    assert "host1 → host2" in out and "1 migrated away" in out, out
     print("\n" + out)
 
 

@@ -25,10 +25,13 @@ def without_its_password():
         f.write(PLAIN + 'vnclisten = "0.0.0.0"\nvncpasswd = "sesame"\n')
     lab.guest(earth, "web", bridge=earth.json("env", "create", "e")["bridge"], memory=64, maxmem=128, used=32)
     wait_for("it is listed", lambda: earth.json("guests"))
-    wait_for("it is allowed", lambda: not earth.violin("env", "allow", "e", "venus", check=False).returncode)
-    wait_for("venus knows it", lambda: venus.json("env", "list"), 120)
+    for h in lab.hosts:
+        wait_for("they are federated", lambda: h.json("domains")["domains"][0]["state"] == "federated", 180)
 
-    earth.violin("env", "move", "e", "venus", timeout=240)
+    earth.violin("env", "allow", "e", "venus")
+    earth.violin("env", "move", "e", "venus", timeout=240)  # at once, as in the manual
+    moves = earth.violin("env", "moves").stdout
+    assert "sends guests" in moves and "\nweb " in moves and "\n- " not in moves, moves
     assert wait_for("venus has it", lambda: venus.violin("guest", "file", "web", check=False).stdout, 120) == PLAIN
 
 

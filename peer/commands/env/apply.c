@@ -159,7 +159,9 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         printf("%s: its protection %s%s\n", f->name, would,
                wants_protection(f) ? "ordered" : "ended");
     if (n->differ)
-        printf("%s: these guests were made of something else than the file says, and stay so: %s\n",
+        printf("%s: these guests differ from the file, and stay as they are: %s\n"
+               "  one of these was different when they were made: type, kernel, ramdisk, command "
+               "line, maximum memory, CPUs, disks, or what follows a power-off, reboot or crash\n",
                f->name, n->differing);
     if (!changes(n))
         printf("%s: everything is as the file says\n", f->name);

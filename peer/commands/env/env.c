@@ -123,11 +123,42 @@ static int do_list(struct cli_client *c, struct args *a)
     return err;
 }
 
+/* A host without guests of an environment doesn't hear where its addresses are. */
+static void show_guests_elsewhere(struct cli_client *c, const char *env)
+{
+    static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
+                                              {"host", "HOST", CLI_TEXT},
+                                              {"memory_mib", "MEMORY", CLI_MIB},
+                                              {NULL, NULL, CLI_TEXT}};
+    struct cli_params p;
+    msgpack_object r;
+    char name[160];
+    snprintf(name, sizeof name, "env:%s", env);
+    cli_one_param(&p, "guest", name);
+    fflush(stdout); /* a silent host takes seconds */
+    if (cli_call_quietly(c, "explain", &p, &r))
+        return;
+
+    env_table(&r, "guests", fields);
+    if (cli_length(cli_get(&r, "silent")))
+        printf("these hosts did not answer: %s\n",
+               cli_format_value(cli_get(&r, "silent"), CLI_TEXT, name, sizeof name));
+}
+
 static int do_show(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
+    msgpack_object r;
+    int err;
     cli_one_param(&p, "name", a->arg[0]);
-    return cli_env_show(c, a, "env.show", &p);
+    err = cli_call(c, "env.show", &p, &r);
+    if (err)
+        return err;
+
+    cli_env_print(a, &r);
+    if (!a->json && cli_length(cli_get(&r, "hosts")) && !cli_length(cli_get(&r, "macs")))
+        show_guests_elsewhere(c, a->arg[0]);
+    return CLI_OK;
 }
 
 /* Something is attached. If it is this interface, a script has repeated the command. */

@@ -3,51 +3,76 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 #define PROGRESS_WIDTH 79 /* of a terminal's line, without its last column */
+#define LINE           400
 
-/* Prints a line that fits a terminal: how far the job is, and what its guests wait for. */
-static void show_progress(const msgpack_object *job, char *last, size_t cap)
+/* Adds what a guest waits for, if that fits: with its host, or else without. */
+static bool add_guest(char line[LINE], const msgpack_object *g)
+{
+    size_t most = PROGRESS_WIDTH - strlen(", and 64 more");
+    char name[64] = "", host[64] = "", state[32] = "", far[8] = "", one[200];
+    (void)cli_get_text(g, "name", name, sizeof name);
+    (void)cli_get_text(g, "state", state, sizeof state);
+    if (!strcmp(state, "copying disks")) /* `why` says how far it is */
+        (void)cli_get_text(g, "why", far, sizeof far);
+
+    snprintf(one, sizeof one, "%s%s %s%s%s", strchr(line, ';') ? ", " : "; ", name, state,
+             far[0] ? " " : "", far);
+    if (strlen(line) + strlen(one) > most)
+        return false;
+
+    vi_text_add(line, LINE, "%s", one);
+    if (cli_get_text(g, "host", host, sizeof host) &&
+        strlen(line) + strlen(" on ") + strlen(host) <= most)
+        vi_text_add(line, LINE, " on %s", host);
+    return true;
+}
+
+/* How far the job is, and what it or its guests wait for. */
+static void describe(const msgpack_object *job, char line[LINE])
 {
     const msgpack_object *guests = cli_get(job, "guests");
-    char phase[32] = "", line[160], one[80];
+    char phase[32] = "", why[256] = "";
     unsigned left_out = 0;
-    size_t at;
     (void)cli_get_text(job, "phase", phase, sizeof phase);
-    at = (size_t)snprintf(line, sizeof line, "%s: %.0f of %.0f guests", phase,
-                          cli_get_number(job, "done", 0), cli_get_number(job, "total", 0));
+    snprintf(line, LINE, "%s", phase);
+    if (cli_get_number(job, "total", 0) > 0)
+        vi_text_add(line, LINE, ": %.0f of %.0f guests", cli_get_number(job, "done", 0),
+                    cli_get_number(job, "total", 0));
+
     for (uint32_t i = 0; i < cli_length(guests); i++) {
-        const msgpack_object *g = &guests->via.array.ptr[i], *done = cli_get(g, "done");
-        char name[64] = "", host[64] = "-", state[32] = "", far[8] = "";
-        (void)cli_get_text(g, "name", name, sizeof name);
-        (void)cli_get_text(g, "host", host, sizeof host);
-        (void)cli_get_text(g, "state", state, sizeof state);
-        if (!done || done->type != MSGPACK_OBJECT_BOOLEAN || done->via.boolean)
-            continue;
-        if (!strcmp(state, "copying disks")) /* `why` says how far it is */
-            (void)cli_get_text(g, "why", far, sizeof far);
-        snprintf(one, sizeof one, "%s%.20s %.16s%s%s on %.16s", strchr(line, ';') ? ", " : "; ",
-                 name, state, far[0] ? " " : "", far, host);
-        if (left_out || at + strlen(one) > PROGRESS_WIDTH - strlen(", and 64 more"))
+        const msgpack_object *g = &guests->via.array.ptr[i];
+        if (cli_get(g, "done") && !cli_is_true(g, "done") && (left_out || !add_guest(line, g)))
             left_out++;
-        else
-            at += (size_t)snprintf(line + at, sizeof line - at, "%s", one);
     }
-    (void)cli_get_text(job, "why", one, sizeof one);
-    if (!strchr(line, ';') && !left_out && one[0] &&
-        strcmp(one, "-") != 0) /* what the job waits for */
-        snprintf(line + at, PROGRESS_WIDTH + 1 - at, "; %s", one);
-    if (left_out)
-        snprintf(line + at, sizeof line - at, "%s%u more", strchr(line, ';') ? ", and " : "; ",
-                 left_out);
-    if (strcmp(line, last) == 0)
+
+    if (left_out && strchr(line, ';'))
+        vi_text_add(line, LINE, ", and %u more", left_out);
+    else if (!strchr(line, ';') && cli_get_text(job, "why", why, sizeof why) && why[0])
+        vi_text_add(line, LINE, "; %s", why);
+}
+
+/* A terminal's line is written over, so what doesn't fit is left out there, in whole words. */
+static void show_progress(const msgpack_object *job, char last[LINE])
+{
+    char line[LINE], *blank;
+    describe(job, line);
+    if (!strcmp(line, last))
         return;
-    if (isatty(2))
-        fprintf(stderr, "\r%-*.*s", PROGRESS_WIDTH, PROGRESS_WIDTH, line);
-    else
+
+    memcpy(last, line, LINE);
+    if (!isatty(2)) {
         fprintf(stderr, "%s\n", line);
-    snprintf(last, cap, "%s", line);
+        return;
+    }
+
+    if (strlen(line) > PROGRESS_WIDTH &&
+        (blank = memrchr(line, ' ', PROGRESS_WIDTH - strlen("..."))))
+        strcpy(blank, " ...");
+    fprintf(stderr, "\r%-*.*s", PROGRESS_WIDTH, PROGRESS_WIDTH, line);
 }
 
 /* Asks over a connection of its own, so that the caller's answer stays valid. */
@@ -68,20 +93,20 @@ static void mention_sleepers(const char *path)
 static int follow(struct cli_client *c, const struct args *a, const char *id, msgpack_object *job)
 {
     struct cli_params p;
-    char last[160] = "", why[256] = "";
+    char last[LINE] = "", why[256] = "";
     for (;;) {
         int err;
         cli_one_param(&p, "id", id);
         err = cli_call(c, "env.job", &p, job);
         if (err)
             return err;
-        if (!a->json)
-            show_progress(job, last, sizeof last);
+        if (!a->json && !cli_is_true(job, "failed")) /* its reason follows, whole */
+            show_progress(job, last);
         if (cli_is_true(job, "over"))
             break;
         cli_pause(250);
     }
-    if (isatty(2) && !a->json)
+    if (isatty(2) && last[0])
         fprintf(stderr, "\n");
     if (!cli_is_true(job, "failed"))
         return CLI_OK;

@@ -1,6 +1,8 @@
 /* `violin env allow`, `deny`, `move`, `moves` and `cancel`: environments in other domains. */
 #include <string.h>
 
+#include "peer/base/move_words.h"
+#include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
 /* Questions, a second apart, until nobody is expected to answer for the move any more. */
@@ -11,8 +13,8 @@
 
 const struct cli_field cli_move_fields[] = {{"id", "ID", CLI_SHORT_ID},
                                             {"environment", "ENVIRONMENT", CLI_TEXT},
-                                            {"part", "PART", CLI_TEXT},
-                                            {"phase", "PHASE", CLI_TEXT},
+                                            {"role", "THIS HOST", CLI_TEXT},
+                                            {"step", "STEP", CLI_TEXT},
                                             {"domain", "DOMAIN", CLI_TEXT},
                                             {"moved", "MOVED", CLI_COUNT},
                                             {"left", "LEFT", CLI_COUNT},
@@ -29,17 +31,14 @@ static const struct cli_field guest_fields[] = {
 static void print_progress(const msgpack_object *r, bool over, char *last, size_t cap)
 {
     char phase[48], why[200], line[320];
-    unsigned moved = (unsigned)cli_get_number(r, "moved", 0),
-             of = (unsigned)cli_get_number(r, "of", 0);
+    unsigned of = (unsigned)cli_get_number(r, "of", 0);
     cli_get_text(r, "phase", phase, sizeof phase);
-    cli_get_text(r, "why", why, sizeof why);
-    if (!strcmp(why, "-"))
-        why[0] = 0;
-    if (of)
-        snprintf(line, sizeof line, "%s, %u of %u guests moved%s%s", phase, moved, of,
-                 why[0] ? ": " : "", why);
-    else /* which they are is being asked */
-        snprintf(line, sizeof line, "%s%s%s", phase, why[0] ? ": " : "", why);
+    snprintf(line, sizeof line, "%s", move_phase_words(phase));
+    if (of) /* otherwise the hosts are still being asked for them */
+        vi_text_add(line, sizeof line, ", %.0f of %u guests moved", cli_get_number(r, "moved", 0),
+                    of);
+    if (cli_get_text(r, "why", why, sizeof why) && why[0]) /* may be the other domain's phase */
+        vi_text_add(line, sizeof line, ": %s", move_phase_words(why));
     if (strcmp(line, last)) {
         if (!over) /* the result goes to standard output */
             fprintf(stderr, "%s\n", line);

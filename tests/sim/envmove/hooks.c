@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/move_words.h"
 
 #define GIB ((uint64_t)1 << 20) /* in KiB */
 
@@ -452,9 +453,10 @@ static void look_at_giving_back(const struct envmove_effect *fx)
 
 void ew_note(unsigned n, const struct envmove_effect *fx)
 {
-    if (!strncmp(fx->why, "giving back", 11))
+    const char *given_text = move_phase_words("giving back");
+    const char *taken_text = move_phase_words("taking over");
+    if (!strncmp(fx->why, given_text, strlen(given_text)))
         look_at_giving_back(fx);
-    static const char *const taken_text = "taking over";
     ew->taken_over += !strncmp(fx->why, taken_text, strlen(taken_text));
     ew->moved += !strncmp(fx->why, "moved", 5);
     ew->splits += !strncmp(fx->why, "split", 5);

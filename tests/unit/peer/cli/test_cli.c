@@ -639,7 +639,7 @@ static void test_making(void **unused)
 {
     (void)unused;
     assert_int_equal(run("env create e --guests 40 --kernel k", making), CLI_OK);
-    says(err, "placing: 0 of 40 guests; guest-of-many-0 asked on a-host-with-a-na, and 39 more\n");
+    says(err, "placing: 0 of 40 guests; guest-of-many-0 asked, and 39 more\n");
     says(err, "done: 40 of 40 guests\n");
     for (const char *at = err; *at; at += strcspn(at, "\n") + 1)
         assert_true(strcspn(at, "\n") <= 79);

@@ -86,15 +86,17 @@ static void test_history(void **unused)
     says(out, "2001-09-09 01:46:40  balloon  web: memory 256 \xe2\x86\x92 512 MiB\n");
     says(out, "moved    web  north \xe2\x86\x92 south  256 MiB, 20 MiB sent in 1.2 s, pause 0.12 s "
               " (ordered by an operator)\n");
-    says(out, "north: 1 moved away (20 MiB sent, mean pause 0.12 s), 0 came, 3 failed; 2 records "
-              "of 9 since 2001-09-09 01:46:39\n");
+    says(out,
+         "north: 1 migrated away (20 MiB sent, mean pause 0.12 s), 0 arrived, 3 failed; 2 records "
+         "of 9 since 2001-09-09 01:46:39\n");
     assert_int_equal(run("history", wide_history), CLI_OK);
     says(out, "0 failed, 1 environments moved to other domains; 8 records of 8 since 2001-09-09 "
               "01:46:39\n");
     assert_int_equal(run("history", no_history), CLI_OK);
     assert_string_equal(asked, "history {since_s 0 limit 100}\n");
-    says(out, "this host's history has no such records\n\nnorth: 0 moved away, 0 came, 0 failed; "
-              "0 records\n");
+    says(out,
+         "this host's history has no such records\n\nnorth: 0 migrated away, 0 arrived, 0 failed; "
+         "0 records\n");
     assert_int_equal(run("history --json", history), CLI_OK);
     says(out, "{\"host\":\"north\",\"kept\":");
     assert_int_equal(run("history --since soon", history), CLI_USAGE);
