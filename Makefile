@@ -313,6 +313,16 @@ check-upgrade: need-upgrade $(BUILD)/violin
 	$(Q)$(MAKE) -C $(BUILD)/released/source BUILD=$(abspath $(BUILD))/released all
 	$(Q)RELEASED=$(BUILD)/released/violin VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 upgrade \
 	    "$(PYTHON) tests/net/check_interface.py" "$(PYTHON) tests/net/check_domain_upgrade.py" "$(PYTHON) tests/net/check_upgrade.py"
+	$(Q)$(MAKE) check-upgrade-protected
+# The second release has protected guests and standby copies.
+.PHONY: check-upgrade-protected
+PROTECTING := 7f67843
+check-upgrade-protected: need $(BUILD)/violin
+	$(Q)mkdir -p $(BUILD)/$(PROTECTING)/source
+	$(Q)git archive $(PROTECTING) | tar x -C $(BUILD)/$(PROTECTING)/source
+	$(Q)$(MAKE) -C $(BUILD)/$(PROTECTING)/source BUILD=$(abspath $(BUILD))/$(PROTECTING) all
+	$(Q)RELEASED=$(BUILD)/$(PROTECTING)/violin VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 \
+	    upgrade-protected "$(PYTHON) tests/net/check_protected_upgrade.py" "$(PYTHON) tests/net/check_domain_upgrade.py"
 
 # What takes hours: many more seeds, long fuzzing, real Xen again and again.
 XEN_RUNS ?= 5

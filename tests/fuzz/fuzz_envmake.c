@@ -162,10 +162,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                               .elsewhere = elsewhere,
                                               .restarts = restarts,
                                               .env_gone = no};
-    struct provision_config c = {
-        .self = self,
-        .keeper = keeper_new(&self, &hooks),
-        .hooks = {NULL, save, forget, yes, can_take, candidates, hosts, NULL, NULL}};
+    struct provision_config c = {.self = self,
+                                 .keeper = keeper_new(&self, &hooks),
+                                 .hooks = {.save = save,
+                                           .forget = forget,
+                                           .env_open = yes,
+                                           .can_take = can_take,
+                                           .candidates = candidates,
+                                           .hosts = hosts}};
     struct provision *m = provision_new(&c);
     uint8_t *exact = malloc(size ? size : 1);
     if (m && c.keeper && exact) {

@@ -322,10 +322,16 @@ static void open_core(struct host *h)
                                        .env_gone = env_gone,
                                        .left = left,
                                        .fault = fault};
-    struct provision_config c = {
-        .self = h->id,
-        .keeper = keeper_new(&h->id, &hooks),
-        .hooks = {h, save, forget, env_open, can_take, candidates, hosts, fault}};
+    struct provision_config c = {.self = h->id,
+                                 .keeper = keeper_new(&h->id, &hooks),
+                                 .hooks = {.arg = h,
+                                           .save = save,
+                                           .forget = forget,
+                                           .env_open = env_open,
+                                           .can_take = can_take,
+                                           .candidates = candidates,
+                                           .hosts = hosts,
+                                           .fault = fault}};
     h->keeper = c.keeper;
     h->core = provision_new(&c);
     assert_true(h->core && h->keeper);

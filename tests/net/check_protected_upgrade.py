@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""A protected guest and its standby copy, made by a release that has protection (RELEASED=PROGRAM), while its domain
+is upgraded host by host."""
+import glob
+import os
+import sys
+
+from harness import main, test
+from lab import Lab, wait_for
+from mortal import guests_of, kill, running_on
+
+if "RELEASED" not in os.environ:
+    sys.exit("RELEASED=PROGRAM is missing: `make check-upgrade` builds it")
+lab = Lab(hosts=3, settings={"protect-tenure": 8, "settle-time": 0})
+
+
+def roles():
+    """The guest's host, its standby and the third host, once it is protected."""
+    def holds():
+        (g,) = lab.hosts[0].json("env", "protection", "shop")["guests"] or [None]
+        return g and g["holds"] and g
+    g = wait_for("it is protected", holds, 240)
+    return sorted(lab.hosts, key=lambda h: (h.name != g["host"], h.name not in g["standbys"]))
+
+
+def bytes_of(h):
+    (path,) = glob.glob(f"{h.dir}/sim/disks/*.img")
+    with open(path, "rb") as f:
+        return f.read()
+
+
+@test
+def protected_by_the_release():
+    """with a disk that it writes to"""
+    for h in lab.hosts:
+        h.program = os.environ["RELEASED"]
+    lab.form()
+    first = lab.hosts[0]
+    with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
+        f.write("a kernel")
+    first.violin("image", "add", kernel)
+    wait_for("load is known", lambda: all("mode" in m for m in first.json("members")))
+    first.violin("env", "create", "shop", "--guests", "1", "--kernel", "vmlinuz", "--memory", "64", "--disk", "4M")
+    first.violin("env", "protect", "shop", "--disks", "--wait", timeout=180)
+    roles()[0].sim("load shop-1 writes=50")
+
+
+@test
+def host_by_host():
+    """first its host, then its standby: it runs on, and is protected again after each"""
+    owner = roles()[0]
+    domid = guests_of(owner)["shop-1"]["domid"]
+    for h in roles():
+        h.stop(seconds=60)
+        h.program = lab.program
+        h.start()
+        lab.wait_members(3)
+        assert roles()[0] is owner and guests_of(owner)["shop-1"]["domid"] == domid
+
+
+@test
+def it_outlives_its_host():
+    """with what it has written"""
+    owner, standby, _ = roles()
+    owner.sim("load shop-1 writes=0")
+    wait_for("both copies are the same", lambda: bytes_of(owner) == bytes_of(standby))
+    assert any(written := bytes_of(owner))
+    kill(owner)
+    wait_for("it runs on its standby", lambda: "shop-1" in running_on(standby), 180)
+    assert bytes_of(standby) == written
+
+
+with lab:
+    main()
