@@ -71,6 +71,7 @@ static void turn(struct daemon *d)
         handover_disks_turn(d, now);
         host_disks_turn(d, now);
         host_room_turn(d, now);
+        disks_growth_turn(d, now, protect_has_standby);
         standby_turn(d, now);
         envs_turn(d, now);
         places_cpu_turn(d, now);
@@ -240,6 +241,7 @@ static void close_all(struct peer *p)
     daemon_rpc_close(d);
     images_close(d);
     standby_close(d);
+    disks_growth_close(d);
     handover_close(d);
     net_stop_listening(d);
     ethernet_lan_close(d);

@@ -167,6 +167,7 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
                          on_progress, on_done, j);
     case AGENT_DISK_ADOPT: return o->adopt(d, &q->disk, q->name, q->path, on_done, j);
     case AGENT_DISK_REMOVE: return o->remove(d, &q->disk, on_done, j);
+    case AGENT_DISK_GROW: return o->grow(d, &q->disk, q->sectors, on_done, j);
     case AGENT_DISK_STANDBY_MAKE:
         return o->standby_make(d, &q->handover, &q->disk, q->name, q->sectors, q->generation,
                                on_done, j);

@@ -191,6 +191,48 @@ static int do_adopt(struct cli_client *c, struct args *a)
     return CLI_OK;
 }
 
+/* ---- grow ---- */
+
+static void say_grown(const msgpack_object *r)
+{
+    char name[80], guest[120], size[32];
+
+    (void)text_of(r, "name", name, sizeof name);
+    const char *has = cli_format_value(cli_get(r, "size"), CLI_BYTES, size, sizeof size);
+    if (cli_get_number(r, "size", 0) == cli_get_number(r, "former_size", 0)) {
+        printf("disk %s has %s already\n", name, has);
+        return;
+    }
+
+    printf("disk %s has grown to %s\n", name, has);
+    if (text_of(r, "guest", guest, sizeof guest)[0])
+        printf("to use the room, enlarge the partition and the file system in %s\n", guest);
+    if (cli_is_true(r, "standby_renewed"))
+        printf("its standby copy is made anew, and the guest isn't protected until that is whole: "
+               "`violin disk list` shows how far it is\n");
+}
+
+static int do_grow(struct cli_client *c, struct args *a)
+{
+    struct cli_params p;
+    msgpack_object r;
+    uint64_t mib;
+
+    if (a->arg[1][0] == '+' || !envfile_size(a->arg[1], &mib))
+        return cli_usage("`%s` is not a disk's size: give the whole new size, like 512M or 10G, at "
+                         "most 2T",
+                         a->arg[1]);
+    cli_params_init(&p);
+    cli_put(&p, "disk", a->arg[0]);
+    cli_put_number(&p, "size", mib << 20);
+    int err = cli_call(c, "disk.grow", &p, &r);
+    if (!err && a->json)
+        cli_json(&r, true);
+    else if (!err)
+        say_grown(&r);
+    return err;
+}
+
 /* ---- the rest ---- */
 
 static int do_list(struct cli_client *c, struct args *a)
@@ -407,6 +449,16 @@ const struct cli_command cli_disk_commands[] = {
      .args = "DISK",
      .what = "Show a disk, and the copies that other hosts of the domain have.",
      .ask = do_show},
+    {.name = "disk grow",
+     .finds = "disk",
+     .args = "DISK SIZE",
+     .what = "Enlarge a disk, also while its guest runs.",
+     .text =
+         "SIZE is the whole new size. A disk never shrinks, and doesn't grow while it migrates. "
+         "Enlarge a volume with its own tool, such as `lvextend`: Violin notices that.\n"
+         "A protected guest's standby copy is made anew, and the guest isn't protected until "
+         "that is whole.",
+     .ask = do_grow},
     {.name = "disk attach",
      .args = "DISK GUEST [DEVICE]",
      .what = "Give a disk to a guest that runs.",

@@ -16,6 +16,14 @@ void disks_do_disk_adopt(void *arg, struct rpc_call *call, struct vi_reader *par
 void disks_do_disk_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
 void disks_do_disk_attach(void *arg, struct rpc_call *call, struct vi_reader *params);
 void disks_do_disk_detach(void *arg, struct rpc_call *call, struct vi_reader *params);
+/* growth.c */
+void disks_do_disk_grow(void *arg, struct rpc_call *call, struct vi_reader *params);
+
+/* A disk can't grow while this is true. */
+typedef bool disks_has_standby(struct daemon *d, const struct vi_id *disk);
+void disks_growth_turn(struct daemon *d, vi_time now, disks_has_standby *has_standby);
+/* Answers the commands that wait. */
+void disks_growth_close(struct daemon *d);
 
 /* Answers another host that asks which copy of a disk is here (CALL_DISK_COPY). */
 int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);

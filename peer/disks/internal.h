@@ -18,11 +18,35 @@ struct disk_making {
     vi_time ended;
 };
 
+#define DISK_GROWTHS 32 /* disks that wait to grow; a further one is refused with VI_EFULL */
+
+struct disk_growth {
+    struct vi_id id;
+    char name[DISK_NAME];
+    uint64_t sectors, former;
+    struct rpc_call *call; /* NULL: somebody has enlarged its volume or file */
+    vi_time until;         /* it gives up waiting; 0: its turn hasn't begun */
+    vi_time again;         /* the agent may be asked again */
+    bool asking, had_standby;
+    bool answered; /* by the agent, with err and why */
+    int err;
+    char why[256];
+};
+
 struct disk_copies; /* copies.c */
 
 struct disk_orders {
     struct disk_making making[DISK_MAKINGS];
+    struct disk_growth growth[DISK_GROWTHS]; /* it is the first one's turn */
+    unsigned n_growths;
+    vi_time next_notice;
 };
+
+/* A disk's size is rounded up to a multiple of the largest sector. */
+static inline uint64_t disks_sectors_for(uint64_t bytes)
+{
+    return (bytes + DISK_SECTOR_MAX - 1) / DISK_SECTOR_MAX * (DISK_SECTOR_MAX / DISK_SECTOR);
+}
 
 /* rpc.c */
 /* Finds a disk of this host by its name or id. Returns NULL if there is none: then it has answered

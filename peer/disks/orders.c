@@ -9,7 +9,6 @@
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
 
-#define BLOCK 4096 /* bytes; a disk's size is rounded up to a multiple */
 /* Longer than a disk's name may be, so that new_name() can say what is wrong with a long one. */
 #define NAME_ASKED 256
 #define LETTERS    16 /* xvda to xvdp */
@@ -131,7 +130,7 @@ static void create(struct order *o)
         m->d = o->d;
         vi_rng_id(&o->d->rng, &m->id);
         snprintf(m->name, sizeof m->name, "%s", o->name);
-        m->sectors = (o->bytes + BLOCK - 1) / BLOCK * (BLOCK / 512);
+        m->sectors = disks_sectors_for(o->bytes);
         err = all->ops->create(all, &m->id, m->name, m->sectors, o->has_image ? o->image : NULL,
                                on_progress, on_created, m);
         m->used = !err;

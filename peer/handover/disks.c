@@ -31,6 +31,10 @@ static int offer_one(struct daemon *d, const struct hv_disk *disk, struct handov
                       : "is not known to this host yet; try again in a few seconds");
         return VI_ESTATE;
     }
+    if (vi_id_equal(&host_disks(d)->growing, &disk->id)) {
+        snprintf(why, cap, "its disk %s is growing; try again in a few seconds", disk->vdev);
+        return VI_ESTATE;
+    }
     k = &g->disks[g->n_disks++];
     memset(k, 0, sizeof *k);
     k->id = disk->id;
@@ -101,18 +105,23 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
         snprintf(why, cap, "a protected guest of this domain has a disk with the same id");
         return VI_EEXIST;
     }
-    if (adopted && here->record.sectors != k->sectors) {
+    /* The agent enlarges a smaller copy. Another domain has no say in the operator's files. */
+    bool fits = here && (here->record.sectors == k->sectors ||
+                         (here->record.sectors < k->sectors && net_is_member(d, peer)));
+    if (adopted && !fits) {
         snprintf(why, cap,
                  "the old copy of its disk there has another size: `violin disk remove %s`",
                  here->record.name);
         return VI_EUNSUPPORTED;
     }
     /* Hashes find the differences of any copy. */
-    if (here && here->record.sectors == k->sectors && may_build_on(d, peer, &here->record, k))
+    if (fits && may_build_on(d, peer, &here->record, k))
         *base = k->since;
     /* The agent finds out whether a home has room, when it makes the copy. */
     if (!adopted && (here ? here->record.kind != DISK_STANDBY : !wish_of(d, peer, k)[0]))
         *sectors += k->sectors;
+    else if (!adopted && fits)
+        *sectors += k->sectors - here->record.sectors;
     return 0;
 }
 

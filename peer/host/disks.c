@@ -92,6 +92,11 @@ void host_disks_changed(struct daemon *d)
     d->host->disks->again = true;
 }
 
+void host_disk_grows(struct daemon *d, const struct vi_id *id)
+{
+    d->host->disks->growing = id ? *id : (struct vi_id){0};
+}
+
 const struct host_disks *host_disks(const struct daemon *d)
 {
     return d->host->disks;

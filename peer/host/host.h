@@ -29,6 +29,9 @@ struct host_disks {
     /* Sectors (512 bytes) that new disks may take once all old copies are removed. What is promised
      * to arriving disks is still part of it: see host_disk_room_promised(). */
     uint64_t room;
+    /* The disk that is about to grow, or has grown and may still be listed with its former size. No
+     * copy of it may begin. Zero: none. */
+    struct vi_id growing;
     unsigned n;
     struct disk_info disk[DISKS_MAX];
 };
@@ -138,6 +141,8 @@ uint64_t host_disk_kb(const struct daemon *d, const struct hv_guest *g);
 int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg);
 /* Asks for a new list in the loop's next iteration, since something has changed. */
 void host_disks_changed(struct daemon *d);
+/* Sets `growing`. id may be NULL. */
+void host_disk_grows(struct daemon *d, const struct vi_id *id);
 
 /* ops stays the caller's. If it is NULL, no disk is ever known. */
 int host_disks_open(struct daemon *d, struct disks *ops, char *why, size_t cap);

@@ -47,6 +47,13 @@ static int op_remove(struct disks *s, const struct vi_id *id, hv_done *done, voi
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
+                   void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_GROW, .disk = *id, .sectors = sectors};
+    return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
 /* The second descriptor goes first, in a message of its own. If the agent can't take it, the answer
  * to the copy's request says so. */
 static int copy(struct disks *s, struct agent_request *q, int fd, int hashes,
@@ -199,6 +206,7 @@ const struct disks_ops agent_disks_ops = {
     .create = op_create,
     .adopt = op_adopt,
     .remove = op_remove,
+    .grow = op_grow,
     .mirror = op_mirror,
     .salvage = op_salvage,
     .finish = op_finish,

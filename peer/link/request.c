@@ -153,6 +153,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_ADOPT] = {"disk.adopt", ON_DISK, PARAMS(DISK, NAME,
         F_NAME(agent_request, path, path_ok))},
     [AGENT_DISK_REMOVE] = {"disk.remove", ON_DISK, PARAMS(DISK)},
+    [AGENT_DISK_GROW] = {"disk.grow", ON_DISK, PARAMS(DISK, SECTORS)},
 
     [AGENT_DISK_HASHES] = {"disk.hashes", STEP | HAS_STREAM, PARAMS(DISK_OF)},
     [AGENT_DISK_MIRROR] = COPY("disk.mirror"),

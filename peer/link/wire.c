@@ -135,6 +135,8 @@ const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_BOOL(disk_info, direct),
     F_TEXT(disk_info, device),
     F_BOOL(disk_info, busy),
+    F_BOOL(disk_info, in_file),
+    F_UINT(disk_info, capacity, DISK_SECTORS_MAX),
     F_CLAMPED(disk_info, since, INT64_MAX),
     F_UINT(disk_info, hold, DISK_OWN_FAILED)));
 

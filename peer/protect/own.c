@@ -177,6 +177,45 @@ static void describe(struct ward *w, const struct hv_guest *g)
         w->busy = h->ops->describe(h, g->domid, &g->uuid, on_described, w) == 0;
 }
 
+/* ---- disks that grow ---- */
+
+/* True: a disk here has another size by now. `r` may be NULL, or gets the sizes. */
+static bool has_other_sizes(const struct ward *w, struct recipe *r)
+{
+    bool has = false;
+    for (unsigned i = 0; i < w->recipe.n_disks; i++) {
+        const struct disk_info *disk = host_disk(w->d, &w->recipe.disk[i].id);
+        if (!disk || disk->record.kind != DISK_TRUE)
+            continue;
+        has |= disk->record.sectors != w->recipe.disk[i].sectors;
+        if (r)
+            r->disk[i].sectors = disk->record.sectors;
+    }
+    return has;
+}
+
+/* This needs no description, so it works for a guest that is off, too. */
+static void follow_growth(struct ward *w)
+{
+    if (!w || !has_other_sizes(w, NULL) || host_is_moving(w->d, &w->guest))
+        return;
+    struct recipe r = w->recipe;
+    (void)has_other_sizes(w, &r);
+    (void)take_recipe(w, &r); /* if it fails, the next look tries again */
+}
+
+bool protect_has_standby(struct daemon *d, const struct vi_id *disk)
+{
+    struct survive_view v;
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
+        const struct ward *w = ward_find(d, &v.entry->guest);
+        if (w && ward_has_disk(w, disk) &&
+            (survive_has_standby(v.entry) || standby_is_mirrored(d, &w->guest)))
+            return true;
+    }
+    return false;
+}
+
 /* ---- every second ---- */
 
 static void enrol(struct daemon *d, const struct hv_guest *g)
@@ -289,8 +328,10 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
             look_at(d, &host_guests(d)->guest[i], e);
     }
     while (survive_next(d->survive, &pos, &v)) {
-        if (v.role == SURVIVE_OWNER)
+        if (v.role == SURVIVE_OWNER) {
             look_for_missing(d, &v.entry->guest);
+            follow_growth(ward_find(d, &v.entry->guest));
+        }
         if (protect_owns(&v) && v.lack == SURVIVE_LACKS_TENURE &&
             now - v.since > 2 * v.entry->lease)
             look_elsewhere(d, v.entry);
@@ -354,6 +395,8 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
                   (!g || !g->n_vifs || envs_of_guest(d, g) == e);
     add_keeping(w, out);
     out->disk_failed = g ? standby_own_failed(d, guest) : lacks_disk(w);
+    out->disk_grows = !out->disk_failed &&
+                      (ward_has_disk(w, &host_disks(d)->growing) || has_other_sizes(w, NULL));
     out->env = e->def.id;
     out->witnesses = e->protection.witnesses;
     out->order = start_order(e, &w->recipe.description);

@@ -29,6 +29,8 @@ bool protect_allows(void *d, const struct vi_id *handover, const struct vi_id *g
 
 /* A new list of guests, before any other folder has marked one as not movable. */
 void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsigned n);
+/* Does the register list a standby copy of this disk, or is one being made? */
+bool protect_has_standby(struct daemon *d, const struct vi_id *disk);
 /* Answers CALL_RECIPE. Returns the answer's length or an error. */
 int protect_recipe_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* The name of a guest that this host may have to start from that image, or NULL. */

@@ -185,6 +185,11 @@ void standby_figures(const struct daemon *d, const struct vi_id *copy, struct st
     }
 }
 
+bool standby_is_mirrored(const struct daemon *d, const struct vi_id *guest)
+{
+    return mirror_of_guest(d, guest, true) != NULL;
+}
+
 bool standby_own_failed(const struct daemon *d, const struct vi_id *guest)
 {
     const struct host_disks *all = host_disks(d);

@@ -37,6 +37,8 @@ struct standby_figures {
 void standby_mirror(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
                     const struct vi_id *host);
 void standby_figures(const struct daemon *d, const struct vi_id *copy, struct standby_figures *out);
+/* From standby_mirror() until standby_unmirror(), also while the mirror is broken. */
+bool standby_is_mirrored(const struct daemon *d, const struct vi_id *guest);
 /* Has the guest's own copy of a disk failed under its mirror? Its writes wait then, too. */
 bool standby_own_failed(const struct daemon *d, const struct vi_id *guest);
 /* Ends the guest's mirror, and whatever an earlier process has left on these disks. Writes go on

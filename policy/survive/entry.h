@@ -24,7 +24,6 @@ bool survive_quorum(const struct survive_entry *e, unsigned seats);
 int survive_seat_index(const struct survive_entry *e, const struct survive_seat *seat);
 /* The rank of a copy among the entry's standbys, or -1. */
 int survive_rank(const struct survive_entry *e, const struct vi_id *host, const struct vi_id *copy);
-bool survive_has_standby(const struct survive_entry *e);
 /* False if `id` is zero. */
 bool survive_copy_is(const struct survive_copy *c, const struct vi_id *host,
                      const struct vi_id *id);

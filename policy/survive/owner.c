@@ -89,7 +89,7 @@ static bool wants_standbys(const struct survive *s, const struct stake *k)
 {
     enum survive_state state = wanted_state(s, k);
     const struct survive_entry *e = &k->note.entry;
-    if (state == SURVIVE_ENDED)
+    if (state == SURVIVE_ENDED || k->facts.disk_grows)
         return false;
     if (migration_is_open(k) || k->note.role == SURVIVE_TAKING || state == SURVIVE_KEPT)
         return !e->disks;

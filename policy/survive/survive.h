@@ -129,6 +129,7 @@ struct survive_facts {
     bool ended;    /* if it isn't here, that is no reboot */
     bool disks;
     bool disk_failed; /* a writable disk of it has failed on this host, or is missing */
+    bool disk_grows;  /* a mirror has a fixed size, so the guest can have no standby for now */
     struct vi_id env;
     unsigned witnesses; /* 3 or 5 */
     unsigned order;     /* up to SURVIVE_ORDER_LAST */
@@ -283,6 +284,7 @@ const struct survive_entry *survive_witnessed(const struct survive *s, unsigned 
 /* Is this copy of this host listed as whole, or the owner's? */
 bool survive_lists(const struct survive_entry *e, const struct vi_id *host,
                    const struct vi_id *copy);
+bool survive_has_standby(const struct survive_entry *e);
 /* May another part of Violin start the guest here? */
 bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id *guest);
 /* After SURVIVE_EV_STOP: can this host's guests, and those that it witnesses, run on without it? */

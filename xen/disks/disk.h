@@ -104,6 +104,9 @@ bool disk_damage_add(struct disk_damage *d, uint64_t first, uint64_t sectors);
  * VI_EUNSUPPORTED: this kernel has no device mapper. */
 int disk_open(const char *name, const char *below, uint64_t sectors, char path[DISK_PATH],
               char *why, size_t cap);
+/* Gives a `linear` device that has fewer sectors this many, and a loop device below it its file's
+ * size. Its guest only waits for a moment. Any other device isn't changed. */
+int disk_extend(const char *name, const char *below, uint64_t sectors, char *why, size_t cap);
 int disk_close(const char *name, char *why, size_t cap);
 /* Path of this host's block device below the device. VI_ENOTFOUND: there is no such device. */
 int disk_below(const char *name, char path[DISK_PATH], char *why, size_t cap);

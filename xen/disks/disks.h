@@ -43,6 +43,8 @@ struct disk_info {
     bool busy;            /* a guest uses it, or it is being copied */
     bool direct;          /* its guest uses `record.below` itself, and not the device */
     char wish[HOME_WISH]; /* for place() at another host; "": it has no home */
+    bool in_file;         /* its bytes are in a raw file, which grow() can enlarge */
+    uint64_t capacity;    /* of a true copy that Violin has a record of: disk_store_capacity() */
     enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
     int64_t since;
@@ -84,6 +86,9 @@ struct disks_ops {
     /* VI_ESTATE while a guest uses the disk, a handover is moving it, or it is being made. An
      * adopted device or file keeps its contents. */
     int (*remove)(struct disks *s, const struct vi_id *id, hv_done *done, void *arg);
+    /* See disk_store_grow(). VI_EAGAIN while the disk is being copied, or holds. */
+    int (*grow)(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
+                void *arg);
 
     /* ---- the source of a handover */
 

@@ -343,6 +343,25 @@ int disk_users(const char *name, unsigned *n, char *why, size_t cap)
     return err;
 }
 
+/* Xen's back end sees the new size at its next request, and tells the guest: xen_vbd_resize() in
+ * Linux's xen-blkback. */
+int disk_extend(const char *name, const char *below, uint64_t sectors, char *why, size_t cap)
+{
+    char path[DISK_PATH], target[DM_TARGET], table[DM_TEXT];
+    uint64_t has;
+    bool live;
+    int err = where(name, path, &live, why, cap);
+
+    if (err || disk_sectors(path, &has) || has >= sectors)
+        return err;
+    err = dm_target(name, true, target, table, why, cap);
+    if (err || strcmp(target, "linear") != 0)
+        return err;
+    if (!disk_sectors(below, &has) && has < sectors)
+        loop_follow_file(below);
+    return disk_linear(name, below, sectors, false, why, cap);
+}
+
 int disk_open(const char *name, const char *below, uint64_t sectors, char path[DISK_PATH],
               char *why, size_t cap)
 {

@@ -22,6 +22,9 @@ struct disk_home {
     char path[DISK_PATH]; /* of a volume: /dev/GROUP/NAME or /dev/zvol/POOL/NAME */
 };
 
+/* Sectors by which a volume may be larger than was asked for. */
+#define HOME_ROUNDED_MOST ((64 << 20) / DISK_SECTOR)
+
 /* ---- pure: home_name.c */
 
 #define HOME_WISH 160

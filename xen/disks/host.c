@@ -283,6 +283,8 @@ static void list_work(struct disk_job *j)
         d->record = *disk_store_at(h->store, i);
         d->busy = disk_store_used(h->store, &d->record.id);
         (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
+        d->in_file = disk_store_in_file(h->store, &d->record);
+        d->capacity = d->record.kind == DISK_TRUE ? disk_store_capacity(h->store, &d->record) : 0;
         d->since = disk_store_since(h->store, &d->record.id);
         for (unsigned k = 0; k < h->n_seen; k++)
             if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
@@ -504,6 +506,18 @@ int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, cha
     return err;
 }
 
+uint64_t disk_host_sectors(struct disks *s, const struct vi_id *id)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    uint64_t sectors = 0;
+    pthread_mutex_lock(&h->lock);
+    for (unsigned i = 0; i < h->n_seen && !sectors; i++)
+        if (vi_id_equal(&h->seen[i].record.id, id))
+            sectors = h->seen[i].record.sectors;
+    pthread_mutex_unlock(&h->lock);
+    return sectors;
+}
+
 bool disk_host_find(struct disks *s, const char *device, struct vi_id *id)
 {
     struct disk_host *h = (struct disk_host *)s;
@@ -617,6 +631,7 @@ static const struct disks_ops ops = {
     .create = disk_make_create,
     .adopt = disk_make_adopt,
     .remove = op_remove,
+    .grow = disk_make_grow,
     .mirror = disk_way_mirror,
     .salvage = disk_way_salvage,
     .finish = disk_way_finish,

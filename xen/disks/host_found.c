@@ -13,8 +13,6 @@
 
 #define KEPT_UNUSED (30 * VI_SEC) /* a guest may be described before it is listed */
 #define CLAIM_S     2
-/* Sectors by which a volume may be larger than was asked for. */
-#define ROUNDED_MOST ((64 << 20) / DISK_SECTOR)
 
 /* Call these two with the lock. */
 static struct disk_found *found_of(struct disk_host *h, const struct vi_id *id)
@@ -278,7 +276,8 @@ static int renew(struct disk_host *h, const struct disk_record *r, char *why, si
     if (disk_is_qcow2(r))
         (void)disk_store_release(h->store, &r->id, why, cap);
     if (!disk_is_at_home(r) || home_measure(r->home.kind, r->below, &sectors, &used) ||
-        (sectors >= r->sectors && sectors - r->sectors <= ROUNDED_MOST))
+        (sectors >= r->sectors &&
+         sectors - r->sectors <= (disk_is_qcow2(r) ? 0 : HOME_ROUNDED_MOST)))
         return 0;
     return disk_store_note(h->store, r, why, cap);
 }

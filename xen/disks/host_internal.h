@@ -223,6 +223,8 @@ int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, 
                      void *arg);
 int disk_make_adopt(struct disks *s, const struct vi_id *id, const char *name, const char *path,
                     hv_done *done, void *arg);
+int disk_make_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
+                   void *arg);
 bool disk_being_made(struct disk_host *h, const struct vi_id *id);
 void disk_makings_look(struct disk_host *h); /* reports the progress */
 

@@ -67,6 +67,8 @@ bool dm_caches(const char *path);
 
 /* ---- loop.c */
 
+/* Gives a loop device the size that its file has now. Any other device stays as it is. */
+void loop_follow_file(const char *loop);
 /* A loop device answers a write from its file's cache. If the storage loses it later, the device's
  * next flush fails. This asks the open file whether that has happened since it last asked, or
  * before it was opened if nobody was told. The loop device still hears of it. fd may be -1. */

@@ -155,6 +155,16 @@ int disk_loop_close(const char *path)
     return err;
 }
 
+void loop_follow_file(const char *loop)
+{
+    int fd = strncmp(loop, "/dev/loop", 9) ? -1 : open(loop, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    if (ioctl(fd, LOOP_SET_CAPACITY, 0))
+        vi_log(VI_LOG_WARN, "disk", "%s can't be enlarged: %s", loop, strerror(errno));
+    close(fd);
+}
+
 /* 0 if it isn't known. */
 static uint64_t flushes_of(const char *loop)
 {

@@ -289,10 +289,11 @@ static void size_text(uint64_t sectors, char out[24])
              gib ? "GiB" : "MiB");
 }
 
-static int no_room(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+static int no_room(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
+                   char *why, size_t cap)
 {
     char wanted[24], there[24], text[160];
-    size_text(r->sectors, wanted);
+    size_text(sectors, wanted);
     size_text(disk_store_room(s), there);
     snprintf(text, sizeof text,
              "there is no room for it: %s are wanted, %s are left in the disks' folder (violin "
@@ -301,16 +302,25 @@ static int no_room(const struct disk_store *s, const struct disk_record *r, char
     return store_said(why, cap, VI_EFULL, r, text);
 }
 
+int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
+                    size_t cap)
+{
+    while (free_now(s) < sectors + KEPT_FREE)
+        if (disk_store_room(s) < sectors ||
+            !drop_old(s)) /* removes no copy in vain if there won't be enough room anyway */
+            return no_room(s, r, sectors, why, cap);
+    return 0;
+}
+
 /* Makes the file of the disk's bytes, full of zeros and with all of its room allocated. */
 static int allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
     struct file f = file_of(&r->id, ".img");
     int fd, err;
     unlinkat(s->fd, f.name, 0);
-    while (free_now(s) < r->sectors + KEPT_FREE)
-        if (disk_store_room(s) < r->sectors ||
-            !drop_old(s)) /* removes no copy in vain if there won't be enough room anyway */
-            return no_room(s, r, why, cap);
+    err = store_make_room(s, r, r->sectors, why, cap);
+    if (err)
+        return err;
     fd = openat(s->fd, f.name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return store_said(why, cap, VI_EIO, r, strerror(errno));
@@ -459,9 +469,9 @@ static int check_there(struct disk_store *s, const struct disk_record *there,
     if (there && there->kind == DISK_ARRIVING &&
         (as->kind != DISK_ARRIVING || !vi_id_equal(&there->by, &as->by)))
         return store_said(why, cap, VI_ESTATE, there, "another migration is bringing it here");
-    if ((base || (there && there->below[0])) && (!there || there->sectors != as->sectors))
+    if ((base || (there && there->below[0])) && (!there || there->sectors > as->sectors))
         return store_said(why, cap, VI_EINVAL, there ? there : as,
-                          "the old copy here is gone or has another size");
+                          "the old copy here is gone, or larger than the disk");
 
     if (there && as->kind == DISK_ARRIVING && store_home_is_taken(there))
         return store_said(why, cap, VI_EEXIST, there,
@@ -471,24 +481,38 @@ static int check_there(struct disk_store *s, const struct disk_record *there,
     return there && there->kind == DISK_OLD ? store_let_go(s, there, why, cap) : 0;
 }
 
+/* Gives a copy whose record is saved its bytes. Those that it builds on may be too few. */
+static int make_bytes(struct disk_store *s, const struct disk_record *r, bool base, char *why,
+                      size_t cap)
+{
+    if (!base && !r->below[0])
+        return allocate(s, r, why, cap);
+    int err = disk_is_at_home(r) ? store_home_make(r, why, cap) : 0;
+    return err || !disk_store_in_file(s, r) ? err : store_enlarge_file(s, r, why, cap);
+}
+
 /* Makes a copy that another host will fill. `as` has its id, kind, size, generation and maker. */
 static int make(struct disk_store *s, struct disk_record as, const char *name, bool base,
                 const struct disk_placing *placing, char *why, size_t cap)
 {
     const struct disk_record *there = disk_store_find(s, &as.id);
     struct file f = file_of(&as.id, ".img");
-    bool again = there && there->kind == as.kind && vi_id_equal(&there->by, &as.by);
+    bool again = there && there->kind == as.kind && vi_id_equal(&there->by, &as.by) &&
+                 there->sectors == as.sectors;
 
     snprintf(as.name, sizeof as.name, "%s", disk_name_ok(name) ? name : "disk");
     int err = check_there(s, there, &as, base, why, cap);
+    if (!err && there && there->sectors < as.sectors)
+        err = store_outgrow(s, there, as.sectors, why, cap);
     if (err)
         return err;
-    if (again && disk_is_at_home(there))
-        return store_home_make(there, why, cap);
-    if (again && (there->below[0] || is_made(s, &f, as.sectors)))
-        return 0;
 
     struct disk_record r = there ? *there : as;
+    if (again && r.below[0])
+        return make_bytes(s, &r, true, why, cap);
+    if (again && is_made(s, &f, as.sectors))
+        return 0;
+
     r.by = as.by;
     r.kind = as.kind;
     r.sector_size = r.sectors == as.sectors ? r.sector_size : 0;
@@ -505,10 +529,7 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
         base = false;
     if (!err)
         err = store_put_record(s, &r, why, cap);
-
-    if (!err && disk_is_at_home(&r))
-        return store_home_make(&r, why, cap);
-    return err || base || r.below[0] ? err : allocate(s, &r, why, cap);
+    return err ? err : make_bytes(s, &r, base, why, cap);
 }
 
 int disk_store_place(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -618,7 +639,7 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     const struct disk_record as = {
         .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
     const struct disk_record *r = disk_store_find(s, id);
-    int err = make(s, as, name, r && r->sectors == sectors && has_bytes(s, r), NULL, why, cap);
+    int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), NULL, why, cap);
     r = disk_store_find(s, id);
     if (err && r && r->kind == DISK_STANDBY && !has_bytes(s, r))
         store_forget(s, r);

@@ -135,9 +135,22 @@ int disk_store_adopt(struct disk_store *s, const struct vi_id *id, const char *n
 /* VI_ESTATE while a guest uses it. An adopted device or file keeps its contents. */
 int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
 
+/* Enlarges a true copy and its device, also while a guest uses it. No copy of it may be under way.
+ * A raw file gets zeros at its end. VI_EUNSUPPORTED: anything else must be large enough already.
+ * VI_EAGAIN: it holds. VI_EINVAL: it would shrink. */
+int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t sectors, char *why,
+                    size_t cap);
+/* The sectors that its volume or file has room for, and at least those of the record. */
+uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_record *r);
+#define DISK_ADVICE (DISK_PATH + 80)
+/* How its operator enlarges `below`: "use `lvextend …`". Pure. Returns out. */
+const char *disk_growth_advice(const struct disk_record *r, uint64_t sectors,
+                               char out[DISK_ADVICE]);
+
 /* For handovers: HANDOVER_OP_MAKE, OWN, RETIRE and DISCARD. make makes an arriving copy, with
- * `base` from the old or standby copy that is here. own makes an arriving copy the true one, retire
- * makes the true copy an old one, and discard removes an arriving copy. */
+ * `base` from the old or standby copy that is here, which may be smaller. own makes an arriving
+ * copy the true one, retire makes the true copy an old one, and discard removes an arriving copy.
+ */
 int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                     const char *name, uint64_t sectors, bool base, char *why, size_t cap);
 /* make, for a disk that has a home. placing may be NULL. */

@@ -112,7 +112,8 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
             return store_said(
                 why, cap, VI_ESTATE, r,
                 "another device has its name already; `dmsetup remove` takes it away");
-        return disk_open(name, below, r->sectors, path, why, cap);
+        err = disk_extend(name, below, r->sectors, why, cap);
+        return err ? err : disk_open(name, below, r->sectors, path, why, cap);
     }
 
     file = store_is_file(bytes);

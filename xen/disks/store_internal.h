@@ -39,6 +39,18 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
 void store_forget(struct disk_store *s, const struct disk_record *r);
 /* Gives a new disk a suffix if its name is taken. */
 int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap);
+/* Removes old copies until the folder has so many free sectors for r. That moves the records. */
+int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
+                    size_t cap);
+
+/* ---- store_grow.c */
+
+/* Gives a raw file at least the record's size. r must not point into the store. */
+int store_enlarge_file(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* Call it before a copy that isn't the true one gets a larger size. A volume or qcow2 file that is
+ * too small is removed if Violin has made it, and refused otherwise. */
+int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
+                  char *why, size_t cap);
 
 /* ---- store_device.c */
 

@@ -117,14 +117,24 @@ static void free_disk(struct sim_disk *d)
     free(d);
 }
 
+static uint32_t blocks_in(uint64_t bytes)
+{
+    return bytes / SIM_BLOCK < SIM_BLOCKS_MAX ? (uint32_t)(bytes / SIM_BLOCK) : SIM_BLOCKS_MAX;
+}
+
+/* As on a device, the guest sees what the record says, although the file may be longer. */
+static uint32_t blocks_seen(struct sim *s, const struct sim_disk *d)
+{
+    return blocks_in(disk_host_sectors(s->disks, &d->id) * DISK_SECTOR);
+}
+
+/* A saved table may be shorter, if the disk has grown since. */
 static bool fill_table(struct sim_disk *d, const struct sim_written *written)
 {
     size_t size = d->blocks * sizeof d->table[0];
     ssize_t n = written ? 0 : pread(d->table_fd, d->table, size, 0);
     if (n < 0)
         return false;
-    if (n != (ssize_t)size)
-        memset(d->table, 0, size); /* there is no table yet, or one of another size */
     for (uint32_t b = 0; written && b < d->blocks && b < written->blocks; b++)
         d->table[b].done = d->table[b].intended = written->numbers[b];
     for (uint32_t b = 0; b < d->blocks; b++) {
@@ -170,8 +180,7 @@ static struct sim_disk *open_one(struct sim *s, const struct vi_id *guest,
         snprintf(why, why_size, "%s: %s", d->fd < 0 ? path : table, strerror(errno));
         *err = VI_EIO;
     } else {
-        d->blocks = st.st_size / SIM_BLOCK < SIM_BLOCKS_MAX ? (uint32_t)(st.st_size / SIM_BLOCK)
-                                                            : SIM_BLOCKS_MAX;
+        d->blocks = d->shared ? blocks_in((uint64_t)st.st_size) : blocks_seen(s, d);
         d->table = calloc(d->blocks ? d->blocks : 1, sizeof *d->table);
         if (!d->table || !fill_table(d, written))
             *err = d->table ? VI_EIO : VI_ENOMEM;
@@ -303,6 +312,17 @@ static void write_one(struct sim *s, struct sim_disk *d)
         write_done(d, block);
 }
 
+static void follow_growth(struct sim *s, struct sim_disk *d)
+{
+    uint32_t blocks = d->shared ? 0 : blocks_seen(s, d);
+    struct entry *table = blocks > d->blocks ? realloc(d->table, blocks * sizeof *table) : NULL;
+    if (!table)
+        return;
+    memset(table + d->blocks, 0, (blocks - d->blocks) * sizeof *table);
+    d->table = table;
+    d->blocks = blocks;
+}
+
 void sim_disks_write(struct sim *s)
 {
     vi_time now = vi_clock_boottime();
@@ -315,6 +335,7 @@ void sim_disks_write(struct sim *s)
             d->due = 0;
             continue;
         }
+        follow_growth(s, d);
         d->due += seconds * g->cfg.load.writes / g->cfg.n_disks;
         if (d->due > AT_ONCE)
             d->due = AT_ONCE;

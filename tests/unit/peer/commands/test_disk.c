@@ -213,6 +213,29 @@ static void test_adopt(void **unused)
     says(asked, "path /");
 }
 
+static void grown(const char *method, uint64_t id, struct vi_writer *w)
+{
+    (void)method;
+    response(w, id);
+    vi_write_map(w, 5);
+    text(w, "name", "data");
+    text(w, "guest", "web-1");
+    number(w, "size", 2147483648.0);
+    number(w, "former_size", 1073741824);
+    flag(w, "standby_renewed", true);
+}
+
+static void test_grow(void **unused)
+{
+    (void)unused;
+    assert_int_equal(run("disk grow data 2G", grown), CLI_OK);
+    assert_string_equal(asked, "disk.grow {disk data size 2147483648}\n");
+    says(out, "disk data has grown to 2");
+    says(out, "file system in web-1\n");
+    says(out, "isn't protected until");
+    assert_int_equal(run("disk grow data 2G", refuse), CLI_FAILED);
+}
+
 static void test_others(void **unused)
 {
     static const struct {
@@ -256,6 +279,9 @@ static void test_wrong_use(void **unused)
                                       "disk create data --copy a:b",
                                       "disk create data 3T",
                                       "disk create data 0M",
+                                      "disk grow data",
+                                      "disk grow data 10",
+                                      "disk grow data +1G",
                                       "disk show",
                                       "disk attach data",
                                       "disk attach a b c d",
@@ -323,8 +349,8 @@ int main(void)
         cmocka_unit_test(test_list),           cmocka_unit_test(test_show),
         cmocka_unit_test(test_show_moved_out), cmocka_unit_test(test_create),
         cmocka_unit_test(test_adopt),          cmocka_unit_test(test_others),
-        cmocka_unit_test(test_wrong_use),      cmocka_unit_test(test_missing),
-        cmocka_unit_test(test_copies),
+        cmocka_unit_test(test_grow),           cmocka_unit_test(test_wrong_use),
+        cmocka_unit_test(test_missing),        cmocka_unit_test(test_copies),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -163,7 +163,7 @@ static void a_handovers(void **state)
         assert_int_equal(disk_store_retire(s, &back, &a, 2, why, sizeof why), 0);
     assert_int_equal(kind_of(&a), DISK_OLD);
     assert_true(vi_id_equal(&disk_store_find(s, &a)->by, &back));
-    assert_int_equal(disk_store_make(s, &c, &a, "web", 4096, true, why, sizeof why), VI_EINVAL);
+    assert_int_equal(disk_store_make(s, &c, &a, "web", 1024, true, why, sizeof why), VI_EINVAL);
     assert_int_equal(disk_store_make(s, &c, &a, "web", 2048, true, why, sizeof why), 0);
     assert_int_equal(kind_of(&a), DISK_ARRIVING);
     for (int i = 0; i < 2; i++, again())
@@ -348,10 +348,119 @@ static void a_disk_whose_record_is_unreadable_keeps_its_bytes(void **state)
     assert_int_equal(kind_of(&a), DISK_TRUE);
 }
 
+/* ---- growth */
+
+static int open_bytes(const struct vi_id *id)
+{
+    char path[DISK_PATH * 2];
+    disk_store_bytes(s, disk_store_find(s, id), path);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    assert_true(fd >= 0);
+    return fd;
+}
+
+static void create_marked(void)
+{
+    disk_store_plain_files(s);
+    assert_int_equal(disk_store_create(s, &a, "web", 64, why, sizeof why), 0);
+    int fd = open_bytes(&a);
+    assert_int_equal(pwrite(fd, "m", 1, 64 * 512 - 1), 1);
+    close(fd);
+}
+
+static void has_mark_and_size(long sectors)
+{
+    char around[2];
+    int fd = open_bytes(&a);
+    assert_int_equal(pread(fd, around, 2, 64 * 512 - 1), 2);
+    close(fd);
+    assert_memory_equal(around, "m", 2);
+    assert_int_equal(size_of(&a), sectors * 512);
+    assert_int_equal(disk_store_find(s, &a)->sectors, sectors);
+}
+
+static void a_true_copy_grows_and_never_shrinks(void **state)
+{
+    (void)state;
+    create_marked();
+    for (int i = 0; i < 2; i++, again())
+        assert_int_equal(disk_store_grow(s, &a, 128, why, sizeof why), 0);
+    disk_store_plain_files(s);
+
+    assert_int_equal(disk_store_grow(s, &a, 64, why, sizeof why), VI_EINVAL);
+    assert_int_equal(disk_store_grow(s, &a, DISK_SECTORS_MAX + 8, why, sizeof why), VI_EINVAL);
+    assert_int_equal(disk_store_grow(s, &b, 256, why, sizeof why), VI_ENOTFOUND);
+    if (disk_store_room(s) < DISK_SECTORS_MAX / 2)
+        assert_int_equal(disk_store_grow(s, &a, DISK_SECTORS_MAX, why, sizeof why), VI_EFULL);
+    assert_int_equal(disk_store_set_file_hold(s, &a, DISK_HELD), 0);
+    assert_int_equal(disk_store_grow(s, &a, 256, why, sizeof why), VI_EAGAIN);
+    assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
+    assert_int_equal(disk_store_grow(s, &a, 256, why, sizeof why), VI_ESTATE);
+    has_mark_and_size(128);
+}
+
+/* That is also what a crash leaves before the record is written. */
+static void a_file_that_is_longer_than_its_record_is_not_cut(void **state)
+{
+    (void)state;
+    create_marked();
+    int fd = open_bytes(&a);
+    assert_int_equal(ftruncate(fd, 256 * 512 + 100), 0);
+    close(fd);
+    again();
+
+    assert_int_equal(disk_store_capacity(s, disk_store_find(s, &a)), 256);
+    assert_int_equal(disk_store_grow(s, &a, 128, why, sizeof why), 0);
+    assert_int_equal(disk_store_find(s, &a)->sectors, 128);
+    assert_int_equal(size_of(&a), 256 * 512 + 100);
+}
+
+static void smaller_copies_are_built_on(void **state)
+{
+    (void)state;
+    create_marked();
+    assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
+    assert_int_equal(disk_store_stand_by(s, &b, &a, "web", 128, 2, why, sizeof why), 0);
+    has_mark_and_size(128);
+    assert_int_equal(disk_store_stand_by(s, &c, &a, "web", 192, 2, why, sizeof why), 0);
+    has_mark_and_size(192);
+    assert_int_equal(disk_store_promote(s, &b, &a, why, sizeof why), VI_ENOTFOUND);
+
+    for (int i = 0; i < 2; i++, again()) {
+        assert_int_equal(disk_store_make(s, &back, &a, "web", 256, true, why, sizeof why), 0);
+        has_mark_and_size(256);
+        int fd = open_bytes(&a); /* as after a crash between the record and the bytes */
+        assert_int_equal(ftruncate(fd, 192 * 512), 0);
+        close(fd);
+    }
+}
+
+static void the_advice_names_the_tool(void **state)
+{
+    static const struct {
+        struct disk_record r;
+        const char *says;
+    } t[] = {
+        {{.below = "/dev/vg0/mail"}, "`lvextend -L 3M /dev/vg0/mail`"},
+        {{.below = "/dev/zvol/tank/mail"}, "`zfs set volsize=3M tank/mail`"},
+        {{.below = "/srv/a", .home.kind = HOME_QCOW2}, "`qemu-img resize -f qcow2 /srv/a 3M`"},
+        {{.below = "/dev/disk/by-id/x"}, "enlarge /dev/disk/by-id/x to 3 MiB"},
+    };
+    char advice[DISK_ADVICE];
+    (void)state;
+    for (size_t i = 0; i < sizeof t / sizeof *t; i++)
+        assert_non_null(strstr(disk_growth_advice(&t[i].r, 4097, advice), t[i].says));
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_there_and_back),
+        cmocka_unit_test(the_advice_names_the_tool),
+        cmocka_unit_test_setup_teardown(a_true_copy_grows_and_never_shrinks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_file_that_is_longer_than_its_record_is_not_cut, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(smaller_copies_are_built_on, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_operators, set_up, tear_down),
         cmocka_unit_test_setup_teardown(full_of_disks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_handovers, set_up, tear_down),

@@ -411,6 +411,108 @@ static void bad_sector_after_standby_is_lost(void)
     give_copy_up();
 }
 
+/* ---- growth */
+
+static uint64_t size_of(const char *path)
+{
+    uint64_t has;
+    DO(disk_sectors(path, &has));
+    return has;
+}
+
+/* Writes the last block of the disk as it is now, or checks what that has written. */
+static void use_last_block(const char *path, bool writes)
+{
+    _Alignas(BLOCK) uint8_t data[BLOCK], want[BLOCK];
+    uint64_t at = sectors * DISK_SECTOR - BLOCK;
+    int fd = open(path, O_RDWR | O_DIRECT | O_CLOEXEC);
+
+    memset(want, 0x67, BLOCK);
+    demand(size_of(path) == sectors, "%s has another size", path);
+    demand(writes ? file_write_all_at(fd, want, BLOCK, at) && !fsync(fd)
+                  : file_read_all_at(fd, data, BLOCK, at) && !memcmp(data, want, BLOCK),
+           "the new room of %s doesn't work", path);
+    close(fd);
+}
+
+static void file_grows(void)
+{
+    char there[DISK_PATH];
+    uint64_t former = sectors;
+
+    begin_case(IN_FILE, true, 1);
+    guest_start();
+    hold(true);
+    demand(AGENT(SOURCE, grow, &disk, 2 * former) == VI_EAGAIN, "it grows under its mirror");
+    give_copy_up();
+    DO(step(DESTINATION, &by, &disk, DISK_STEP_DISCARD));
+
+    DO(AGENT(SOURCE, grow, &disk, sectors = 2 * former));
+    use_last_block(guest.device, true);
+    guest_goes_on();
+
+    demand(copied(false, true, false), "it says: %s", copy.mirror.why);
+    guest_stop();
+    finish();
+    hand_over();
+    device(DESTINATION, false, there);
+    use_last_block(there, false);
+    sectors = former;
+}
+
+/* A store of plain files does all steps but those on the devices. */
+static void agent_dies_in_growth(void)
+{
+    char there[DISK_PATH];
+    uint64_t former = sectors;
+
+    begin_case(IN_FILE, false, 1);
+    guest_start();
+    for (int suspended = 0; suspended < 2; suspended++) {
+        host_close(SOURCE);
+        wait_for(NULL, 0.1);
+        struct disk_store *s = disk_store_open(in_folder(SOURCE, "").is, WHY);
+        DO(!s);
+        disk_store_plain_files(s);
+        DO(disk_store_grow(s, &disk, sectors += former / 2, WHY));
+        disk_store_close(s);
+        DO(suspended && dm_suspend(GUESTS, true, WHY));
+
+        host_open(SOURCE);
+        use_last_block(guest.device, true);
+        guest_goes_on();
+    }
+    hold(false);
+    take_over();
+    device(DESTINATION, false, there);
+    use_last_block(there, false);
+    sectors = former;
+}
+
+/* A device of the device mapper stands for a volume, and a new table for lvextend. */
+static void volume_is_enlarged(void)
+{
+    const struct vi_id id = {.b = {0xd2}};
+    const char *storage_below = nbd_path(media[SOURCE][ON_VOLUME].nbd);
+    char volume[DISK_PATH];
+
+    begin_case(IN_FILE, false, 1);
+    DO(disk_open("vg-mail", storage_below, sectors / 2, volume, WHY));
+    DO(AGENT(SOURCE, adopt, &id, "mail", volume));
+    int fd = open("/dev/mapper/violin-mail", O_RDWR | O_CLOEXEC);
+    demand(AGENT(SOURCE, grow, &id, sectors) == VI_EUNSUPPORTED && strstr(asked.why, "lvextend"),
+           "it says: %s", asked.why);
+
+    DO(disk_linear("vg-mail", storage_below, sectors, false, WHY));
+    (void)listed(SOURCE);
+    demand(asked.disks[1].capacity == sectors, "the volume's new size isn't noticed");
+    DO(AGENT(SOURCE, grow, &id, sectors));
+    use_last_block("/dev/mapper/violin-mail", true);
+    use_last_block(volume, false);
+
+    DO(close(fd) || AGENT(SOURCE, remove, &id) || disk_close("vg-mail", WHY));
+}
+
 static const struct {
     const char *name;
     void (*play)(void);
@@ -435,6 +537,9 @@ static const struct {
     {"a destination that stands still is given up without an order", destination_stands_still},
     {"without its standby, one bad sector fails only its own reads",
      bad_sector_after_standby_is_lost},
+    {"growth: a file grows under its guest, and goes back onto its smaller copy", file_grows},
+    {"growth: the next agent finishes it, and a standby gets the new room", agent_dies_in_growth},
+    {"growth: a volume that was enlarged is noticed", volume_is_enlarged},
 };
 
 int main(int argc, char **argv)
