@@ -200,8 +200,8 @@ static void keep_enough(struct survive *s, struct stake *k)
         if (!is_ready(v))
             continue;
         ready++;
-        crowded += v->slow ||
-                   (v->fitness == SURVIVE_CROWDED && s->now - v->fitness_since > s->cfg.tenure);
+        crowded +=
+            v->slow || (v->fitness == SURVIVE_CROWDED && s->now - v->fitness_since > s->cfg.tenure);
         if (!worst || keep_worth(v) < keep_worth(worst))
             worst = v;
     }

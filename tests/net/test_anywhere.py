@@ -88,8 +88,8 @@ def a_long_answer_arrives_whole():
 def changes_need_the_right():
     """a refusal says how to get it, and nothing lends out another host's keys"""
     assert not h2.json("cert")["may_operate"] and h1.json("cert")["may_operate"] and h3.json("cert")["may_operate"]
-    for words in ("migrate", "db", "host3"), ("guest", "file", "db"), ("-H", "host1", "pause"), ("mode", "--domain", "auto"):
-        assert "`violin delegate host2 operate`" in fails(h2, *words), words
+    for line in "migrate db host3", "guest file db", "-H host1 pause", "mode --domain auto":
+        assert "`violin delegate host2 operate`" in fails(h2, *line.split()), line
     assert lab.where("db") == [h1]
     for words in ("invite",), ("delegate", "host3", "admit"), ("authority", "rollover"), ("env", "create", "x"):
         assert "only for a command that is used on it" in fails(h3, "-H", "host1", *words), words

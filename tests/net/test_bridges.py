@@ -63,7 +63,8 @@ def carrier(host):
 @test
 def what_cannot_be_declared():
     """a bridge that isn't there, a card, one of Violin's own, and options that don't go with it"""
-    for words, status, why in (("--bridge xenbr7", 1, "has no bridge `xenbr7`, but "), ("--bridge eth0", 1, "has no bridge"),
+    for words, status, why in (("--bridge xenbr7", 1, "has no bridge `xenbr7`, but "),
+                               ("--bridge eth0", 1, "has no bridge"),
                                ("--bridge vi-11223344", 1, "can't be declared"), ("--bridge ../x", 1, "can't be"),
                                ("--bridge xenbr0 --strict", 1, "strict"), ("--bridge xenbr0 --guests 2", 2, "exist"),
                                ("xenbr0", 2, "did you mean `--bridge xenbr0`")):

@@ -75,7 +75,8 @@ def a_file_arrives_under_its_name():
     assert "disk-folder" not in migrate(h1, h2).stderr
     wait_for("it has its name", lambda: files_on(h2) == ["web/root.img"], 30)
     wait_for("the old copy hasn't", lambda: [is_aside(n) for n in files_on(h1)] == [True], 30)
-    wait_for("its new name is shown", lambda: f"now called {PLACE}/{files_on(h1)[0]}" in h1.violin("disk", "list").stdout, 30)
+    wait_for("its new name is shown",
+             lambda: f"now called {PLACE}/{files_on(h1)[0]}" in h1.violin("disk", "list").stdout, 30)
     disk, = h2.json("disk", "list")["disks"]
     assert (disk["name"], disk["storage"], disk["adopted"]) == ("root", "file", PLACE + "/web/root.img"), disk
 
