@@ -251,6 +251,7 @@ static void close_all(struct peer *p)
     federation_close(d);
     if (d->mesh)
         net_mesh_close(d);
+    remote_end_calls(d);
     net_free_members(d);
     uv_run(&d->loop, UV_RUN_NOWAIT);
     uv_walk(&d->loop, on_walk_close, NULL);
@@ -261,7 +262,6 @@ static void close_all(struct peer *p)
 /* Frees the folders' states after the loop has ended, when no callback can come any more. */
 static void free_all(struct daemon *d)
 {
-    remote_end_calls(d);
     service_free(d);
     standby_free(d);
     protect_free(d);
