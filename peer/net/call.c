@@ -8,8 +8,11 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 
+/* The other host forgets an order that it has carried out, and would do it again. */
+#define ORDER_STALE (10 * VI_SEC)
+
 struct one {
-    bool used;
+    bool used, is_order;
     uint64_t id;
     struct vi_id peer;
     unsigned tries;
@@ -64,6 +67,7 @@ int calls_ask(struct calls *c, vi_time now, const struct vi_id *peer, unsigned m
         if (o->used)
             continue;
         o->used = true;
+        o->is_order = method == CALL_REMOTE;
         o->id = vi_rng_u64(c->rng);
         o->peer = *peer;
         o->tries = 1;
@@ -154,7 +158,7 @@ void calls_tick(struct calls *c, vi_time now)
         struct one *o = &c->one[i];
         if (!o->used || o->again > now)
             continue;
-        if (o->tries >= CALL_TRIES) {
+        if (o->tries >= CALL_TRIES || (o->is_order && now - o->again > ORDER_STALE)) {
             finish(o, VI_ETIMEDOUT, (const uint8_t *)"", 0);
             continue;
         }

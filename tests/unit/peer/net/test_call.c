@@ -112,6 +112,16 @@ static void test_lost(void **unused)
     assert_int_equal(a.err, VI_ETIMEDOUT);
 }
 
+static void test_an_order_is_not_repeated_after_a_stall(void **unused)
+{
+    (void)unused;
+    a.lose = 1;
+    calls_ask(a.calls, 0, &b.id, CALL_REMOTE, NULL, 0, done, &a);
+    calls_tick(a.calls, 600 * VI_SEC);
+    assert_int_equal(a.sent, 1);
+    assert_int_equal(a.err, VI_ETIMEDOUT);
+}
+
 static void test_bound(void **unused)
 {
     (void)unused;
@@ -143,6 +153,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_answered, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_lost, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_order_is_not_repeated_after_a_stall, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_bound, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_hostile, set_up, tear_down),
     };
