@@ -343,16 +343,17 @@ const struct cli_command cli_drain_commands[] = {
     {.name = "drain",
      .args = "[HOST]",
      .what = "Empty a host before maintenance.",
-     .text = "The host is this one, or another of the domain. Its guests migrate to other hosts of "
-             "the domain, a few at a time and the largest first, even in mode `observe`. No guest "
-             "comes until `violin undrain`, even if the peer is restarted.\n"
-             "If no host of the domain has room for a guest, its whole environment leaves for "
-             "another domain that may have it and takes it in, unless `--within-domain` is given. "
-             "No guest is ever ended or suspended for it. The command shows which guests are still "
-             "there, and why.\n"
-             "The warnings of `--deadline` begin ten minutes before it, or when a fifth of a "
-             "shorter time is left. Another host obeys only a host that may admit or revoke hosts; "
-             "see `violin delegate`.",
+     .text =
+         "The host is this one, or another of the domain. Its guests migrate to other hosts of "
+         "the domain, a few at a time and the largest first, even in mode `observe`. No guest "
+         "comes until `violin undrain`, even if the peer is restarted.\n"
+         "If no host of the domain has room for a guest, its whole environment leaves for "
+         "another domain that may have it and takes it in, unless `--within-domain` is given. "
+         "No guest is ever ended or suspended for it. The command shows which guests are still "
+         "there, and why.\n"
+         "The warnings of `--deadline` begin ten minutes before it, or when a fifth of a "
+         "shorter time is left. Another host obeys only a host that may operate, admit or revoke; "
+         "see `violin delegate`.",
      .options = drain_options,
      .fails =
          "the host refused; or with `--wait`: no guest could leave for two minutes, or `violin "

@@ -1,9 +1,9 @@
 /* Drains this host when an operator orders it: all guests leave, and none comes. The order is kept
  * over a restart.
  *
- * It may also come from another member that can admit or revoke hosts: whoever can end a host's
- * membership may also empty it. If no host of the domain has room for a guest, evacuate.c tries
- * other domains. */
+ * It may also come from another member that may operate, admit or revoke hosts: whoever can end a
+ * host's membership may also empty it. If no host of the domain has room for a guest, evacuate.c
+ * tries other domains. */
 #include "peer/policy/internal.h"
 
 #include <stdio.h>
@@ -286,7 +286,7 @@ int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t
     if (drainword_order_decode(&o, body, len))
         return VI_EPROTO;
     if ((o.what == DRAIN_BEGIN || o.what == DRAIN_END) &&
-        !(net_caps_of(d, from) & (CERT_ADMIT | CERT_REVOKE)))
+        !(net_caps_of(d, from) & (CERT_ADMIT | CERT_REVOKE | CERT_OPERATE)))
         return VI_EAUTH;
     obey(d, &o, net_member_name(d, from));
     (o.what == DRAIN_LEFT ? policy_drain_left : fill)(d, &w);
@@ -331,7 +331,8 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
         answer(q->call, q->host, &q->said, NULL);
     else if (err == VI_EAUTH)
         rpc_error(q->call, err,
-                  "%s does not take this order from %s, which may neither admit nor revoke hosts: "
+                  "%s does not take this order from %s, which may neither admit nor revoke nor "
+                  "operate hosts: "
                   "use the command on %s itself, or let %s do so with `violin delegate`",
                   q->host, q->d->me.name, q->host, q->d->me.name);
     else
