@@ -155,7 +155,7 @@ int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint6
     if (!r->below[0] || disk_store_in_file(s, r) || r->home.kind == HOME_DEVICE ||
         (!home_measure(r->home.kind, r->below, &has, &used) && has >= sectors))
         return 0;
-    if (r->made)
+    if (r->made && !disk_is_misnamed(r))
         return home_remove(r->home.kind, r->below, why, cap);
     if (disk_is_at_home(r) && !home_exists(r->home.kind, r->below))
         return 0;
