@@ -26,6 +26,8 @@ void host_domain_mode(struct daemon *d, const char *mode)
 
 void host_mode_configured(struct daemon *d, const char *mode)
 {
+    if (d->host->domain_mode && strcmp(mode, d->host->own_mode) != 0)
+        snprintf(d->cfg.mode, sizeof d->cfg.mode, "%s", d->host->domain_mode);
     snprintf(d->host->own_mode, sizeof d->host->own_mode, "%.15s", mode);
 }
 
