@@ -79,6 +79,7 @@ static int do_start(struct cli_client *c, struct args *a)
     if (a->yes)
         cli_put_number(&p, "yes", 1);
     err = order(c, "guest.start", &p, &r);
+    cli_one_param(&p, "guest", a->arg[0]);
     for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
         cli_pause(POLL_MS);
         err = cli_call(c, "guest.show", &p, &r);
@@ -105,7 +106,31 @@ static int do_start(struct cli_client *c, struct args *a)
 
 static bool is_there(const msgpack_object *guest)
 {
-    return cli_text_is(guest, "state", "running") || cli_text_is(guest, "state", "paused");
+    return cli_text_is(guest, "state", "running") || cli_text_is(guest, "state", "paused") ||
+           cli_text_is(guest, "state", "suspended");
+}
+
+/* A guest may migrate before it has powered off. Says so if it has. */
+static bool has_left(struct cli_client *c, const char *name, const char *uuid)
+{
+    struct cli_params p;
+    msgpack_object r;
+    char host[80];
+
+    cli_one_param(&p, "guest", uuid);
+    if (cli_call_quietly(c, "locate", &p, &r))
+        return false;
+
+    const msgpack_object *found = cli_get(&r, "found");
+    for (uint32_t i = 0; i < cli_length(found); i++) {
+        const msgpack_object *g = &found->via.array.ptr[i];
+        if ((is_there(g) || cli_text_is(g, "state", "arriving")) &&
+            cli_get_text(g, "host", host, sizeof host)) {
+            fprintf(stderr, "violin: %s has migrated to %s meanwhile: stop it again\n", name, host);
+            return true;
+        }
+    }
+    return false;
 }
 
 static int do_stop(struct cli_client *c, struct args *a)
@@ -113,6 +138,7 @@ static int do_stop(struct cli_client *c, struct args *a)
     struct cli_params p, name;
     msgpack_object r;
     bool forgotten, there = true;
+    char uuid[48] = "";
     int err;
 
     cli_one_param(&name, "guest", a->arg[0]);
@@ -130,7 +156,11 @@ static int do_stop(struct cli_client *c, struct args *a)
         if (err && c->code != VI_ENOTFOUND)
             return c->code ? cli_print_error(c) : err;
         there = !err && is_there(&r);
+        if (there)
+            (void)cli_get_text(&r, "uuid", uuid, sizeof uuid);
     }
+    if (err && uuid[0] && has_left(c, a->arg[0], uuid))
+        return CLI_FAILED;
 
     if (there)
         fprintf(stderr, "violin: %s hasn't powered off within %d s: `--force` destroys it\n",
