@@ -88,6 +88,20 @@ static const msgpack_object *choose(struct cli_client *c, const msgpack_object *
     return NULL;
 }
 
+/* Any copy counts: another host's disk of that name may be another disk. */
+static bool has_the_disk(struct cli_client *c)
+{
+    msgpack_object r;
+    if (!c->disk || cli_call_quietly(c, "disk.list", NULL, &r))
+        return false;
+
+    const msgpack_object *disks = cli_get(&r, "disks");
+    for (uint32_t i = 0; i < cli_length(disks); i++)
+        if (cli_text_is(&disks->via.array.ptr[i], "name", c->disk))
+            return true;
+    return false;
+}
+
 /* After an error of this host. False: that error stands, and is printed. */
 static bool go_where_it_is(struct cli_client *c, const char *kind)
 {
@@ -99,7 +113,7 @@ static bool go_where_it_is(struct cli_client *c, const char *kind)
     char host[80];
 
     cli_one_param(&p, kind, c->name);
-    if (cli_call_quietly(c, "locate", &p, &r))
+    if (has_the_disk(c) || cli_call_quietly(c, "locate", &p, &r))
         r = (msgpack_object){.type = MSGPACK_OBJECT_NIL};
     c->quiet = quiet;
     c->code = code;

@@ -331,6 +331,7 @@ static int do_attach(struct cli_client *c, struct args *a)
         cli_put(&p, "vdev", a->arg[2]);
     c->finds = "guest";
     c->name = a->arg[1];
+    c->disk = a->arg[0];
     err = ask_attachment(c, "disk.attach", &p, a->json, &t, &shown);
     if (shown)
         return err;

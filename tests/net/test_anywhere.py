@@ -8,6 +8,7 @@ import subprocess
 
 import msgpack
 
+from advice import configure
 from harness import main, part, test
 from lab import Lab, call, run, wait_for
 from mortal import events
@@ -110,12 +111,15 @@ def guests_and_disks_are_found():
     h3.violin("disk", "attach", "data", "db")
     assert h3.json("disk", "show", "data")["name"] == "data"
     h3.violin("disk", "detach", "data")
+    h2.violin("disk", "create", "data", "4M")
+    assert "there is no guest" in fails(h2, "disk", "attach", "data", "db")  # its own `data` is meant
+    h2.violin("disk", "remove", "data", "--force")
     fails(h3, "disk", "remove", "data", "--force")
     assert [k["name"] for k in h1.json("disk", "list")["disks"]] == ["data"]
 
     assert h3.violin("guest", "stop", "web", timeout=240).stdout == "web is off\n" and not lab.where("web")
     wait_for("it is listed as off", lambda: everywhere(h2)["web"]["state"] == "off")
-    h3.violin("guest", "start", "web", timeout=120)
+    h3.violin("guest", "start", "web", "--yes", timeout=120)
     assert lab.where("web") == [h1]
 
 
@@ -219,6 +223,10 @@ def the_mode_of_the_domain_lasts():
         h.stop()
     h2.start()
     assert h2.json("mode") == {"mode": "auto", "domain_mode": "auto"}
+    for mode in "auto", "observe":
+        configure(h2, f"mode = {mode}")
+        h2.violin("config", "reload")
+    assert h2.json("mode")["mode"] == "auto"
     h1.start()
     h1.violin("mode", "--domain", "own")
     all_are("observe", [h1, h2])
