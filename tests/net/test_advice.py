@@ -309,8 +309,10 @@ def two_successors():
     h1.violin("authority", "export", key := f"{lab.dir}/key", input="a long passphrase\n")
     h3.violin("authority", "import", key, input="a long passphrase\n")
     h3.link(False)
+    old = h2.json("cert")["authority"]
     for h in h1, h3:
         h.violin("authority", "rollover")
+    wait_for("host2 follows host1", lambda: h2.json("cert")["authority"] != old, 120)
     h3.link(True)
     warned = wait_for("one hears of both", lambda: [h for h in (h1, h3) if findings(h, "authority")], 120, 1)[0]
     with Advice(warned, "authority") as a:
