@@ -312,6 +312,9 @@ struct hypervisor_ops {
      * it has powered off depends on its on_poweroff. */
     int (*shutdown)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
                     void *arg);
+    /* The same for a reboot, and its on_reboot. May be NULL. */
+    int (*reboot)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
+                  void *arg);
     /* Hash of the image with this file name (without a path) in one of the host's image folders.
      * VI_ENOTFOUND: there is none. */
     int (*image)(struct hypervisor *h, const char *name, hv_image_done *done, void *arg);

@@ -313,6 +313,8 @@ static int run_on_guest(struct agent_job *j, const char **why)
     case AGENT_RESUME: return h->ops->resume(h, q->domid, &q->uuid, on_done, j);
     case AGENT_DESTROY: return h->ops->destroy(h, q->domid, &q->uuid, on_done, j);
     case AGENT_SHUTDOWN: return h->ops->shutdown(h, q->domid, &q->uuid, on_done, j);
+    case AGENT_REBOOT:
+        return h->ops->reboot ? h->ops->reboot(h, q->domid, &q->uuid, on_done, j) : VI_EUNSUPPORTED;
     case AGENT_ATTACH:
         return h->ops->attach ? h->ops->attach(h, q->domid, &q->uuid, &q->disk, q->vdev, on_done, j)
                               : VI_EUNSUPPORTED;

@@ -8,6 +8,7 @@
 #define POLL_MS     250
 #define ENDED_POLLS (20000 / POLL_MS) /* until the peer knows that it doesn't reboot */
 #define STOP_POLLS  (180000 / POLL_MS)
+#define GONE_POLLS  (60000 / POLL_MS)  /* a boot loader runs before the new domain is there */
 #define START_POLLS (180000 / POLL_MS) /* other hosts are asked first */
 
 static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
@@ -174,6 +175,47 @@ static int do_stop(struct cli_client *c, struct args *a)
     return there ? CLI_FAILED : CLI_OK;
 }
 
+static int do_reboot(struct cli_client *c, struct args *a)
+{
+    struct cli_params p;
+    msgpack_object r;
+    unsigned gone = 0;
+    int err;
+
+    cli_one_param(&p, "guest", a->arg[0]);
+    if ((err = cli_call(c, "guest.reboot", &p, &r)))
+        return err;
+    double old = cli_get_number(&r, "domid", 0);
+
+    for (unsigned i = 0; i < STOP_POLLS && gone < GONE_POLLS; i++) {
+        cli_pause(POLL_MS);
+        c->quiet = true;
+        c->code = 0;
+        err = cli_call(c, "guest.show", &p, &r);
+        if (err && c->code != VI_ENOTFOUND)
+            return c->code ? cli_print_error(c) : err;
+        gone = err || !is_there(&r) ? gone + 1 : 0;
+        if (gone || !cli_text_is(&r, "state", "running") || cli_get_number(&r, "domid", old) == old)
+            continue;
+
+        if (a->json)
+            cli_json(&r, true);
+        else
+            printf("%s boots again\n", a->arg[0]);
+        return CLI_OK;
+    }
+
+    if (gone < GONE_POLLS)
+        fprintf(stderr, "violin: %s hasn't rebooted within %d s: it may still do so\n", a->arg[0],
+                STOP_POLLS * POLL_MS / 1000);
+    else
+        fprintf(stderr,
+                "violin: %s hasn't come back on its host: see `violin guest show %s`, and its "
+                "`on_reboot`\n",
+                a->arg[0], a->arg[0]);
+    return CLI_FAILED;
+}
+
 static int do_show(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
@@ -236,7 +278,7 @@ static const struct cli_option stop_options[] = {
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
-     .what = "Show, start, stop or forget a guest.",
+     .what = "Show, start, stop, reboot or forget a guest.",
      .text =
          "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
          "keeps it there, also after `xl shutdown`: `violin guests` then shows it as off. GUEST "
@@ -277,6 +319,15 @@ const struct cli_command cli_guest_commands[] = {
      .options = stop_options,
      .fails = "it still runs after three minutes",
      .ask = do_stop},
+    {.name = "guest reboot",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Ask a guest to reboot, and wait until it boots.",
+     .text =
+         "An HVM guest needs drivers for Xen to notice that. As with `xl reboot`, a guest whose "
+         "`on_reboot` is `destroy` ends.",
+     .fails = "it hasn't rebooted after three minutes, or doesn't come back",
+     .ask = do_reboot},
     {.name = "guest forget",
      .finds = "guest",
      .args = "GUEST",

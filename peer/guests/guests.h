@@ -58,6 +58,7 @@ void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params);
 
 /* ---- whose.c ---- */

@@ -88,6 +88,8 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     if (e)
         put_text(w, "environment", e->def.name);
     put_text(w, "state", state_of(d, m));
+    if (m->listed)
+        put_uint(w, "domid", m->listed->domid);
     if (g && guest_described(&g->is, &desc)) {
         put_uint(w, "vcpus", desc.vcpus);
         put_number(w, "max_mib", MIB(desc.max_kb));
@@ -206,6 +208,21 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
         on_stopped(s, err, "");
 }
 
+/* Of a guest in the list. False: the call has its error. */
+static bool may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         const char *xl_command)
+{
+    if (!is_made(m) && !envs_of_guest(d, m->listed))
+        rpc_error(call, VI_EREFUSED,
+                  "%s is in no environment, so Violin leaves it alone: use `xl %s` on %s", m->name,
+                  xl_command, d->me.name);
+    else if (host_is_moving(d, &m->listed->uuid) || m->listed->incoming)
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    else
+        return true;
+    return false;
+}
+
 void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
@@ -218,14 +235,52 @@ void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params)
         want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
     else if (!m.listed)
         answer(d, call, &m);
-    else if (!envs_of_guest(d, m.listed))
-        rpc_error(call, VI_EREFUSED,
-                  "%s is in no environment, so Violin leaves it alone: use `xl shutdown` on %s",
-                  m.name, d->me.name);
-    else if (host_is_moving(d, &m.listed->uuid) || m.listed->incoming)
-        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m.name);
-    else
+    else if (may_be_asked(d, call, &m, "shutdown"))
         stop_listed(d, call, &m, force);
+}
+
+struct rebooting {
+    struct rpc_call *call;
+    uint32_t domid;
+};
+
+static void on_asked_to_reboot(void *arg, int err, const char *detail)
+{
+    struct rebooting *r = arg;
+    struct vi_writer *w = err ? NULL : rpc_begin(r->call, 64);
+    if (err)
+        rpc_error(r->call, err, "it can't be rebooted: %s", detail[0] ? detail : vi_strerror(err));
+    if (w) {
+        vi_open_map(w);
+        put_uint(w, "domid", r->domid);
+        rpc_end(r->call);
+    }
+    free(r);
+}
+
+void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    struct hypervisor *h = host_hypervisor(d);
+    struct rebooting *r;
+    struct meant m;
+    if (!find(d, call, *params, &m))
+        return;
+    if (!m.listed) {
+        rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
+        return;
+    }
+    if (!may_be_asked(d, call, &m, "reboot"))
+        return;
+    if (!(r = malloc(sizeof *r))) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    *r = (struct rebooting){call, m.listed->domid};
+    int err = h->ops->reboot(h, r->domid, &m.listed->uuid, on_asked_to_reboot, r);
+    if (err)
+        on_asked_to_reboot(r, err, "");
 }
 
 void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)

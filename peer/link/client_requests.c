@@ -134,6 +134,13 @@ static int op_shutdown(struct hypervisor *h, uint32_t domid, const struct vi_id 
     return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_reboot(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
+                     void *arg)
+{
+    struct agent_request q = {.method = AGENT_REBOOT, .domid = domid, .uuid = *uuid};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
 static int op_attach(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      const struct vi_id *disk, const char *vdev, hv_done *done, void *arg)
 {
@@ -172,6 +179,7 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .create = op_create,
     .can_create = op_can_create,
     .shutdown = op_shutdown,
+    .reboot = op_reboot,
     .image = op_image,
     .file = op_file,
     .attach = op_attach,

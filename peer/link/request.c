@@ -120,6 +120,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_RESUME] = {"resume", ON_GUEST, PARAMS(GUEST)},
     [AGENT_DESTROY] = {"destroy", ON_GUEST, PARAMS(GUEST)},
     [AGENT_SHUTDOWN] = {"shutdown", ON_GUEST, PARAMS(GUEST)},
+    [AGENT_REBOOT] = {"reboot", ON_GUEST, PARAMS(GUEST)},
     [AGENT_SET_MEMORY] = {"set_memory", ON_GUEST, PARAMS(GUEST,
         F_UINT(agent_request, kb, UINT64_C(1) << 34))},
     [AGENT_SET_SCHED] = {"set_sched", ON_GUEST, PARAMS(GUEST,

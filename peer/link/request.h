@@ -38,6 +38,7 @@ enum agent_method {
     AGENT_CREATE,
     AGENT_CAN_CREATE,
     AGENT_SHUTDOWN,
+    AGENT_REBOOT,
     AGENT_IMAGE,
     AGENT_FILE,
     AGENT_ATTACH,

@@ -119,6 +119,7 @@ def guests_and_disks_are_found():
 
     assert h3.violin("guest", "stop", "web", timeout=240).stdout == "web is off\n" and not lab.where("web")
     wait_for("it is listed as off", lambda: everywhere(h2)["web"]["state"] == "off")
+    assert "violin guest start web" in fails(h3, "guest", "reboot", "web")
     h3.violin("guest", "start", "web", "--yes", timeout=120)
     assert lab.where("web") == [h1]
 
@@ -137,10 +138,15 @@ def one_guest_stops_and_starts():
         h3.violin("guest", "start", "made-1", timeout=240)
         assert lab.where("made-1")
 
+    for name in "made-2", "db":
+        before = call(lab.where(name)[0].socket, "guest.show", {"guest": name})["domid"]
+        assert h3.json("guest", "reboot", name)["domid"] > before
+
     assert "`xl create` on its host" in h3.violin("guest", "stop", "db", timeout=240).stdout and not lab.where("db")
     lab.guest(h2, "other", bridge="xenbr0", memory=64)
     wait_for("it is listed", lambda: "other" in everywhere(h3))
-    assert "leaves it alone" in fails(h3, "guest", "stop", "other") and lab.where("other")
+    for order in "stop", "reboot":
+        assert "leaves it alone" in fails(h3, "guest", order, "other") and lab.where("other")
 
 
 part("trouble", form)

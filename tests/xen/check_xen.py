@@ -289,11 +289,14 @@ def given_memory_while_copied():
     return {"why": why}
 
 
-def reboot(at):
-    """It is shrunk, reboots by itself, and reports again; how much it starts with."""
+def reboot(at, ordered=False):
+    """It is shrunk, reboots by itself or by order, and reports again; how much it starts with."""
     shrink(at, "grower")
     old = at.domid("grower")
-    at.type("grower", "reboot -f")
+    if ordered:
+        at.violin("guest reboot grower", timeout=300)
+    else:
+        at.type("grower", "reboot -f")
     wait_for("another domain of the same name", lambda: at.domid("grower") not in (None, old))
     wait_for("it reports", lambda: reported(at, "grower"))
     assert copies("grower") == [at.name]
@@ -305,7 +308,7 @@ def reboot(at):
 def reboots_by_xl():
     """xl starts a guest again that never moved, with what it had last; violin gives it what it was configured with to boot"""
     at = grower()
-    started = reboot(at)
+    started = reboot(at, ordered=True)
     said = re.findall(r"grower has rebooted with the (\d+) MiB that it had last; it gets (\d+) MiB", at.sh("cat /var/log/violin.log"))
     assert said == [(str(SMALL), str(CONFIGURED))] and started == CONFIGURED, (said, started)
     return {"shrunk_to_mib": SMALL, "boots_with_mib": started}

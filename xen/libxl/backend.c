@@ -228,6 +228,7 @@ GUEST_OPERATION(pause)
 GUEST_OPERATION(resume)
 GUEST_OPERATION(destroy)
 GUEST_OPERATION(shutdown)
+GUEST_OPERATION(ask_reboot)
 GUEST_OPERATION(flush)
 
 static const struct hypervisor_ops libxl_ops = {
@@ -246,6 +247,7 @@ static const struct hypervisor_ops libxl_ops = {
     .create = do_create,
     .can_create = do_can_create,
     .shutdown = do_shutdown,
+    .reboot = do_ask_reboot,
     .image = do_image,
     .file = backend_file,
     .attach = do_attach,

@@ -1,4 +1,4 @@
-/* Operations on a guest: scheduler, pause, unpause, resume, destroy, shutdown. */
+/* Operations on a guest: scheduler, pause, unpause, resume, destroy, shutdown, reboot. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -153,24 +153,44 @@ void backend_step_resume(struct backend_op *op)
                     "resuming");
 }
 
+/* False: the operation has ended. */
+static bool can_be_asked(struct backend_op *op)
+{
+    enum hv_guest_state state;
+    if (!backend_guest_state(op, &state, NULL) || !backend_alone(op))
+        return false;
+
+    if (state != HV_RUNNING)
+        backend_finish(op, VI_ESTATE, "the guest is %s", hv_state_name(state));
+    return state == HV_RUNNING;
+}
+
 /* Asks the guest to power off. That it was asked is all that is known when this ends. An HVM guest
  * without drivers for Xen only notices a power button. */
 void backend_step_shutdown(struct backend_op *op)
 {
     libxl_ctx *ctx = op->lx->ctx;
-    enum hv_guest_state state;
     int rc;
 
-    if (!backend_guest_state(op, &state, NULL) || !backend_alone(op))
+    if (!can_be_asked(op))
         return;
-    if (state != HV_RUNNING) {
-        backend_finish(op, VI_ESTATE, "the guest is %s", hv_state_name(state));
-        return;
-    }
     rc = libxl_domain_shutdown(ctx, op->domid, backend_how(op, ended));
     if (rc == ERROR_NOPARAVIRT)
         rc = libxl_send_trigger(ctx, op->domid, LIBXL_TRIGGER_POWER, 0, backend_how(op, ended));
     backend_started(op, rc, "asking it to power off");
+}
+
+/* There is no button for this that lets a guest close its files. */
+void backend_step_ask_reboot(struct backend_op *op)
+{
+    if (!can_be_asked(op))
+        return;
+
+    int rc = libxl_domain_reboot(op->lx->ctx, op->domid, backend_how(op, ended));
+    if (rc == ERROR_NOPARAVIRT)
+        backend_finish(op, VI_EUNSUPPORTED, "it has no drivers for Xen: stop and start it instead");
+    else
+        backend_started(op, rc, "asking it to reboot");
 }
 
 static void destroyed(struct backend_op *op)

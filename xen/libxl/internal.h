@@ -484,6 +484,7 @@ void backend_step_pause(struct backend_op *op);
 void backend_step_resume(struct backend_op *op);
 void backend_step_destroy(struct backend_op *op);
 void backend_step_shutdown(struct backend_op *op);
+void backend_step_ask_reboot(struct backend_op *op);
 
 /* ---- memory.c: the balloon, and what a guest was configured with */
 uint64_t backend_free_kb(struct backend *lx);

@@ -382,8 +382,8 @@ static int op_destroy(struct hypervisor *h, uint32_t domid, const struct vi_id *
     return sim_job_finish(j, 0, "");
 }
 
-static int op_shutdown(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
-                       hv_done *done, void *arg)
+static int ask_to_end(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                      enum hv_reason reason, hv_done *done, void *arg)
 {
     struct sim_guest *g;
     struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
@@ -391,8 +391,20 @@ static int op_shutdown(struct hypervisor *h, uint32_t domid, const struct vi_id 
         return j ? 0 : VI_ENOMEM;
     if (g->state != HV_RUNNING)
         return sim_job_finish(j, VI_ESTATE, "the guest isn't running");
-    sim_guest_shutdown(j->sim, g, HV_POWEROFF);
+    sim_guest_shutdown(j->sim, g, reason);
     return sim_job_finish(j, 0, "");
+}
+
+static int op_shutdown(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                       hv_done *done, void *arg)
+{
+    return ask_to_end(h, domid, uuid, HV_POWEROFF, done, arg);
+}
+
+static int op_reboot(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
+                     void *arg)
+{
+    return ask_to_end(h, domid, uuid, HV_REBOOT, done, arg);
 }
 
 /* ---- disks ----------------------------------------------------------------------------------- */
@@ -530,6 +542,7 @@ static const struct hypervisor_ops ops = {
     .create = sim_op_create,
     .can_create = sim_op_can_create,
     .shutdown = op_shutdown,
+    .reboot = op_reboot,
     .image = sim_op_image,
     .file = sim_op_file,
     .attach = op_attach,
