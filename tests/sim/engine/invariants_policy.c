@@ -1,6 +1,6 @@
 /* Stands between every test program and the cores of the policy, the moves and provisioning: after
  * each step a core is asked whether all holds that always must, and the program ends if it doesn't.
- * The Makefile names the functions (CHECKED_POLICY). */
+ * The Makefile names the functions (CHECKED). */
 #include <stdio.h>
 #include <stdlib.h>
 

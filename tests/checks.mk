@@ -1,0 +1,179 @@
+# Part of the Makefile: the checks that need no emulated host, and the demo.
+
+RUN := $(PYTHON) tests/run.py --results $(BUILD)/results
+VECTORS := /usr/share/gocode/src/github.com/flynn/noise/vectors.txt
+
+# Side by side: the net tests mostly wait, so they begin first, and what computes without waiting is nice to them.
+check: need
+	$(Q)$(MAKE) -k -j3 check-net check-unit check-sim all
+# DIR=policy/host: only the tests of that folder.
+CHOSEN := $(filter $(BUILD)/unit/$(if $(DIR),$(DIR:/=)/)%,$(UNIT))
+check-unit: need $(BUILD)/violin $(CHOSEN) $(TOOLS)
+	$(if $(CHOSEN),,$(error there are no tests in tests/unit/$(DIR)))
+	$(Q)$(RUN) --jobs 3 unit $(CHOSEN)
+	$(Q)$(if $(DIR),true,$(RUN)) vectors "$(BUILD)/tests/noise_vectors $(VECTORS)" \
+	    "$(PYTHON) tests/unit/overlay/session/test_noise_json.py $(BUILD)/tests/noise_vectors $(VECTORS)"
+check-sim: need $(SIMS)
+	$(Q)PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs 2 sim $(SIMS)
+# Pairs of faults during a migration with disks, which `make check` leaves out because they take a CPU for a minute.
+.PHONY: check-pairs
+check-pairs: need $(BUILD)/tests/handover
+	$(Q)$(RUN) pairs "env ONLY=disk $(BUILD)/tests/handover" "env ONLY=back $(BUILD)/tests/handover"
+check-net: need $(BUILD)/faults/violin
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 16 --timeout 900 net $(NETTESTS)
+
+# Seeds of random mixed faults for as long as asked; one that fails is printed with what replays it.
+soak: need $(BUILD)/violin-sim $(BUILD)/tests/envmove $(BUILD)/tests/hostile
+	$(Q)SEEDS=$(or $(SEEDS),1000) $(BUILD)/tests/envmove
+	$(Q)SEEDS=$(or $(SEEDS),1000) $(BUILD)/tests/hostile
+	$(Q)$(BUILD)/violin-sim soak --seconds $(or $(SECONDS),60) --jobs $(or $(JOBS),2) --seed $(or $(SEED),1)
+
+# The models of tests/model/, all of their states, and variants that must be caught: at most 5 minutes.
+.PHONY: model
+model: need-analysis
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 model "$(PYTHON) tests/model/check_model.py --build $(BUILD)/model"
+
+# The status page in Chromium, and the metrics and alert rules by promtool.
+.PHONY: check-web
+check-web: need-web
+	$(Q)tests/web/promtool.sh $(BUILD)/web/tools
+	$(Q)$(MAKE) faults
+	$(Q)PATH="$$PATH:$(abspath $(BUILD))/web/tools/usr/bin" VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 \
+	    $(RUN) --show --timeout 900 web "$(PYTHON) tests/web/check_page.py" "$(PYTHON) tests/web/check_move.py"
+
+# Guests on different hosts share an address by VRRP, with Debian's keepalived, beside the same on one plain bridge.
+.PHONY: check-address
+check-address: need-address
+	$(Q)$(MAKE) faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 600 address "$(PYTHON) tests/net/check_keepalived.py"
+
+# A VLAN of a real Open vSwitch is an environment.
+.PHONY: check-openvswitch
+check-openvswitch: need-openvswitch
+	$(Q)$(MAKE) faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 600 openvswitch "$(PYTHON) tests/net/check_openvswitch.py"
+
+# Hosts on which Docker, NetworkManager and firewalld change the network, too.
+.PHONY: check-neighbours
+check-neighbours:
+	@deploy/need.sh --install --package-test --demo
+	$(Q)$(MAKE) faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 neighbours "$(PYTHON) tests/package/check_neighbours.py $(BUILD)"
+
+# Storage that ails in each phase of a copy, in user-mode Linux. CASES="WORDS" plays only those with these words in their name.
+.PHONY: check-disk-faults
+check-disk-faults: need-disk-faults
+	$(Q)$(MAKE) $(patsubst %,$(BUILD)/tests/%_probe,fault damage udev)
+	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-faults \
+	    "$(PYTHON) tests/disks/check_faults.py $(BUILD)$(if $(CASES), '$(CASES)')"
+
+# The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
+.PHONY: check-shared
+check-shared: need-disk-faults $(BUILD)/tests/shared_probe
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show shared "$(PYTHON) tests/disks/check_shared.py $(BUILD)"
+
+# Broken variants of handover, environment moves and the budget that the simulators must catch; many minutes.
+.PHONY: mutants
+mutants: need $(SIMS)
+	$(Q)BUILD=$(abspath $(BUILD)) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 mutants "$(PYTHON) tests/sim/mutants.py"
+
+# The release before, built from this repository: what it accepts and answers, a domain of it that is upgraded host by host, and
+# guests that move between both releases.
+.PHONY: check-upgrade
+RELEASED := f6a4215
+check-upgrade: need-upgrade $(BUILD)/violin
+	$(Q)mkdir -p $(BUILD)/released/source
+	$(Q)git archive $(RELEASED) | tar x -C $(BUILD)/released/source
+	$(Q)$(MAKE) -C $(BUILD)/released/source BUILD=$(abspath $(BUILD))/released all
+	$(Q)RELEASED=$(BUILD)/released/violin VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 upgrade \
+	    "$(PYTHON) tests/net/check_interface.py" "$(PYTHON) tests/net/check_domain_upgrade.py" "$(PYTHON) tests/net/check_upgrade.py"
+	$(Q)$(MAKE) check-upgrade-protected
+# The second release has protected guests and standby copies.
+.PHONY: check-upgrade-protected
+PROTECTING := 7f67843
+check-upgrade-protected: need $(BUILD)/violin
+	$(Q)mkdir -p $(BUILD)/$(PROTECTING)/source
+	$(Q)git archive $(PROTECTING) | tar x -C $(BUILD)/$(PROTECTING)/source
+	$(Q)$(MAKE) -C $(BUILD)/$(PROTECTING)/source BUILD=$(abspath $(BUILD))/$(PROTECTING) all
+	$(Q)RELEASED=$(BUILD)/$(PROTECTING)/violin VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 \
+	    upgrade-protected "$(PYTHON) tests/net/check_protected_upgrade.py" "$(PYTHON) tests/net/check_domain_upgrade.py"
+
+# What takes hours: many more seeds, long fuzzing, real Xen again and again.
+XEN_RUNS ?= 5
+.PHONY: check-many
+check-many: faults
+	$(Q)MANY=64 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 many \
+	    "$(PYTHON) tests/net/test_many.py"
+.PHONY: check-crowd
+check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
+	$(Q)CROWD_TOOL=$(BUILD)/tests/crowd VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 crowd \
+	    "$(PYTHON) tests/net/check_crowd.py"
+check-long: need-all
+	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
+	$(Q)$(MAKE) $(BUILD)/tests/weeks $(BUILD)/tests/survive
+	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
+	$(Q)$(RUN) --timeout 43200 weeks "env SEEDS=100 DAYS=7 $(BUILD)/tests/weeks"
+	$(Q)$(MAKE) bench-sleep
+	$(Q)$(MAKE) model
+	$(Q)$(MAKE) mutants
+	$(Q)$(MAKE) check-disks
+	$(Q)$(MAKE) check-disk-homes
+	$(Q)$(MAKE) check-shared
+	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
+	$(Q)$(MAKE) check-many
+	$(Q)$(MAKE) check-crowd
+	$(Q)$(MAKE) check-upgrade
+	$(Q)$(MAKE) check-neighbours
+	$(Q)$(MAKE) faults
+	$(Q)CUT=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --timeout 1800 federation "$(PYTHON) tests/net/test_federation.py"
+	$(Q)BYTES=1e9 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 transfer "$(PYTHON) tests/net/test_transfer.py"
+	$(Q)SIZE=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 images "$(PYTHON) tests/net/test_images.py"
+	$(Q)LONG=1 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 standby "$(PYTHON) tests/net/test_standby.py"
+	$(Q)$(MAKE) fuzz SECONDS=600
+	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
+	$(Q)TIMES=20 $(MAKE) check-xen-guests
+	$(Q)$(MAKE) check-xen-as-is
+	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-disks check-xen-survive check-xen-domains || exit 1; done
+
+# The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
+.PHONY: scenarios
+EXPERIMENTS := $(patsubst %,tests/sim/experiments/%.adapt,s1 s2 s3 overhead-8 overhead-4 overhead-2 overhead-1)
+scenarios: need $(BUILD)/violin-sim
+	$(Q)mkdir -p $(BUILD)/scenarios
+	$(Q)$(BUILD)/violin-sim adapt $(EXPERIMENTS) --seeds $(or $(SEEDS),10) \
+	    --json $(BUILD)/scenarios/report.json --html $(BUILD)/scenarios/index.html
+	@echo $(BUILD)/scenarios/index.html $(BUILD)/scenarios/report.json
+
+demo: need-demo
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/net/demo.py
+
+# Under sanitizers everything is built a second time, in build/asan.
+ASAN := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
+check-asan: need
+	$(Q)$(MAKE) BUILD=$(BUILD)/asan CFLAGS="$(ASAN)" check-asan-run
+	$(Q)$(MAKE) BUILD=$(BUILD)/tsan CFLAGS="-O1 -g -fsanitize=thread" check-tsan-run
+# The simulators play a few seeds, and no pairs of faults: check-sim plays all. policy/handover/test_model is such a simulation, too.
+# ASan does not know the coroutines of `weeks`, and its mlock(), which test_resident is about, does nothing.
+check-asan-run: $(UNIT) $(SIMS)
+	$(Q)ASAN_OPTIONS=detect_leaks=1 $(RUN) --jobs 3 asan $(filter-out %/policy/handover/test_model %/test_resident,$(UNIT))
+	$(Q)ASAN_OPTIONS=detect_leaks=1 SEEDS=20 PAIRS=0 $(RUN) --jobs 2 asan-sim \
+	    "env SEED=1 $(BUILD)/tests/trace" $(filter-out %/trace %/weeks,$(SIMS))
+
+# What has threads of its own, under TSan.
+THREADED := $(patsubst %,$(BUILD)/unit/%,overlay/datapath/test_datapath overlay/datapath/test_paths overlay/datapath/test_via \
+    overlay/datapath/test_isolation overlay/bulk/test_bulk overlay/bulk/test_ways peer/daemon/test_journal xen/disks/test_host xen/disks/test_relay xen/simulated/test_disks)
+check-tsan-run: $(THREADED) $(BUILD)/violin
+	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) tsan $(THREADED) "$(PYTHON) tests/net/test_threads.py"
+
+# The program with named fault points, for the tests that kill it at one of them: only the sources that have them differ.
+FAULTY := $(patsubst %.c,$(BUILD)/faults/obj/%.o,$(shell grep -l VIOLIN_FAULTS $(SRC)))
+.PHONY: faults
+faults: need $(BUILD)/faults/violin
+$(FAULTY): $(BUILD)/faults/obj/%.o: %.c
+	@echo '  CC     $< (fault points)'
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(VCFLAGS) -DVIOLIN_FAULTS=1 $(CFLAGS) -MMD -MP -c -o $@ $<
+$(BUILD)/faults/violin: $(BUILD)/obj/peer/main.o $(FAULTY) $(BUILD)/libviolin.a
+	@echo '  LINK   $@'
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)

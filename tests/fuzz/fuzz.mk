@@ -1,0 +1,22 @@
+# Part of the Makefile: the fuzz targets.
+
+SECONDS_EACH = $(or $(SECONDS),30)
+FUZZFLAGS := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined
+$(BUILD)/fuzz/obj/%.o: %.c
+	@echo '  CLANG  $<'
+	@mkdir -p $(@D)
+	$(Q)$(CLANG) $(filter-out -Wconversion -Wpedantic,$(VCFLAGS)) -Wno-unused-command-line-argument \
+	    $(FUZZFLAGS) -fsanitize=fuzzer-no-link -MMD -MP -c -o $@ $<
+$(BUILD)/fuzz/libviolin.a: $(SRC:%.c=$(BUILD)/fuzz/obj/%.o)
+	$(Q)rm -f $@ && ar qcs $@ $^
+$(BUILD)/fuzz/fuzz_%: $(BUILD)/fuzz/obj/tests/fuzz/fuzz_%.o $(BUILD)/fuzz/libviolin.a
+	@echo '  LINK   $@'
+	$(Q)$(CLANG) $(FUZZFLAGS) $(CHECKED) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(filter %.a,$^) $(LDLIBS) -lm
+$(FUZZERS): $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(wildcard tests/sim/engine/invariants_*.c))
+# What these targets need of the simulator, by the files' names.
+simobj = $(foreach n,$(1),$(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(filter %/$(n).c,$(SIMLIB))))
+$(BUILD)/fuzz/fuzz_scenario: $(call simobj,scenario words)
+$(BUILD)/fuzz/fuzz_adapt: $(call simobj,policy_scenario policy_world policy_cpu words)
+$(BUILD)/fuzz/fuzz_trace: $(call simobj,trace)
+fuzz: need-analysis $(FUZZERS)
+	$(Q)$(PYTHON) tests/fuzz/run.py --results $(BUILD)/results --seconds $(SECONDS_EACH) $(FUZZERS)

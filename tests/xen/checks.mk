@@ -1,0 +1,78 @@
+# Part of the Makefile: the checks on hosts that QEMU emulates.
+
+# Two real Xen hosts in QEMU; what they need beside Debian packages is downloaded below build/xen. COMPARE=1: beside `xl migrate`.
+check-xen: need-xen
+	$(Q)$(MAKE) faults
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin"
+
+# Two real Xen hosts: an environment is made from images with one command, and removed without a trace.
+.PHONY: check-xen-create
+check-xen-create: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-create "$(PYTHON) tests/xen/check_create.py $(BUILD)/violin"
+
+# Two real Xen hosts: guests with all options that go together move, and a table says what becomes of each option.
+.PHONY: check-xen-options
+check-xen-options: need-xen
+	$(Q)$(MAKE) all $(BUILD)/tests/options
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-options "$(PYTHON) tests/xen/check_options.py $(BUILD)/violin $(BUILD)/tests/options"
+
+# A disk copied between two hosts by device mapper and nbd while it is written to: one Debian kernel in QEMU, some minutes.
+.PHONY: check-disks
+PROBES ?= disk disk_host standby
+check-disks: need-xen $(PROBES:%=$(BUILD)/tests/%_probe)
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disks "$(PYTHON) tests/xen/check_disks.py $(PROBES:%=$(BUILD)/tests/%_probe)"
+
+# Volumes and files that a guest uses directly, with real LVM and QEMU on Debian's kernel. FACTS="NAMES" plays only those.
+.PHONY: check-disk-homes
+check-disk-homes: need-xen need-homes
+	$(Q)$(MAKE) $(BUILD)/tests/home_probe
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-homes "$(PYTHON) tests/xen/check_homes.py $(BUILD)/tests/home_probe $(FACTS)"
+
+# Two real Xen hosts: a guest's disk moves with it, live, out and back, and all that can go wrong with that.
+.PHONY: check-xen-disks
+check-xen-disks: need-xen
+	$(Q)$(MAKE) faults
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-disks "$(PYTHON) tests/xen/check_xen_disks.py $(BUILD)/faults/violin"
+
+# Three real Xen hosts: a protected guest outlives its host.
+.PHONY: check-xen-survive
+check-xen-survive: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 5400 xen-survive "$(PYTHON) tests/xen/check_survive.py $(BUILD)/violin"
+
+# Four real Xen hosts in two domains: an environment moves between them, its head stays.
+.PHONY: check-xen-domains
+check-xen-domains: need-xen
+	$(Q)$(MAKE) faults
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-domains "$(PYTHON) tests/xen/check_domains.py $(BUILD)/faults/violin"
+
+# Two real Xen hosts with Debian 12 and one with Debian 13: HVM guests, and moves to the newer Xen. TIMES=20: each so often.
+.PHONY: check-xen-guests
+check-xen-guests: need-xen
+	$(Q)$(MAKE) faults
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout $(if $(TIMES),86400,14400) xen-guests "$(PYTHON) tests/xen/check_guests.py $(BUILD)/faults/violin"
+
+# Two real Xen hosts: a guest doesn't boot, crashes, hangs or suspends too late; an agent ends amid its work.
+.PHONY: check-xen-mishaps
+check-xen-mishaps: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-mishaps "$(PYTHON) tests/xen/check_mishaps.py $(BUILD)/violin"
+
+# Two real Xen hosts: five guests that `xl create` started before Violin are drained, with their bridges and disks.
+.PHONY: check-xen-as-is
+check-xen-as-is: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 21600 xen-as-is "$(PYTHON) tests/xen/check_as_is.py $(BUILD)/violin"
+
+# Hosts shut down and start beside Debian's xendomains: each guest runs once, with its newest disks.
+.PHONY: check-shutdown
+check-shutdown: need-xen
+	$(Q)$(MAKE) faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 shutdown "$(PYTHON) tests/net/check_xendomains.py" \
+	    "$(PYTHON) tests/xen/check_shutdown.py $(BUILD)/faults/violin"
+
+.PHONY: check-xen-traffic
+check-xen-traffic: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-traffic "$(PYTHON) tests/xen/check_traffic.py $(BUILD)/violin"
