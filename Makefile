@@ -82,6 +82,8 @@ help:
 	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, sleep, standby, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
 	@echo 'make fuzz       every fuzz target, SECONDS=30 each'
 	@echo 'make lint       who may include whom and other rules of the house, the format, warnings as errors, static analysis, the linters of scripts'
+	@echo 'make coverage   the lines that unit tests and simulators reach, or with DIR=FOLDER its unit tests: $(BUILD)/coverage/report/index.html'
+	@echo 'make compile_commands.json  for editors and clangd'
 	@echo 'make format     clang-format over the sources'
 	@echo 'make deps       install the Debian packages that building needs (root); all other targets install what else they need'
 	@echo 'make install    into DESTDIR=$(DESTDIR) PREFIX=$(PREFIX); settings into DESTDIR/etc/violin, whatever PREFIX is'
@@ -147,6 +149,11 @@ $(foreach f,$(filter-out %/violin_sim_main.c,$(SIMMAIN)),$(eval $(call program,$
 $(BUILD)/tests/oom: LDFLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 # Where the daemon leaves its process, it gets into a simulated machine.
 $(BUILD)/tests/weeks: LDFLAGS += -Wl,@tests/sim/machines/wrapped
+
+compile_commands.json: always
+	$(Q)for f in $(SRC) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c); do \
+	    printf '{"directory": "%s", "file": "%s", "command": "%s -c %s"},\n' '$(CURDIR)' $$f '$(CC) $(VCFLAGS) $(CFLAGS)' $$f; \
+	done | sed '1s/^/[/; $$s/,$$/]/' >$@
 
 include tests/checks.mk tests/xen/checks.mk tests/bench/bench.mk tests/fuzz/fuzz.mk tests/lint/lint.mk deploy/install.mk
 

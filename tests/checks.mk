@@ -148,6 +148,14 @@ demo: need-demo
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/net/demo.py
 
+# The tests in namespaces aren't counted: they kill their peers, which write no counters then.
+.PHONY: coverage
+coverage: need-coverage
+	$(Q)mkdir -p $(BUILD)/coverage/report && find $(BUILD)/coverage -name '*.gcda' -delete
+	$(Q)$(MAKE) BUILD=$(BUILD)/coverage CFLAGS="-O1 -g --coverage -fprofile-update=prefer-atomic" check-unit $(if $(DIR),,check-sim)
+	$(Q)gcovr --filter '$(or $(DIR:/=),(gossip|overlay|peer|policy|xen))/' --print-summary \
+	    --html-details $(BUILD)/coverage/report/index.html $(BUILD)/coverage/obj
+
 # Under sanitizers everything is built a second time, in build/asan.
 ASAN := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
 check-asan: need
