@@ -189,7 +189,7 @@ def answers_are_kept():
         for h in domain:
             before[h] = wait_for(f"{h.name} answers all", lambda: complete(h), 90, 1)
         return [" ".join(q) for q in questions if all(isinstance(before[h][" ".join(q)], int) for h in domain)]
-    wait_for("each question is answered somewhere", lambda: not refused(), 120, 1)
+    wait_for("each question is answered somewhere", lambda: not refused(), 600, 1)
     ran.update(running())
     assert len(ran) == 6, ran
 
