@@ -38,7 +38,7 @@ struct cli_client {
     bool found;                  /* the command itself has chosen that one */
     bool uses_other;             /* the connection knows that */
     const char *finds, *name;    /* as in struct cli_command, until that was tried */
-    const char *disk;            /* nothing is sought elsewhere if this host has one of the name */
+    const char *disk;            /* the one that the command names */
     msgpack_unpacked answer;     /* the last message */
     bool has_answer;
 };

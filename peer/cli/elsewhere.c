@@ -88,8 +88,8 @@ static const msgpack_object *choose(struct cli_client *c, const msgpack_object *
     return NULL;
 }
 
-/* Any copy counts: another host's disk of that name may be another disk. */
-static bool has_the_disk(struct cli_client *c)
+/* The id of this host's copy of the disk, of whatever kind. False: it has none. */
+static bool own_copy(struct cli_client *c, char *id, size_t cap)
 {
     msgpack_object r;
     if (!c->disk || cli_call_quietly(c, "disk.list", NULL, &r))
@@ -98,22 +98,38 @@ static bool has_the_disk(struct cli_client *c)
     const msgpack_object *disks = cli_get(&r, "disks");
     for (uint32_t i = 0; i < cli_length(disks); i++)
         if (cli_text_is(&disks->via.array.ptr[i], "name", c->disk))
-            return true;
+            return cli_get_text(&disks->via.array.ptr[i], "id", id, cap);
     return false;
+}
+
+/* Another host's disk of the name may be another disk, so a copy here leads only to its own. */
+static bool locate(struct cli_client *c, const char *kind, msgpack_object *roster)
+{
+    struct cli_params p;
+    char id[80];
+    bool has_copy = own_copy(c, id, sizeof id);
+    if (has_copy && strcmp(kind, "disk") != 0)
+        return false;
+
+    cli_one_param(&p, kind, has_copy ? id : c->name);
+    if (cli_call_quietly(c, "locate", &p, roster))
+        return false;
+
+    const msgpack_object *found = cli_get(roster, "found");
+    return !has_copy ||
+           (cli_length(found) == 1 && cli_text_is(&found->via.array.ptr[0], "name", c->disk));
 }
 
 /* After an error of this host. False: that error stands, and is printed. */
 static bool go_where_it_is(struct cli_client *c, const char *kind)
 {
     const msgpack_object *there;
-    struct cli_params p;
     msgpack_object r;
     bool quiet = c->quiet;
     int code = c->code;
     char host[80];
 
-    cli_one_param(&p, kind, c->name);
-    if (has_the_disk(c) || cli_call_quietly(c, "locate", &p, &r))
+    if (!locate(c, kind, &r))
         r = (msgpack_object){.type = MSGPACK_OBJECT_NIL};
     c->quiet = quiet;
     c->code = code;
