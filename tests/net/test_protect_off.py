@@ -119,6 +119,7 @@ def the_operator_chose_otherwise():
     create("once", "--on-crash", "destroy")
     (source,) = where("once-1")
     home = next(h for h in lab.hosts if h is not source)
+    home.violin("image", "fetch", "vmlinuz", timeout=120)
     source.violin("migrate", "once-1", home.name, timeout=120)
     h1.violin("env", "protect", "once", "--wait", timeout=180)
     home.sim("crash once-1")
