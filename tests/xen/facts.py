@@ -206,14 +206,24 @@ class Scenes:
             e = e.earlier
         return Saved(os.path.join(self.lab.run, "saved", f.__name__), chain)
 
+    def loads(self, f):
+        """Whether the hosts now are as f has left them."""
+        hosts = self.saved(f).hosts(self.lab.hosts)
+        try:
+            self.saved(f).start(hosts)
+        except (ConnectionError, RuntimeError) as e:
+            print(f"      the hosts that {f.__name__} has saved can't be loaded: {e}", flush=True)
+            self.lab.reset()
+            return False
+        return bool(hosts)
+
     def enter(self, f):
         """Brings the hosts to where f begins; plays the facts before it that have never been saved."""
         earlier, last, self.last = f.earlier, self.last, None
         if earlier and earlier is last:
             return
         self.lab.reset()
-        if hosts := earlier and self.saved(earlier).hosts(self.lab.hosts):
-            self.saved(earlier).start(hosts)
+        if earlier and self.loads(earlier):
             self.resumed()
         elif earlier:
             print(f"      {f.__name__} follows {earlier.__name__}, which runs first", flush=True)

@@ -58,6 +58,17 @@ def copy_disk(source, to):
     subprocess.run(["cp", "--sparse=always", source, to], check=True)
 
 
+def stop_when_idle(monitors):
+    """QEMU can't load a CPU that was saved while it ran an HVM or PVH guest. One that is halted runs none."""
+    for _ in range(100):
+        each(monitors, lambda m: m("stop"))
+        if not any("HLT=0" in m("human-monitor-command", command_line="info registers -a") for m in monitors):
+            return
+        each(monitors, lambda m: m("cont"))
+        time.sleep(0.1)
+    each(monitors, lambda m: m("stop"))
+
+
 class Saved:
     """Hosts as they were at one moment. made_by: whatever else must be the same for them to be used again."""
 
@@ -89,7 +100,7 @@ class Saved:
         each(hosts, lambda h: h.sh("for i in $(seq 100); do umount /mnt && exit 0; sleep 0.3; done; exit 1"))
         with contextlib.ExitStack() as stack:
             monitors = [stack.enter_context(contextlib.closing(Monitor(h))) for h in hosts]
-            each(monitors, lambda m: m("stop"))
+            stop_when_idle(monitors)
             each(monitors, self.write)
             each(monitors, lambda m: m("cont"))
         each(hosts, lambda h: h.sh(SHARE))
