@@ -76,3 +76,9 @@ check-shutdown: need-xen
 check-xen-traffic: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-traffic "$(PYTHON) tests/xen/check_traffic.py $(BUILD)/violin"
+
+# Real Xen hosts: guests are run from a host that hasn't them. FACTS="NAMES" plays only those.
+.PHONY: check-xen-operate
+check-xen-operate: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-operate "$(PYTHON) tests/xen/check_operate.py $(BUILD)/violin $(FACTS)"
