@@ -27,7 +27,7 @@ static const struct codec guest_codec = CODEC(protection_guest, CODEC_UNBOUNDED,
     F_ANY(protection_guest, is.wait),
     F_TEXT(protection_guest, is.missing),
     F_LIST(protection_guest, is.witness, is.n_witnesses, F_BYTES(protection_guest, is.witness[0])),
-    F_UINT(protection_guest, is.answering, (1U << SURVIVE_SEATS) - 1),
+    F_UINT(protection_guest, is.answering, (1U << SURVIVE_VOTERS) - 1),
     F_LIST(protection_guest, is.standby, is.n_standbys, F_BYTES(protection_guest, is.standby[0]))));
 
 static const struct codec page_codec = CODEC(protection_page, CODEC_UNBOUNDED, F_TUPLE(

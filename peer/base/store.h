@@ -77,7 +77,7 @@ enum store_kind {
     STORE_MOVED = 33,           /* a guest that Violin has migrated: the same */
     STORE_GUEST_FILE = 37,      /* a guest's own file: peer/guests/file.c */
     STORE_REGISTER = 40,        /* that this host witnesses: policy/survive/wire.h */
-    STORE_STAKE = 41,           /* this host's part in a protected guest: the same */
+    STORE_REPLICA = 41,         /* this host's part in a protected guest: the same */
     STORE_RECIPE = 42,          /* what that guest is started from: peer/protect/recipe.h */
     STORE_SLEEPER = 64,         /* the note of a host that sleeps: peer/sleep/record.h */
     STORE_DOMAIN_MODE = 72,     /* peer/remote/mode_record.h */

@@ -35,7 +35,7 @@ struct moved {
 };
 
 /* Another host states a MAC address of a guest here: copies.c. */
-struct rivalry {
+struct conflict {
     bool used;
     bool asking;   /* the other host hasn't answered yet */
     bool stated;   /* the others take the address for that host's */
@@ -55,7 +55,7 @@ struct rivalry {
         struct vi_id host, original;
     } stands_in;
 };
-#define RIVALRIES HOST_COPIES
+#define CONFLICTS HOST_COPIES
 
 LIST_HEAD(disk_move_list, disk_move);
 LIST_HEAD(beginning_list, beginning);
@@ -66,7 +66,7 @@ struct handover_streams {
     struct transit transits[HANDOVERS_MAX];
     struct moved moved[HANDOVERS_MAX]; /* a ring: the oldest entry is replaced */
     unsigned next_moved;
-    struct rivalry rivalries[RIVALRIES];
+    struct conflict conflicts[CONFLICTS];
     struct { /* another host has paused a copy of a guest that runs here */
         vi_time at;
         struct vi_id by;

@@ -155,7 +155,7 @@ void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *par
     struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE};
     struct handover_view v;
     struct vi_writer *w;
-    struct survive_view stake;
+    struct survive_view replica;
     char id[64], action[32];
     if (!rpc_param_text(call, *params, "id", true, id, sizeof id) ||
         !rpc_param_text(call, *params, "action", true, action, sizeof action))
@@ -171,7 +171,7 @@ void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *par
     }
     ev.absent = handover_peer_is_absent(d, &v);
     if ((v.undecided || (ev.absent && !has_given_up(&v))) &&
-        survive_find(d->survive, &v.guest->uuid, &stake)) {
+        survive_find(d->survive, &v.guest->uuid, &replica)) {
         rpc_error(
             call, VI_ESTATE,
             "%s is protected, so its witnesses decide; if they are gone for good, use `violin "

@@ -50,7 +50,7 @@ static const char *doubt_of(const struct survive_view *v, char out[DOUBT])
 
 static void warn_of(struct daemon *d, const struct survive_view *v, unsigned more)
 {
-    const char *name = ward_name(d, &v->entry->guest);
+    const char *name = protected_name(d, &v->entry->guest);
     char host[CERT_NAME_MAX + 1], doubt[DOUBT], others[32] = "";
     envs_absent_name(d, &v->entry->owner.host, host);
     if (more)
@@ -115,7 +115,7 @@ void protect_warn_of_absent(struct daemon *d, vi_time now)
 static int order(struct daemon *d, const struct survive_view *v, bool force)
 {
     struct survive_event ev = {.kind = SURVIVE_EV_TAKE, .id = v->entry->guest, .force = force};
-    const char *name = ward_name(d, &ev.id);
+    const char *name = protected_name(d, &ev.id);
     char doubt[DOUBT];
     int err = v->ordered ? 0 : protect_step(d, &ev);
     if (!err && !v->ordered)
@@ -130,8 +130,8 @@ void protect_start_waiting(struct daemon *d, const struct vi_id *env)
 {
     struct survive_view v;
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
-        const struct ward *w = ward_find(d, &v.entry->guest);
-        if (w && w->recipe.description.kept && vi_id_equal(&v.entry->env, env))
+        const struct protected_guest *pg = protected_find(d, &v.entry->guest);
+        if (pg && pg->recipe.description.kept && vi_id_equal(&v.entry->env, env))
             (void)order(d, &v, false);
     }
 }
@@ -149,7 +149,7 @@ bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_repor
             continue;
 
         *out = (struct protect_report){.guest = v.entry->guest, .env = v.entry->env};
-        snprintf(out->name, sizeof out->name, "%s", ward_name(d, &out->guest));
+        snprintf(out->name, sizeof out->name, "%s", protected_name(d, &out->guest));
         snprintf(out->missing, sizeof out->missing, "%s", v.why);
         return true;
     }
@@ -169,7 +169,7 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
     for (unsigned pos = 0; survive_next(d->survive, &pos, v);)
         if ((v->role == SURVIVE_STANDBY || v->role == SURVIVE_TAKING) &&
             (by_id ? vi_id_equal(&id, &v->entry->guest)
-                   : !strcmp(name, ward_name(d, &v->entry->guest))))
+                   : !strcmp(name, protected_name(d, &v->entry->guest))))
             return true;
     return false;
 }
@@ -183,7 +183,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct survive
         return;
 
     vi_open_map(w);
-    put_text(w, "name", ward_name(d, &v->entry->guest));
+    put_text(w, "name", protected_name(d, &v->entry->guest));
     put_text(w, "uuid", vi_uuid_format(&v->entry->guest, uuid));
     put_text(w, "state", starting ? "starting" : "elsewhere");
     if (starting)

@@ -12,8 +12,8 @@
 
 /* A guest that this host protects, is about to, or stands by for. Callbacks get a pointer to it, so
  * it stays while `busy` or `working`. */
-struct ward {
-    LIST_ENTRY(ward) link;
+struct protected_guest {
+    LIST_ENTRY(protected_guest) link;
     struct daemon *d;
     struct vi_id guest;
     uint64_t hash; /* of the recipe; 0: there is none */
@@ -53,7 +53,7 @@ struct ward {
 };
 
 struct protect {
-    LIST_HEAD(, ward) wards;
+    LIST_HEAD(, protected_guest) guests;
     uint64_t life;
     bool changed; /* something that the core's hooks tell */
     uint64_t mirror_changes;
@@ -75,25 +75,25 @@ struct protect {
 /* protect.c */
 int protect_step(struct daemon *d, const struct survive_event *ev);
 
-/* wards.c */
-struct ward *ward_find(const struct daemon *d, const struct vi_id *guest);
+/* protected.c */
+struct protected_guest *protected_find(const struct daemon *d, const struct vi_id *guest);
 /* Finds or makes it. NULL: out of memory. */
-struct ward *ward_get(struct daemon *d, const struct vi_id *guest);
-/* Stores an encoded recipe, and makes it the ward's. */
-int ward_set_recipe(struct ward *w, const uint8_t *data, size_t len);
+struct protected_guest *protected_get(struct daemon *d, const struct vi_id *guest);
+/* Stores an encoded recipe, and makes it the guest's. */
+int protected_set_recipe(struct protected_guest *pg, const uint8_t *data, size_t len);
 /* Ends a step. After an error the next one waits a little. */
-void ward_step_ended(struct ward *w, int err, const char *why);
+void protected_step_ended(struct protected_guest *pg, int err, const char *why);
 /* A step: gets the recipe with this hash from that host. */
-void ward_fetch(struct ward *w, const struct vi_id *host, uint64_t hash);
-struct standby_disks ward_disks(const struct ward *w);
-bool ward_has_disk(const struct ward *w, const struct vi_id *disk);
-/* Does the stake of another guest still name one of its disks? `xl` gives a guest a new UUID at
+void protected_fetch(struct protected_guest *pg, const struct vi_id *host, uint64_t hash);
+struct standby_disks protected_disks(const struct protected_guest *pg);
+bool protected_has_disk(const struct protected_guest *pg, const struct vi_id *disk);
+/* Does the replica of another guest still name one of its disks? `xl` gives a guest a new UUID at
  * each start, and clearing the old one away must not hit the new one's mirror or copy. */
-bool ward_shares_disk(const struct ward *w);
-const char *ward_name(const struct daemon *d, const struct vi_id *guest);
-void wards_load(struct daemon *d);
+bool protected_shares_disk(const struct protected_guest *pg);
+const char *protected_name(const struct daemon *d, const struct vi_id *guest);
+void protected_load(struct daemon *d);
 /* Forgets those that nobody needs any more. */
-void wards_sweep(struct daemon *d, vi_time now);
+void protected_sweep(struct daemon *d, vi_time now);
 
 /* own.c */
 /* The guest's environment, if this host should protect the guest; else NULL. */
@@ -110,13 +110,13 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v,
                                      char why[SURVIVE_WHY]);
 
 /* A step: asks the hypervisor whether it could start a guest with this description. */
-void ward_check(struct ward *w, struct hv_description *desc);
+void protected_check(struct protected_guest *pg, struct hv_description *desc);
 
 /* proof.c */
-bool ward_has_shared_disks(const struct ward *w);
-bool ward_proof_is_due(const struct ward *w);
-/* A step: gets proofs from the owner, and goes on with ward_check(). */
-void ward_prove(struct ward *w);
+bool protected_has_shared_disks(const struct protected_guest *pg);
+bool protected_proof_is_due(const struct protected_guest *pg);
+/* A step: gets proofs from the owner, and goes on with protected_check(). */
+void protected_prove(struct protected_guest *pg);
 
 /* work.c */
 void protect_work(struct daemon *d, const struct survive_effect *fx);

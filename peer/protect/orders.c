@@ -5,18 +5,18 @@
 
 static void on_rescued(void *arg, int err, const char *detail)
 {
-    struct ward *w = arg;
-    struct survive_event ev = {.kind = SURVIVE_EV_RELEASE, .id = w->guest};
-    const char *name = ward_name(w->d, &w->guest);
-    ward_step_ended(w, err, detail);
-    host_disks_changed(w->d);
-    daemon_history(w->d, daemon_event(w->d, EVENT_OF_PROTECT, name,
-                                      "the standby copies of the disks of %s %s%s", name,
-                                      err ? "can't be made this host's: "
-                                          : "are this host's now, and may lack the last writes",
-                                      err ? detail : ""));
+    struct protected_guest *pg = arg;
+    struct survive_event ev = {.kind = SURVIVE_EV_RELEASE, .id = pg->guest};
+    const char *name = protected_name(pg->d, &pg->guest);
+    protected_step_ended(pg, err, detail);
+    host_disks_changed(pg->d);
+    daemon_history(pg->d, daemon_event(pg->d, EVENT_OF_PROTECT, name,
+                                       "the standby copies of the disks of %s %s%s", name,
+                                       err ? "can't be made this host's: "
+                                           : "are this host's now, and may lack the last writes",
+                                       err ? detail : ""));
     if (!err)
-        (void)protect_step(w->d, &ev);
+        (void)protect_step(pg->d, &ev);
 }
 
 /* If the guest's host is gone with the witnesses, the standby copies here are the last ones. They
@@ -24,18 +24,18 @@ static void on_rescued(void *arg, int err, const char *detail)
  * this host has no such copies. */
 static bool rescue_disks(struct daemon *d, const struct survive_view *v)
 {
-    struct ward *w = ward_find(d, &v->entry->guest);
+    struct protected_guest *pg = protected_find(d, &v->entry->guest);
     struct standby_disks disks;
     struct gossip_member owner;
-    if (!w || v->role != SURVIVE_STANDBY || !v->entry->disks ||
+    if (!pg || v->role != SURVIVE_STANDBY || !v->entry->disks ||
         (!v->unsure && !survive_lists(v->entry, &d->me.id, &v->copy)))
         return false;
-    if (w->busy || (gossip_member_find(d->gossip, &v->entry->owner.host, &owner) &&
-                    (owner.state == GOSSIP_ALIVE || owner.state == GOSSIP_SUSPECT)))
+    if (pg->busy || (gossip_member_find(d->gossip, &v->entry->owner.host, &owner) &&
+                     (owner.state == GOSSIP_ALIVE || owner.state == GOSSIP_SUSPECT)))
         return true; /* they stay as they are */
-    disks = ward_disks(w);
-    w->busy = true;
-    standby_promote(d, &disks, &v->copy, on_rescued, w);
+    disks = protected_disks(pg);
+    pg->busy = true;
+    standby_promote(d, &disks, &v->copy, on_rescued, pg);
     return true;
 }
 
@@ -48,7 +48,7 @@ static int order_each(struct daemon *d, const struct vi_id *env, enum survive_ev
     int n = 0;
     while (survive_next(d->survive, &pos, &v)) {
         struct survive_event ev = {.kind = kind, .id = v.entry->guest};
-        const char *name = ward_name(d, &ev.id);
+        const char *name = protected_name(d, &ev.id);
         if (!vi_id_equal(&v.entry->env, env) ||
             (kind == SURVIVE_EV_RELEASE && rescue_disks(d, &v)) || protect_step(d, &ev) ||
             !protect_owns(&v))
@@ -81,7 +81,7 @@ int protect_release(struct daemon *d, const struct vi_id *env, char why[PROTECT_
         if (protect_owns(&v) && vi_id_equal(&v.entry->env, env) &&
             !vi_id_equal(&v.entry->owner.host, &d->me.id)) {
             snprintf(why, PROTECT_WHY, "a witness says that %s has taken %s over",
-                     net_member_name(d, &v.entry->owner.host), ward_name(d, &v.entry->guest));
+                     net_member_name(d, &v.entry->owner.host), protected_name(d, &v.entry->guest));
             return VI_ESTATE;
         }
     return order_each(d, env, SURVIVE_EV_RELEASE,

@@ -128,66 +128,68 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
     return desc->n_vifs == g->n_vifs;
 }
 
-static int take_recipe(struct ward *w, struct recipe *r)
+static int take_recipe(struct protected_guest *pg, struct recipe *r)
 {
     uint8_t bytes[RECIPE_MAX];
     struct survive_view v;
-    bool same_disks = r->n_disks == w->recipe.n_disks;
+    bool same_disks = r->n_disks == pg->recipe.n_disks;
     int len;
     for (unsigned i = 0; i < r->n_disks; i++)
-        same_disks &= ward_has_disk(w, &r->disk[i].id);
-    if (survive_find(w->d->survive, &w->guest, &v)) {
+        same_disks &= protected_has_disk(pg, &r->disk[i].id);
+    if (survive_find(pg->d->survive, &pg->guest, &v)) {
         if (!same_disks || v.role != SURVIVE_OWNER)
             return VI_EAGAIN;
         /* The policy changes it all the time, and another recipe needs other standby copies. */
-        r->description.weight = w->recipe.description.weight;
+        r->description.weight = pg->recipe.description.weight;
     }
     len = recipe_encode(r, bytes);
     if (len < 0)
         return len;
-    return recipe_hash(bytes, (size_t)len) == w->hash ? 0 : ward_set_recipe(w, bytes, (size_t)len);
+    return recipe_hash(bytes, (size_t)len) == pg->hash
+               ? 0
+               : protected_set_recipe(pg, bytes, (size_t)len);
 }
 
 static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
 {
-    struct ward *w = arg;
-    const struct hv_guest *g = host_guest(w->d, &w->guest);
+    struct protected_guest *pg = arg;
+    const struct hv_guest *g = host_guest(pg->d, &pg->guest);
     struct recipe r = {0};
     if (!err)
         r.description = *desc;
-    if (!err && (!g || host_is_moving(w->d, &w->guest) || !complete(w->d, g, &r)))
+    if (!err && (!g || host_is_moving(pg->d, &pg->guest) || !complete(pg->d, g, &r)))
         err = VI_EAGAIN;
     if (!err) {
-        err = take_recipe(w, &r);
-        w->domid = err ? 0 : g->domid;
+        err = take_recipe(pg, &r);
+        pg->domid = err ? 0 : g->domid;
         detail = "its description can't be stored";
     }
-    ward_step_ended(w, err, detail);
-    w->d->protect->next_look = 0;
+    protected_step_ended(pg, err, detail);
+    pg->d->protect->next_look = 0;
 }
 
-static void describe(struct ward *w, const struct hv_guest *g)
+static void describe(struct protected_guest *pg, const struct hv_guest *g)
 {
-    struct hypervisor *h = host_hypervisor(w->d);
-    const struct ward *other;
+    struct hypervisor *h = host_hypervisor(pg->d);
+    const struct protected_guest *other;
     unsigned busy = 0;
-    LIST_FOREACH (other, &w->d->protect->wards, link)
+    LIST_FOREACH (other, &pg->d->protect->guests, link)
         busy += other->busy && vi_id_is_zero(&other->owner);
-    if (!w->busy && busy < DESCRIBED_AT_ONCE && daemon_now() >= w->again)
-        w->busy = h->ops->describe(h, g->domid, &g->uuid, on_described, w) == 0;
+    if (!pg->busy && busy < DESCRIBED_AT_ONCE && daemon_now() >= pg->again)
+        pg->busy = h->ops->describe(h, g->domid, &g->uuid, on_described, pg) == 0;
 }
 
 /* ---- disks that grow ---- */
 
 /* True: a disk here has another size by now. `r` may be NULL, or gets the sizes. */
-static bool has_other_sizes(const struct ward *w, struct recipe *r)
+static bool has_other_sizes(const struct protected_guest *pg, struct recipe *r)
 {
     bool has = false;
-    for (unsigned i = 0; i < w->recipe.n_disks; i++) {
-        const struct disk_info *disk = host_disk(w->d, &w->recipe.disk[i].id);
+    for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
+        const struct disk_info *disk = host_disk(pg->d, &pg->recipe.disk[i].id);
         if (!disk || disk->record.kind != DISK_TRUE)
             continue;
-        has |= disk->record.sectors != w->recipe.disk[i].sectors;
+        has |= disk->record.sectors != pg->recipe.disk[i].sectors;
         if (r)
             r->disk[i].sectors = disk->record.sectors;
     }
@@ -195,22 +197,22 @@ static bool has_other_sizes(const struct ward *w, struct recipe *r)
 }
 
 /* This needs no description, so it works for a guest that is off, too. */
-static void follow_growth(struct ward *w)
+static void follow_growth(struct protected_guest *pg)
 {
-    if (!w || !has_other_sizes(w, NULL) || host_is_moving(w->d, &w->guest))
+    if (!pg || !has_other_sizes(pg, NULL) || host_is_moving(pg->d, &pg->guest))
         return;
-    struct recipe r = w->recipe;
-    (void)has_other_sizes(w, &r);
-    (void)take_recipe(w, &r); /* if it fails, the next look tries again */
+    struct recipe r = pg->recipe;
+    (void)has_other_sizes(pg, &r);
+    (void)take_recipe(pg, &r); /* if it fails, the next look tries again */
 }
 
 bool protect_has_standby(struct daemon *d, const struct vi_id *disk)
 {
     struct survive_view v;
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
-        const struct ward *w = ward_find(d, &v.entry->guest);
-        if (w && ward_has_disk(w, disk) &&
-            (survive_has_standby(v.entry) || standby_is_mirrored(d, &w->guest)))
+        const struct protected_guest *pg = protected_find(d, &v.entry->guest);
+        if (pg && protected_has_disk(pg, disk) &&
+            (survive_has_standby(v.entry) || standby_is_mirrored(d, &pg->guest)))
             return true;
     }
     return false;
@@ -229,63 +231,63 @@ static void enrol(struct daemon *d, const struct hv_guest *g)
         host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid));
 }
 
-static bool has_other_disks(const struct ward *w, const struct hv_guest *g)
+static bool has_other_disks(const struct protected_guest *pg, const struct hv_guest *g)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < g->n_disks; i++) {
         if (g->disks[i].kind != HV_DISK_MOVABLE)
             continue;
-        if (!ward_has_disk(w, &g->disks[i].id))
+        if (!protected_has_disk(pg, &g->disks[i].id))
             return true;
         n++;
     }
-    return n != w->recipe.n_disks;
+    return n != pg->recipe.n_disks;
 }
 
 bool protect_moves_other_disks(const struct daemon *d, const struct vi_id *handover)
 {
     struct handover_view v;
-    const struct ward *w =
-        handover_find(d->handovers, handover, &v) ? ward_find(d, &v.guest->uuid) : NULL;
-    for (unsigned i = 0; w && i < v.guest->n_disks; i++)
-        if (!ward_has_disk(w, &v.guest->disks[i].id))
+    const struct protected_guest *pg =
+        handover_find(d->handovers, handover, &v) ? protected_find(d, &v.guest->uuid) : NULL;
+    for (unsigned i = 0; pg && i < v.guest->n_disks; i++)
+        if (!protected_has_disk(pg, &v.guest->disks[i].id))
             return true;
-    return w && v.guest->n_disks != w->recipe.n_disks;
+    return pg && v.guest->n_disks != pg->recipe.n_disks;
 }
 
-/* A stake's writable disks never change: they are the ones that are released, retired or discarded
- * at its end. So if one is attached or detached, the protection ends and begins anew. */
+/* A replica's writable disks never change: they are the ones that are released, retired or
+ * discarded at its end. So if one is attached or detached, the protection ends and begins anew. */
 static void look_at(struct daemon *d, const struct hv_guest *g, const struct env *e)
 {
-    struct ward *w = ward_get(d, &g->uuid);
+    struct protected_guest *pg = protected_get(d, &g->uuid);
     struct survive_view v;
-    bool staked = survive_find(d->survive, &g->uuid, &v), fits, impossible;
+    bool has_replica = survive_find(d->survive, &g->uuid, &v), fits, impossible;
     char why[PROTECT_WHY];
-    if (!w || g->state != HV_RUNNING || (staked && v.role != SURVIVE_OWNER))
+    if (!pg || g->state != HV_RUNNING || (has_replica && v.role != SURVIVE_OWNER))
         return;
-    fits = w->hash && w->recipe.made_of == made_of(d, g);
+    fits = pg->hash && pg->recipe.made_of == made_of(d, g);
     impossible = protect_impossible(d, g, e->protection.disks, why);
-    w->ends = device_against(d, g, e->protection.disks) || has_other_disks(w, g) ||
-              (!fits && (w->refused || impossible));
-    if (impossible || (staked && w->ends) || host_is_moving(d, &g->uuid))
+    pg->ends = device_against(d, g, e->protection.disks) || has_other_disks(pg, g) ||
+               (!fits && (pg->refused || impossible));
+    if (impossible || (has_replica && pg->ends) || host_is_moving(d, &g->uuid))
         return;
     /* A new domain may have been made from another configuration. */
-    if (!fits || w->domid != g->domid)
-        describe(w, g);
-    else if (!staked && !w->ends && !ward_shares_disk(w))
+    if (!fits || pg->domid != g->domid)
+        describe(pg, g);
+    else if (!has_replica && !pg->ends && !protected_shares_disk(pg))
         enrol(d, g);
 }
 
 /* Its record, if this host could start it again. `xl` may have given its disks to a new guest. */
-static const struct kept_guest *kept_here(const struct ward *w)
+static const struct kept_guest *kept_here(const struct protected_guest *pg)
 {
-    const struct kept_guest *kept = keeper_find(w->d->keeper, &w->guest);
+    const struct kept_guest *kept = keeper_find(pg->d->keeper, &pg->guest);
     if (!kept || kept->is.want == WANT_NOTHING || kept->is.want == WANT_REMOVE || !kept->is.len)
         return NULL;
 
-    for (unsigned i = 0; i < w->recipe.n_disks; i++) {
-        const struct hv_guest *user = host_disk_guest(w->d, &w->recipe.disk[i].id);
-        if (user && !vi_id_equal(&user->uuid, &w->guest))
+    for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
+        const struct hv_guest *user = host_disk_guest(pg->d, &pg->recipe.disk[i].id);
+        if (user && !vi_id_equal(&user->uuid, &pg->guest))
             return NULL;
     }
     return kept;
@@ -294,10 +296,10 @@ static const struct kept_guest *kept_here(const struct ward *w)
 /* A guest that is gone may only be rebooting, unless Violin itself has removed it. */
 static void look_for_missing(struct daemon *d, const struct vi_id *guest)
 {
-    struct ward *w = ward_find(d, guest);
-    if (w && w->recipe.description.kept && !host_guest(d, guest) && !host_is_moving(d, guest) &&
-        !kept_here(w))
-        w->ends = true;
+    struct protected_guest *pg = protected_find(d, guest);
+    if (pg && pg->recipe.description.kept && !host_guest(d, guest) && !host_is_moving(d, guest) &&
+        !kept_here(pg))
+        pg->ends = true;
 }
 
 /* After a long absence all witnesses that this host knows may be gone. If the guest's Ethernet
@@ -330,7 +332,7 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
     while (survive_next(d->survive, &pos, &v)) {
         if (v.role == SURVIVE_OWNER) {
             look_for_missing(d, &v.entry->guest);
-            follow_growth(ward_find(d, &v.entry->guest));
+            follow_growth(protected_find(d, &v.entry->guest));
         }
         if (protect_owns(&v) && v.lack == SURVIVE_LACKS_TENURE &&
             now - v.since > 2 * v.entry->lease)
@@ -340,10 +342,10 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
 
 /* ---- for the core ---- */
 
-static bool lacks_disk(const struct ward *w)
+static bool lacks_disk(const struct protected_guest *pg)
 {
-    for (unsigned i = 0; i < w->recipe.n_disks; i++) {
-        const struct disk_info *disk = host_disk(w->d, &w->recipe.disk[i].id);
+    for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
+        const struct disk_info *disk = host_disk(pg->d, &pg->recipe.disk[i].id);
         if (!disk || disk->record.kind != DISK_TRUE)
             return true;
     }
@@ -359,47 +361,48 @@ static unsigned start_order(const struct env *e, const struct hv_description *de
 }
 
 /* `xl destroy` is how an operator gets rid of a guest of his own that has nothing to lose. */
-static bool was_thrown_away(const struct ward *w, const struct kept_guest *kept)
+static bool was_thrown_away(const struct protected_guest *pg, const struct kept_guest *kept)
 {
     struct survive_view v;
-    return kept->is.origin == ORIGIN_MIGRATED && !w->recipe.n_disks && !ward_has_shared_disks(w) &&
-           !(w->domid && kept->watch.shut_down == w->domid) && !kept->starting &&
-           !w->d->protect->leaving && !(survive_find(w->d->survive, &w->guest, &v) && v.off);
+    return kept->is.origin == ORIGIN_MIGRATED && !pg->recipe.n_disks &&
+           !protected_has_shared_disks(pg) && !(pg->domid && kept->watch.shut_down == pg->domid) &&
+           !kept->starting && !pg->d->protect->leaving &&
+           !(survive_find(pg->d->survive, &pg->guest, &v) && v.off);
 }
 
-static void add_keeping(const struct ward *w, struct survive_facts *out)
+static void add_keeping(const struct protected_guest *pg, struct survive_facts *out)
 {
-    const struct kept_guest *kept = kept_here(w);
-    if (!kept || was_thrown_away(w, kept))
+    const struct kept_guest *kept = kept_here(pg);
+    if (!kept || was_thrown_away(pg, kept))
         return;
 
     out->kept = true;
-    out->ended = kept->is.want != WANT_RUN || w->d->protect->leaving;
-    out->starting = !out->ended && kept->starting && keeper_means_to_run(w->d->keeper, kept);
+    out->ended = kept->is.want != WANT_RUN || pg->d->protect->leaving;
+    out->starting = !out->ended && kept->starting && keeper_means_to_run(pg->d->keeper, kept);
 }
 
 void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out)
 {
     struct daemon *d = arg;
-    const struct ward *w = ward_find(d, guest);
+    const struct protected_guest *pg = protected_find(d, guest);
     const struct hv_guest *g = host_guest(d, guest);
     const struct env *e =
-        w && w->hash ? envs_by_id(d, &w->recipe.description.vifs[0].environment) : NULL;
-    out->disks = w && w->recipe.n_disks;
+        pg && pg->hash ? envs_by_id(d, &pg->recipe.description.vifs[0].environment) : NULL;
+    out->disks = pg && pg->recipe.n_disks;
     out->known = !host_guests_unknown(d) && (!out->disks || host_disks(d)->known);
     out->here = g && g->state != HV_SHUTDOWN;
     out->suspended = g && g->state == HV_SUSPENDED;
     if (!e)
         return;
-    out->wanted = e->protection.on && !w->ends && !host_copy(d, guest) &&
+    out->wanted = e->protection.on && !pg->ends && !host_copy(d, guest) &&
                   (!g || !g->n_vifs || envs_of_guest(d, g) == e);
-    add_keeping(w, out);
-    out->disk_failed = g ? standby_own_failed(d, guest) : lacks_disk(w);
-    out->disk_grows = !out->disk_failed &&
-                      (ward_has_disk(w, &host_disks(d)->growing) || has_other_sizes(w, NULL));
+    add_keeping(pg, out);
+    out->disk_failed = g ? standby_own_failed(d, guest) : lacks_disk(pg);
+    out->disk_grows = !out->disk_failed && (protected_has_disk(pg, &host_disks(d)->growing) ||
+                                            has_other_sizes(pg, NULL));
     out->env = e->def.id;
     out->witnesses = e->protection.witnesses;
-    out->order = start_order(e, &w->recipe.description);
+    out->order = start_order(e, &pg->recipe.description);
     out->epoch = host_guest_epoch(d, guest);
-    out->recipe = w->hash;
+    out->recipe = pg->hash;
 }

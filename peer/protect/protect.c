@@ -22,7 +22,7 @@ int protect_step(struct daemon *d, const struct survive_event *ev)
 
 static enum store_kind store_kind_for(enum survive_record_kind kind)
 {
-    return kind == SURVIVE_RECORD_REGISTER ? STORE_REGISTER : STORE_STAKE;
+    return kind == SURVIVE_RECORD_REGISTER ? STORE_REGISTER : STORE_REPLICA;
 }
 
 static int save_records(void *arg, const struct survive_record *records, unsigned n)
@@ -56,7 +56,7 @@ static bool load_record(void *arg, const struct vi_id *key, const void *value, s
     return !l->err;
 }
 
-/* A host that forgot a promise or a stake could let a guest run twice, so it doesn't start. */
+/* A host that forgot a promise or a replica could let a guest run twice, so it doesn't start. */
 static int load_records(struct daemon *d, enum survive_record_kind kind, char *why, size_t cap)
 {
     struct loading l = {d, kind, 0};
@@ -86,11 +86,11 @@ static enum survive_mirror mirror_state(void *arg, const struct vi_id *guest,
 
 static void begin_mirror(struct daemon *d, const struct survive_effect *fx)
 {
-    const struct ward *w = ward_find(d, &fx->guest);
+    const struct protected_guest *pg = protected_find(d, &fx->guest);
     struct standby_disks disks;
-    if (!w)
+    if (!pg)
         return;
-    disks = ward_disks(w);
+    disks = protected_disks(pg);
     standby_mirror(d, &disks, &fx->copy, &fx->peer);
 }
 
@@ -109,8 +109,8 @@ static void on_fenced(void *arg, int err, const struct fence_facts *f)
 static void tell_fence(struct daemon *d)
 {
     struct {
-        struct survive_tenure decided[SURVIVE_STAKES];
-        struct fence_tenure told[SURVIVE_STAKES];
+        struct survive_tenure decided[SURVIVE_REPLICAS];
+        struct fence_tenure told[SURVIVE_REPLICAS];
     } *t = malloc(sizeof *t);
     unsigned n = t ? survive_tenures(d->survive, t->decided) : 0;
     int err = VI_ENOMEM;
@@ -156,7 +156,7 @@ static void look_at_store(struct daemon *d, vi_time now)
     unsigned pos = 0;
     vi_time until;
     if (now >= d->protect->next_try &&
-        (!LIST_EMPTY(&d->protect->wards) || survive_witnessed(d->survive, &pos, &until))) {
+        (!LIST_EMPTY(&d->protect->guests) || survive_witnessed(d->survive, &pos, &until))) {
         d->protect->next_try = now + (vi_time)d->cfg.protect_tenure * VI_SEC;
         store_try_disk(d->store);
     }
@@ -177,11 +177,11 @@ static void look(struct daemon *d, vi_time now)
     }
     look_at_store(d, now);
     protect_look_at_guests(d, now);
-    wards_sweep(d, now);
+    protected_sweep(d, now);
     protect_settle_strays(d);
     if (!p->stop_by)
         protect_warn(d, now);
-    p->changed |= !LIST_EMPTY(&p->wards) || p->stop_by;
+    p->changed |= !LIST_EMPTY(&p->guests) || p->stop_by;
 }
 
 static void stop_if_ready(struct daemon *d, vi_time now)
@@ -195,7 +195,7 @@ static void stop_if_ready(struct daemon *d, vi_time now)
             vi_log(VI_LOG_WARN, "protect",
                    "%s is paused, and another host may start it: its witnesses have not confirmed "
                    "that this host keeps it while Violin is stopped",
-                   ward_name(d, &v.entry->guest));
+                   protected_name(d, &v.entry->guest));
     daemon_stop(d, 0);
 }
 
@@ -280,9 +280,9 @@ int protect_open(struct daemon *d, char *why, size_t cap)
     d->protect->opened = daemon_now();
     err = load_records(d, SURVIVE_RECORD_REGISTER, why, cap);
     if (!err)
-        err = load_records(d, SURVIVE_RECORD_STAKE, why, cap);
+        err = load_records(d, SURVIVE_RECORD_REPLICA, why, cap);
     if (!err)
-        wards_load(d);
+        protected_load(d);
     return err;
 }
 
@@ -312,10 +312,10 @@ bool protect_may_leave(struct daemon *d)
 
 void protect_free(struct daemon *d)
 {
-    struct ward *w;
-    while (d->protect && (w = LIST_FIRST(&d->protect->wards))) {
-        LIST_REMOVE(w, link);
-        free(w);
+    struct protected_guest *pg;
+    while (d->protect && (pg = LIST_FIRST(&d->protect->guests))) {
+        LIST_REMOVE(pg, link);
+        free(pg);
     }
     free(d->protect);
     survive_free(d->survive);

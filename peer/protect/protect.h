@@ -25,7 +25,7 @@ void protect_message(struct daemon *d, const struct vi_id *from, const uint8_t *
 bool protect_allows(void *d, const struct vi_id *handover, const struct vi_id *guest,
                     enum handover_gate gate);
 
-/* ---- own.c, wards.c and fitness.c: for other folders and hosts ---- */
+/* ---- own.c, protected.c and fitness.c: for other folders and hosts ---- */
 
 /* A new list of guests, before any other folder has marked one as not movable. */
 void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsigned n);
@@ -51,7 +51,7 @@ struct protect_report {
     vi_time wait;              /* from this host's death until the guest is started elsewhere */
     char missing[PROTECT_WHY]; /* why it wouldn't, and what to do; "" if it holds */
     unsigned n_witnesses, n_standbys;
-    struct vi_id witness[SURVIVE_SEATS], standby[SURVIVE_STANDBYS];
+    struct vi_id witness[SURVIVE_VOTERS], standby[SURVIVE_STANDBYS];
     unsigned answering; /* mask of `witness` */
 };
 /* Goes through this host's guests that should be protected, or still are. *pos begins at 0. */

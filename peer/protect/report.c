@@ -24,9 +24,9 @@ static const char *silent_ones(struct daemon *d, const struct survive_view *v, c
                                size_t cap)
 {
     out[0] = '\0';
-    for (unsigned i = 0; i < v->entry->n_seats; i++)
+    for (unsigned i = 0; i < v->entry->n_voters; i++)
         if (!(v->answering & 1U << i))
-            vi_text_item(out, cap, ", ", "%s", net_member_name(d, &v->entry->seat[i].host));
+            vi_text_item(out, cap, ", ", "%s", net_member_name(d, &v->entry->voter[i].host));
     return out;
 }
 
@@ -86,7 +86,7 @@ static void say_lack(struct daemon *d, const struct survive_view *v, char out[PR
         if (v->ailing) {
             snprintf(out, PROTECT_WHY,
                      "its witness %s can't write to its `state-dir`: see `violin status` there",
-                     net_member_name(d, &v->entry->seat[__builtin_ctz(v->ailing)].host));
+                     net_member_name(d, &v->entry->voter[__builtin_ctz(v->ailing)].host));
             break;
         }
         say_witnesses(d, v, "too few of its witnesses would be left",
@@ -95,22 +95,23 @@ static void say_lack(struct daemon *d, const struct survive_view *v, char out[PR
     }
 }
 
-static void report_stake(struct daemon *d, const struct survive_view *v, struct protect_report *out)
+static void report_replica(struct daemon *d, const struct survive_view *v,
+                           struct protect_report *out)
 {
     const struct survive_entry *e = v->entry;
-    const struct ward *w = ward_find(d, &e->guest);
+    const struct protected_guest *pg = protected_find(d, &e->guest);
     *out = (struct protect_report){.guest = e->guest,
-                                   .env = w ? w->recipe.description.vifs[0].environment : e->env,
+                                   .env = pg ? pg->recipe.description.vifs[0].environment : e->env,
                                    .holds = v->lack == SURVIVE_LACKS_NOTHING && !v->resigned,
                                    .off = v->off,
                                    .no_room = v->lack == SURVIVE_LACKS_ROOM,
                                    .lasting = daemon_now() - v->since,
                                    .wait = e->lease,
-                                   .n_witnesses = e->n_seats,
+                                   .n_witnesses = e->n_voters,
                                    .answering = v->answering};
-    snprintf(out->name, sizeof out->name, "%s", ward_name(d, &e->guest));
-    for (unsigned i = 0; i < e->n_seats; i++)
-        out->witness[i] = e->seat[i].host;
+    snprintf(out->name, sizeof out->name, "%s", protected_name(d, &e->guest));
+    for (unsigned i = 0; i < e->n_voters; i++)
+        out->witness[i] = e->voter[i].host;
     for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
         if (!vi_id_is_zero(&e->standby[i].host))
             out->standby[out->n_standbys++] = e->standby[i].host;
@@ -130,32 +131,32 @@ static void report_stake(struct daemon *d, const struct survive_view *v, struct 
 static void report_guest(struct daemon *d, const struct hv_guest *g, const struct env *e,
                          struct protect_report *out)
 {
-    const struct ward *w = ward_find(d, &g->uuid);
+    const struct protected_guest *pg = protected_find(d, &g->uuid);
     *out = (struct protect_report){
-        .guest = g->uuid, .env = e->def.id, .lasting = w ? daemon_now() - w->began : 0};
+        .guest = g->uuid, .env = e->def.id, .lasting = pg ? daemon_now() - pg->began : 0};
     snprintf(out->name, sizeof out->name, "%s", g->name);
     if (!protect_impossible(d, g, e->protection.disks, out->missing))
         snprintf(out->missing, PROTECT_WHY, "%s",
                  d->protect->fence.orphans     ? "this host has lost its state: see `violin status`"
-                 : w && w->refused             ? w->why
+                 : pg && pg->refused           ? pg->why
                  : host_is_moving(d, &g->uuid) ? "its protection begins after its migration"
                  : g->state != HV_RUNNING      ? "its protection begins when it runs"
                                                : "its protection is just beginning");
 }
 
-/* Positions up to SURVIVE_STAKES are the core's; the others are places in the list of guests. */
+/* Positions up to SURVIVE_REPLICAS are the core's; the others are places in the list of guests. */
 bool protect_report_next(struct daemon *d, unsigned *pos, struct protect_report *out)
 {
     struct survive_view v;
-    while (*pos < SURVIVE_STAKES && survive_next(d->survive, pos, &v))
+    while (*pos < SURVIVE_REPLICAS && survive_next(d->survive, pos, &v))
         if (protect_owns(&v)) {
-            report_stake(d, &v, out);
+            report_replica(d, &v, out);
             return true;
         }
-    if (*pos < SURVIVE_STAKES)
-        *pos = SURVIVE_STAKES;
-    while (*pos - SURVIVE_STAKES < host_guests(d)->n) {
-        const struct hv_guest *g = &host_guests(d)->guest[(*pos)++ - SURVIVE_STAKES];
+    if (*pos < SURVIVE_REPLICAS)
+        *pos = SURVIVE_REPLICAS;
+    while (*pos - SURVIVE_REPLICAS < host_guests(d)->n) {
+        const struct hv_guest *g = &host_guests(d)->guest[(*pos)++ - SURVIVE_REPLICAS];
         const struct env *e = protect_ordered(d, g);
         if (e && !(survive_find(d->survive, &g->uuid, &v) && protect_owns(&v))) {
             report_guest(d, g, e, out);

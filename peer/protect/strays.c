@@ -1,19 +1,19 @@
-/* Disks that no stake accounts for any more, because the store was lost. Such
+/* Disks that no replica accounts for any more, because the store was lost. Such
  * a disk's writes would wait for ever, and its standby copy would keep its room. */
 #include "peer/protect/internal.h"
 
 #include "peer/base/log.h"
 
-/* A stake whose recipe isn't known may have any disk. */
+/* A replica whose recipe isn't known may have any disk. */
 static bool is_accounted_for(const struct daemon *d, const struct vi_id *disk)
 {
     const struct hv_guest *g = host_disk_guest(d, disk);
     struct survive_view v;
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
-        const struct ward *w = ward_find(d, &v.entry->guest);
-        if (v.entry->disks && (!w || w->hash != v.entry->recipe))
+        const struct protected_guest *pg = protected_find(d, &v.entry->guest);
+        if (v.entry->disks && (!pg || pg->hash != v.entry->recipe))
             return true;
-        if (w && ward_has_disk(w, disk))
+        if (pg && protected_has_disk(pg, disk))
             return true;
     }
     /* The guest may be one of a lost store, whose standby still counts. */

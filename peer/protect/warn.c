@@ -10,10 +10,10 @@
 
 static void record_change(struct daemon *d, const struct protect_report *r)
 {
-    struct ward *w = ward_find(d, &r->guest);
-    if (!w || w->said_holds == r->holds)
+    struct protected_guest *pg = protected_find(d, &r->guest);
+    if (!pg || pg->said_holds == r->holds)
         return;
-    w->said_holds = r->holds;
+    pg->said_holds = r->holds;
     daemon_event_done(d, daemon_event(d, EVENT_OF_PROTECT, r->name, "%s is %s%s", r->name,
                                       r->holds ? "protected" : "not protected now: ", r->missing));
 }
@@ -63,7 +63,7 @@ static void warn_of_slowness(struct daemon *d)
             daemon_warn(d, WARN_SLOW,
                         "the writes of %s wait for its standby %s, which is slow: check the "
                         "network and the disk there",
-                        ward_name(d, &v.entry->guest), net_member_name(d, &copy->host));
+                        protected_name(d, &v.entry->guest), net_member_name(d, &copy->host));
             return;
         }
     }
@@ -74,7 +74,7 @@ static void warn_of_slowness(struct daemon *d)
 static bool warn_of_halt(struct daemon *d, vi_time now, const struct survive_view *v)
 {
     const struct hv_guest *g = host_guest(d, &v->entry->guest);
-    const char *name = ward_name(d, &v->entry->guest);
+    const char *name = protected_name(d, &v->entry->guest);
     bool lasts = now - v->since > WORTH_A_WARNING;
     if (v->off || v->waits)
         return false;

@@ -19,59 +19,59 @@
 
 static void on_work_done(void *arg, int err, const char *detail)
 {
-    struct ward *w = arg;
-    struct survive_event ev = {.kind = SURVIVE_EV_DONE, .id = w->guest, .err = err, .why = detail};
-    w->working = false;
-    host_look_again(w->d);
-    host_disks_changed(w->d);
-    (void)protect_step(w->d, &ev);
+    struct protected_guest *pg = arg;
+    struct survive_event ev = {.kind = SURVIVE_EV_DONE, .id = pg->guest, .err = err, .why = detail};
+    pg->working = false;
+    host_look_again(pg->d);
+    host_disks_changed(pg->d);
+    (void)protect_step(pg->d, &ev);
 }
 
 /* Ends the work if there is an error. */
-static bool has_failed(struct ward *w, int err, const char *detail)
+static bool has_failed(struct protected_guest *pg, int err, const char *detail)
 {
     if (err)
-        on_work_done(w, err, detail);
+        on_work_done(pg, err, detail);
     return err != 0;
 }
 
 typedef void disks_work(struct daemon *d, const struct standby_disks *disks, hv_done *done,
                         void *arg);
 
-static void with_disks(struct ward *w, disks_work *work, hv_done *then)
+static void with_disks(struct protected_guest *pg, disks_work *work, hv_done *then)
 {
-    struct standby_disks disks = ward_disks(w);
-    work(w->d, &disks, then, w);
+    struct standby_disks disks = protected_disks(pg);
+    work(pg->d, &disks, then, pg);
 }
 
 /* The daemon's list may be a second old, which isn't good enough to make or destroy a guest. */
-static void look_for_guest(struct ward *w, hv_list_done *then)
+static void look_for_guest(struct protected_guest *pg, hv_list_done *then)
 {
-    struct hypervisor *h = host_hypervisor(w->d);
-    (void)has_failed(w, h->ops->list(h, then, w), UNREACHABLE);
+    struct hypervisor *h = host_hypervisor(pg->d);
+    (void)has_failed(pg, h->ops->list(h, then, pg), UNREACHABLE);
 }
 
-static const struct hv_guest *guest_among(const struct ward *w, const struct hv_guest *guests,
-                                          unsigned n)
+static const struct hv_guest *guest_among(const struct protected_guest *pg,
+                                          const struct hv_guest *guests, unsigned n)
 {
     for (unsigned i = 0; i < n; i++)
-        if (vi_id_equal(&guests[i].uuid, &w->guest))
+        if (vi_id_equal(&guests[i].uuid, &pg->guest))
             return &guests[i];
     return NULL;
 }
 
 /* ---- start ---- */
 
-static void announce(struct ward *w)
+static void announce(struct protected_guest *pg)
 {
-    const struct hv_description *desc = &w->recipe.description;
+    const struct hv_description *desc = &pg->recipe.description;
     unsigned announced = 0;
     for (unsigned i = 0; i < desc->n_vifs; i++) {
-        struct transfer t = {.guest = w->guest,
+        struct transfer t = {.guest = pg->guest,
                              .env = desc->vifs[i].environment,
-                             .from = w->peer,
-                             .to = w->d->me.id,
-                             .epoch = w->epoch};
+                             .from = pg->peer,
+                             .to = pg->d->me.id,
+                             .epoch = pg->epoch};
         if (announced & 1U << i || vi_id_is_zero(&t.env))
             continue;
         for (unsigned k = i; k < desc->n_vifs; k++)
@@ -79,75 +79,75 @@ static void announce(struct ward *w)
                 memcpy(t.macs[t.n_macs++], desc->vifs[k].mac, 6);
                 announced |= 1U << k;
             }
-        ethernet_taken_over(w->d, &t);
+        ethernet_taken_over(pg->d, &t);
     }
 }
 
 /* From now on this host keeps the guest like one that has migrated here. */
-static void keep(struct ward *w)
+static void keep(struct protected_guest *pg)
 {
-    const struct hv_description *desc = &w->recipe.description;
-    struct handover_guest g = {.uuid = w->guest,
+    const struct hv_description *desc = &pg->recipe.description;
+    struct handover_guest g = {.uuid = pg->guest,
                                .env = desc->vifs[0].environment,
-                               .kb = w->recipe.kb,
+                               .kb = pg->recipe.kb,
                                .boot_kb = desc->target_kb,
-                               .n_disks = w->recipe.n_disks};
+                               .n_disks = pg->recipe.n_disks};
     int len = hv_description_encode(desc, g.description, sizeof g.description);
     if (len < 0)
         return; /* guests/ describes it by itself in a moment */
     g.description_len = (size_t)len;
-    memcpy(g.disks, w->recipe.disk, sizeof g.disks);
-    guests_arrived(w->d, &g);
+    memcpy(g.disks, pg->recipe.disk, sizeof g.disks);
+    guests_arrived(pg->d, &g);
 }
 
 static void on_runs(void *arg, int err, const char *detail)
 {
-    struct ward *w = arg;
-    const char *name = ward_name(w->d, &w->guest);
+    struct protected_guest *pg = arg;
+    const char *name = protected_name(pg->d, &pg->guest);
     struct event *ev;
-    if (has_failed(w, err, detail))
+    if (has_failed(pg, err, detail))
         return;
-    ev = daemon_event(w->d, EVENT_OF_PROTECT, name, "%s is started again on %s", name,
-                      w->d->me.name);
-    event_word(ev, "to", w->d->me.name);
-    event_number(ev, "start_s", (double)(daemon_now() - w->work_began) / VI_SEC);
-    daemon_history(w->d, ev);
-    keep(w);
-    on_work_done(w, 0, "");
+    ev = daemon_event(pg->d, EVENT_OF_PROTECT, name, "%s is started again on %s", name,
+                      pg->d->me.name);
+    event_word(ev, "to", pg->d->me.name);
+    event_number(ev, "start_s", (double)(daemon_now() - pg->work_began) / VI_SEC);
+    daemon_history(pg->d, ev);
+    keep(pg);
+    on_work_done(pg, 0, "");
 }
 
 static void on_made(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
 {
-    struct ward *w = arg;
-    struct hypervisor *h = host_hypervisor(w->d);
+    struct protected_guest *pg = arg;
+    struct hypervisor *h = host_hypervisor(pg->d);
     (void)kb;
-    if (has_failed(w, err, detail))
+    if (has_failed(pg, err, detail))
         return;
-    host_copy_forget(w->d, &w->guest); /* somebody may have started one here before */
-    announce(w);
-    (void)has_failed(w, h->ops->unpause(h, domid, &w->guest, on_runs, w), UNREACHABLE);
+    host_copy_forget(pg->d, &pg->guest); /* somebody may have started one here before */
+    announce(pg);
+    (void)has_failed(pg, h->ops->unpause(h, domid, &pg->guest, on_runs, pg), UNREACHABLE);
 }
 
 static void make_guest(void *arg, int err, const char *detail)
 {
-    struct ward *w = arg;
-    struct hypervisor *h = host_hypervisor(w->d);
-    if (!has_failed(w, err, detail))
-        (void)has_failed(w, h->ops->create(h, &w->recipe.description, on_made, w), UNREACHABLE);
+    struct protected_guest *pg = arg;
+    struct hypervisor *h = host_hypervisor(pg->d);
+    if (!has_failed(pg, err, detail))
+        (void)has_failed(pg, h->ops->create(h, &pg->recipe.description, on_made, pg), UNREACHABLE);
 }
 
 /* A domain that doesn't run may be half made, or hold memory that is older than the disks. */
 static void on_listed_for_start(void *arg, int err, const struct hv_guest *guests, unsigned n)
 {
-    struct ward *w = arg;
-    struct hypervisor *h = host_hypervisor(w->d);
-    const struct hv_guest *g = err ? NULL : guest_among(w, guests, n);
+    struct protected_guest *pg = arg;
+    struct hypervisor *h = host_hypervisor(pg->d);
+    const struct hv_guest *g = err ? NULL : guest_among(pg, guests, n);
     if (!g)
-        make_guest(w, err, UNREACHABLE);
+        make_guest(pg, err, UNREACHABLE);
     else if (g->state == HV_RUNNING)
-        on_runs(w, 0, "");
+        on_runs(pg, 0, "");
     else
-        (void)has_failed(w, h->ops->destroy(h, g->domid, &w->guest, make_guest, w), UNREACHABLE);
+        (void)has_failed(pg, h->ops->destroy(h, g->domid, &pg->guest, make_guest, pg), UNREACHABLE);
 }
 
 static void on_promoted(void *arg, int err, const char *detail)
@@ -156,28 +156,28 @@ static void on_promoted(void *arg, int err, const char *detail)
         look_for_guest(arg, on_listed_for_start);
 }
 
-static void start(struct ward *w)
+static void start(struct protected_guest *pg)
 {
-    struct standby_disks disks = ward_disks(w);
-    struct daemon *d = w->d;
-    const char *name = ward_name(d, &w->guest);
-    if (has_failed(w, w->hash ? 0 : VI_ENOTFOUND, "this host has lost its description"))
+    struct standby_disks disks = protected_disks(pg);
+    struct daemon *d = pg->d;
+    const char *name = protected_name(d, &pg->guest);
+    if (has_failed(pg, pg->hash ? 0 : VI_ENOTFOUND, "this host has lost its description"))
         return;
-    if (!host_owns(d, &w->guest) || host_guest_epoch(d, &w->guest) < w->epoch) {
+    if (!host_owns(d, &pg->guest) || host_guest_epoch(d, &pg->guest) < pg->epoch) {
         char from[CERT_NAME_MAX + 1];
         struct event *ev;
-        envs_absent_name(d, &w->peer, from);
+        envs_absent_name(d, &pg->peer, from);
         ev = daemon_event(d, EVENT_OF_PROTECT, name,
                           "%s takes %s over from %s, which has fallen silent", d->me.name, name,
                           from);
         event_word(ev, "from", from);
         event_word(ev, "to", d->me.name);
         daemon_history(d, ev);
-        host_owner_set(d, &w->guest, &d->me.id, w->epoch);
+        host_owner_set(d, &pg->guest, &d->me.id, pg->epoch);
     }
-    w->epoch = host_guest_epoch(d, &w->guest);
-    w->ends = false;
-    standby_promote(d, &disks, &w->start_from, on_promoted, w);
+    pg->epoch = host_guest_epoch(d, &pg->guest);
+    pg->ends = false;
+    standby_promote(d, &disks, &pg->start_from, on_promoted, pg);
 }
 
 /* ---- evict ---- */
@@ -190,13 +190,14 @@ static void on_destroyed(void *arg, int err, const char *detail)
 
 static void on_listed_for_eviction(void *arg, int err, const struct hv_guest *guests, unsigned n)
 {
-    struct ward *w = arg;
-    struct hypervisor *h = host_hypervisor(w->d);
-    const struct hv_guest *g = err ? NULL : guest_among(w, guests, n);
+    struct protected_guest *pg = arg;
+    struct hypervisor *h = host_hypervisor(pg->d);
+    const struct hv_guest *g = err ? NULL : guest_among(pg, guests, n);
     if (!g)
-        on_destroyed(w, err, UNREACHABLE);
+        on_destroyed(pg, err, UNREACHABLE);
     else
-        (void)has_failed(w, h->ops->destroy(h, g->domid, &w->guest, on_destroyed, w), UNREACHABLE);
+        (void)has_failed(pg, h->ops->destroy(h, g->domid, &pg->guest, on_destroyed, pg),
+                         UNREACHABLE);
 }
 
 static void on_unmirrored(void *arg, int err, const char *detail)
@@ -207,93 +208,93 @@ static void on_unmirrored(void *arg, int err, const char *detail)
 
 /* A domain can't be destroyed while its writes wait, so the mirror ends first. The fence has paused
  * the guest, which therefore never learns that they are done. */
-static void evict(struct ward *w)
+static void evict(struct protected_guest *pg)
 {
-    struct daemon *d = w->d;
-    const char *name = ward_name(d, &w->guest);
-    if (host_owns(d, &w->guest)) {
+    struct daemon *d = pg->d;
+    const char *name = protected_name(d, &pg->guest);
+    if (host_owns(d, &pg->guest)) {
         struct event *ev =
             daemon_event(d, EVENT_OF_PROTECT, name,
                          "%s was taken over by %s: what is left of it here is removed", name,
-                         net_member_name(d, &w->peer));
+                         net_member_name(d, &pg->peer));
         event_word(ev, "from", d->me.name);
-        event_word(ev, "to", net_member_name(d, &w->peer));
+        event_word(ev, "to", net_member_name(d, &pg->peer));
         daemon_history(d, ev);
-        guests_given(d, &w->guest);
-        host_owner_learn(d, &w->guest, &w->peer, w->epoch);
+        guests_given(d, &pg->guest);
+        host_owner_learn(d, &pg->guest, &pg->peer, pg->epoch);
     }
-    w->said_holds = w->ends = false;
-    with_disks(w, standby_unmirror, on_unmirrored);
+    pg->said_holds = pg->ends = false;
+    with_disks(pg, standby_unmirror, on_unmirrored);
 }
 
 /* ---- discard ---- */
 
-static void discard(struct ward *w)
+static void discard(struct protected_guest *pg)
 {
-    const struct recipe *r = &w->recipe;
+    const struct recipe *r = &pg->recipe;
     if (r->description.kept && r->n_disks)
-        provision_copies_left(w->d, &r->description.vifs[0].environment, &w->guest, r->disk,
+        provision_copies_left(pg->d, &r->description.vifs[0].environment, &pg->guest, r->disk,
                               r->n_disks);
-    with_disks(w, standby_discard, on_work_done);
+    with_disks(pg, standby_discard, on_work_done);
 }
 
 /* ---- the queue ---- */
 
 static void on_writers(void *arg, enum run_writers writers, const char *why)
 {
-    struct ward *w = arg;
+    struct protected_guest *pg = arg;
     struct survive_view v;
     struct run_facts facts = {.takeover = true,
-                              .leased = survive_find(w->d->survive, &w->guest, &v) &&
+                              .leased = survive_find(pg->d->survive, &pg->guest, &v) &&
                                         (v.free || v.until > daemon_now()),
                               .writers = writers};
     enum run_verdict verdict = may_run_here(&facts);
-    const char *name = ward_name(w->d, &w->guest);
+    const char *name = protected_name(pg->d, &pg->guest);
 
     /* Standbys take turns at failing, so none may fail long enough for a warning. */
-    if (writers == WRITERS_OTHER && !w->writer_named)
-        daemon_history(w->d, daemon_event(w->d, EVENT_OF_PROTECT, name,
-                                          "%s can't be started here: %s", name, why));
-    w->writer_named = writers == WRITERS_OTHER;
+    if (writers == WRITERS_OTHER && !pg->writer_named)
+        daemon_history(pg->d, daemon_event(pg->d, EVENT_OF_PROTECT, name,
+                                           "%s can't be started here: %s", name, why));
+    pg->writer_named = writers == WRITERS_OTHER;
 
     if (verdict == RUN_YES)
-        start(w);
+        start(pg);
     else
-        on_work_done(w, VI_EAGAIN,
+        on_work_done(pg, VI_EAGAIN,
                      verdict == RUN_NO_LEASE ? "its witnesses don't answer any more" : why);
 }
 
-static void start_if_it_may(struct ward *w)
+static void start_if_it_may(struct protected_guest *pg)
 {
-    const struct hv_description *desc = &w->recipe.description;
-    if (!w->hash || !storage_count(desc->disks, desc->n_disks))
-        on_writers(w, WRITERS_NONE, "");
-    else if (shared_start_ask(w->d, desc, &w->peer, on_writers, w))
-        on_writers(w, WRITERS_UNKNOWN, run_verdict_text(RUN_ASK_WRITERS));
+    const struct hv_description *desc = &pg->recipe.description;
+    if (!pg->hash || !storage_count(desc->disks, desc->n_disks))
+        on_writers(pg, WRITERS_NONE, "");
+    else if (shared_start_ask(pg->d, desc, &pg->peer, on_writers, pg))
+        on_writers(pg, WRITERS_UNKNOWN, run_verdict_text(RUN_ASK_WRITERS));
 }
 
-static void begin_work(struct ward *w)
+static void begin_work(struct protected_guest *pg)
 {
-    w->ticket = 0;
-    w->work_began = daemon_now();
-    switch (w->work) {
-    case SURVIVE_FX_START: start_if_it_may(w); break;
-    case SURVIVE_FX_EVICT: evict(w); break;
-    case SURVIVE_FX_UNMIRROR: with_disks(w, standby_unmirror, on_work_done); break;
-    default: discard(w); break;
+    pg->ticket = 0;
+    pg->work_began = daemon_now();
+    switch (pg->work) {
+    case SURVIVE_FX_START: start_if_it_may(pg); break;
+    case SURVIVE_FX_EVICT: evict(pg); break;
+    case SURVIVE_FX_UNMIRROR: with_disks(pg, standby_unmirror, on_work_done); break;
+    default: discard(pg); break;
     }
 }
 
 void protect_work_turn(struct daemon *d)
 {
-    struct ward *w, *next = NULL;
+    struct protected_guest *pg, *next = NULL;
     unsigned under_way = 0;
-    LIST_FOREACH (w, &d->protect->wards, link) {
-        under_way += w->working && !w->ticket && daemon_now() - w->work_began < STUCK;
+    LIST_FOREACH (pg, &d->protect->guests, link) {
+        under_way += pg->working && !pg->ticket && daemon_now() - pg->work_began < STUCK;
         /* A copy that is still being made would be left over by a discard. */
-        if (w->ticket && !(w->busy && w->work == SURVIVE_FX_DISCARD) &&
-            (!next || w->ticket < next->ticket))
-            next = w;
+        if (pg->ticket && !(pg->busy && pg->work == SURVIVE_FX_DISCARD) &&
+            (!next || pg->ticket < next->ticket))
+            next = pg;
     }
     if (!next || under_way >= WORKS_AT_ONCE)
         return;
@@ -304,17 +305,17 @@ void protect_work_turn(struct daemon *d)
 void protect_work(struct daemon *d, const struct survive_effect *fx)
 {
     struct survive_event failed = {.kind = SURVIVE_EV_DONE, .id = fx->guest, .err = VI_ENOMEM};
-    struct ward *w = ward_get(d, &fx->guest);
-    if (!w) {
+    struct protected_guest *pg = protected_get(d, &fx->guest);
+    if (!pg) {
         (void)protect_step(d, &failed);
         return;
     }
-    w->working = true;
-    w->work = fx->kind;
-    w->ticket = ++d->protect->tickets;
-    w->peer = fx->peer;
-    w->start_from = fx->copy;
-    w->epoch = fx->epoch;
+    pg->working = true;
+    pg->work = fx->kind;
+    pg->ticket = ++d->protect->tickets;
+    pg->peer = fx->peer;
+    pg->start_from = fx->copy;
+    pg->epoch = fx->epoch;
     if (fx->kind == SURVIVE_FX_UNMIRROR) /* the guest's writes wait for it */
-        begin_work(w);
+        begin_work(pg);
 }

@@ -17,20 +17,20 @@ int survive_stamp_compare(const struct survive_stamp *a, const struct survive_st
     return ballots ? ballots : compare(a->serial, b->serial);
 }
 
-static bool majority(unsigned seats, unsigned of)
+static bool majority(unsigned voters, unsigned of)
 {
-    return 2 * __builtin_popcount(seats & of) > __builtin_popcount(of);
+    return 2 * __builtin_popcount(voters & of) > __builtin_popcount(of);
 }
 
-bool survive_quorum(const struct survive_entry *e, unsigned seats)
+bool survive_quorum(const struct survive_entry *e, unsigned voters)
 {
-    return majority(seats, e->sitting) && majority(seats, e->coming);
+    return majority(voters, e->old_voters) && majority(voters, e->new_voters);
 }
 
-int survive_seat_index(const struct survive_entry *e, const struct survive_seat *seat)
+int survive_voter_index(const struct survive_entry *e, const struct survive_voter *voter)
 {
-    for (unsigned i = 0; i < e->n_seats; i++)
-        if (e->seat[i].life == seat->life && vi_id_equal(&e->seat[i].host, &seat->host))
+    for (unsigned i = 0; i < e->n_voters; i++)
+        if (e->voter[i].life == voter->life && vi_id_equal(&e->voter[i].host, &voter->host))
             return (int)i;
     return -1;
 }

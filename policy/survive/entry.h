@@ -18,10 +18,10 @@ struct survive_stamp {
 int survive_ballot_compare(const struct survive_ballot *a, const struct survive_ballot *b);
 int survive_stamp_compare(const struct survive_stamp *a, const struct survive_stamp *b);
 
-/* Are the seats of this mask a majority of both sets of witnesses? */
-bool survive_quorum(const struct survive_entry *e, unsigned seats);
-/* The index of a seat in the entry, or -1. */
-int survive_seat_index(const struct survive_entry *e, const struct survive_seat *seat);
+/* Are the voters of this mask a majority of both sets of witnesses? */
+bool survive_quorum(const struct survive_entry *e, unsigned voters);
+/* The index of a voter in the entry, or -1. */
+int survive_voter_index(const struct survive_entry *e, const struct survive_voter *voter);
 /* The rank of a copy among the entry's standbys, or -1. */
 int survive_rank(const struct survive_entry *e, const struct vi_id *host, const struct vi_id *copy);
 /* False if `id` is zero. */

@@ -20,21 +20,21 @@ vi_time survive_lease(vi_time tenure, bool watchdog)
 }
 
 /* The tenure of a guest that is off runs out at the agent, which then needs no watchdog for it. */
-static vi_time tenure_of(const struct stake *k)
+static vi_time tenure_of(const struct replica *r)
 {
-    if (is_owner(k) && !k->note.free && k->note.off)
+    if (is_owner(r) && !r->note.free && r->note.off)
         return 0;
-    return (is_owner(k) && !k->note.free) || k->note.role == SURVIVE_EVICTED ? k->until : UNFENCED;
+    return (is_owner(r) && !r->note.free) || r->note.role == SURVIVE_EVICTED ? r->until : UNFENCED;
 }
 
 unsigned survive_tenures(const struct survive *s, struct survive_tenure *out)
 {
     unsigned n = 0;
-    for (unsigned i = 0; i < s->n_stakes; i++) {
-        const struct stake *k = s->stake[i];
-        vi_time until = tenure_of(k);
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        const struct replica *r = s->replica[i];
+        vi_time until = tenure_of(r);
         if (until != UNFENCED)
-            out[n++] = (struct survive_tenure){k->note.entry.guest, until,
+            out[n++] = (struct survive_tenure){r->note.entry.guest, until,
                                                until ? until + grace(s->cfg.tenure) : 0};
     }
     return n;
@@ -42,13 +42,13 @@ unsigned survive_tenures(const struct survive *s, struct survive_tenure *out)
 
 void fencing_tend(struct survive *s)
 {
-    for (unsigned i = 0; i < s->n_stakes; i++)
-        s->fence.changed |= tenure_of(s->stake[i]) != s->stake[i]->told;
+    for (unsigned i = 0; i < s->n_replicas; i++)
+        s->fence.changed |= tenure_of(s->replica[i]) != s->replica[i]->told;
     if (s->fence.asking || !s->fence.changed || !is_due(s, s->fence.not_before) ||
         !outbox_effect(s, SURVIVE_FX_FENCE))
         return;
-    for (unsigned i = 0; i < s->n_stakes; i++)
-        s->stake[i]->told = tenure_of(s->stake[i]);
+    for (unsigned i = 0; i < s->n_replicas; i++)
+        s->replica[i]->told = tenure_of(s->replica[i]);
     s->fence.asking = true;
     s->fence.changed = false;
     if (s->fence.waits_since == VI_NEVER)
@@ -58,8 +58,8 @@ void fencing_tend(struct survive *s)
 void fencing_answered(struct survive *s, int err, bool watchdog)
 {
     s->fence.asking = false;
-    for (unsigned i = 0; i < s->n_stakes; i++)
-        s->stake[i]->fenced = err ? FENCE_UNSURE : s->stake[i]->told;
+    for (unsigned i = 0; i < s->n_replicas; i++)
+        s->replica[i]->fenced = err ? FENCE_UNSURE : s->replica[i]->told;
     if (err) {
         s->fence.changed = true;
         s->fence.not_before = s->now + s->retry;
@@ -70,14 +70,14 @@ void fencing_answered(struct survive *s, int err, bool watchdog)
     s->fence.waits_since = VI_NEVER;
 }
 
-bool fencing_lets_run(const struct survive *s, const struct stake *k)
+bool fencing_lets_run(const struct survive *s, const struct replica *r)
 {
-    return k->role_saved && k->told > s->now && k->fenced > s->now;
+    return r->role_saved && r->told > s->now && r->fenced > s->now;
 }
 
-bool fencing_holds(const struct survive *s, const struct stake *k)
+bool fencing_holds(const struct survive *s, const struct replica *r)
 {
-    return fencing_lets_run(s, k) || (k->note.off && k->role_saved && !k->told && !k->fenced);
+    return fencing_lets_run(s, r) || (r->note.off && r->role_saved && !r->told && !r->fenced);
 }
 
 bool fencing_hangs(const struct survive *s)

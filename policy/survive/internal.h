@@ -1,6 +1,6 @@
 /* What the files of the survive core share.
  *
- * Messages and other events only change the state. A tick then looks at every stake, stores what
+ * Messages and other events only change the state. A tick then looks at every replica, stores what
  * has changed, and sends. So one write to the disk and one datagram serve many guests. */
 #ifndef POLICY_SURVIVE_INTERNAL_H
 #define POLICY_SURVIVE_INTERNAL_H
@@ -9,7 +9,7 @@
 
 #include "policy/survive/wire.h"
 
-#define VOICES        (2 * SURVIVE_SEATS) /* of the entry that is known, and of a newer one */
+#define VOICES        (2 * SURVIVE_VOTERS) /* of the entry that is known, and of a newer one */
 #define INVITATIONS   (SURVIVE_STANDBYS + 1)
 #define ACQUAINTANCES 128
 #define LONG_AGO      (-24 * VI_HOUR)
@@ -28,7 +28,7 @@ struct witnessed {
 
 /* What a witness has said to this host about one register. */
 struct voice {
-    struct survive_seat seat;
+    struct survive_voter voter;
     vi_time heard; /* or when it was first asked */
     bool spoke, ails;
     enum survive_stay stay;
@@ -48,7 +48,7 @@ struct round {
     struct survive_entry entry;
 };
 
-/* A standby or the heir, as the owner sees it. */
+/* A standby or the target, as the owner sees it. */
 struct invitation {
     struct survive_copy copy; /* host is zero: not used. id is zero until the host has named it. */
     uint64_t token;
@@ -65,7 +65,7 @@ struct invitation {
     char why[SURVIVE_WHY];
 };
 
-struct stake {
+struct replica {
     struct survive_note note;
     bool dirty;      /* the note isn't on the disk as it is */
     bool role_saved; /* but its role is */
@@ -82,7 +82,7 @@ struct stake {
     vi_time not_before;
     vi_time until;
 
-    /* stake.c and fencing.c */
+    /* replica.c and fencing.c */
     bool working;
     enum survive_effect_kind work;
     vi_time work_at;
@@ -90,12 +90,12 @@ struct stake {
     vi_time told, fenced; /* `until` as the agent was given it, and as it has confirmed */
     char why[SURVIVE_WHY];
 
-    /* owner.c, seats.c and standbys.c */
+    /* owner.c, voters.c and standbys.c */
     struct survive_facts facts;
     vi_time stands_since, next_probe; /* see is_stranded() */
     vi_time seen_at;                  /* the guest was here */
     vi_time off_since;
-    vi_time resigns_until, next_seats, next_invitation;
+    vi_time resigns_until, next_voters, next_invitation;
     vi_time next_exchange; /* of a slow standby */
     bool resigned, released;
     bool mirror_left; /* there may be a mirror that belongs to no invitation */
@@ -110,9 +110,9 @@ struct stake {
     vi_time since;
 
     /* migration.c */
-    struct invitation heir;
-    bool accepted; /* the heir has answered the offer */
-    bool yielding, withdrawing, disinherited;
+    struct invitation target;
+    bool accepted; /* the target has answered the offer */
+    bool yielding, withdrawing, target_dropped;
     bool waits; /* the handover `waiter` stands at `gate` */
     struct vi_id waiter;
     enum handover_gate gate;
@@ -130,7 +130,7 @@ struct stake {
 
 /* A host that was asked whether it knows this protocol. */
 struct acquaintance {
-    struct survive_seat seat;
+    struct survive_voter voter;
     enum survive_stay stay;
     bool ails;
     vi_time heard, asked, asking_since;
@@ -162,8 +162,8 @@ struct survive {
     } fence;
     vi_time next_save;
     bool store_fails;
-    unsigned n_stakes, n_witnessed, n_pending;
-    struct stake *stake[SURVIVE_STAKES];
+    unsigned n_replicas, n_witnessed, n_pending;
+    struct replica *replica[SURVIVE_REPLICAS];
     struct witnessed *witnessed[SURVIVE_REGISTERS]; /* by name */
     struct acquaintance acquaintance[ACQUAINTANCES];
     struct pendings outbox, effects;
@@ -175,9 +175,9 @@ static inline bool is_self(const struct survive *s, const struct vi_id *host)
     return vi_id_equal(host, &s->cfg.self);
 }
 
-static inline bool is_owner(const struct stake *k)
+static inline bool is_owner(const struct replica *r)
 {
-    return k->note.role == SURVIVE_TAKING || k->note.role == SURVIVE_OWNER;
+    return r->note.role == SURVIVE_TAKING || r->note.role == SURVIVE_OWNER;
 }
 
 /* Asks for a tick at that time. A tick forgets earlier requests. */
@@ -207,18 +207,18 @@ static inline void reach(const struct survive *s, const char *fault_point)
         s->cfg.hooks.fault(s->cfg.hooks.arg, fault_point);
 }
 
-/* stake.c */
-struct stake *stake_of_guest(const struct survive *s, const struct vi_id *guest);
-struct stake *stake_named(const struct survive *s, const struct vi_id *name);
+/* replica.c */
+struct replica *replica_of_guest(const struct survive *s, const struct vi_id *guest);
+struct replica *replica_named(const struct survive *s, const struct vi_id *name);
 /* NULL: there is no room. */
-struct stake *stake_add(struct survive *s, const struct survive_note *note);
-/* The only function that changes a stake's role or phase. A new phase begins a new round. */
-void stake_enter(struct survive *s, struct stake *k, enum survive_role role,
-                 enum survive_phase phase);
+struct replica *replica_add(struct survive *s, const struct survive_note *note);
+/* The only function that changes a replica's role or phase. A new phase begins a new round. */
+void replica_enter(struct survive *s, struct replica *r, enum survive_role role,
+                   enum survive_phase phase);
 /* Asks for work on the guest, unless some is under way or has just failed. */
-void stake_work(struct survive *s, struct stake *k, enum survive_effect_kind work);
-void stake_worked(struct survive *s, struct stake *k, int err, const char *why);
-void stake_view(const struct survive *s, const struct stake *k, struct survive_view *out);
+void replica_work(struct survive *s, struct replica *r, enum survive_effect_kind work);
+void replica_worked(struct survive *s, struct replica *r, int err, const char *why);
+void replica_view(const struct survive *s, const struct replica *r, struct survive_view *out);
 
 /* outbox.c */
 /* NULL: there is no room; the next tick tries again. */
@@ -231,16 +231,16 @@ int outbox_deliver(struct survive *s, const struct vi_id *from, const uint8_t *d
 
 /* records.c */
 int records_load(struct survive *s, const struct survive_event *ev);
-/* Stores all that has changed, and removes the stakes that are over. False: that has failed. */
+/* Stores all that has changed, and removes the replicas that are over. False: that has failed. */
 bool records_save(struct survive *s);
 
 /* fencing.c */
 void fencing_tend(struct survive *s);
 void fencing_answered(struct survive *s, int err, bool watchdog);
 /* Has the agent confirmed a tenure that isn't over? */
-bool fencing_lets_run(const struct survive *s, const struct stake *k);
+bool fencing_lets_run(const struct survive *s, const struct replica *r);
 /* That, or has it confirmed that a guest which is off may not run? */
-bool fencing_holds(const struct survive *s, const struct stake *k);
+bool fencing_holds(const struct survive *s, const struct replica *r);
 bool fencing_hangs(const struct survive *s);
 
 /* witness.c */
@@ -249,85 +249,86 @@ struct witnessed *witness_add(struct survive *s, const struct vi_id *name);
 void witness_asked(struct survive *s, const struct vi_id *from, const struct survive_item *q);
 
 /* register.c */
-void register_new_round(struct survive *s, struct stake *k);
+void register_new_round(struct survive *s, struct replica *r);
 void register_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a);
-void register_tend(struct survive *s, struct stake *k);
+void register_tend(struct survive *s, struct replica *r);
 /* Begins a new register with this entry, which must be KEPT. */
-void register_found(struct survive *s, struct stake *k, const struct survive_entry *e);
-/* While k->chosen: writes this entry, unless it is the present one. */
-void register_write(struct survive *s, struct stake *k, const struct survive_entry *e);
-void register_learn(struct stake *k, const struct survive_stamp *stamp,
+void register_found(struct survive *s, struct replica *r, const struct survive_entry *e);
+/* While r->chosen: writes this entry, unless it is the present one. */
+void register_write(struct survive *s, struct replica *r, const struct survive_entry *e);
+void register_learn(struct replica *r, const struct survive_stamp *stamp,
                     const struct survive_entry *e);
-/* NULL: that seat was never asked. */
-const struct voice *register_voice(const struct stake *k, const struct survive_seat *seat);
+/* NULL: that voter was never asked. */
+const struct voice *register_voice(const struct replica *r, const struct survive_voter *voter);
 
 /* owner.c */
 int owner_protect(struct survive *s, const struct vi_id *guest);
-void owner_tend(struct survive *s, struct stake *k);
-/* Changes *e to what the owner wants it to be, but for the seats. */
-void owner_wish(struct survive *s, struct stake *k, struct survive_entry *e);
+void owner_tend(struct survive *s, struct replica *r);
+/* Changes *e to what the owner wants it to be, but for the voters. */
+void owner_wish(struct survive *s, struct replica *r, struct survive_entry *e);
 /* Must the guest be made free, because this host or its witnesses are being stopped? */
-bool owner_parks(const struct survive *s, const struct stake *k);
+bool owner_parks(const struct survive *s, const struct replica *r);
 
 /* off.c */
-void off_look(struct survive *s, struct stake *k);
+void off_look(struct survive *s, struct replica *r);
 /* Is the guest off, and whole on standbys that know it? Then it needs nobody to stay. */
-bool off_rests(const struct stake *k);
+bool off_rests(const struct replica *r);
 /* Does this host shut down, and wait for the guest to rest? */
-bool off_is_awaited(const struct survive *s, const struct stake *k, vi_time now);
+bool off_is_awaited(const struct survive *s, const struct replica *r, vi_time now);
 /* At a standby: has it the last copy of a guest whose owner may be gone for good? */
-bool off_has_last_copy(const struct survive *s, const struct stake *k);
-void off_view(const struct survive *s, const struct stake *k, struct survive_view *out);
-int off_order(struct survive *s, struct stake *k, bool force);
-bool off_is_ordered(const struct survive *s, const struct stake *k);
+bool off_has_last_copy(const struct survive *s, const struct replica *r);
+void off_view(const struct survive *s, const struct replica *r, struct survive_view *out);
+int off_order(struct survive *s, struct replica *r, bool force);
+bool off_is_ordered(const struct survive *s, const struct replica *r);
 
 /* survive.c */
 /* Does another host count on this one as a witness or as a standby? */
 bool survive_is_counted_on(const struct survive *s);
 
-/* seats.c */
+/* voters.c */
 enum acquainted { HOST_ASKED, HOST_SILENT, HOST_KNOWN };
 /* Does that host know this protocol, and answer now? Asks it if necessary. */
-enum acquainted seats_acquaint(struct survive *s, const struct vi_id *host,
-                               const struct acquaintance **out);
-void seats_greeted(struct survive *s, const struct vi_id *from, const struct survive_item *item);
+enum acquainted voters_acquaint(struct survive *s, const struct vi_id *host,
+                                const struct acquaintance **out);
+void voters_greeted(struct survive *s, const struct vi_id *from, const struct survive_item *item);
 /* Gives the first entry of a register its witnesses. False: there aren't enough. */
-bool seats_choose(struct survive *s, const struct stake *k, struct survive_entry *e);
-void seats_wish(struct survive *s, struct stake *k, struct survive_entry *e);
-/* The mask of the seats that answer, and whose stay is `worst` or better. */
-unsigned seats_answering(const struct survive *s, const struct stake *k, enum survive_stay worst);
-/* The mask of the other hosts' seats that can't write. */
-unsigned seats_ailing(const struct survive *s, const struct stake *k);
+bool voters_choose(struct survive *s, const struct replica *r, struct survive_entry *e);
+void voters_wish(struct survive *s, struct replica *r, struct survive_entry *e);
+/* The mask of the voters that answer, and whose stay is `worst` or better. */
+unsigned voters_answering(const struct survive *s, const struct replica *r,
+                          enum survive_stay worst);
+/* The mask of the other hosts' voters that can't write. */
+unsigned voters_ailing(const struct survive *s, const struct replica *r);
 
 /* standbys.c */
 void invitation_begin(struct survive *s, struct invitation *v, const struct survive_copy *copy);
-void invitation_repeat(struct survive *s, struct stake *k, struct invitation *v);
+void invitation_repeat(struct survive *s, struct replica *r, struct invitation *v);
 void invitation_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a);
 /* This host begins to hold the register, in which it has found *e. */
-void standbys_adopt(struct survive *s, struct stake *k, const struct survive_entry *e);
+void standbys_adopt(struct survive *s, struct replica *r, const struct survive_entry *e);
 /* wanted: the guest should have standbys now. */
-void standbys_tend(struct survive *s, struct stake *k, bool wanted);
-void standbys_wish(const struct stake *k, struct survive_entry *e);
-bool standbys_mirrored(const struct stake *k);
+void standbys_tend(struct survive *s, struct replica *r, bool wanted);
+void standbys_wish(const struct replica *r, struct survive_entry *e);
+bool standbys_mirrored(const struct replica *r);
 /* The one that is nearest to starting the guest; NULL: none is invited. */
-const struct invitation *standbys_best(const struct stake *k);
+const struct invitation *standbys_best(const struct replica *r);
 
 /* taker.c */
 void taker_invited(struct survive *s, const struct vi_id *from, const struct survive_item *q);
-bool taker_watches(struct survive *s, const struct stake *k);
+bool taker_watches(struct survive *s, const struct replica *r);
 /* After a quorum has become open: how long this host waits before it claims the register. */
-vi_time taker_delay(const struct survive *s, const struct stake *k);
+vi_time taker_delay(const struct survive *s, const struct replica *r);
 /* May this host take the guest of note.entry? Then *e is the entry that says so. */
-bool taker_claims(struct survive *s, struct stake *k, struct survive_entry *e);
-void taker_settled(struct survive *s, struct stake *k);
+bool taker_claims(struct survive *s, struct replica *r, struct survive_entry *e);
+void taker_settled(struct survive *s, struct replica *r);
 
 /* migration.c */
-void migration_tend(struct survive *s, struct stake *k);
-/* Is a handover of the guest under way that depends on this stake? */
-bool migration_is_open(const struct stake *k);
+void migration_tend(struct survive *s, struct replica *r);
+/* Is a handover of the guest under way that depends on this replica? */
+bool migration_is_open(const struct replica *r);
 /* Has this host said GO to that one, and not heard yet what came of it? */
-bool migration_awaits(const struct survive *s, const struct stake *k, const struct vi_id *host);
-/* Has the heir's handover written OWNED, so that it keeps its copy until the register decides? */
-bool migration_has_guest(const struct survive *s, const struct stake *k);
+bool migration_awaits(const struct survive *s, const struct replica *r, const struct vi_id *host);
+/* Has the target's handover written OWNED, so that it keeps its copy until the register decides? */
+bool migration_has_guest(const struct survive *s, const struct replica *r);
 
 #endif

@@ -2,11 +2,11 @@
  * the way that the witnesses have decided. README.md has the table of the gates. */
 #include "policy/survive/internal.h"
 
-#define PATIENCE_TENURES 2 /* with an heir that is silent, or doesn't take the guest */
+#define PATIENCE_TENURES 2 /* with a target that is silent, or doesn't take the guest */
 
-bool migration_is_open(const struct stake *k)
+bool migration_is_open(const struct replica *r)
 {
-    return !vi_id_is_zero(&k->note.heir.id) || !vi_id_is_zero(&k->note.inherits);
+    return !vi_id_is_zero(&r->note.target.id) || !vi_id_is_zero(&r->note.incoming);
 }
 
 /* 0: there is no such handover. */
@@ -16,48 +16,48 @@ static enum handover_state state_of(const struct survive *s, const struct vi_id 
     return !vi_id_is_zero(id) && handover_find(s->cfg.handovers, id, v) ? v->state : 0;
 }
 
-static void overrule(struct survive *s, struct stake *k, const struct vi_id *id, bool keep,
+static void overrule(struct survive *s, struct replica *r, const struct vi_id *id, bool keep,
                      const char *why)
 {
     struct survive_effect *fx =
-        is_due(s, k->next_overrule) ? outbox_effect(s, SURVIVE_FX_HANDOVER) : NULL;
+        is_due(s, r->next_overrule) ? outbox_effect(s, SURVIVE_FX_HANDOVER) : NULL;
     if (!fx)
         return;
     fx->handover =
         (struct handover_event){.kind = HANDOVER_EV_OVERRULE, .id = *id, .keep = keep, .why = why};
-    k->next_overrule = s->now + s->retry;
-    wake_at(s, k->next_overrule);
+    r->next_overrule = s->now + s->retry;
+    wake_at(s, r->next_overrule);
 }
 
 /* ---- the gates ---- */
 
-static bool has_chosen_heir(const struct stake *k, const struct vi_id *handover)
+static bool has_chosen_target(const struct replica *r, const struct vi_id *handover)
 {
-    return k->chosen && !k->withdrawing && vi_id_equal(&k->note.entry.heir.id, handover);
+    return r->chosen && !r->withdrawing && vi_id_equal(&r->note.entry.target.id, handover);
 }
 
-static bool has_inherited(const struct survive *s, const struct stake *k)
+static bool owns_by_migration(const struct survive *s, const struct replica *r)
 {
-    return is_owner(k) && k->chosen &&
-           survive_copy_is(&k->note.entry.owner, &s->cfg.self, &k->note.inherits);
+    return is_owner(r) && r->chosen &&
+           survive_copy_is(&r->note.entry.owner, &s->cfg.self, &r->note.incoming);
 }
 
-static bool is_open(const struct survive *s, const struct stake *k, const struct vi_id *handover,
+static bool is_open(const struct survive *s, const struct replica *r, const struct vi_id *handover,
                     enum handover_gate gate)
 {
-    const struct survive_entry *e = &k->note.entry;
-    bool registered = e->n_seats && (is_owner(k) || k->note.role == SURVIVE_EVICTED);
+    const struct survive_entry *e = &r->note.entry;
+    bool registered = e->n_voters && (is_owner(r) || r->note.role == SURVIVE_EVICTED);
     switch (gate) {
     case HANDOVER_GATE_OFFER:
-        return !registered || (has_chosen_heir(k, handover) && !standbys_mirrored(k) &&
-                               k->heir.fitness >= SURVIVE_CROWDED);
+        return !registered || (has_chosen_target(r, handover) && !standbys_mirrored(r) &&
+                               r->target.fitness >= SURVIVE_CROWDED);
     case HANDOVER_GATE_GO:
-        return !registered || (has_chosen_heir(k, handover) && e->state == SURVIVE_GIVEN &&
-                               k->accepted && k->heir.fitness >= SURVIVE_CROWDED);
-    case HANDOVER_GATE_RESUME: return !vi_id_equal(&k->note.heir.id, handover);
+        return !registered || (has_chosen_target(r, handover) && e->state == SURVIVE_GIVEN &&
+                               r->accepted && r->target.fitness >= SURVIVE_CROWDED);
+    case HANDOVER_GATE_RESUME: return !vi_id_equal(&r->note.target.id, handover);
     case HANDOVER_GATE_RUN:
-        return !vi_id_equal(&k->note.inherits, handover) ||
-               (has_inherited(s, k) && fencing_lets_run(s, k));
+        return !vi_id_equal(&r->note.incoming, handover) ||
+               (owns_by_migration(s, r) && fencing_lets_run(s, r));
     }
     return false;
 }
@@ -65,171 +65,171 @@ static bool is_open(const struct survive *s, const struct stake *k, const struct
 bool survive_allows(struct survive *s, const struct vi_id *handover, const struct vi_id *guest,
                     enum handover_gate gate)
 {
-    struct stake *k = stake_of_guest(s, guest);
-    if (!k || is_open(s, k, handover, gate))
+    struct replica *r = replica_of_guest(s, guest);
+    if (!r || is_open(s, r, handover, gate))
         return true;
-    k->yielding |= gate == HANDOVER_GATE_GO && vi_id_equal(&k->note.heir.id, handover);
-    k->waits = true;
-    k->waiter = *handover;
-    k->gate = gate;
+    r->yielding |= gate == HANDOVER_GATE_GO && vi_id_equal(&r->note.target.id, handover);
+    r->waits = true;
+    r->waiter = *handover;
+    r->gate = gate;
     wake_at(s, s->now);
     return false;
 }
 
-static void open_gate(struct survive *s, struct stake *k)
+static void open_gate(struct survive *s, struct replica *r)
 {
-    struct survive_effect *fx = k->waits && is_open(s, k, &k->waiter, k->gate)
+    struct survive_effect *fx = r->waits && is_open(s, r, &r->waiter, r->gate)
                                     ? outbox_effect(s, SURVIVE_FX_HANDOVER)
                                     : NULL;
     if (!fx)
         return;
-    fx->handover = (struct handover_event){.kind = HANDOVER_EV_ALLOWED, .id = k->waiter};
-    k->waits = false;
+    fx->handover = (struct handover_event){.kind = HANDOVER_EV_ALLOWED, .id = r->waiter};
+    r->waits = false;
     reach(s, "survive.gate.opened");
 }
 
 /* ---- the source ---- */
 
-static void set_heir(struct survive *s, struct stake *k, const struct survive_copy *heir)
+static void set_target(struct survive *s, struct replica *r, const struct survive_copy *target)
 {
-    k->note.heir = *heir;
-    k->dirty = true;
-    k->accepted = k->yielding = k->withdrawing = false;
-    invitation_begin(s, &k->heir, heir);
+    r->note.target = *target;
+    r->dirty = true;
+    r->accepted = r->yielding = r->withdrawing = false;
+    invitation_begin(s, &r->target, target);
     wake_at(s, s->now);
 }
 
-static void name_heir(struct survive *s, struct stake *k)
+static void name_target(struct survive *s, struct replica *r)
 {
     struct handover_view v;
-    if (k->waits && k->note.role == SURVIVE_OWNER && k->chosen &&
-        k->note.entry.state == SURVIVE_RUNS && k->note.entry.epoch >= k->facts.epoch &&
-        !owner_parks(s, k) && state_of(s, &k->waiter, &v) == HANDOVER_SOURCE_OFFERED)
-        set_heir(s, k, &(struct survive_copy){v.peer, v.id});
+    if (r->waits && r->note.role == SURVIVE_OWNER && r->chosen &&
+        r->note.entry.state == SURVIVE_RUNS && r->note.entry.epoch >= r->facts.epoch &&
+        !owner_parks(s, r) && state_of(s, &r->waiter, &v) == HANDOVER_SOURCE_OFFERED)
+        set_target(s, r, &(struct survive_copy){v.peer, v.id});
 }
 
-/* The guest is suspended or gone, and the handover waits for the heir's word. An heir that has gone
- * on without GO says none. */
-static bool waits_for_heir(const struct handover_view *v)
+/* The guest is suspended or gone, and the handover waits for the target's word. A target that has
+ * gone on without GO says none. */
+static bool waits_for_target(const struct handover_view *v)
 {
     return v->state == HANDOVER_SOURCE_SUSPENDED || v->state == HANDOVER_SOURCE_SYNCED;
 }
 
-bool migration_awaits(const struct survive *s, const struct stake *k, const struct vi_id *host)
+bool migration_awaits(const struct survive *s, const struct replica *r, const struct vi_id *host)
 {
     struct handover_view v;
-    return vi_id_equal(host, &k->note.heir.host) &&
-           state_of(s, &k->note.heir.id, &v) == HANDOVER_SOURCE_GO;
+    return vi_id_equal(host, &r->note.target.host) &&
+           state_of(s, &r->note.target.id, &v) == HANDOVER_SOURCE_GO;
 }
 
 /* NULL: the migration may go on. */
-static const char *reason_to_stay(const struct survive *s, const struct stake *k,
+static const char *reason_to_stay(const struct survive *s, const struct replica *r,
                                   const struct handover_view *v)
 {
     vi_time patience = PATIENCE_TENURES * s->cfg.tenure;
     /* After GO, and after a reboot, the handover has no timer of its own. */
     bool endless =
-        v->state == HANDOVER_SOURCE_GO || (waits_for_heir(v) && k->note.role == SURVIVE_TAKING);
-    if (owner_parks(s, k))
+        v->state == HANDOVER_SOURCE_GO || (waits_for_target(v) && r->note.role == SURVIVE_TAKING);
+    if (owner_parks(s, r))
         return "Violin is being stopped here or on the guest's witnesses";
-    if (k->heir.fitness == SURVIVE_UNFIT)
+    if (r->target.fitness == SURVIVE_UNFIT)
         return "the guest is protected, and the destination could not start it again";
-    if (k->chosen && k->quorum_at - k->heir.heard > patience)
+    if (r->chosen && r->quorum_at - r->target.heard > patience)
         return "the destination does not answer";
-    if (k->withdrawing || (endless && s->now - v->since > patience))
+    if (r->withdrawing || (endless && s->now - v->since > patience))
         return "the destination has not taken the guest, and its witnesses have given it back";
     return NULL;
 }
 
-static void tend_heir(struct survive *s, struct stake *k)
+static void tend_target(struct survive *s, struct replica *r)
 {
     struct handover_view v = {.over = true};
-    enum handover_state state = state_of(s, &k->note.heir.id, &v);
+    enum handover_state state = state_of(s, &r->note.target.id, &v);
     bool ended = v.over || state == HANDOVER_SOURCE_RESUMING || state == HANDOVER_SOURCE_ABORTED;
-    const char *stays = ended ? NULL : reason_to_stay(s, k, &v);
+    const char *stays = ended ? NULL : reason_to_stay(s, r, &v);
     bool withdrawn;
-    if (!k->accepted && state != HANDOVER_SOURCE_OFFERED) {
+    if (!r->accepted && state != HANDOVER_SOURCE_OFFERED) {
         /* It may have lost its store before the offer came, and would run the guest unfenced. */
-        k->accepted = true;
-        invitation_begin(s, &k->heir, &k->note.heir);
+        r->accepted = true;
+        invitation_begin(s, &r->target, &r->note.target);
     }
-    k->yielding |=
-        state == HANDOVER_SOURCE_GO || (waits_for_heir(&v) && s->now - v.since > s->cfg.tenure);
-    k->withdrawing |= ended || stays;
-    withdrawn = k->withdrawing && k->chosen && vi_id_is_zero(&k->note.entry.heir.host);
+    r->yielding |=
+        state == HANDOVER_SOURCE_GO || (waits_for_target(&v) && s->now - v.since > s->cfg.tenure);
+    r->withdrawing |= ended || stays;
+    withdrawn = r->withdrawing && r->chosen && vi_id_is_zero(&r->note.entry.target.host);
     if (withdrawn && ended)
-        set_heir(s, k, &(struct survive_copy){0});
+        set_target(s, r, &(struct survive_copy){0});
     else if (stays && (withdrawn || state != HANDOVER_SOURCE_GO))
-        overrule(s, k, &v.id, true, stays);
-    else if (has_chosen_heir(k, &k->note.heir.id))
-        invitation_repeat(s, k, &k->heir);
+        overrule(s, r, &v.id, true, stays);
+    else if (has_chosen_target(r, &r->note.target.id))
+        invitation_repeat(s, r, &r->target);
 }
 
-/* Another host has the guest. If it is the heir, it says RUNNING in a moment. */
-static void let_go(struct survive *s, struct stake *k)
+/* Another host has the guest. If it is the target, it says RUNNING in a moment. */
+static void let_go(struct survive *s, struct replica *r)
 {
     struct handover_view v = {.over = true};
-    enum handover_state state = state_of(s, &k->note.heir.id, &v);
+    enum handover_state state = state_of(s, &r->note.target.id, &v);
     if (v.over || state == HANDOVER_SOURCE_ABORTED)
-        set_heir(s, k, &(struct survive_copy){0});
-    else if (state != HANDOVER_SOURCE_GO || s->now - k->since > PATIENCE_TENURES * s->cfg.tenure)
-        overrule(s, k, &v.id, false, "the guest's witnesses have given it to another host");
+        set_target(s, r, &(struct survive_copy){0});
+    else if (state != HANDOVER_SOURCE_GO || s->now - r->since > PATIENCE_TENURES * s->cfg.tenure)
+        overrule(s, r, &v.id, false, "the guest's witnesses have given it to another host");
 }
 
 /* ---- the destination ---- */
 
-bool migration_has_guest(const struct survive *s, const struct stake *k)
+bool migration_has_guest(const struct survive *s, const struct replica *r)
 {
     struct handover_view v;
-    enum handover_state state = k->disinherited ? 0 : state_of(s, &k->note.inherits, &v);
+    enum handover_state state = r->target_dropped ? 0 : state_of(s, &r->note.incoming, &v);
     /* With LOST only the disks are left here. A source that lives still has the memory. */
     return state == HANDOVER_DEST_OWNED ||
-           (state == HANDOVER_DEST_LOST && s->now - k->owner_heard > k->note.entry.lease);
+           (state == HANDOVER_DEST_LOST && s->now - r->owner_heard > r->note.entry.lease);
 }
 
-static void end_inheritance(struct survive *s, struct stake *k, bool runs)
+static void end_incoming(struct survive *s, struct replica *r, bool runs)
 {
-    k->note.inherits = (struct vi_id){0};
-    k->disinherited = false;
-    k->dirty = true;
+    r->note.incoming = (struct vi_id){0};
+    r->target_dropped = false;
+    r->dirty = true;
     wake_at(s, s->now);
-    if (runs && k->note.role == SURVIVE_TAKING && vi_id_equal(&k->note.boot, &s->boot))
-        stake_enter(s, k, SURVIVE_OWNER, k->phase);
+    if (runs && r->note.role == SURVIVE_TAKING && vi_id_equal(&r->note.boot, &s->boot))
+        replica_enter(s, r, SURVIVE_OWNER, r->phase);
 }
 
-static void tend_inheritance(struct survive *s, struct stake *k)
+static void tend_incoming(struct survive *s, struct replica *r)
 {
     struct handover_view v = {.over = true};
-    enum handover_state state = state_of(s, &k->note.inherits, &v);
+    enum handover_state state = state_of(s, &r->note.incoming, &v);
     bool runs = state == HANDOVER_DEST_RUNNING || state == HANDOVER_DEST_DONE;
-    k->disinherited |=
-        k->note.role == SURVIVE_EVICTED || (is_owner(k) && k->chosen && !has_inherited(s, k));
+    r->target_dropped |=
+        r->note.role == SURVIVE_EVICTED || (is_owner(r) && r->chosen && !owns_by_migration(s, r));
     if (v.over || runs || state == HANDOVER_DEST_ABORTED) {
-        if (k->disinherited || k->note.role != SURVIVE_STANDBY)
-            end_inheritance(s, k, runs);
-    } else if (k->disinherited) {
-        overrule(s, k, &v.id, false, "the guest's witnesses have decided against this copy");
+        if (r->target_dropped || r->note.role != SURVIVE_STANDBY)
+            end_incoming(s, r, runs);
+    } else if (r->target_dropped) {
+        overrule(s, r, &v.id, false, "the guest's witnesses have decided against this copy");
     } else if (state == HANDOVER_DEST_LOST) {
-        if (has_inherited(s, k) && k->role_saved)
-            overrule(s, k, &v.id, true, "the guest's witnesses have given it to this host");
+        if (owns_by_migration(s, r) && r->role_saved)
+            overrule(s, r, &v.id, true, "the guest's witnesses have given it to this host");
     } else if (state == (v.guest->n_disks ? HANDOVER_DEST_COMPLETE : HANDOVER_DEST_RESTORED) &&
-               k->open_at != VI_NEVER &&
-               survive_copy_is(&k->note.entry.heir, &s->cfg.self, &k->note.inherits)) {
-        overrule(s, k, &v.id, true, "the source is silent, and the whole guest is here");
+               r->open_at != VI_NEVER &&
+               survive_copy_is(&r->note.entry.target, &s->cfg.self, &r->note.incoming)) {
+        overrule(s, r, &v.id, true, "the source is silent, and the whole guest is here");
     }
 }
 
-void migration_tend(struct survive *s, struct stake *k)
+void migration_tend(struct survive *s, struct replica *r)
 {
-    if (!vi_id_is_zero(&k->note.inherits))
-        tend_inheritance(s, k);
-    else if (vi_id_is_zero(&k->note.heir.id))
-        name_heir(s, k);
-    else if (is_owner(k))
-        tend_heir(s, k);
+    if (!vi_id_is_zero(&r->note.incoming))
+        tend_incoming(s, r);
+    else if (vi_id_is_zero(&r->note.target.id))
+        name_target(s, r);
+    else if (is_owner(r))
+        tend_target(s, r);
     else
-        let_go(s, k);
-    open_gate(s, k);
-    if (migration_is_open(k))
+        let_go(s, r);
+    open_gate(s, r);
+    if (migration_is_open(r))
         wake_at(s, s->now + s->retry);
 }

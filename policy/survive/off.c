@@ -9,41 +9,41 @@
 /* ---- at the owner ---- */
 
 /* A guest that reboots is gone for a moment, too. */
-void off_look(struct survive *s, struct stake *k)
+void off_look(struct survive *s, struct replica *r)
 {
-    const struct survive_facts *f = &k->facts;
-    bool ended = k->note.off || (f->kept && (f->ended || s->now - k->seen_at > s->cfg.tenure));
+    const struct survive_facts *f = &r->facts;
+    bool ended = r->note.off || (f->kept && (f->ended || s->now - r->seen_at > s->cfg.tenure));
     bool off =
-        ended && k->note.role == SURVIVE_OWNER && !f->here && !f->starting && !migration_is_open(k);
-    if (!f->known || off == k->note.off)
+        ended && r->note.role == SURVIVE_OWNER && !f->here && !f->starting && !migration_is_open(r);
+    if (!f->known || off == r->note.off)
         return;
 
-    k->note.off = off;
-    k->note.boot = s->boot; /* if it starts now, that is in this boot */
-    k->off_since = s->now;
-    k->dirty = true;
+    r->note.off = off;
+    r->note.boot = s->boot; /* if it starts now, that is in this boot */
+    r->off_since = s->now;
+    r->dirty = true;
 }
 
-bool off_rests(const struct stake *k)
+bool off_rests(const struct replica *r)
 {
-    const struct survive_entry *e = &k->note.entry;
-    if (!k->note.off || k->note.free || e->state != SURVIVE_RUNS || !survive_has_standby(e))
+    const struct survive_entry *e = &r->note.entry;
+    if (!r->note.off || r->note.free || e->state != SURVIVE_RUNS || !survive_has_standby(e))
         return false;
 
-    for (const struct invitation *v = k->invited; v < k->invited + INVITATIONS; v++)
+    for (const struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
         if (v->whole && !v->off)
             return false;
     return true;
 }
 
-bool off_is_awaited(const struct survive *s, const struct stake *k, vi_time now)
+bool off_is_awaited(const struct survive *s, const struct replica *r, vi_time now)
 {
-    vi_time since = k->off_since > s->left_at ? k->off_since : s->left_at;
-    if (!s->leaving || k->note.role != SURVIVE_OWNER || k->note.free || k->until <= now)
+    vi_time since = r->off_since > s->left_at ? r->off_since : s->left_at;
+    if (!s->leaving || r->note.role != SURVIVE_OWNER || r->note.free || r->until <= now)
         return false;
 
-    return !k->note.off ||
-           (!(off_rests(k) && k->chosen) && now - since < AWAITED_TENURES * s->cfg.tenure);
+    return !r->note.off ||
+           (!(off_rests(r) && r->chosen) && now - since < AWAITED_TENURES * s->cfg.tenure);
 }
 
 bool survive_may_leave(const struct survive *s, vi_time now)
@@ -53,10 +53,10 @@ bool survive_may_leave(const struct survive *s, vi_time now)
         if (w->owner_leaves && w->lease_until > now && !is_self(s, &w->memory.entry.owner.host))
             return false;
     }
-    for (unsigned i = 0; i < s->n_stakes; i++) {
-        const struct stake *k = s->stake[i];
-        if (off_is_awaited(s, k, now) || (k->note.role == SURVIVE_STANDBY && k->owner_leaves &&
-                                          now - k->owner_heard < s->cfg.tenure))
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        const struct replica *r = s->replica[i];
+        if (off_is_awaited(s, r, now) || (r->note.role == SURVIVE_STANDBY && r->owner_leaves &&
+                                          now - r->owner_heard < s->cfg.tenure))
             return false;
     }
 
@@ -66,54 +66,54 @@ bool survive_may_leave(const struct survive *s, vi_time now)
 
 /* ---- at a standby ---- */
 
-static bool is_listed(const struct survive *s, const struct stake *k)
+static bool is_listed(const struct survive *s, const struct replica *r)
 {
-    return survive_rank(&k->note.entry, &s->cfg.self, &k->note.copy) >= 0;
+    return survive_rank(&r->note.entry, &s->cfg.self, &r->note.copy) >= 0;
 }
 
 /* Was its copy whole once, and is there no better one? */
-static bool is_best(const struct survive *s, const struct stake *k)
+static bool is_best(const struct survive *s, const struct replica *r)
 {
-    const struct survive_entry *e = &k->note.entry;
-    return k->note.role == SURVIVE_STANDBY && e->state != SURVIVE_ENDED &&
-           (is_listed(s, k) || (k->note.whole_at && e->disks && !survive_has_standby(e)));
+    const struct survive_entry *e = &r->note.entry;
+    return r->note.role == SURVIVE_STANDBY && e->state != SURVIVE_ENDED &&
+           (is_listed(s, r) || (r->note.whole_at && e->disks && !survive_has_standby(e)));
 }
 
-bool off_has_last_copy(const struct survive *s, const struct stake *k)
+bool off_has_last_copy(const struct survive *s, const struct replica *r)
 {
-    return is_best(s, k) && s->cfg.hooks.owner_is_absent(s->cfg.hooks.arg, &k->note.entry);
+    return is_best(s, r) && s->cfg.hooks.owner_is_absent(s->cfg.hooks.arg, &r->note.entry);
 }
 
-bool off_is_ordered(const struct survive *s, const struct stake *k)
+bool off_is_ordered(const struct survive *s, const struct replica *r)
 {
-    return s->now < k->order.until && is_best(s, k) &&
-           vi_id_equal(&k->order.from, &k->note.entry.owner.host);
+    return s->now < r->order.until && is_best(s, r) &&
+           vi_id_equal(&r->order.from, &r->note.entry.owner.host);
 }
 
-void off_view(const struct survive *s, const struct stake *k, struct survive_view *out)
+void off_view(const struct survive *s, const struct replica *r, struct survive_view *out)
 {
-    out->off = k->note.off;
-    out->whole_at = k->note.whole_at;
-    if (!is_best(s, k))
+    out->off = r->note.off;
+    out->whole_at = r->note.whole_at;
+    if (!is_best(s, r))
         return;
 
-    out->unsure = k->note.entry.state == SURVIVE_KEPT || !is_listed(s, k);
-    out->waits = k->open_at != VI_NEVER && (out->unsure || k->note.off);
-    out->ordered = off_is_ordered(s, k);
+    out->unsure = r->note.entry.state == SURVIVE_KEPT || !is_listed(s, r);
+    out->waits = r->open_at != VI_NEVER && (out->unsure || r->note.off);
+    out->ordered = off_is_ordered(s, r);
 }
 
-int off_order(struct survive *s, struct stake *k, bool force)
+int off_order(struct survive *s, struct replica *r, bool force)
 {
     struct survive_view v;
-    stake_view(s, k, &v);
+    replica_view(s, r, &v);
     /* The lease needn't be over yet: the order waits for that, unless the owner is heard. */
-    if (!is_best(s, k) || !(v.unsure || v.off) || s->now - k->owner_heard < 2 * s->beat)
+    if (!is_best(s, r) || !(v.unsure || v.off) || s->now - r->owner_heard < 2 * s->beat)
         return VI_ESTATE;
     if (v.unsure && !force)
         return VI_EREFUSED;
 
-    k->order.until = s->now + k->note.entry.lease + ORDER_TENURES * s->cfg.tenure;
-    k->order.from = k->note.entry.owner.host;
-    k->order.force = v.unsure;
+    r->order.until = s->now + r->note.entry.lease + ORDER_TENURES * s->cfg.tenure;
+    r->order.from = r->note.entry.owner.host;
+    r->order.force = v.unsure;
     return 0;
 }

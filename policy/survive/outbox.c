@@ -7,7 +7,7 @@
 #include "policy/survive/internal.h"
 
 /* Beyond this a message counts as lost, and other effects wait for a later tick. */
-#define PENDING_MOST (4 * SURVIVE_STAKES)
+#define PENDING_MOST (4 * SURVIVE_REPLICAS)
 
 static struct pending *add(struct survive *s, struct pendings *to, enum survive_effect_kind kind)
 {
@@ -101,13 +101,13 @@ static void deliver_item(struct survive *s, const struct vi_id *from,
 {
     switch (item->kind) {
     case ITEM_HELLO:
-    case ITEM_HERE: seats_greeted(s, from, item); break;
+    case ITEM_HERE: voters_greeted(s, from, item); break;
     case ITEM_PEEK:
     case ITEM_PREPARE:
     case ITEM_WRITE: witness_asked(s, from, item); break;
     case ITEM_ANSWER: register_answered(s, from, item); break;
     case ITEM_JOIN:
-    case ITEM_INHERIT: taker_invited(s, from, item); break;
+    case ITEM_TARGET: taker_invited(s, from, item); break;
     case ITEM_JOINED: invitation_answered(s, from, item); break;
     default: break;
     }

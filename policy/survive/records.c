@@ -1,4 +1,4 @@
-/* Reads the stored registers and stakes, and stores those that have changed, all at once. */
+/* Reads the stored registers and replicas, and stores those that have changed, all at once. */
 #include <stdlib.h>
 
 #include "peer/base/err.h"
@@ -19,31 +19,31 @@ static int load_register(struct survive *s, const struct survive_event *ev)
     return 0;
 }
 
-static int load_stake(struct survive *s, const struct survive_event *ev)
+static int load_replica(struct survive *s, const struct survive_event *ev)
 {
     struct survive_note note;
-    struct stake *k;
+    struct replica *r;
     int err = survive_note_decode(&note, ev->data, ev->len);
     if (err)
         return err;
-    if (!vi_id_equal(&note.entry.guest, &ev->id) || stake_of_guest(s, &ev->id))
+    if (!vi_id_equal(&note.entry.guest, &ev->id) || replica_of_guest(s, &ev->id))
         return VI_EPROTO;
-    k = stake_add(s, &note);
-    if (!k)
+    r = replica_add(s, &note);
+    if (!r)
         return VI_EFULL;
     /* A store that was restored may be older than the guest's last tenure. */
-    k->dirty = note.life != s->cfg.life;
-    if (k->dirty && note.stamp.serial > 1)
-        k->note.free = false;
-    k->role_saved = true;
-    k->mirror_left = is_owner(k);
-    invitation_begin(s, &k->heir, &note.heir);
+    r->dirty = note.life != s->cfg.life;
+    if (r->dirty && note.stamp.serial > 1)
+        r->note.free = false;
+    r->role_saved = true;
+    r->mirror_left = is_owner(r);
+    invitation_begin(s, &r->target, &note.target);
     return 0;
 }
 
 int records_load(struct survive *s, const struct survive_event *ev)
 {
-    return ev->record == SURVIVE_RECORD_REGISTER ? load_register(s, ev) : load_stake(s, ev);
+    return ev->record == SURVIVE_RECORD_REGISTER ? load_register(s, ev) : load_replica(s, ev);
 }
 
 static unsigned count_changed(const struct survive *s)
@@ -51,30 +51,30 @@ static unsigned count_changed(const struct survive *s)
     unsigned n = 0;
     for (unsigned i = 0; i < s->n_witnessed; i++)
         n += s->witnessed[i]->dirty;
-    for (unsigned i = 0; i < s->n_stakes; i++)
-        n += s->stake[i]->dirty || s->stake[i]->over;
+    for (unsigned i = 0; i < s->n_replicas; i++)
+        n += s->replica[i]->dirty || s->replica[i]->over;
     return n;
 }
 
-static void encode_changed(const struct survive *s, struct survive_record *r)
+static void encode_changed(const struct survive *s, struct survive_record *record)
 {
     for (unsigned i = 0; i < s->n_witnessed; i++) {
         const struct witnessed *w = s->witnessed[i];
         if (!w->dirty)
             continue;
-        r->kind = SURVIVE_RECORD_REGISTER;
-        r->key = w->name;
-        r->len = survive_memory_encode(&w->memory, r->data);
-        r++;
+        record->kind = SURVIVE_RECORD_REGISTER;
+        record->key = w->name;
+        record->len = survive_memory_encode(&w->memory, record->data);
+        record++;
     }
-    for (unsigned i = 0; i < s->n_stakes; i++) {
-        const struct stake *k = s->stake[i];
-        if (!k->dirty && !k->over)
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        const struct replica *r = s->replica[i];
+        if (!r->dirty && !r->over)
             continue;
-        r->kind = SURVIVE_RECORD_STAKE;
-        r->key = k->note.entry.guest;
-        r->len = k->over ? 0 : survive_note_encode(&k->note, r->data);
-        r++;
+        record->kind = SURVIVE_RECORD_REPLICA;
+        record->key = r->note.entry.guest;
+        record->len = r->over ? 0 : survive_note_encode(&r->note, record->data);
+        record++;
     }
 }
 
@@ -83,18 +83,18 @@ static void mark_saved(struct survive *s)
     unsigned kept = 0;
     for (unsigned i = 0; i < s->n_witnessed; i++)
         s->witnessed[i]->dirty = false;
-    for (unsigned i = 0; i < s->n_stakes; i++) {
-        struct stake *k = s->stake[i];
-        k->dirty = false;
-        k->role_saved = true;
-        if (k->over) {
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        struct replica *r = s->replica[i];
+        r->dirty = false;
+        r->role_saved = true;
+        if (r->over) {
             s->fence.changed = true;
-            free(k);
+            free(r);
         } else {
-            s->stake[kept++] = k;
+            s->replica[kept++] = r;
         }
     }
-    s->n_stakes = kept;
+    s->n_replicas = kept;
 }
 
 bool records_save(struct survive *s)

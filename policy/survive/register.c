@@ -6,338 +6,339 @@
 
 /* ---- the witnesses' voices ---- */
 
-static int voice_index(const struct stake *k, const struct survive_seat *seat)
+static int voice_index(const struct replica *r, const struct survive_voter *voter)
 {
     for (int i = 0; i < VOICES; i++)
-        if (k->voice[i].seat.life == seat->life && vi_id_equal(&k->voice[i].seat.host, &seat->host))
+        if (r->voice[i].voter.life == voter->life &&
+            vi_id_equal(&r->voice[i].voter.host, &voter->host))
             return i;
     return -1;
 }
 
-const struct voice *register_voice(const struct stake *k, const struct survive_seat *seat)
+const struct voice *register_voice(const struct replica *r, const struct survive_voter *voter)
 {
-    int i = voice_index(k, seat);
-    return i < 0 ? NULL : &k->voice[i];
+    int i = voice_index(r, voter);
+    return i < 0 ? NULL : &r->voice[i];
 }
 
-static bool is_asked(const struct stake *k, const struct survive_seat *seat)
+static bool is_asked(const struct replica *r, const struct survive_voter *voter)
 {
-    return survive_seat_index(&k->note.entry, seat) >= 0 ||
-           survive_seat_index(&k->round.entry, seat) >= 0;
+    return survive_voter_index(&r->note.entry, voter) >= 0 ||
+           survive_voter_index(&r->round.entry, voter) >= 0;
 }
 
-static void add_voices(struct survive *s, struct stake *k, const struct survive_entry *e)
+static void add_voices(struct survive *s, struct replica *r, const struct survive_entry *e)
 {
-    for (unsigned i = 0; i < e->n_seats; i++)
-        for (unsigned v = 0; v < VOICES && !register_voice(k, &e->seat[i]); v++)
-            if (!is_asked(k, &k->voice[v].seat))
-                k->voice[v] = (struct voice){.seat = e->seat[i], .heard = s->now};
+    for (unsigned i = 0; i < e->n_voters; i++)
+        for (unsigned v = 0; v < VOICES && !register_voice(r, &e->voter[i]); v++)
+            if (!is_asked(r, &r->voice[v].voter))
+                r->voice[v] = (struct voice){.voter = e->voter[i], .heard = s->now};
 }
 
-typedef bool voice_test(const struct stake *k, const struct voice *v);
+typedef bool voice_test(const struct replica *r, const struct voice *v);
 
 /* Has a quorum of e agreed in this round, to a question of `since` or later? test may be NULL. */
-static bool quorum_agrees(const struct stake *k, const struct survive_entry *e, vi_time since,
+static bool quorum_agrees(const struct replica *r, const struct survive_entry *e, vi_time since,
                           voice_test *test)
 {
-    unsigned seats = 0;
-    for (unsigned i = 0; i < e->n_seats; i++) {
-        const struct voice *v = register_voice(k, &e->seat[i]);
-        if (v && v->agrees && v->asked >= since && (!test || test(k, v)))
-            seats |= 1U << i;
+    unsigned voters = 0;
+    for (unsigned i = 0; i < e->n_voters; i++) {
+        const struct voice *v = register_voice(r, &e->voter[i]);
+        if (v && v->agrees && v->asked >= since && (!test || test(r, v)))
+            voters |= 1U << i;
     }
-    return survive_quorum(e, seats);
+    return survive_quorum(e, voters);
 }
 
-static bool lets_in(const struct stake *k, const struct voice *v)
+static bool lets_in(const struct replica *r, const struct voice *v)
 {
-    (void)k;
+    (void)r;
     return !v->wait;
 }
 
-static bool has_settled(const struct stake *k, const struct voice *v)
+static bool has_settled(const struct replica *r, const struct voice *v)
 {
-    return !survive_stamp_compare(&v->stamp, &k->round.best) &&
+    return !survive_stamp_compare(&v->stamp, &r->round.best) &&
            !survive_ballot_compare(&v->promised, &v->stamp.ballot);
 }
 
 /* ---- rounds ---- */
 
-void register_new_round(struct survive *s, struct stake *k)
+void register_new_round(struct survive *s, struct replica *r)
 {
-    k->round = (struct round){
+    r->round = (struct round){
         .token = vi_rng_u64(s->rng), .began = s->now, .asked = s->now, .next = s->now};
-    k->chosen = false;
+    r->chosen = false;
     for (unsigned i = 0; i < VOICES; i++)
-        k->voice[i].agrees = false;
+        r->voice[i].agrees = false;
 }
 
-static void ask_witnesses(struct survive *s, struct stake *k, enum survive_item_kind kind)
+static void ask_witnesses(struct survive *s, struct replica *r, enum survive_item_kind kind)
 {
     struct survive_item q = {.kind = kind,
-                             .name = k->note.name,
-                             .token = k->round.token,
+                             .name = r->note.name,
+                             .token = r->round.token,
                              .asked = s->now,
-                             .stamp = k->note.stamp,
-                             .entry = k->note.entry,
-                             .ballot = k->ballot,
-                             .leaves = off_is_awaited(s, k, s->now)};
-    add_voices(s, k, &k->note.entry);
-    add_voices(s, k, &k->round.entry);
+                             .stamp = r->note.stamp,
+                             .entry = r->note.entry,
+                             .ballot = r->ballot,
+                             .leaves = off_is_awaited(s, r, s->now)};
+    add_voices(s, r, &r->note.entry);
+    add_voices(s, r, &r->round.entry);
     for (unsigned i = 0; i < VOICES; i++) {
-        const struct voice *v = &k->voice[i];
-        if (!is_asked(k, &v->seat))
+        const struct voice *v = &r->voice[i];
+        if (!is_asked(r, &v->voter))
             continue;
-        q.life = v->seat.life;
+        q.life = v->voter.life;
         q.has_entry = !v->agrees;
-        outbox_put(s, &v->seat.host, &q, false);
+        outbox_put(s, &v->voter.host, &q, false);
     }
-    k->round.asked = s->now;
-    k->round.next = s->now + s->retry;
-    wake_at(s, k->round.next);
+    r->round.asked = s->now;
+    r->round.next = s->now + s->retry;
+    wake_at(s, r->round.next);
 }
 
 /* False: the answer has the highest stamp so far, but its entry isn't known. */
-static bool note_best(struct stake *k, const struct survive_item *a)
+static bool note_best(struct replica *r, const struct survive_item *a)
 {
-    if (!a->stamp.serial || survive_stamp_compare(&a->stamp, &k->round.best) <= 0)
+    if (!a->stamp.serial || survive_stamp_compare(&a->stamp, &r->round.best) <= 0)
         return true;
-    if (a->has_entry ? !vi_id_equal(&a->entry.guest, &k->note.entry.guest)
-                     : survive_stamp_compare(&a->stamp, &k->note.stamp) != 0)
+    if (a->has_entry ? !vi_id_equal(&a->entry.guest, &r->note.entry.guest)
+                     : survive_stamp_compare(&a->stamp, &r->note.stamp) != 0)
         return false;
-    k->round.best = a->stamp;
-    k->round.entry = a->has_entry ? a->entry : k->note.entry;
+    r->round.best = a->stamp;
+    r->round.entry = a->has_entry ? a->entry : r->note.entry;
     return true;
 }
 
 void register_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a)
 {
-    struct stake *k = stake_named(s, &a->name);
-    struct survive_seat seat = {*from, a->life};
-    int i = k ? voice_index(k, &seat) : -1;
+    struct replica *r = replica_named(s, &a->name);
+    struct survive_voter voter = {*from, a->life};
+    int i = r ? voice_index(r, &voter) : -1;
     struct voice *v;
     if (i < 0)
         return;
-    v = &k->voice[i];
+    v = &r->voice[i];
     v->heard = s->now;
     v->spoke = true;
     v->stay = a->stay;
     v->ails = a->ails;
-    if (survive_ballot_compare(&a->ballot, &k->highest) > 0)
-        k->highest = a->ballot;
-    if (a->token != k->round.token || !a->agrees || a->asked > s->now ||
+    if (survive_ballot_compare(&a->ballot, &r->highest) > 0)
+        r->highest = a->ballot;
+    if (a->token != r->round.token || !a->agrees || a->asked > s->now ||
         (v->agrees && a->asked < v->asked))
         return;
-    if ((k->phase == SURVIVE_WATCHING || k->phase == SURVIVE_PREPARING) && !note_best(k, a))
+    if ((r->phase == SURVIVE_WATCHING || r->phase == SURVIVE_PREPARING) && !note_best(r, a))
         return;
     v->agrees = true;
     v->asked = a->asked;
     v->wait = a->wait;
     v->stamp = a->stamp;
     v->promised = a->ballot;
-    if (k->phase == SURVIVE_WATCHING && a->wait && s->now + a->wait < k->round.next)
-        k->round.next = s->now + a->wait;
+    if (r->phase == SURVIVE_WATCHING && a->wait && s->now + a->wait < r->round.next)
+        r->round.next = s->now + a->wait;
 }
 
-void register_learn(struct stake *k, const struct survive_stamp *stamp,
+void register_learn(struct replica *r, const struct survive_stamp *stamp,
                     const struct survive_entry *e)
 {
-    if (!survive_stamp_compare(stamp, &k->note.stamp))
+    if (!survive_stamp_compare(stamp, &r->note.stamp))
         return;
-    k->note.stamp = *stamp;
-    k->note.entry = *e;
-    k->dirty = true;
+    r->note.stamp = *stamp;
+    r->note.entry = *e;
+    r->dirty = true;
 }
 
-static void propose(struct survive *s, struct stake *k, const struct survive_entry *e)
+static void propose(struct survive *s, struct replica *r, const struct survive_entry *e)
 {
-    struct survive_stamp stamp = {k->ballot, k->note.stamp.serial + 1};
-    register_new_round(s, k);
-    k->round.entry = k->note.entry; /* so that a witness that leaves is told */
-    register_learn(k, &stamp, e);
-    ask_witnesses(s, k, ITEM_WRITE);
-    k->round.entry.n_seats = 0;
+    struct survive_stamp stamp = {r->ballot, r->note.stamp.serial + 1};
+    register_new_round(s, r);
+    r->round.entry = r->note.entry; /* so that a witness that leaves is told */
+    register_learn(r, &stamp, e);
+    ask_witnesses(s, r, ITEM_WRITE);
+    r->round.entry.n_voters = 0;
     reach(s, "survive.proposed");
 }
 
-void register_write(struct survive *s, struct stake *k, const struct survive_entry *e)
+void register_write(struct survive *s, struct replica *r, const struct survive_entry *e)
 {
-    if (!survive_entry_equal(e, &k->note.entry))
-        propose(s, k, e);
+    if (!survive_entry_equal(e, &r->note.entry))
+        propose(s, r, e);
 }
 
 /* ---- phases ---- */
 
-static bool claims(struct survive *s, struct stake *k, struct survive_entry *e)
+static bool claims(struct survive *s, struct replica *r, struct survive_entry *e)
 {
-    *e = k->note.entry;
-    return is_owner(k) ? is_self(s, &e->owner.host) : taker_claims(s, k, e);
+    *e = r->note.entry;
+    return is_owner(r) ? is_self(s, &e->owner.host) : taker_claims(s, r, e);
 }
 
 /* A host that can't store its new role could take the guest, but not start it. */
-static bool may_prepare(const struct survive *s, const struct stake *k)
+static bool may_prepare(const struct survive *s, const struct replica *r)
 {
-    return s->fence.known && (is_owner(k) ? k->facts.known && !k->resigned : !s->store_fails);
+    return s->fence.known && (is_owner(r) ? r->facts.known && !r->resigned : !s->store_fails);
 }
 
-static bool is_outbid(const struct stake *k)
+static bool is_outbid(const struct replica *r)
 {
-    return survive_ballot_compare(&k->highest, &k->ballot) > 0;
+    return survive_ballot_compare(&r->highest, &r->ballot) > 0;
 }
 
-static void prepare(struct survive *s, struct stake *k)
+static void prepare(struct survive *s, struct replica *r)
 {
-    if (k->highest.round < k->note.stamp.ballot.round)
-        k->highest = k->note.stamp.ballot;
-    k->ballot = (struct survive_ballot){k->highest.round + 1, vi_rng_u64(s->rng)};
-    k->highest = k->ballot;
-    k->dirty |= !is_owner(k); /* to find out whether the store works */
-    stake_enter(s, k, k->note.role, SURVIVE_PREPARING);
+    if (r->highest.round < r->note.stamp.ballot.round)
+        r->highest = r->note.stamp.ballot;
+    r->ballot = (struct survive_ballot){r->highest.round + 1, vi_rng_u64(s->rng)};
+    r->highest = r->ballot;
+    r->dirty |= !is_owner(r); /* to find out whether the store works */
+    replica_enter(s, r, r->note.role, SURVIVE_PREPARING);
 }
 
 /* The wait is random, so that two hosts don't outbid each other for ever. */
-static void step_back(struct survive *s, struct stake *k)
+static void step_back(struct survive *s, struct replica *r)
 {
-    k->not_before = s->now + vi_rng_below(s->rng, (uint32_t)(2 * s->retry));
-    stake_enter(s, k, k->note.role, SURVIVE_WATCHING);
+    r->not_before = s->now + vi_rng_below(s->rng, (uint32_t)(2 * s->retry));
+    replica_enter(s, r, r->note.role, SURVIVE_WATCHING);
 }
 
-/* Nobody else has a stake before the first entry is chosen, so that entry needs no promises. If it
- * fails, the next attempt is for a register of another name. */
-void register_found(struct survive *s, struct stake *k, const struct survive_entry *e)
+/* Nobody else has a replica before the first entry is chosen, so that entry needs no promises. If
+ * it fails, the next attempt is for a register of another name. */
+void register_found(struct survive *s, struct replica *r, const struct survive_entry *e)
 {
-    vi_rng_id(s->rng, &k->note.name);
-    k->note.stamp = (struct survive_stamp){0};
-    k->ballot = k->highest = (struct survive_ballot){1, vi_rng_u64(s->rng)};
-    k->quorum_at = s->now;
-    stake_enter(s, k, k->note.role, SURVIVE_HOLDING);
-    propose(s, k, e);
+    vi_rng_id(s->rng, &r->note.name);
+    r->note.stamp = (struct survive_stamp){0};
+    r->ballot = r->highest = (struct survive_ballot){1, vi_rng_u64(s->rng)};
+    r->quorum_at = s->now;
+    replica_enter(s, r, r->note.role, SURVIVE_HOLDING);
+    propose(s, r, e);
 }
 
-static void judge_peeks(struct survive *s, struct stake *k)
+static void judge_peeks(struct survive *s, struct replica *r)
 {
-    const struct survive_entry *best = &k->round.entry;
-    bool settled = quorum_agrees(k, best, LONG_AGO, has_settled);
+    const struct survive_entry *best = &r->round.entry;
+    bool settled = quorum_agrees(r, best, LONG_AGO, has_settled);
     struct survive_entry claim;
-    if (!quorum_agrees(k, best, LONG_AGO, NULL)) {
-        if (survive_stamp_compare(&k->round.best, &k->note.stamp) > 0)
-            register_learn(k, &k->round.best, best); /* it may have other witnesses */
+    if (!quorum_agrees(r, best, LONG_AGO, NULL)) {
+        if (survive_stamp_compare(&r->round.best, &r->note.stamp) > 0)
+            register_learn(r, &r->round.best, best); /* it may have other witnesses */
         return;
     }
-    register_learn(k, &k->round.best, best);
-    if (settled && is_owner(k) && !is_self(s, &best->owner.host)) {
-        stake_enter(s, k, SURVIVE_EVICTED, SURVIVE_WATCHING);
+    register_learn(r, &r->round.best, best);
+    if (settled && is_owner(r) && !is_self(s, &best->owner.host)) {
+        replica_enter(s, r, SURVIVE_EVICTED, SURVIVE_WATCHING);
         return;
     }
-    if (settled && !is_owner(k))
-        taker_settled(s, k);
-    if (!quorum_agrees(k, best, LONG_AGO, lets_in) || k->note.role == SURVIVE_DISMISSED) {
-        k->open_at = VI_NEVER;
+    if (settled && !is_owner(r))
+        taker_settled(s, r);
+    if (!quorum_agrees(r, best, LONG_AGO, lets_in) || r->note.role == SURVIVE_DISMISSED) {
+        r->open_at = VI_NEVER;
         return;
     }
-    if (k->open_at == VI_NEVER)
-        k->open_at = s->now;
-    if (may_prepare(s, k) && is_due(s, k->not_before) &&
-        (claims(s, k, &claim) ? is_due(s, k->open_at + taker_delay(s, k))
-                              : !settled && is_due(s, k->open_at + 2 * s->beat)))
-        prepare(s, k);
+    if (r->open_at == VI_NEVER)
+        r->open_at = s->now;
+    if (may_prepare(s, r) && is_due(s, r->not_before) &&
+        (claims(s, r, &claim) ? is_due(s, r->open_at + taker_delay(s, r))
+                              : !settled && is_due(s, r->open_at + 2 * s->beat)))
+        prepare(s, r);
 }
 
-static void watching(struct survive *s, struct stake *k)
+static void watching(struct survive *s, struct replica *r)
 {
-    if (!is_owner(k) && !taker_watches(s, k))
+    if (!is_owner(r) && !taker_watches(s, r))
         return;
-    if (s->now - k->round.began > s->cfg.tenure / 2)
-        register_new_round(s, k); /* its answers are too old */
-    judge_peeks(s, k);
-    if (k->phase != SURVIVE_WATCHING || !is_due(s, k->round.next))
+    if (s->now - r->round.began > s->cfg.tenure / 2)
+        register_new_round(s, r); /* its answers are too old */
+    judge_peeks(s, r);
+    if (r->phase != SURVIVE_WATCHING || !is_due(s, r->round.next))
         return;
-    ask_witnesses(s, k, ITEM_PEEK);
-    if (k->note.entry.state == SURVIVE_KEPT || (k->note.off && !is_owner(k)))
-        k->round.next = next_beat(s);
+    ask_witnesses(s, r, ITEM_PEEK);
+    if (r->note.entry.state == SURVIVE_KEPT || (r->note.off && !is_owner(r)))
+        r->round.next = next_beat(s);
 }
 
-static void prepared(struct survive *s, struct stake *k)
+static void prepared(struct survive *s, struct replica *r)
 {
     struct survive_entry e;
     bool claimed;
-    k->quorum_at = k->round.began;
-    register_learn(k, &k->round.best, &k->round.entry);
+    r->quorum_at = r->round.began;
+    register_learn(r, &r->round.best, &r->round.entry);
     reach(s, "survive.prepared");
-    claimed = claims(s, k, &e);
-    stake_enter(s, k, k->note.role, claimed ? SURVIVE_HOLDING : SURVIVE_SETTLING);
+    claimed = claims(s, r, &e);
+    replica_enter(s, r, r->note.role, claimed ? SURVIVE_HOLDING : SURVIVE_SETTLING);
     if (claimed)
-        standbys_adopt(s, k, &e);
-    if (claimed && is_owner(k))
-        owner_wish(s, k, &e);
-    else if (claimed && !is_self(s, &k->note.entry.owner.host))
-        k->note.before = k->note.entry.owner.host;
-    propose(s, k, &e);
+        standbys_adopt(s, r, &e);
+    if (claimed && is_owner(r))
+        owner_wish(s, r, &e);
+    else if (claimed && !is_self(s, &r->note.entry.owner.host))
+        r->note.before = r->note.entry.owner.host;
+    propose(s, r, &e);
 }
 
-static void preparing(struct survive *s, struct stake *k)
+static void preparing(struct survive *s, struct replica *r)
 {
-    if (is_outbid(k) || !may_prepare(s, k) || is_due(s, k->round.began + 2 * s->beat))
-        step_back(s, k);
-    else if (quorum_agrees(k, &k->round.entry, LONG_AGO, NULL))
-        prepared(s, k);
-    else if (is_due(s, k->round.next))
-        ask_witnesses(s, k, ITEM_PREPARE);
+    if (is_outbid(r) || !may_prepare(s, r) || is_due(s, r->round.began + 2 * s->beat))
+        step_back(s, r);
+    else if (quorum_agrees(r, &r->round.entry, LONG_AGO, NULL))
+        prepared(s, r);
+    else if (is_due(s, r->round.next))
+        ask_witnesses(s, r, ITEM_PREPARE);
 }
 
-static void settling(struct survive *s, struct stake *k)
+static void settling(struct survive *s, struct replica *r)
 {
-    if (is_outbid(k) || quorum_agrees(k, &k->note.entry, LONG_AGO, NULL) ||
-        is_due(s, k->round.began + 2 * s->beat))
-        step_back(s, k);
-    else if (is_due(s, k->round.next))
-        ask_witnesses(s, k, ITEM_WRITE);
+    if (is_outbid(r) || quorum_agrees(r, &r->note.entry, LONG_AGO, NULL) ||
+        is_due(s, r->round.began + 2 * s->beat))
+        step_back(s, r);
+    else if (is_due(s, r->round.next))
+        ask_witnesses(s, r, ITEM_WRITE);
 }
 
 /* The tenure counts from the latest question to which a whole quorum has agreed. */
-static void count_tenure(struct survive *s, struct stake *k)
+static void count_tenure(struct survive *s, struct replica *r)
 {
-    bool was_chosen = k->chosen;
+    bool was_chosen = r->chosen;
     for (unsigned i = 0; i < VOICES; i++) {
-        const struct voice *v = &k->voice[i];
-        if (!v->agrees || (k->chosen && v->asked <= k->quorum_at) ||
-            !quorum_agrees(k, &k->note.entry, v->asked, NULL))
+        const struct voice *v = &r->voice[i];
+        if (!v->agrees || (r->chosen && v->asked <= r->quorum_at) ||
+            !quorum_agrees(r, &r->note.entry, v->asked, NULL))
             continue;
-        k->chosen = true;
-        k->quorum_at = v->asked;
-        k->until = v->asked + s->cfg.tenure;
-        if (v->asked == k->round.asked && k->round.next > s->now)
-            k->round.next = next_beat(s);
+        r->chosen = true;
+        r->quorum_at = v->asked;
+        r->until = v->asked + s->cfg.tenure;
+        if (v->asked == r->round.asked && r->round.next > s->now)
+            r->round.next = next_beat(s);
     }
-    if (was_chosen || !k->chosen)
+    if (was_chosen || !r->chosen)
         return;
     reach(s, "survive.chosen");
     wake_at(s, s->now);
-    if (!is_owner(k)) {
-        k->note.boot = s->boot;
-        stake_enter(s, k, SURVIVE_TAKING, SURVIVE_HOLDING);
+    if (!is_owner(r)) {
+        r->note.boot = s->boot;
+        replica_enter(s, r, SURVIVE_TAKING, SURVIVE_HOLDING);
     }
 }
 
-static void holding(struct survive *s, struct stake *k)
+static void holding(struct survive *s, struct replica *r)
 {
-    count_tenure(s, k);
-    /* Who outbids a GIVEN entry is the heir, which should not be disturbed. */
-    if (k->resigned || is_due(s, k->quorum_at + s->cfg.tenure) ||
-        (is_outbid(k) && (!k->chosen || k->note.entry.state == SURVIVE_GIVEN)))
-        step_back(s, k);
-    else if (is_outbid(k) && may_prepare(s, k))
-        prepare(s, k);
-    else if (is_due(s, k->round.next))
-        ask_witnesses(s, k, ITEM_WRITE);
+    count_tenure(s, r);
+    /* Who outbids a GIVEN entry is the target, which should not be disturbed. */
+    if (r->resigned || is_due(s, r->quorum_at + s->cfg.tenure) ||
+        (is_outbid(r) && (!r->chosen || r->note.entry.state == SURVIVE_GIVEN)))
+        step_back(s, r);
+    else if (is_outbid(r) && may_prepare(s, r))
+        prepare(s, r);
+    else if (is_due(s, r->round.next))
+        ask_witnesses(s, r, ITEM_WRITE);
 }
 
-void register_tend(struct survive *s, struct stake *k)
+void register_tend(struct survive *s, struct replica *r)
 {
-    switch (k->phase) {
-    case SURVIVE_WATCHING: watching(s, k); break;
-    case SURVIVE_PREPARING: preparing(s, k); break;
-    case SURVIVE_SETTLING: settling(s, k); break;
-    case SURVIVE_HOLDING: holding(s, k); break;
+    switch (r->phase) {
+    case SURVIVE_WATCHING: watching(s, r); break;
+    case SURVIVE_PREPARING: preparing(s, r); break;
+    case SURVIVE_SETTLING: settling(s, r); break;
+    case SURVIVE_HOLDING: holding(s, r); break;
     }
 }

@@ -19,7 +19,7 @@ static bool is_ready(const struct invitation *v)
     return is_used(v) && !v->doomed && v->fitness >= SURVIVE_CROWDED;
 }
 
-/* ---- one invitation, also the heir's ---- */
+/* ---- one invitation, also the target's ---- */
 
 void invitation_begin(struct survive *s, struct invitation *v, const struct survive_copy *copy)
 {
@@ -30,19 +30,19 @@ void invitation_begin(struct survive *s, struct invitation *v, const struct surv
                              .heard = s->now};
 }
 
-void invitation_repeat(struct survive *s, struct stake *k, struct invitation *v)
+void invitation_repeat(struct survive *s, struct replica *r, struct invitation *v)
 {
-    struct survive_item q = {.kind = v == &k->heir ? ITEM_INHERIT : ITEM_JOIN,
-                             .name = k->note.name,
+    struct survive_item q = {.kind = v == &r->target ? ITEM_TARGET : ITEM_JOIN,
+                             .name = r->note.name,
                              .token = v->token,
-                             .stamp = k->note.stamp,
+                             .stamp = r->note.stamp,
                              .copy = v->copy.id,
-                             .off = k->note.off,
-                             .leaves = off_is_awaited(s, k, s->now)};
+                             .off = r->note.off,
+                             .leaves = off_is_awaited(s, r, s->now)};
     if (v->sent == q.stamp.serial && v->sent_off == q.off && !is_due(s, v->next))
         return;
     q.has_entry = survive_stamp_compare(&v->knows, &q.stamp) != 0;
-    q.entry = k->note.entry;
+    q.entry = r->note.entry;
     outbox_put(s, &v->copy.host, &q, false);
     v->sent = q.stamp.serial;
     v->sent_off = q.off;
@@ -52,9 +52,9 @@ void invitation_repeat(struct survive *s, struct stake *k, struct invitation *v)
 
 void invitation_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a)
 {
-    struct stake *k = stake_named(s, &a->name);
-    for (unsigned i = 0; k && i <= INVITATIONS; i++) {
-        struct invitation *v = i < INVITATIONS ? &k->invited[i] : &k->heir;
+    struct replica *r = replica_named(s, &a->name);
+    for (unsigned i = 0; r && i <= INVITATIONS; i++) {
+        struct invitation *v = i < INVITATIONS ? &r->invited[i] : &r->target;
         if (v->token != a->token || !vi_id_equal(&v->copy.host, from))
             continue;
         if (vi_id_is_zero(&v->copy.id))
@@ -75,47 +75,47 @@ void invitation_answered(struct survive *s, const struct vi_id *from, const stru
 
 /* ---- ending ---- */
 
-static void doom(struct survive *s, struct stake *k, struct invitation *v, vi_time shunned_for)
+static void doom(struct survive *s, struct replica *r, struct invitation *v, vi_time shunned_for)
 {
     v->doomed = true;
     v->doomed_at = s->now;
-    k->round.next = s->now; /* the guest's writes may be waiting for the quorum's answer */
+    r->round.next = s->now; /* the guest's writes may be waiting for the quorum's answer */
     wake_at(s, s->now);
     if (shunned_for) {
-        unsigned i = k->n_shunned++ % SURVIVE_CANDIDATES;
-        k->shunned[i].host = v->copy.host;
-        k->shunned[i].until = s->now + shunned_for;
+        unsigned i = r->n_shunned++ % SURVIVE_CANDIDATES;
+        r->shunned[i].host = v->copy.host;
+        r->shunned[i].until = s->now + shunned_for;
     }
     reach(s, "survive.standby.doomed");
 }
 
-static void fail(struct survive *s, struct stake *k, struct invitation *v, const char *why)
+static void fail(struct survive *s, struct replica *r, struct invitation *v, const char *why)
 {
-    k->refused_by = v->copy.host;
-    snprintf(k->why, sizeof k->why, "%.*s", SURVIVE_WHY - 1, why);
-    doom(s, k, v, v->whole ? 0 : s->cfg.tenure); /* a copy that was whole catches up quickly */
+    r->refused_by = v->copy.host;
+    snprintf(r->why, sizeof r->why, "%.*s", SURVIVE_WHY - 1, why);
+    doom(s, r, v, v->whole ? 0 : s->cfg.tenure); /* a copy that was whole catches up quickly */
 }
 
-static void check(struct survive *s, struct stake *k, struct invitation *v)
+static void check(struct survive *s, struct replica *r, struct invitation *v)
 {
-    const struct survive_entry *e = &k->note.entry;
+    const struct survive_entry *e = &r->note.entry;
     char why[SURVIVE_WHY] = "the stream of the disks to it broke";
     enum survive_mirror mirror =
         v->mirrored ? s->cfg.hooks.mirror(s->cfg.hooks.arg, &e->guest, &v->copy.id, why)
                     : SURVIVE_MIRROR_COPYING;
-    v->slow = mirror == SURVIVE_MIRROR_SLOW && s->now >= k->next_exchange;
+    v->slow = mirror == SURVIVE_MIRROR_SLOW && s->now >= r->next_exchange;
     if (v->fitness == SURVIVE_UNFIT) {
-        fail(s, k, v, v->why);
-    } else if (k->quorum_at - v->heard > s->cfg.tenure) {
-        fail(s, k, v, "it doesn't answer");
+        fail(s, r, v, v->why);
+    } else if (r->quorum_at - v->heard > s->cfg.tenure) {
+        fail(s, r, v, "it doesn't answer");
     } else if (mirror == SURVIVE_MIRROR_BROKEN) {
-        fail(s, k, v, why);
-    } else if (k->note.off && !v->off && is_ready(v) && v->heard - k->off_since > s->cfg.tenure) {
+        fail(s, r, v, why);
+    } else if (r->note.off && !v->off && is_ready(v) && v->heard - r->off_since > s->cfg.tenure) {
         v->whole = false;
-        fail(s, k, v, "it has an older Violin, which would start a guest that is off");
+        fail(s, r, v, "it has an older Violin, which would start a guest that is off");
     } else if (!v->whole && (e->disks ? mirror >= SURVIVE_MIRROR_WHOLE : is_ready(v))) {
         v->whole = true;
-        k->note.before = v->copy.host;
+        r->note.before = v->copy.host;
         reach(s, "survive.standby.whole");
     }
 }
@@ -127,50 +127,50 @@ static unsigned worth(const struct invitation *v)
     return !is_used(v) ? 0 : v->doomed ? 1 : 2 + v->fitness + 4U * v->listed;
 }
 
-const struct invitation *standbys_best(const struct stake *k)
+const struct invitation *standbys_best(const struct replica *r)
 {
-    const struct invitation *best = &k->invited[0];
+    const struct invitation *best = &r->invited[0];
     for (unsigned i = 1; i < INVITATIONS; i++)
-        if (worth(&k->invited[i]) > worth(best))
-            best = &k->invited[i];
+        if (worth(&r->invited[i]) > worth(best))
+            best = &r->invited[i];
     return is_used(best) ? best : NULL;
 }
 
 /* With a zero host it finds a free place. */
-static struct invitation *invitation_of(struct stake *k, const struct vi_id *host)
+static struct invitation *invitation_of(struct replica *r, const struct vi_id *host)
 {
     for (unsigned i = 0; i < INVITATIONS; i++)
-        if (vi_id_equal(&k->invited[i].copy.host, host))
-            return &k->invited[i];
+        if (vi_id_equal(&r->invited[i].copy.host, host))
+            return &r->invited[i];
     return NULL;
 }
 
 /* An invitation makes a host give up its copy, so the entry must not list that any more. */
-static bool may_invite(const struct survive *s, struct stake *k, const struct vi_id *host)
+static bool may_invite(const struct survive *s, struct replica *r, const struct vi_id *host)
 {
     for (unsigned i = 0; i < SURVIVE_CANDIDATES; i++)
-        if (k->shunned[i].until > s->now && vi_id_equal(&k->shunned[i].host, host))
+        if (r->shunned[i].until > s->now && vi_id_equal(&r->shunned[i].host, host))
             return false;
     for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
-        if (vi_id_equal(&k->note.entry.standby[i].host, host))
+        if (vi_id_equal(&r->note.entry.standby[i].host, host))
             return false;
-    return !is_self(s, host) && !invitation_of(k, host);
+    return !is_self(s, host) && !invitation_of(r, host);
 }
 
-static void invite(struct survive *s, struct stake *k)
+static void invite(struct survive *s, struct replica *r)
 {
     struct vi_id hosts[SURVIVE_CANDIDATES];
-    unsigned n = s->cfg.hooks.standbys(s->cfg.hooks.arg, &k->note.entry.guest, hosts);
-    struct invitation *v = invitation_of(k, &(struct vi_id){0});
-    for (unsigned i = 1; i < n && k->note.entry.disks; i++)
-        if (vi_id_equal(&hosts[i], &k->note.before)) { /* it needs only the differences */
+    unsigned n = s->cfg.hooks.standbys(s->cfg.hooks.arg, &r->note.entry.guest, hosts);
+    struct invitation *v = invitation_of(r, &(struct vi_id){0});
+    for (unsigned i = 1; i < n && r->note.entry.disks; i++)
+        if (vi_id_equal(&hosts[i], &r->note.before)) { /* it needs only the differences */
             memmove(&hosts[1], &hosts[0], i * sizeof *hosts);
-            hosts[0] = k->note.before;
+            hosts[0] = r->note.before;
         }
     for (unsigned i = 0; i < n && v; i++) {
         const struct acquaintance *a = NULL;
         enum acquainted is =
-            may_invite(s, k, &hosts[i]) ? seats_acquaint(s, &hosts[i], &a) : HOST_SILENT;
+            may_invite(s, r, &hosts[i]) ? voters_acquaint(s, &hosts[i], &a) : HOST_SILENT;
         if (is == HOST_ASKED)
             return;
         if (is == HOST_KNOWN && a->stay != STAY_STOPPING) {
@@ -180,7 +180,7 @@ static void invite(struct survive *s, struct stake *k)
             return;
         }
     }
-    k->next_invitation = next_beat(s);
+    r->next_invitation = next_beat(s);
 }
 
 /* Of a surplus, a crowded one goes first, then a slow one, and then one that has no copy yet. */
@@ -190,12 +190,12 @@ static unsigned keep_worth(const struct invitation *v)
 }
 
 /* One more than needed is invited while one is crowded or slow, and the worse of the two goes. */
-static void keep_enough(struct survive *s, struct stake *k)
+static void keep_enough(struct survive *s, struct replica *r)
 {
-    unsigned needed = k->note.entry.disks ? 1 : SURVIVE_STANDBYS, used = 0, ready = 0, crowded = 0;
+    unsigned needed = r->note.entry.disks ? 1 : SURVIVE_STANDBYS, used = 0, ready = 0, crowded = 0;
     struct invitation *worst = NULL;
     for (unsigned i = 0; i < INVITATIONS; i++) {
-        struct invitation *v = &k->invited[i];
+        struct invitation *v = &r->invited[i];
         used += is_used(v);
         if (!is_ready(v))
             continue;
@@ -206,27 +206,27 @@ static void keep_enough(struct survive *s, struct stake *k)
             worst = v;
     }
     if (worst && ready > needed && worst->slow)
-        k->next_exchange = s->now + EXCHANGE_EVERY;
+        r->next_exchange = s->now + EXCHANGE_EVERY;
     if (worst && ready > needed)
-        doom(s, k, worst, CROWDED_TENURES * s->cfg.tenure);
-    else if (used < needed + (crowded > 0) && s->now >= k->next_invitation)
-        invite(s, k);
+        doom(s, r, worst, CROWDED_TENURES * s->cfg.tenure);
+    else if (used < needed + (crowded > 0) && s->now >= r->next_invitation)
+        invite(s, r);
 }
 
-bool standbys_mirrored(const struct stake *k)
+bool standbys_mirrored(const struct replica *r)
 {
     for (unsigned i = 0; i < INVITATIONS; i++)
-        if (k->invited[i].mirrored)
+        if (r->invited[i].mirrored)
             return true;
-    return k->mirror_left;
+    return r->mirror_left;
 }
 
-static void begin_mirror(struct survive *s, struct stake *k, struct invitation *v)
+static void begin_mirror(struct survive *s, struct replica *r, struct invitation *v)
 {
     struct survive_effect *fx = outbox_effect(s, SURVIVE_FX_MIRROR);
     if (!fx)
         return;
-    fx->guest = k->note.entry.guest;
+    fx->guest = r->note.entry.guest;
     fx->peer = v->copy.host;
     fx->copy = v->copy.id;
     v->mirrored = true;
@@ -235,54 +235,54 @@ static void begin_mirror(struct survive *s, struct stake *k, struct invitation *
 
 /* ---- for the owner ---- */
 
-void standbys_tend(struct survive *s, struct stake *k, bool wanted)
+void standbys_tend(struct survive *s, struct replica *r, bool wanted)
 {
-    const struct survive_entry *e = &k->note.entry;
+    const struct survive_entry *e = &r->note.entry;
     /* Nothing is written any more, so the copies stay whole when their hosts go down, too. */
-    bool frozen = wanted && off_rests(k) && (s->leaving || s->stay == STAY_STOPPING);
-    bool grows = wanted && !frozen && e->state == SURVIVE_RUNS && k->note.role == SURVIVE_OWNER;
+    bool frozen = wanted && off_rests(r) && (s->leaving || s->stay == STAY_STOPPING);
+    bool grows = wanted && !frozen && e->state == SURVIVE_RUNS && r->note.role == SURVIVE_OWNER;
     for (unsigned i = 0; i < INVITATIONS; i++) {
-        struct invitation *v = &k->invited[i];
+        struct invitation *v = &r->invited[i];
         if (!is_used(v))
             continue;
         v->listed = survive_rank(e, &v->copy.host, &v->copy.id) >= 0;
         if (!v->doomed && wanted && !frozen)
-            check(s, k, v);
+            check(s, r, v);
         else if (!v->doomed && !wanted)
-            doom(s, k, v, 0);
-        if (v->doomed && (!v->listed || k->quorum_at >= v->doomed_at)) {
-            k->mirror_left |= v->mirrored;
+            doom(s, r, v, 0);
+        if (v->doomed && (!v->listed || r->quorum_at >= v->doomed_at)) {
+            r->mirror_left |= v->mirrored;
             *v = (struct invitation){0};
         } else if (!v->doomed) {
-            invitation_repeat(s, k, v);
+            invitation_repeat(s, r, v);
         }
-        if (grows && e->disks && is_ready(v) && !standbys_mirrored(k))
-            begin_mirror(s, k, v);
+        if (grows && e->disks && is_ready(v) && !standbys_mirrored(r))
+            begin_mirror(s, r, v);
     }
-    if (grows && !k->mirror_left)
-        keep_enough(s, k);
+    if (grows && !r->mirror_left)
+        keep_enough(s, r);
 }
 
-void standbys_wish(const struct stake *k, struct survive_entry *e)
+void standbys_wish(const struct replica *r, struct survive_entry *e)
 {
     unsigned n = 0;
     memset(e->standby, 0, sizeof e->standby);
     for (unsigned i = 0; i < INVITATIONS && n < SURVIVE_STANDBYS; i++)
-        if (k->invited[i].whole && e->state != SURVIVE_ENDED)
-            e->standby[n++] = k->invited[i].copy;
+        if (r->invited[i].whole && e->state != SURVIVE_ENDED)
+            e->standby[n++] = r->invited[i].copy;
 }
 
-void standbys_adopt(struct survive *s, struct stake *k, const struct survive_entry *e)
+void standbys_adopt(struct survive *s, struct replica *r, const struct survive_entry *e)
 {
-    k->heir.heard = s->now; /* nobody was asked while this host didn't hold the register */
+    r->target.heard = s->now; /* nobody was asked while this host didn't hold the register */
     for (unsigned i = 0; i < INVITATIONS; i++) {
-        k->invited[i].heard = s->now;
-        if (!is_owner(k))
-            k->invited[i] = (struct invitation){0}; /* of an earlier attempt to take the guest */
+        r->invited[i].heard = s->now;
+        if (!is_owner(r))
+            r->invited[i] = (struct invitation){0}; /* of an earlier attempt to take the guest */
     }
     for (unsigned i = 0; i < SURVIVE_STANDBYS && !e->disks; i++) {
-        struct invitation *v = invitation_of(k, &(struct vi_id){0});
-        if (!v || invitation_of(k, &e->standby[i].host))
+        struct invitation *v = invitation_of(r, &(struct vi_id){0});
+        if (!v || invitation_of(r, &e->standby[i].host))
             continue;
         invitation_begin(s, v, &e->standby[i]);
         v->whole = true;

@@ -1,4 +1,4 @@
-/* Takes the events of the survive core, and gives every stake its turn at a tick. See survive.h. */
+/* Takes the events of the survive core, and tends every replica at a tick. See survive.h. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,7 +17,7 @@ const char *const survive_fault_points[] = {
     /* an owner */
     "survive.fenced", "survive.freed", "survive.standby.invited", "survive.standby.mirrored",
     "survive.standby.whole", "survive.standby.doomed", "survive.unmirrored", "survive.evicted",
-    /* a standby or an heir */
+    /* a standby or a target */
     "survive.joined", "survive.inherits", "survive.taken", "survive.started", "survive.dismissed",
     "survive.gate.opened", NULL};
 
@@ -47,38 +47,38 @@ void survive_free(struct survive *s)
     TAILQ_CONCAT(&s->effects, &s->outbox, link);
     while (survive_effect(s, &unused))
         continue;
-    for (unsigned i = 0; i < s->n_stakes; i++)
-        free(s->stake[i]);
+    for (unsigned i = 0; i < s->n_replicas; i++)
+        free(s->replica[i]);
     for (unsigned i = 0; i < s->n_witnessed; i++)
         free(s->witnessed[i]);
     free(s);
 }
 
-static void tend(struct survive *s, struct stake *k)
+static void tend(struct survive *s, struct replica *r)
 {
-    migration_tend(s, k);
-    switch (k->note.role) {
-    case SURVIVE_STANDBY: register_tend(s, k); break;
+    migration_tend(s, r);
+    switch (r->note.role) {
+    case SURVIVE_STANDBY: register_tend(s, r); break;
     case SURVIVE_TAKING:
-    case SURVIVE_OWNER: owner_tend(s, k); break;
+    case SURVIVE_OWNER: owner_tend(s, r); break;
     case SURVIVE_EVICTED:
-        if (!migration_is_open(k))
-            stake_work(s, k, SURVIVE_FX_EVICT);
+        if (!migration_is_open(r))
+            replica_work(s, r, SURVIVE_FX_EVICT);
         break;
     case SURVIVE_DISMISSED:
-        if (k->role_saved)
-            stake_work(s, k, SURVIVE_FX_DISCARD);
+        if (r->role_saved)
+            replica_work(s, r, SURVIVE_FX_DISCARD);
         break;
     }
 }
 
 static void tick(struct survive *s)
 {
-    s->next = s->n_stakes || s->stay == STAY_STOPPING ? next_beat(s) : VI_NEVER;
+    s->next = s->n_replicas || s->stay == STAY_STOPPING ? next_beat(s) : VI_NEVER;
     if (s->booted) {
-        for (unsigned i = 0; i < s->n_stakes; i++)
-            if (!s->stake[i]->over)
-                tend(s, s->stake[i]);
+        for (unsigned i = 0; i < s->n_replicas; i++)
+            if (!s->replica[i]->over)
+                tend(s, s->replica[i]);
         fencing_tend(s);
     }
     outbox_flush(s, records_save(s));
@@ -89,59 +89,59 @@ static void booted(struct survive *s, const struct vi_id *boot)
 {
     s->booted = true;
     s->boot = *boot;
-    for (unsigned i = 0; i < s->n_stakes; i++) {
-        struct stake *k = s->stake[i];
-        k->seen_at = s->now;
-        if (k->note.role == SURVIVE_OWNER && !k->note.free && !k->note.off &&
-            !vi_id_equal(&k->note.boot, boot))
-            stake_enter(s, k, SURVIVE_TAKING, SURVIVE_WATCHING);
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        struct replica *r = s->replica[i];
+        r->seen_at = s->now;
+        if (r->note.role == SURVIVE_OWNER && !r->note.free && !r->note.off &&
+            !vi_id_equal(&r->note.boot, boot))
+            replica_enter(s, r, SURVIVE_TAKING, SURVIVE_WATCHING);
     }
 }
 
-static int release(struct survive *s, struct stake *k)
+static int release(struct survive *s, struct replica *r)
 {
-    if (k->phase != SURVIVE_WATCHING || (!is_owner(k) && k->note.role != SURVIVE_STANDBY))
+    if (r->phase != SURVIVE_WATCHING || (!is_owner(r) && r->note.role != SURVIVE_STANDBY))
         return VI_ESTATE;
-    if (!is_owner(k)) {
-        stake_enter(s, k, SURVIVE_DISMISSED, SURVIVE_WATCHING);
+    if (!is_owner(r)) {
+        replica_enter(s, r, SURVIVE_DISMISSED, SURVIVE_WATCHING);
         return 0;
     }
-    k->released = k->note.free = k->dirty = k->mirror_left = true;
-    memset(k->invited, 0, sizeof k->invited);
+    r->released = r->note.free = r->dirty = r->mirror_left = true;
+    memset(r->invited, 0, sizeof r->invited);
     return 0;
 }
 
-static int found_elsewhere(struct survive *s, struct stake *k, const struct vi_id *host)
+static int found_elsewhere(struct survive *s, struct replica *r, const struct vi_id *host)
 {
-    if (!is_owner(k) || k->phase != SURVIVE_WATCHING || k->note.free || k->until > s->now ||
-        migration_awaits(s, k, host))
+    if (!is_owner(r) || r->phase != SURVIVE_WATCHING || r->note.free || r->until > s->now ||
+        migration_awaits(s, r, host))
         return VI_ESTATE;
-    k->note.entry.owner = (struct survive_copy){.host = *host};
-    k->note.entry.epoch++;
-    stake_enter(s, k, SURVIVE_EVICTED, SURVIVE_WATCHING);
+    r->note.entry.owner = (struct survive_copy){.host = *host};
+    r->note.entry.epoch++;
+    replica_enter(s, r, SURVIVE_EVICTED, SURVIVE_WATCHING);
     return 0;
 }
 
-static int rehearse(const struct survive *s, struct stake *k)
+static int rehearse(const struct survive *s, struct replica *r)
 {
-    if (k->note.role != SURVIVE_OWNER || k->lack != SURVIVE_LACKS_NOTHING || k->note.off ||
-        migration_is_open(k))
+    if (r->note.role != SURVIVE_OWNER || r->lack != SURVIVE_LACKS_NOTHING || r->note.off ||
+        migration_is_open(r))
         return VI_ESTATE;
-    k->resigns_until = s->now + 2 * k->note.entry.lease;
+    r->resigns_until = s->now + 2 * r->note.entry.lease;
     return 0;
 }
 
 static int on_guest(struct survive *s, const struct survive_event *ev)
 {
-    struct stake *k = stake_of_guest(s, &ev->id);
-    if (!k)
+    struct replica *r = replica_of_guest(s, &ev->id);
+    if (!r)
         return VI_ENOTFOUND;
     switch (ev->kind) {
-    case SURVIVE_EV_DONE: stake_worked(s, k, ev->err, ev->why); return 0;
-    case SURVIVE_EV_REHEARSE: return rehearse(s, k);
-    case SURVIVE_EV_RELEASE: return release(s, k);
-    case SURVIVE_EV_ELSEWHERE: return found_elsewhere(s, k, &ev->peer);
-    case SURVIVE_EV_TAKE: return off_order(s, k, ev->force);
+    case SURVIVE_EV_DONE: replica_worked(s, r, ev->err, ev->why); return 0;
+    case SURVIVE_EV_REHEARSE: return rehearse(s, r);
+    case SURVIVE_EV_RELEASE: return release(s, r);
+    case SURVIVE_EV_ELSEWHERE: return found_elsewhere(s, r, &ev->peer);
+    case SURVIVE_EV_TAKE: return off_order(s, r, ev->force);
     default: return VI_EINVAL;
     }
 }
@@ -186,9 +186,9 @@ vi_time survive_deadline(const struct survive *s)
 
 bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id *guest)
 {
-    const struct stake *k = stake_of_guest(s, guest);
-    return !k || (k->note.role == SURVIVE_OWNER &&
-                  (k->note.free || (k->fenced > now && !k->mirror_left && !migration_is_open(k))));
+    const struct replica *r = replica_of_guest(s, guest);
+    return !r || (r->note.role == SURVIVE_OWNER &&
+                  (r->note.free || (r->fenced > now && !r->mirror_left && !migration_is_open(r))));
 }
 
 bool survive_is_counted_on(const struct survive *s)
@@ -199,18 +199,18 @@ bool survive_is_counted_on(const struct survive *s)
     while ((e = survive_witnessed(s, &pos, &lease_until)))
         if (!is_self(s, &e->owner.host) && lease_until > s->now)
             return true;
-    for (unsigned i = 0; i < s->n_stakes; i++)
-        if (s->stake[i]->note.role == SURVIVE_STANDBY)
+    for (unsigned i = 0; i < s->n_replicas; i++)
+        if (s->replica[i]->note.role == SURVIVE_STANDBY)
             return true;
     return false;
 }
 
 bool survive_stopped(const struct survive *s)
 {
-    for (unsigned i = 0; i < s->n_stakes; i++) {
-        const struct stake *k = s->stake[i];
-        if (is_owner(k) && k->note.entry.n_seats && (k->dirty || !off_rests(k)) &&
-            (!k->note.free || k->dirty || k->fenced != UNFENCED || standbys_mirrored(k)))
+    for (unsigned i = 0; i < s->n_replicas; i++) {
+        const struct replica *r = s->replica[i];
+        if (is_owner(r) && r->note.entry.n_voters && (r->dirty || !off_rests(r)) &&
+            (!r->note.free || r->dirty || r->fenced != UNFENCED || standbys_mirrored(r)))
             return false;
     }
     return s->now - s->stopped_at >= 2 * s->beat || !survive_is_counted_on(s);

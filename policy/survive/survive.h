@@ -7,10 +7,10 @@
 #include "policy/handover/handover.h"
 
 #define SURVIVE_WITNESSES   5                       /* of one guest, at most */
-#define SURVIVE_SEATS       (SURVIVE_WITNESSES + 1) /* while one is being replaced */
+#define SURVIVE_VOTERS      (SURVIVE_WITNESSES + 1) /* while one is being replaced */
 #define SURVIVE_STANDBYS    2
 #define SURVIVE_CANDIDATES  16   /* hosts that a hook proposes at a time */
-#define SURVIVE_STAKES      1024 /* guests that a host owns or stands by for */
+#define SURVIVE_REPLICAS    1024 /* guests that a host owns or stands by for */
 #define SURVIVE_REGISTERS   4096 /* that a host witnesses */
 #define SURVIVE_MESSAGE_MAX 1100
 #define SURVIVE_RECORD_MAX  640
@@ -24,7 +24,7 @@
 /* The numbers of these enums are in messages and records. */
 enum survive_state { SURVIVE_RUNS, SURVIVE_KEPT, SURVIVE_GIVEN, SURVIVE_ENDED };
 
-struct survive_seat {
+struct survive_voter {
     struct vi_id host;
     uint64_t life;
 };
@@ -32,7 +32,7 @@ struct survive_seat {
 /* What a host has of a guest. host is zero if there is none. */
 struct survive_copy {
     struct vi_id host;
-    struct vi_id id; /* chosen by a standby; for an heir, the handover's id */
+    struct vi_id id; /* chosen by a standby; for a target, the handover's id */
 };
 
 struct survive_entry {
@@ -40,22 +40,22 @@ struct survive_entry {
     enum survive_state state;
     uint64_t epoch;            /* of ownership, as handovers count it */
     struct survive_copy owner; /* with the copy from which it took the guest, if it did */
-    struct survive_copy heir;
+    struct survive_copy target;
     struct survive_copy standby[SURVIVE_STANDBYS]; /* only whole ones */
     bool disks;                                    /* the guest has writable disks */
     uint64_t recipe;                               /* a hash of what the guest is started from */
     unsigned order;                                /* guests with lower numbers are started first */
     vi_time lease;
-    unsigned n_seats;
-    struct survive_seat seat[SURVIVE_SEATS];
-    /* Two sets of seats, as masks. They differ while the witnesses change. */
-    unsigned sitting, coming;
+    unsigned n_voters;
+    struct survive_voter voter[SURVIVE_VOTERS];
+    /* Two sets of voters, as masks. They differ while the witnesses change. */
+    unsigned old_voters, new_voters;
 };
 
 /* ---- what this host has to do with a guest ---- */
 
 enum survive_role {
-    SURVIVE_STANDBY, /* or heir */
+    SURVIVE_STANDBY, /* or target */
     SURVIVE_TAKING,  /* it is the owner, and has yet to start the guest */
     SURVIVE_OWNER,
     SURVIVE_EVICTED,  /* another host has taken the guest: what is left here is being removed */
@@ -96,7 +96,7 @@ struct survive_view {
     enum survive_role role;
     enum survive_phase phase;
     const struct survive_entry *entry; /* the latest that is known; valid until the next step */
-    struct vi_id copy;                 /* a standby's own copy; zero: it is only the heir */
+    struct vi_id copy;                 /* a standby's own copy; zero: it is only the target */
     bool claiming;    /* a standby is taking the guest over, which needs its room */
     bool orphaned;    /* a standby: the owner's lease is over */
     bool off;         /* the guest is off, so only an order starts it */
@@ -110,7 +110,7 @@ struct survive_view {
     vi_time until; /* of the tenure */
     enum survive_lack lack;
     vi_time since;              /* when `lack` became NOTHING, or ceased to be */
-    unsigned answering, ailing; /* masks of entry->seat */
+    unsigned answering, ailing; /* masks of entry->voter */
     /* The standby that is getting ready or is crowded, or else the last host that refused. */
     struct survive_copy invited;
     const char *why; /* that host's reason; for a standby, its own. Never NULL. */
@@ -136,7 +136,7 @@ struct survive_facts {
     uint64_t epoch, recipe;
 };
 
-enum survive_record_kind { SURVIVE_RECORD_REGISTER = 1, SURVIVE_RECORD_STAKE };
+enum survive_record_kind { SURVIVE_RECORD_REGISTER = 1, SURVIVE_RECORD_REPLICA };
 
 struct survive_record {
     enum survive_record_kind kind;
@@ -154,7 +154,7 @@ struct survive_hooks {
      * host may be a witness. A host that doesn't know this protocol is passed over. */
     unsigned (*witnesses)(void *arg, const struct vi_id *env, struct vi_id *out);
     unsigned (*standbys)(void *arg, const struct vi_id *guest, struct vi_id *out);
-    /* At a standby or an heir, asked again and again. The caller fetches what is missing of
+    /* At a standby or a target, asked again and again. The caller fetches what is missing of
      * entry->recipe, and makes room for the disks' copy `copy`, unless the entry lists that copy as
      * whole. It may call the functions here that take a const core. */
     enum survive_fitness (*fitness)(void *arg, const struct survive_view *v, char why[SURVIVE_WHY]);
@@ -166,7 +166,7 @@ struct survive_hooks {
     vi_time (*wall)(void *arg); /* only for telling people how old a copy is; never 0 */
     /* One of survive_fault_points is reached; may end the process. May be NULL. */
     void (*fault)(void *arg, const char *name);
-    /* For tests: a stake has changed its role or its phase. May be NULL. */
+    /* For tests: a replica has changed its role or its phase. May be NULL. */
     void (*changed)(void *arg, enum survive_role was_role, enum survive_phase was_phase,
                     enum survive_role role, enum survive_phase phase);
 };
@@ -189,7 +189,7 @@ enum survive_event_kind {
      * is only a witness. */
     SURVIVE_EV_BOOTED,
     SURVIVE_EV_MESSAGE, /* from the host `id`: data */
-    /* Protect the guest `id`, which runs here. VI_EEXIST: it has a stake. VI_EAGAIN: not now.
+    /* Protect the guest `id`, which runs here. VI_EEXIST: it has a replica. VI_EAGAIN: not now.
      * VI_EFULL. It stays protected as long as its facts say `wanted` and `here`. */
     SURVIVE_EV_PROTECT,
     SURVIVE_EV_FENCED, /* the answer to SURVIVE_FX_FENCE: err, watchdog */
@@ -272,12 +272,12 @@ struct survive_tenure {
     vi_time until;    /* then it is paused */
     vi_time reset_by; /* or else the host is reset by then */
 };
-/* Writes all of them, SURVIVE_STAKES at most, and returns how many. Other guests are free. */
+/* Writes all of them, SURVIVE_REPLICAS at most, and returns how many. Other guests are free. */
 unsigned survive_tenures(const struct survive *s, struct survive_tenure *out);
 
 bool survive_find(const struct survive *s, const struct vi_id *guest, struct survive_view *out);
 bool survive_next(const struct survive *s, unsigned *pos, struct survive_view *out);
-/* Goes through the entries for which this host has a seat, and that haven't ended. *lease_until:
+/* Goes through the entries for which this host is a voter, and that haven't ended. *lease_until:
  * when the owner's lease ends here. */
 const struct survive_entry *survive_witnessed(const struct survive *s, unsigned *pos,
                                               vi_time *lease_until);

@@ -31,20 +31,20 @@ static const struct codec entry_codec = CODEC(survive_entry, CODEC_UNBOUNDED, F_
     F_UINT(survive_entry, state, SURVIVE_ENDED),
     F_CLAMPED(survive_entry, epoch, COUNT_MOST),
     F_STRUCT(survive_entry, owner, copy_codec),
-    F_STRUCT(survive_entry, heir, copy_codec),
+    F_STRUCT(survive_entry, target, copy_codec),
     F_EACH(survive_entry, standby, F_STRUCT(survive_entry, standby[0], copy_codec)),
     F_BOOL(survive_entry, disks),
     F_ANY(survive_entry, recipe),
     F_UINT(survive_entry, order, SURVIVE_ORDER_LAST),
     F_UINT(survive_entry, lease, LEASE_MOST),
-    F_LIST(survive_entry, seat, n_seats, F_TUPLE(
-        F_BYTES(survive_entry, seat[0].host),
-        F_ANY(survive_entry, seat[0].life))),
-    F_UINT(survive_entry, sitting, UINT8_MAX),
-    F_UINT(survive_entry, coming, UINT8_MAX)));
+    F_LIST(survive_entry, voter, n_voters, F_TUPLE(
+        F_BYTES(survive_entry, voter[0].host),
+        F_ANY(survive_entry, voter[0].life))),
+    F_UINT(survive_entry, old_voters, UINT8_MAX),
+    F_UINT(survive_entry, new_voters, UINT8_MAX)));
 
 #define QUESTIONS      (IS(ITEM_PEEK) | IS(ITEM_PREPARE) | IS(ITEM_WRITE) | IS(ITEM_ANSWER))
-#define ABOUT_A_GUEST  (QUESTIONS | IS(ITEM_JOIN) | IS(ITEM_INHERIT) | IS(ITEM_JOINED))
+#define ABOUT_A_GUEST  (QUESTIONS | IS(ITEM_JOIN) | IS(ITEM_TARGET) | IS(ITEM_JOINED))
 #define IN(kinds, ...) F_WHEN(survive_item, kind, kinds, __VA_ARGS__)
 
 static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TUPLE(
@@ -56,7 +56,7 @@ static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TU
     IN(QUESTIONS | IS(ITEM_HERE), F_ANY(survive_item, life)),
     IN(IS(ITEM_HERE) | IS(ITEM_ANSWER), F_UINT(survive_item, stay, STAY_STOPPING)),
     IN(ABOUT_A_GUEST, F_STRUCT(survive_item, stamp, stamp_codec)),
-    IN(IS(ITEM_WRITE) | IS(ITEM_ANSWER) | IS(ITEM_JOIN) | IS(ITEM_INHERIT),
+    IN(IS(ITEM_WRITE) | IS(ITEM_ANSWER) | IS(ITEM_JOIN) | IS(ITEM_TARGET),
         F_OR_NIL(survive_item, has_entry, F_STRUCT(survive_item, entry, entry_codec))),
     IN(IS(ITEM_PREPARE) | IS(ITEM_ANSWER), F_STRUCT(survive_item, ballot, ballot_codec)),
     IN(IS(ITEM_ANSWER),
@@ -66,7 +66,7 @@ static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TU
     IN(IS(ITEM_JOINED),
         F_UINT(survive_item, fitness, SURVIVE_FIT),
         F_TEXT(survive_item, why)),
-    IN(IS(ITEM_WRITE) | IS(ITEM_JOIN) | IS(ITEM_INHERIT) | IS(ITEM_JOINED), F_OPTIONAL(
+    IN(IS(ITEM_WRITE) | IS(ITEM_JOIN) | IS(ITEM_TARGET) | IS(ITEM_JOINED), F_OPTIONAL(
         F_BOOL(survive_item, off),
         F_BOOL(survive_item, leaves))),
     IN(IS(ITEM_HERE) | IS(ITEM_ANSWER), F_OPTIONAL(F_BOOL(survive_item, ails))),
@@ -90,21 +90,21 @@ static const struct codec note_codec = CODEC(survive_note, CODEC_UNBOUNDED,
     F_BYTES(survive_note, boot),
     F_BYTES(survive_note, copy),
     F_ANY(survive_note, invitation),
-    F_BYTES(survive_note, inherits),
-    F_STRUCT(survive_note, heir, copy_codec),
+    F_BYTES(survive_note, incoming),
+    F_STRUCT(survive_note, target, copy_codec),
     F_BYTES(survive_note, before),
     F_OPTIONAL(
         F_BOOL(survive_note, off),
         F_UINT(survive_note, whole_at, COUNT_MOST)));
 /* clang-format on */
 
-static bool seats_ok(const struct survive_entry *e)
+static bool voters_ok(const struct survive_entry *e)
 {
-    for (unsigned i = 0; i < e->n_seats; i++)
-        if (survive_seat_index(e, &e->seat[i]) != (int)i)
+    for (unsigned i = 0; i < e->n_voters; i++)
+        if (survive_voter_index(e, &e->voter[i]) != (int)i)
             return false; /* it would count twice */
-    return (e->sitting | e->coming) == (1U << e->n_seats) - 1 &&
-           __builtin_popcount(e->coming) <= SURVIVE_WITNESSES;
+    return (e->old_voters | e->new_voters) == (1U << e->n_voters) - 1 &&
+           __builtin_popcount(e->new_voters) <= SURVIVE_WITNESSES;
 }
 
 bool survive_entry_equal(const struct survive_entry *a, const struct survive_entry *b)
@@ -125,7 +125,7 @@ void survive_item_read(struct vi_reader *r, struct survive_item *item)
     codec_read(r, &item_codec, item);
     if (item->kind >= ITEM_KINDS)
         item->kind = ITEM_UNKNOWN;
-    if (item->has_entry && !(item->stamp.serial && item->entry.n_seats && seats_ok(&item->entry)))
+    if (item->has_entry && !(item->stamp.serial && item->entry.n_voters && voters_ok(&item->entry)))
         r->err = VI_EPROTO;
 
     for (char *c = item->why; *c; c++) /* it is another host's, and is shown on terminals */
@@ -141,7 +141,7 @@ size_t survive_memory_encode(const struct survive_memory *m, uint8_t out[SURVIVE
 int survive_memory_decode(struct survive_memory *m, const uint8_t *data, size_t len)
 {
     int err = codec_decode(&memory_codec, m, data, len);
-    return seats_ok(&m->entry) ? err : VI_EPROTO;
+    return voters_ok(&m->entry) ? err : VI_EPROTO;
 }
 
 size_t survive_note_encode(const struct survive_note *n, uint8_t out[SURVIVE_RECORD_MAX])
@@ -152,5 +152,5 @@ size_t survive_note_encode(const struct survive_note *n, uint8_t out[SURVIVE_REC
 int survive_note_decode(struct survive_note *n, const uint8_t *data, size_t len)
 {
     int err = codec_decode(&note_codec, n, data, len);
-    return seats_ok(&n->entry) ? err : VI_EPROTO;
+    return voters_ok(&n->entry) ? err : VI_EPROTO;
 }

@@ -19,10 +19,10 @@ enum survive_item_kind {
     ITEM_PEEK,
     ITEM_PREPARE,
     ITEM_WRITE,
-    ITEM_ANSWER,  /* a witness's, to the three before */
-    ITEM_JOIN,    /* be a standby, or stay one */
-    ITEM_INHERIT, /* be the heir, or stay it */
-    ITEM_JOINED,  /* the answer to both */
+    ITEM_ANSWER, /* a witness's, to the three before */
+    ITEM_JOIN,   /* be a standby, or stay one */
+    ITEM_TARGET, /* be the target, or stay it */
+    ITEM_JOINED, /* the answer to both */
     ITEM_KINDS
 };
 
@@ -59,18 +59,18 @@ struct survive_memory {
     vi_time lease; /* how long a lease may still last at a restart */
 };
 
-/* What a host stores of its stake. */
+/* What a host stores of its replica. */
 struct survive_note {
     struct vi_id name; /* of the register */
     uint64_t life;     /* of the store */
     enum survive_role role;
     bool free;
-    struct vi_id boot;        /* in which this host last had the guest */
-    struct vi_id copy;        /* as a standby */
-    uint64_t invitation;      /* for which that copy was made */
-    struct vi_id inherits;    /* the handover by which this host is the heir */
-    struct survive_copy heir; /* an owner's; from before it is written until it is taken out */
-    struct vi_id before;      /* the host that last had a copy: an owner or a standby */
+    struct vi_id boot;          /* in which this host last had the guest */
+    struct vi_id copy;          /* as a standby */
+    uint64_t invitation;        /* for which that copy was made */
+    struct vi_id incoming;      /* the handover by which this host is the target */
+    struct survive_copy target; /* an owner's; from before it is written until it is taken out */
+    struct vi_id before;        /* the host that last had a copy: an owner or a standby */
     struct survive_stamp stamp;
     struct survive_entry entry;
     bool off;         /* the guest is */

@@ -30,10 +30,10 @@ static struct witnessed *witnessed_named(const struct survive *s, const struct v
     return i < s->n_witnessed && vi_id_equal(&s->witnessed[i]->name, name) ? s->witnessed[i] : NULL;
 }
 
-static bool has_seat(const struct survive *s, const struct survive_entry *e)
+static bool has_voter(const struct survive *s, const struct survive_entry *e)
 {
-    struct survive_seat own = {s->cfg.self, s->cfg.life};
-    return e->state != SURVIVE_ENDED && survive_seat_index(e, &own) >= 0;
+    struct survive_voter own = {s->cfg.self, s->cfg.life};
+    return e->state != SURVIVE_ENDED && survive_voter_index(e, &own) >= 0;
 }
 
 /* One is forgotten before the next is stored, so a full table may have one less after a crash. */
@@ -67,7 +67,7 @@ static void forget_oldest(struct survive *s)
         struct witnessed *w = s->witnessed[i];
         if (w->dirty)
             return;
-        if (s->now - w->lease_until > (has_seat(s, &w->memory.entry) ? UNUSED_FOR : SPENT_FOR) &&
+        if (s->now - w->lease_until > (has_voter(s, &w->memory.entry) ? UNUSED_FOR : SPENT_FOR) &&
             (!oldest || w->lease_until < oldest->lease_until))
             oldest = w;
     }
@@ -99,7 +99,7 @@ static vi_time kept_out_for(const struct survive *s, const struct witnessed *w,
 {
     const struct survive_entry *e = &w->memory.entry;
     if (w->lease_until <= s->now || vi_id_equal(host, &e->owner.host) ||
-        (e->state == SURVIVE_GIVEN && vi_id_equal(host, &e->heir.host)))
+        (e->state == SURVIVE_GIVEN && vi_id_equal(host, &e->target.host)))
         return 0;
     return w->lease_until - s->now;
 }
@@ -179,7 +179,7 @@ const struct survive_entry *survive_witnessed(const struct survive *s, unsigned 
     while (*pos < s->n_witnessed) {
         const struct witnessed *w = s->witnessed[(*pos)++];
         *lease_until = w->lease_until;
-        if (has_seat(s, &w->memory.entry))
+        if (has_voter(s, &w->memory.entry))
             return &w->memory.entry;
     }
     return NULL;

@@ -20,8 +20,8 @@ static int save(void *arg, const struct survive_record *records, unsigned n)
     (void)arg;
     for (const struct survive_record *r = records; r < records + n; r++)
         if (r->len &&
-            (r->kind == SURVIVE_RECORD_STAKE ? survive_note_decode(&note, r->data, r->len)
-                                             : survive_memory_decode(&memory, r->data, r->len)))
+            (r->kind == SURVIVE_RECORD_REPLICA ? survive_note_decode(&note, r->data, r->len)
+                                               : survive_memory_decode(&memory, r->data, r->len)))
             abort();
     return 0;
 }
@@ -80,7 +80,7 @@ static void feed(struct survive *s, const uint8_t *data, size_t size)
                                    .len = len < size - HEAD ? len : size - HEAD};
         if (!booted && (data[0] == 'r' || data[0] == 's')) {
             ev.kind = SURVIVE_EV_RECORD;
-            ev.record = data[0] == 'r' ? SURVIVE_RECORD_REGISTER : SURVIVE_RECORD_STAKE;
+            ev.record = data[0] == 'r' ? SURVIVE_RECORD_REGISTER : SURVIVE_RECORD_REPLICA;
             ev.id = (struct vi_id){{0, 'g'}};
         } else if (!booted) {
             booted = true;

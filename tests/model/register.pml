@@ -2,7 +2,7 @@
  * lease only makes a witness refuse. tenure.pml has them.
  *
  *   hosts      two. Host 0 begins as the owner. Either may claim the guest, change its entry, or crash at any step.
- *   witnesses  three seats. With SEATS, a fourth replaces the third: another host, or the same one with a new store.
+ *   witnesses  three voters. With VOTERS, a fourth replaces the third: another host, or the same one with a new store.
  *   network    Any question and any answer may be lost, which covers every cut, also one way. With LATE, one WRITE
  *              stays on its way, and arrives at any later time, any number of times.
  *   bounds     BALLOTS is the highest ballot, and CHANGES the number of new entries.
@@ -21,8 +21,8 @@
 #ifndef CHANGES
 #define CHANGES 2
 #endif
-#ifndef SEATS
-#define SEATS 0
+#ifndef VOTERS
+#define VOTERS 0
 #endif
 #ifndef LATE
 #define LATE 0
@@ -30,13 +30,13 @@
 
 #include "steps.pml"
 
-/* An entry is one byte: a bit for each change that it descends from, its owner, and which sets of seats it names. */
+/* An entry is one byte: a bit for each change that it descends from, its owner, and which sets of voters it names. */
 #define DESCENT(e) ((e) & 15)
 #define OWNER(e) ((e) >> 4 & 1)
-#define OLD_SEATS 32
-#define NEW_SEATS 64
+#define OLD_VOTERS 32
+#define NEW_VOTERS 64
 #define TWO_OF(m, a, b, c) (((m) >> a & 1) + ((m) >> b & 1) + ((m) >> c & 1) >= 2)
-#define QUORUM(e, m) ((!((e) & OLD_SEATS) || TWO_OF(m, 0, 1, 2)) && (!((e) & NEW_SEATS) || TWO_OF(m, 0, 1, 3)))
+#define QUORUM(e, m) ((!((e) & OLD_VOTERS) || TWO_OF(m, 0, 1, 2)) && (!((e) & NEW_VOTERS) || TWO_OF(m, 0, 1, 3)))
 #define STAMP(b) ((b) * 8)
 #define BALLOT(s) ((s) / 8)
 
@@ -130,14 +130,14 @@ inline change(h)
 	on_quorum[h] = 0
 }
 
-#define SEATS_OF(h) (entry[h] & (OLD_SEATS | NEW_SEATS))
-#ifdef BREAK_SEATS_AT_ONCE
-#define NEXT_SEATS(h) NEW_SEATS
+#define VOTERS_OF(h) (entry[h] & (OLD_VOTERS | NEW_VOTERS))
+#ifdef BREAK_VOTERS_AT_ONCE
+#define NEXT_VOTERS(h) NEW_VOTERS
 #else
-#define NEXT_SEATS(h) (SEATS_OF(h) == OLD_SEATS -> OLD_SEATS | NEW_SEATS : NEW_SEATS)
+#define NEXT_VOTERS(h) (VOTERS_OF(h) == OLD_VOTERS -> OLD_VOTERS | NEW_VOTERS : NEW_VOTERS)
 #endif
-#ifdef BREAK_QUORUM_OF_OLD_SEATS
-#define PREPARED(h) (phase[h] == SURVIVE_PREPARING && stamp[h] && QUORUM(OLD_SEATS, answered[h]))
+#ifdef BREAK_QUORUM_OF_OLD_VOTERS
+#define PREPARED(h) (phase[h] == SURVIVE_PREPARING && stamp[h] && QUORUM(OLD_VOTERS, answered[h]))
 #else
 #define PREPARED(h) (phase[h] == SURVIVE_PREPARING && stamp[h] && QUORUM(entry[h], answered[h]))
 #endif
@@ -165,25 +165,25 @@ inline change(h)
 		    ballot[h] = NEXT_BALLOT(h); enter(h, SURVIVE_PREPARING) } \
 	:: d_step { PREPARED(h) && changes < CHANGES -> stamp[h] = STAMP(ballot[h]); enter(h, SURVIVE_HOLDING); change(h) } \
 	:: d_step { PREPARED(h) -> stamp[h] = STAMP(ballot[h]); enter(h, SURVIVE_SETTLING) } \
-	:: d_step { MAY_CHANGE(h) -> entry[h] = DESCENT(entry[h]) | (SEATS -> NEXT_SEATS(h) : OLD_SEATS); change(h) } \
+	:: d_step { MAY_CHANGE(h) -> entry[h] = DESCENT(entry[h]) | (VOTERS -> NEXT_VOTERS(h) : OLD_VOTERS); change(h) } \
 	:: d_step { LATE && !late_stamp && WRITES(h) -> late_stamp = stamp[h]; late_entry = entry[h] } \
 	:: d_step { phase[h] != SURVIVE_WATCHING -> enter(h, SURVIVE_WATCHING) }
 
 active proctype world()
 {
 	d_step {
-		phase[0] = SURVIVE_WATCHING; enter(0, SURVIVE_HOLDING); ballot[0] = 1; stamp[0] = STAMP(1); entry[0] = OLD_SEATS;
+		phase[0] = SURVIVE_WATCHING; enter(0, SURVIVE_HOLDING); ballot[0] = 1; stamp[0] = STAMP(1); entry[0] = OLD_VOTERS;
 		phase[1] = SURVIVE_WATCHING
 	}
 end:	do
 	HOST(0) HOST(1) WITNESS(0) WITNESS(1) WITNESS(2)
-#if SEATS
+#if VOTERS
 	WITNESS(3)
 #endif
 #ifdef BREAK_PROMISE_UNWRITTEN
 	:: promised[2] = BALLOT(w_stamp[2])
 #endif
-#ifdef BREAK_SEAT_OUTLIVES_STORE
+#ifdef BREAK_VOTER_OUTLIVES_STORE
 	:: d_step { promised[2] = 0; w_stamp[2] = 0; w_entry[2] = 0 }
 #endif
 	od

@@ -36,7 +36,7 @@
 #define OWNS(e, h) (((e) & 3) == OF(h))
 #define LISTED(e) ((e) >> 2 & 3)
 #define LISTING 12
-#define HEIR 16
+#define TARGET 16
 #define GIVEN 32
 
 /* domains */
@@ -66,7 +66,7 @@ byte source, dest, copies, faults;
 #define IN_CHARGE(h) (role[h] == SURVIVE_OWNER || role[h] == SURVIVE_TAKING)
 #define MAY_WRITE(h) (role[h] == SURVIVE_OWNER && sure[h])
 #define MIGRATING(h) (h == 0 && source && source != OVER)
-#define INHERITS(h) (h == 1 && dest && dest != OVER)
+#define RECEIVES(h) (h == 1 && dest && dest != OVER)
 #define BECOME(h, r) STEP(role[h], r); role[h] = r
 #define WRITE(h, e) view[h] = e; sure[h] = 0; written[h] = (holder == OF(h) -> view[h] : written[h])
 #define PREPARE(h, e) holder = OF(h); WRITE(h, e)
@@ -93,9 +93,9 @@ byte source, dest, copies, faults;
 #define HAS_LISTED(h) (copy[h] && LISTED(entry) == copy[h])
 #endif
 #ifdef BREAK_STARTS_WITH_OLD_STANDBY
-#define MAY_START(h) (!(view[h] & HEIR))
+#define MAY_START(h) (!(view[h] & TARGET))
 #else
-#ifdef BREAK_STARTS_WITH_HEIR
+#ifdef BREAK_STARTS_WITH_TARGET
 #define MAY_START(h) (!LISTED(view[h]))
 #else
 #define MAY_START(h) (view[h] == OF(h))
@@ -108,15 +108,15 @@ byte source, dest, copies, faults;
 #define MAY_GIVE (source == SUSPENDED)
 #define HAS_GUEST (dest == COMPLETE || dest == OWNED)
 #endif
-#ifdef BREAK_RESUMES_WITH_HEIR
+#ifdef BREAK_RESUMES_WITH_TARGET
 #define MAY_RESUME true
 #else
-#define MAY_RESUME (sure[0] && !(view[0] & HEIR))
+#define MAY_RESUME (sure[0] && !(view[0] & TARGET))
 #endif
-#ifdef BREAK_HEIR_NOT_IN_ENTRY
-#define IS_HEIR true
+#ifdef BREAK_TARGET_NOT_IN_ENTRY
+#define IS_TARGET true
 #else
-#define IS_HEIR (entry & HEIR)
+#define IS_TARGET (entry & TARGET)
 #endif
 #ifdef BREAK_TAKEN_IN_TENURE
 #define LEASE_OVER true
@@ -162,7 +162,7 @@ inline reboot(h)
 {
 	crash(h);
 	dom[h] = 0; old_memory[h] = 0; tenure[h] = 0; mirror[h] = 0;
-	dest = (INHERITS(h) -> OVER : dest);
+	dest = (RECEIVES(h) -> OVER : dest);
 	if
 	:: role[h] == SURVIVE_OWNER -> BECOME(h, SURVIVE_TAKING)
 	:: else
@@ -174,7 +174,7 @@ inline remove_all(h)
 	FORGET(h); UNMIRROR(h);
 	role[h] = 0; dom[h] = 0; old_memory[h] = 0; tenure[h] = 0; copy[h] = 0; has_writes[h] = 0; disk_failed[h] = 0;
 	source = (MIGRATING(h) -> OVER : source);
-	dest = (INHERITS(h) -> OVER : dest)
+	dest = (RECEIVES(h) -> OVER : dest)
 }
 
 /* ---- the hosts ---- */
@@ -187,15 +187,15 @@ inline remove_all(h)
 #define AS_OWNER(h) \
 	:: d_step { IN_CHARGE(h) && holder != OF(h) && OWNS(entry, h) -> PREPARE(h, entry) } \
 	:: d_step { IN_CHARGE(h) && !OWNS(entry, h) -> FORGET(h); BECOME(h, SURVIVE_EVICTED) } \
-	:: d_step { role[h] == SURVIVE_TAKING && sure[h] && MAY_START(h) && !INHERITS(h) -> dom[h] = LIVE; BECOME(h, SURVIVE_OWNER) } \
+	:: d_step { role[h] == SURVIVE_TAKING && sure[h] && MAY_START(h) && !RECEIVES(h) -> dom[h] = LIVE; BECOME(h, SURVIVE_OWNER) } \
 	:: d_step { MAY_WRITE(h) && MAY_LIST(h) && view[h] == OF(h) -> WRITE(h, view[h] | target[h] << 2) } \
 	:: d_step { IN_CHARGE(h) && sure[h] && LISTED(view[h]) -> WRITE(h, view[h] & ~LISTING) } \
 	:: d_step { IN_CHARGE(h) && mirror[h] && MAY_UNMIRROR(h) -> UNMIRROR(h) }
 
 #define AS_STANDBY(h) \
 	:: d_step { role[h] == SURVIVE_STANDBY && HAS_LISTED(h) && LEASE_OVER -> PREPARE(h, OF(h)) } \
-	:: d_step { role[h] == SURVIVE_STANDBY && OWNS(entry, h) && !INHERITS(h) -> copy[h] = 0; BECOME(h, SURVIVE_TAKING) } \
-	:: d_step { role[h] == SURVIVE_STANDBY && !OWNS(entry, h) && !written[h] && !HAS_LISTED(h) && !(INHERITS(h) && IS_HEIR) -> \
+	:: d_step { role[h] == SURVIVE_STANDBY && OWNS(entry, h) && !RECEIVES(h) -> copy[h] = 0; BECOME(h, SURVIVE_TAKING) } \
+	:: d_step { role[h] == SURVIVE_STANDBY && !OWNS(entry, h) && !written[h] && !HAS_LISTED(h) && !(RECEIVES(h) && IS_TARGET) -> \
 		    BECOME(h, SURVIVE_DISMISSED) } \
 	:: d_step { role[h] >= SURVIVE_EVICTED -> remove_all(h) }
 
@@ -221,24 +221,24 @@ end:	do
 	HOST(2) MIRRORS(0, 2) MIRRORS(2, 0) MIRRORS(1, 2) MIRRORS(2, 1)
 #endif
 #if MIGRATES
-	:: d_step { !source && MAY_WRITE(0) -> source = WISHED; WRITE(0, OF(0) | HEIR) }
-	:: d_step { source == WISHED && sure[0] && view[0] & HEIR && !mirror[0] && !role[1] ->
+	:: d_step { !source && MAY_WRITE(0) -> source = WISHED; WRITE(0, OF(0) | TARGET) }
+	:: d_step { source == WISHED && sure[0] && view[0] & TARGET && !mirror[0] && !role[1] ->
 		    source = OFFERED; dest = JOINED; role[1] = SURVIVE_STANDBY }
 	:: d_step { source == OFFERED && dom[0] == LIVE -> source = SUSPENDED; dom[0] = FROZEN }
 	:: d_step { source == SUSPENDED && dest == JOINED && dom[0] == FROZEN && !disk_failed[0] ->
 		    dest = COMPLETE; dom[1] = FROZEN; has_writes[1] = has_writes[0] }
-	:: d_step { MAY_GIVE && sure[0] && view[0] & HEIR -> WRITE(0, view[0] | GIVEN) }
+	:: d_step { MAY_GIVE && sure[0] && view[0] & TARGET -> WRITE(0, view[0] | GIVEN) }
 	:: d_step { source == SUSPENDED && dest == COMPLETE && sure[0] && view[0] & GIVEN -> source = GO }
 	:: d_step { source == GO && dest == COMPLETE -> dest = OWNED }
-	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && IS_HEIR && (entry & GIVEN || LEASE_OVER && dest != JOINED) -> PREPARE(1, OF(1)) }
+	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && IS_TARGET && (entry & GIVEN || LEASE_OVER && dest != JOINED) -> PREPARE(1, OF(1)) }
 	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && OWNS(entry, 1) -> dest = OWNED; BECOME(1, SURVIVE_TAKING) }
 	:: d_step { role[1] == SURVIVE_TAKING && dest == OWNED && sure[1] -> dest = OVER; dom[1] = LIVE; BECOME(1, SURVIVE_OWNER) }
-	/* The source may give up at any step, even after GO, if it gets the heir out of the entry. */
+	/* The source may give up at any step, even after GO, if it gets the target out of the entry. */
 	:: d_step { MIGRATING(0) -> source = ABORTED }
-	:: d_step { source == ABORTED && sure[0] && view[0] & HEIR -> WRITE(0, OF(0)) }
+	:: d_step { source == ABORTED && sure[0] && view[0] & TARGET -> WRITE(0, OF(0)) }
 	:: d_step { source == ABORTED && MAY_RESUME -> source = OVER; dom[0] = (dom[0] -> LIVE : 0) }
 #endif
-#ifdef BREAK_HEIR_RUNS_AT_GO
+#ifdef BREAK_TARGET_RUNS_AT_GO
 	:: d_step { dest == OWNED -> dom[1] = LIVE; tenure[1] = 1 }
 #endif
 	od

@@ -253,7 +253,7 @@ def the_source_dies():
     keeps_its_memory(source, "handover.go.journalled", source, others(source)[0])
 
 
-part("heir", protect)
+part("destination", protect)
 
 
 @test

@@ -36,12 +36,12 @@ static const struct sv_record *stored(const struct sv_host *h, int kind, const s
     return NULL;
 }
 
-/* Finds the latest entry that a healthy host has. False: its healthy seats are no quorum. */
+/* Finds the latest entry that a healthy host has. False: its healthy voters are no quorum. */
 static bool latest_entry(const struct sv_world *w, const struct vi_id *name,
                          struct survive_entry *e)
 {
     struct survive_memory latest = {0}, m;
-    unsigned seats = 0;
+    unsigned voters = 0;
     for (const struct sv_host *h = w->host; h < w->host + w->n_hosts; h++) {
         const struct sv_record *r = stored(h, SURVIVE_RECORD_REGISTER, name);
         if (r && !survive_memory_decode(&m, r->data, r->len) &&
@@ -49,17 +49,17 @@ static bool latest_entry(const struct sv_world *w, const struct vi_id *name,
             latest = m;
     }
     *e = latest.entry;
-    for (unsigned i = 0; i < e->n_seats; i++) {
-        const struct sv_host *h = sv_host_of(w, &e->seat[i].host);
-        seats |= (unsigned)(is_healthy(h) && h->life == e->seat[i].life) << i;
+    for (unsigned i = 0; i < e->n_voters; i++) {
+        const struct sv_host *h = sv_host_of(w, &e->voter[i].host);
+        voters |= (unsigned)(is_healthy(h) && h->life == e->voter[i].life) << i;
     }
-    return survive_quorum(e, seats);
+    return survive_quorum(e, voters);
 }
 
 static bool could_run(const struct sv_host *h, unsigned g)
 {
     const struct sv_guest *guest = &h->w->guest[g];
-    const struct sv_record *r = stored(h, SURVIVE_RECORD_STAKE, &guest->id);
+    const struct sv_record *r = stored(h, SURVIVE_RECORD_REPLICA, &guest->id);
     struct survive_note note;
     struct survive_entry e;
     if (!r || h->starts_fail || (guest->disks && h->place[g].disk.writes != guest->writes) ||
@@ -103,8 +103,9 @@ static const char *left_on(const struct sv_host *h, unsigned g, const struct sur
     const struct sv_place *p = &h->place[g];
     bool owns = h == h->w->guest[g].at;
     struct survive_view v;
-    bool has_stake = view_of(h, g, &v);
-    bool listed = e && has_stake && v.role == SURVIVE_STANDBY && survive_lists(e, &h->id, &v.copy);
+    bool has_replica = view_of(h, g, &v);
+    bool listed =
+        e && has_replica && v.role == SURVIVE_STANDBY && survive_lists(e, &h->id, &v.copy);
     if (!h->core)
         return "a peer doesn't run";
     if (has_handover(h, g))
@@ -112,8 +113,8 @@ static const char *left_on(const struct sv_host *h, unsigned g, const struct sur
     if (owns && e)
         return is_fenced(h, g) && (h->fires_at || h->no_watchdog) ? NULL
                                                                   : "it isn't behind the fence";
-    if (has_stake && !listed)
-        return "a stake is left over";
+    if (has_replica && !listed)
+        return "a replica is left over";
     if (is_fenced(h, g) || p->mirror.flow != SV_NO_MIRROR)
         return "a tenure or a mirror is left over";
     if (!owns && p->domain)
@@ -133,7 +134,7 @@ const char *sv_untidy(const struct sv_world *w, unsigned g)
     if (!guest->ended && guest->wanted && !guest->at->released) {
         if (!sv_is_protected(w, g) || !view_of(guest->at, g, &v))
             return "it isn't protected";
-        if (v.answering != v.entry->sitting || v.entry->recipe != guest->recipe)
+        if (v.answering != v.entry->old_voters || v.entry->recipe != guest->recipe)
             return "its entry is out of date";
     }
     for (unsigned n = 0; n < w->n_hosts && !left; n++)
@@ -141,7 +142,7 @@ const char *sv_untidy(const struct sv_world *w, unsigned g)
     return left;
 }
 
-/* Only a guest that had no stake needs a person to decide its handover. */
+/* Only a guest that had no replica needs a person to decide its handover. */
 static void decide_handovers(struct sv_host *h, unsigned g)
 {
     struct handover_view v;
@@ -158,14 +159,15 @@ static void decide_handovers(struct sv_host *h, unsigned g)
 static void release(struct sv_host *h, unsigned g)
 {
     struct survive_view v;
-    unsigned seats = 0;
-    if (!view_of(h, g, &v) || !v.entry->n_seats || !sv_serves(h->w, g) ||
+    unsigned voters = 0;
+    if (!view_of(h, g, &v) || !v.entry->n_voters || !sv_serves(h->w, g) ||
         (v.role != SURVIVE_STANDBY && !v.free))
         return;
-    for (unsigned i = 0; i < v.entry->n_seats; i++)
-        seats |= (unsigned)(sv_host_of(h->w, &v.entry->seat[i].host)->life == v.entry->seat[i].life)
-                 << i;
-    if (!survive_quorum(v.entry, seats))
+    for (unsigned i = 0; i < v.entry->n_voters; i++)
+        voters |=
+            (unsigned)(sv_host_of(h->w, &v.entry->voter[i].host)->life == v.entry->voter[i].life)
+            << i;
+    if (!survive_quorum(v.entry, voters))
         sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_RELEASE, .id = v.entry->guest});
 }
 
@@ -201,7 +203,7 @@ static int number_of(const struct vi_id *host)
     return vi_id_is_zero(host) ? -1 : host->b[0];
 }
 
-void sv_trace_stakes(const struct sv_world *w)
+void sv_trace_replicas(const struct sv_world *w)
 {
     for (const struct sv_host *h = w->host; h < w->host + w->n_hosts; h++)
         for (unsigned g = 0; g < w->n_guests; g++) {
@@ -211,11 +213,11 @@ void sv_trace_stakes(const struct sv_world *w)
                      p->mirror.flow);
             if (view_of(h, g, &v))
                 sv_trace(h,
-                         "  %s, %s, lack %d, state %d, owner %d, heir %d, standbys %d %d, "
-                         "seats %x %x, answering %x %s",
+                         "  %s, %s, lack %d, state %d, owner %d, target %d, standbys %d %d, "
+                         "voters %x %x, answering %x %s",
                          sv_roles[v.role], sv_phases[v.phase], v.lack, v.entry->state,
-                         number_of(&v.entry->owner.host), number_of(&v.entry->heir.host),
+                         number_of(&v.entry->owner.host), number_of(&v.entry->target.host),
                          number_of(&v.entry->standby[0].host), number_of(&v.entry->standby[1].host),
-                         v.entry->sitting, v.entry->coming, v.answering, v.why);
+                         v.entry->old_voters, v.entry->new_voters, v.answering, v.why);
         }
 }

@@ -195,7 +195,7 @@ static bool fence(struct sv_host *h, struct sv_job *job)
 
 void sv_fence(struct sv_host *h)
 {
-    struct survive_tenure all[SURVIVE_STAKES];
+    struct survive_tenure all[SURVIVE_REPLICAS];
     h->n_listed = survive_tenures(h->core, all);
     h->listed_life = h->life;
     for (unsigned i = 0; i < h->n_listed; i++)

@@ -190,7 +190,7 @@ void sv_handover_effect(struct sv_host *h, const struct handover_effect *fx)
     case HANDOVER_FX_STATE:
         if (fx->state == HANDOVER_SOURCE_ACCEPTED)
             h->w->guest[g].moved_unprotected |=
-                !survive_find(h->core, &fx->guest->uuid, &v) || !v.entry->n_seats;
+                !survive_find(h->core, &fx->guest->uuid, &v) || !v.entry->n_voters;
         sv_trace(h, "handover of guest %u: %s %s", g, handover_state_text(fx->state), fx->why);
         p->home &= fx->state != HANDOVER_SOURCE_DESTROYING;
         break;

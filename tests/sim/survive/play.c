@@ -271,7 +271,7 @@ void sv_play(const struct sv_case *c, bool trace, struct sv_outcome *out)
         out->takeovers += p.w->guest[g].takeovers;
         out->lost += is_lost(&p, g);
     }
-    sv_trace_stakes(p.w);
+    sv_trace_replicas(p.w);
     out->resets = p.w->resets;
     out->steps = p.w->steps;
     memcpy(out->broken, p.w->broken, sizeof out->broken);

@@ -24,8 +24,8 @@ enum sv_deed {
     SV_REHEARSE,
     SV_CHANGE_RECIPE,
     SV_REBOOT_GUESTS,
-    SV_SEAT_FIVE,
-    SV_SEAT_THREE,
+    SV_VOTER_FIVE,
+    SV_VOTER_THREE,
     SV_END_GUESTS, /* a drawn story has only those above */
     SV_FAIL_STARTS,
     SV_KILL,
@@ -125,7 +125,7 @@ bool sv_can_survive(const struct sv_world *w, unsigned g);
 const char *sv_untidy(const struct sv_world *w, unsigned g);
 /* Does the few things that need a person; tests/sim/README.md lists them. */
 void sv_act_as_operator(struct sv_world *w);
-void sv_trace_stakes(const struct sv_world *w);
+void sv_trace_replicas(const struct sv_world *w);
 
 /* ---- play.c ---- */
 

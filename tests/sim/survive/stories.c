@@ -41,13 +41,13 @@ const struct sv_story sv_stories[] = {
     {"source dies", 4, SV_KEEPS_MEMORY, 3,
      {{SV_AT_POINT, 0, 0}, {SV_KILL, 0, 0}, {SV_MIGRATE, 3, 40}},
      .point = {"handover.restored.journalled", "handover.complete.journalled"}},
-    {"heir dies", 4, SV_KEEPS_MEMORY, 0,
+    {"target dies", 4, SV_KEEPS_MEMORY, 0,
      {{SV_AT_POINT, 0, 0}, {SV_KILL, 3, 0}, {SV_MIGRATE, 3, 40}, {SV_REVIVE, 3, 15}},
      .point = {"handover.owned.journalled", "handover.owned.journalled"}},
-    {"heir reboots", 3, SV_KEEPS_MEMORY, 0,
+    {"target reboots", 3, SV_KEEPS_MEMORY, 0,
      {{SV_AT_POINT, 0, 0}, {SV_KILL, 2, 0}, {SV_MIGRATE, 2, 9}, {SV_REVIVE, 2, 35}},
      .point = {"handover.owned.journalled", "handover.owned.journalled"}},
-    {"heir loses its store", 4, SV_KEEPS_MEMORY, 3,
+    {"target loses its store", 4, SV_KEEPS_MEMORY, 3,
      {{SV_AT_POINT, 0, 0}, {SV_WIPE, 3, 0}, {SV_MIGRATE, 3, 15}},
      .point = {"handover.offer.sent", "handover.offer.sent"}},
     {"source's store is full", 4, SV_KEEPS_MEMORY, 3,
@@ -61,7 +61,7 @@ const struct sv_story sv_stories[] = {
     {"two hosts and a witness", 3, SV_RESTARTED_IN_TIME, 1, {{SV_KILL, 0, 30}, {SV_REVIVE, 0, 10}},
      .no_hypervisor = 1 << 2},
     {"five witnesses", 5, SV_RESTARTED_IN_TIME, SV_ALL,
-     .act = {{SV_SEAT_FIVE, 0, 8}, {SV_KILL, 4, 0}, {SV_KILL, 0, 30}, {SV_SEAT_THREE, 0, 5}}},
+     .act = {{SV_VOTER_FIVE, 0, 8}, {SV_KILL, 4, 0}, {SV_KILL, 0, 30}, {SV_VOTER_THREE, 0, 5}}},
     {"hosts of the last release", 5, SV_RESTARTED_IN_TIME, SV_ALL,
      {{SV_PROTECT, 0, 15}, {SV_MIGRATE, 1, 45}, {SV_KILL, 0, 30}}, .released = 1 << 1 | 1 << 3},
     {"cut off while a copy is dropped", 3, SV_RESTARTED, SV_ALL,
@@ -71,7 +71,7 @@ const struct sv_story sv_stories[] = {
     {"witnesses reboot during a hang", 3, SV_ANY_ENDING, 0,
      .act = {{SV_FREEZE, 0, 0}, {SV_KILL, 1, 0}, {SV_KILL, 2, 1}, {SV_REVIVE, SV_ALL, 30},
              {SV_THAW, 0, 5}}},
-    {"heir loses its store and its invitations", 5, SV_ANY_ENDING, 0,
+    {"target loses its store and its invitations", 5, SV_ANY_ENDING, 0,
      {{SV_AT_POINT, 0, 0}, {SV_WIPE, 4, 0}, {SV_MIGRATE, 4, 0.3}, {SV_IGNORE, 4, 4},
       {SV_KILL, 0, 30}, {SV_IGNORE, 4, 5}},
      .point = {"handover.offer.sent", "handover.offer.sent"}, .spared = true},
@@ -209,8 +209,8 @@ void sv_do(struct sv_world *w, const struct sv_act *act)
 {
     if (act->deed == SV_ECHO)
         *world_net(w->engine) = (struct world_net){VI_MSEC, 10 * VI_MSEC, 0, 1, 0.3, 4 * VI_SEC};
-    if (act->deed == SV_SEAT_FIVE || act->deed == SV_SEAT_THREE)
-        w->witnesses = act->deed == SV_SEAT_FIVE ? 5 : 3;
+    if (act->deed == SV_VOTER_FIVE || act->deed == SV_VOTER_THREE)
+        w->witnesses = act->deed == SV_VOTER_FIVE ? 5 : 3;
     for (unsigned n = 0; n < w->n_hosts; n++)
         if (act->host == n || act->host == SV_ALL)
             do_to_host(&w->host[n], act->deed);

@@ -34,7 +34,7 @@ static void draw_guest(struct protection_guest *g, unsigned place)
     g->is.no_room = up_to(1);
     g->is.lasting = (vi_time)1 << up_to(62);
     g->is.wait = (vi_time)1 << up_to(62);
-    g->is.n_witnesses = up_to(SURVIVE_SEATS);
+    g->is.n_witnesses = up_to(SURVIVE_VOTERS);
     g->is.n_standbys = up_to(SURVIVE_STANDBYS);
     g->is.answering = up_to((1U << g->is.n_witnesses) - 1);
     for (unsigned i = 0; i < g->is.n_witnesses; i++)
@@ -49,7 +49,7 @@ static void draw_page(struct protection_page *p)
     p->host.watchdog = up_to(1);
     p->host.wait = up_to(120) * VI_SEC;
     p->host.witnesses = up_to(SURVIVE_REGISTERS);
-    p->host.stands_by = up_to(SURVIVE_STAKES);
+    p->host.stands_by = up_to(SURVIVE_REPLICAS);
     memset(p->refusal, 'r', up_to(PROTECT_WHY - 1));
     p->n = up_to(PROTECTION_PAGE);
     p->more = p->n && up_to(1);

@@ -442,15 +442,15 @@ static void test_together(void **unused)
     size_t len;
     (void)unused;
     assert_int_equal(store_begin(s), 0);
-    assert_int_equal(store_put(s, STORE_STAKE, &undone, "a", 1), 0);
+    assert_int_equal(store_put(s, STORE_REPLICA, &undone, "a", 1), 0);
     assert_int_equal(store_end(s, VI_EIO), VI_EIO);
     assert_int_equal(store_begin(s), 0);
-    assert_int_equal(store_put(s, STORE_STAKE, &kept, "b", 1), 0);
+    assert_int_equal(store_put(s, STORE_REPLICA, &kept, "b", 1), 0);
     assert_int_equal(store_end(s, 0), 0);
     store_close(s);
     s = must_open();
-    assert_int_equal(store_get(s, STORE_STAKE, &kept, value, sizeof value, &len), 0);
-    assert_int_equal(store_get(s, STORE_STAKE, &undone, value, sizeof value, &len), VI_ENOTFOUND);
+    assert_int_equal(store_get(s, STORE_REPLICA, &kept, value, sizeof value, &len), 0);
+    assert_int_equal(store_get(s, STORE_REPLICA, &undone, value, sizeof value, &len), VI_ENOTFOUND);
     store_close(s);
 }
 

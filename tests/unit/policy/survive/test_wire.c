@@ -47,17 +47,17 @@ static void draw_entry(struct survive_entry *e)
     e->state = below(SURVIVE_ENDED + 1);
     e->epoch = draw_count();
     draw_copy(&e->owner);
-    draw_copy(&e->heir);
+    draw_copy(&e->target);
     for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
         draw_copy(&e->standby[i]);
     e->disks = below(2);
     e->recipe = vi_rng_u64(&rng);
     e->order = below(SURVIVE_ORDER_LAST + 1);
     e->lease = survive_lease(1 + below(SURVIVE_TENURE_MOST), below(2));
-    e->n_seats = 3 + below(SURVIVE_SEATS - 2);
-    vi_rng_bytes(&rng, e->seat, e->n_seats * sizeof *e->seat);
-    e->sitting = (1U << (e->n_seats - 1)) - 1;
-    e->coming = e->sitting << 1;
+    e->n_voters = 3 + below(SURVIVE_VOTERS - 2);
+    vi_rng_bytes(&rng, e->voter, e->n_voters * sizeof *e->voter);
+    e->old_voters = (1U << (e->n_voters - 1)) - 1;
+    e->new_voters = e->old_voters << 1;
 }
 
 /* Fills in the fields that the kind has. */
@@ -78,7 +78,7 @@ static void draw_item(struct survive_item *item, enum survive_item_kind kind)
         item->stay = below(STAY_STOPPING + 1);
     if (kind == ITEM_PREPARE || kind == ITEM_ANSWER)
         item->ballot = draw_stamp().ballot;
-    item->has_entry = kind >= ITEM_WRITE && kind <= ITEM_INHERIT && below(4);
+    item->has_entry = kind >= ITEM_WRITE && kind <= ITEM_TARGET && below(4);
     if (item->has_entry)
         draw_entry(&item->entry);
     item->agrees = kind == ITEM_ANSWER && below(2);
@@ -120,8 +120,8 @@ static void damage(uint8_t *data, size_t len)
 
 static void assert_bounded(const struct survive_entry *e)
 {
-    assert_in_range(e->n_seats, 0, SURVIVE_SEATS);
-    assert_int_equal(e->sitting | e->coming, (1U << e->n_seats) - 1);
+    assert_in_range(e->n_voters, 0, SURVIVE_VOTERS);
+    assert_int_equal(e->old_voters | e->new_voters, (1U << e->n_voters) - 1);
     assert_in_range(e->state, 0, SURVIVE_ENDED);
     assert_in_range(e->order, 0, SURVIVE_ORDER_LAST);
     assert_in_range(e->lease, 0, VI_HOUR);
@@ -166,13 +166,13 @@ static void test_a_later_release_may_say_more(void **state)
     assert_int_equal(again.kind, ITEM_UNKNOWN);
 }
 
-static void test_no_seat_counts_twice(void **state)
+static void test_no_voter_counts_twice(void **state)
 {
     struct survive_item item = {.kind = ITEM_WRITE, .stamp = draw_stamp(), .has_entry = true};
     uint8_t bytes[SURVIVE_ITEM_MAX];
     (void)state;
     draw_entry(&item.entry);
-    item.entry.seat[2] = item.entry.seat[0];
+    item.entry.voter[2] = item.entry.voter[0];
     assert_int_equal(read_item(&item, bytes, write_item(&item, bytes)), VI_EPROTO);
 }
 
@@ -200,10 +200,10 @@ static void test_registers(void **state)
     }
 }
 
-static void test_stakes(void **state)
+static void test_replicas(void **state)
 {
     struct survive_note n, again;
-    struct vi_id *const ids[] = {&n.name, &n.boot, &n.copy, &n.inherits, &n.before};
+    struct vi_id *const ids[] = {&n.name, &n.boot, &n.copy, &n.incoming, &n.before};
     uint8_t bytes[SURVIVE_RECORD_MAX];
     (void)state;
     for (unsigned i = 0; i < ROUNDS; i++) {
@@ -216,7 +216,7 @@ static void test_stakes(void **state)
         n.free = below(2);
         n.invitation = vi_rng_u64(&rng);
         n.stamp = draw_stamp();
-        draw_copy(&n.heir);
+        draw_copy(&n.target);
         draw_entry(&n.entry);
         len = survive_note_encode(&n, bytes);
         assert_int_equal(survive_note_decode(&again, bytes, len), 0);
@@ -232,8 +232,8 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_items), cmocka_unit_test(test_a_later_release_may_say_more),
-        cmocka_unit_test(test_no_seat_counts_twice), cmocka_unit_test(test_registers),
-        cmocka_unit_test(test_stakes)};
+        cmocka_unit_test(test_no_voter_counts_twice), cmocka_unit_test(test_registers),
+        cmocka_unit_test(test_replicas)};
     const char *given = getenv("SEED");
     unsigned long seed = given ? strtoul(given, NULL, 10) : 1;
     if (sodium_init() < 0)

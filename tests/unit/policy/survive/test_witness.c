@@ -54,10 +54,10 @@ static int begin(void **state)
                                      .has_entry = true,
                                      .entry = {.owner.host = owner,
                                                .lease = LEASE,
-                                               .n_seats = 1,
-                                               .seat = {{self, 1}},
-                                               .sitting = 1,
-                                               .coming = 1}};
+                                               .n_voters = 1,
+                                               .voter = {{self, 1}},
+                                               .old_voters = 1,
+                                               .new_voters = 1}};
     restart();
     return 0;
 }
@@ -104,7 +104,7 @@ static void test_nothing_shortens_a_lease(void **state)
     (void)state;
     assert_int_equal(ask(&owner, ITEM_WRITE, 1, 1), AGREES);
     question.entry.lease = VI_SEC;
-    question.entry.heir.host = taker;
+    question.entry.target.host = taker;
     assert_int_equal(ask(&owner, ITEM_WRITE, 1, 2), AGREES);
     for (unsigned i = 0; i < 2; i++) {
         now += LEASE - 1;
@@ -147,15 +147,16 @@ static void test_a_full_table_forgets_only_what_has_ended(void **state)
     assert_int_equal(ask(&taker, ITEM_PREPARE, 2, 0), SILENT);
 }
 
-static void test_a_change_of_seats_needs_both_majorities(void **state)
+static void test_a_change_of_voters_needs_both_majorities(void **state)
 {
-    const struct survive_entry e = {.n_seats = 4, .sitting = 0x7, .coming = 0xb};
+    const struct survive_entry e = {.n_voters = 4, .old_voters = 0x7, .new_voters = 0xb};
     (void)state;
     assert_true(survive_quorum(&e, 0x3));
     assert_true(survive_quorum(&e, 0xd));
     assert_false(survive_quorum(&e, 0x5));
     assert_false(survive_quorum(&e, 0xa));
-    assert_false(survive_quorum(&(struct survive_entry){.sitting = 0xf, .coming = 0xf}, 0x3));
+    assert_false(
+        survive_quorum(&(struct survive_entry){.old_voters = 0xf, .new_voters = 0xf}, 0x3));
 }
 
 int main(void)
@@ -165,7 +166,7 @@ int main(void)
         cmocka_unit_test_setup(test_nothing_shortens_a_lease, begin),
         cmocka_unit_test_setup(test_says_only_what_its_store_has, begin),
         cmocka_unit_test_setup(test_a_full_table_forgets_only_what_has_ended, begin),
-        cmocka_unit_test(test_a_change_of_seats_needs_both_majorities)};
+        cmocka_unit_test(test_a_change_of_voters_needs_both_majorities)};
     int failed;
     if (sodium_init() < 0)
         return 1;
