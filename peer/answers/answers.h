@@ -44,6 +44,7 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
 void answers_do_env_show(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_env_limit(void *arg, struct rpc_call *call, struct vi_reader *params);
+void answers_do_env_migration(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_absent(void *arg, struct rpc_call *call, struct vi_reader *params);
 void answers_do_env_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
 

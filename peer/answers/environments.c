@@ -84,6 +84,10 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
         put_text(w, "declared", e->def.bridge);
     put_uint(w, "shares", e->def.shares);
     put_text(w, "home", e->def.home);
+    if (e->migration.max_pause_ms)
+        put_number(w, "max_pause_s", e->migration.max_pause_ms / 1000.0);
+    put_bool(w, "packing", !e->migration.packing_off);
+    put_bool(w, "sharing", !e->migration.sharing_off);
     write_env_people(d, w, e);
     places_rules_write(d, w, e);
     answers_switch_write_env(d, w, e);
@@ -158,6 +162,32 @@ void answers_do_env_limit(void *arg, struct rpc_call *call, struct vi_reader *pa
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
     else
         answer_env(d, call, envs_by_name(d, name), NULL);
+}
+
+void answers_do_env_migration(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct env *e = envs_named(arg, call, params);
+    uint64_t pause, packing, sharing;
+    struct env_migration m;
+    char why[300] = "";
+    int err;
+    if (!e)
+        return;
+
+    pause = e->migration.max_pause_ms;
+    packing = !e->migration.packing_off;
+    sharing = !e->migration.sharing_off;
+    if (!rpc_param_uint(call, *params, "max_pause_ms", ENV_PAUSE_MS_MAX, &pause) ||
+        !rpc_param_uint(call, *params, "packing", 1, &packing) ||
+        !rpc_param_uint(call, *params, "sharing", 1, &sharing))
+        return;
+
+    m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing};
+    err = envs_set_migration(arg, e, &m, why, sizeof why);
+    if (err)
+        rpc_error(call, err, "%s", why);
+    else
+        answer_env(arg, call, e, NULL);
 }
 
 /* An order to remove must name one environment. Answers the call if it doesn't. */

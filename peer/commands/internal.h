@@ -10,10 +10,10 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_members_commands[], cli_reachability_commands[], cli_top_commands[], cli_explain_commands[],
     cli_plan_commands[], cli_history_commands[], cli_events_commands[], cli_migrate_commands[],
     cli_handover_commands[], cli_drain_commands[], cli_env_commands[], cli_env_create_commands[],
-    cli_env_apply_commands[], cli_env_rules_commands[], cli_env_protect_commands[],
-    cli_env_protection_commands[], cli_env_rehearse_commands[], cli_env_move_commands[],
-    cli_image_commands[], cli_disk_commands[], cli_keys_commands[], cli_domains_commands[],
-    cli_wake_commands[], cli_guest_commands[];
+    cli_env_apply_commands[], cli_env_rules_commands[], cli_env_migration_commands[],
+    cli_env_protect_commands[], cli_env_protection_commands[], cli_env_rehearse_commands[],
+    cli_env_move_commands[], cli_image_commands[], cli_disk_commands[], cli_keys_commands[],
+    cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
 
 /* host.c: the commands about the authority's key that work without a peer */
 int cli_do_export(const struct cli_context *x, struct args *a);
@@ -41,6 +41,11 @@ void cli_env_print(const struct args *a, const msgpack_object *env);
  * and returns 0: a script may be repeated. Otherwise prints the error. f NULL: without guests. */
 struct envfile;
 int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f);
+/* env/migration.c: does the file say other settings for migration than the environment has? A NULL
+ * environment has the defaults. */
+bool cli_migration_differs(const msgpack_object *env, const struct envfile *f);
+/* Calls env.migration with those that it says. */
+int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r);
 /* env/rules.c: prints the field `rules` of an environment. */
 void cli_print_rules(const msgpack_object *env);
 /* history.c: prints the latest migrations of a guest that this host remembers, with their reasons;

@@ -151,7 +151,8 @@ static void forget_env(struct daemon *d, struct env *e)
     daemon_event_done(
         d, daemon_event(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name));
     d->envs->hooks->closing(d, e);
-    envs_protection_forget(d, e);
+    envs_annex_forget(d, ENV_RECORD_PROTECTION, e);
+    envs_annex_forget(d, ENV_RECORD_MIGRATION, e);
     if (e->open)
         (void)agent_env_close(host_agent(d), &e->def.id, true, on_env_closed, d);
     memset(e, 0, offsetof(struct env, participants)); /* which is large, and counts for nothing */
@@ -239,6 +240,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         e->def = *def;
         envs_bridge_load(d, e);
         envs_protection_load(d, e);
+        envs_migration_load(d, e);
         d->envs->hooks->known(d, e);
         daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, def->name,
                                           "environment %s is known, bridge %s", def->name,
@@ -267,6 +269,8 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
     }
     if (kind == ENV_RECORD_PROTECTION)
         envs_protection_came(d, &r);
+    if (kind == ENV_RECORD_MIGRATION)
+        envs_migration_came(d, &r);
     if (kind != ENV_RECORD_DEFINITION || env_definition_decode(&def, r.bytes, r.len))
         return;
     e = envs_by_id(d, key);
@@ -403,6 +407,7 @@ void envs_resign(struct daemon *d, bool all)
             strcmp(c.domain, d->me.cert.domain))
             continue;
         envs_protection_resign(d, envs_at(d, i), all);
+        envs_migration_resign(d, envs_at(d, i), all);
         if (!envs_signature_outdated(d, &c, all))
             continue;
         def = envs_at(d, i)->def;

@@ -39,7 +39,8 @@ struct env {
     vi_time lingers_until;
     vi_time exposed_since; /* it is protected, but a guest here isn't; 0: that isn't so */
     struct env_protection protection; /* what an operator has ordered; it may not hold yet */
-    uint32_t priority;                /* this and the rules are kept by peer/places/rules.c */
+    struct env_migration migration;
+    uint32_t priority; /* this and the rules are kept by peer/places/rules.c */
     unsigned n_rules;
     struct policy_rule rule[ENV_RULES];
     uint8_t rule_page[ENV_RULES]; /* the page of the record store that each rule is in */
@@ -85,6 +86,8 @@ struct env *envs_by_id(struct daemon *d, const struct vi_id *id);
 struct env *envs_by_name(struct daemon *d, const char *name);
 /* By its own bridge, or by a declared one. */
 struct env *envs_by_bridge(struct daemon *d, const char *bridge);
+/* The one whose rules, or whose settings for migration, this record has. */
+const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r);
 /* Another environment with the name and home of e. */
 const struct env *envs_same_name(const struct daemon *d, const struct env *e);
 /* The environment that a guest belongs to: that of its first interface's bridge, or the one for
@@ -118,6 +121,8 @@ int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why
 int envs_may_protect(const struct daemon *d, const struct env *e, char *why, size_t cap);
 int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,
                  size_t cap);
+int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,
+                       size_t cap);
 
 /* ---- who takes part ---- */
 /* Does this host take part, so that other hosts send it the environment's frames? */
@@ -181,6 +186,8 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
                           size_t len);
 bool envs_good_rules(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
                      uint64_t version, const uint8_t *bytes, size_t len);
+bool envs_good_migration(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
+                         uint64_t version, const uint8_t *bytes, size_t len);
 
 /* ---- bridges.c: bridges that exist already, and are declared for an environment ---- */
 

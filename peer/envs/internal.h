@@ -41,10 +41,34 @@ const char *envs_migrating(struct daemon *d, const struct env *e);
 /* May it be removed, with its guests left where they are? 0, or VI_EREFUSED with why. */
 int envs_may_undeclare(struct daemon *d, const struct env *e, char *why, size_t cap);
 
+/* annex.c. `kind` is ENV_RECORD_PROTECTION or ENV_RECORD_MIGRATION. */
+struct stored_annex {
+    struct vi_id key;
+    struct env_annex head;
+    struct cert cert;
+    size_t len;
+    uint8_t bytes[ENV_RECORD_MAX];
+};
+/* Reads the stored record, and gives it to the gossip. False: the environment has none. */
+bool envs_annex_load(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s);
+void envs_annex_keep(struct daemon *d, const struct gossip_record *r);
+void envs_annex_forget(struct daemon *d, unsigned kind, const struct env *e);
+/* Must this host sign it again? `all` as for envs_resign(). */
+bool envs_annex_outdated(struct daemon *d, unsigned kind, const struct env *e, bool all);
+/* Fills in the beginning of its next version. */
+int envs_annex_begin(struct daemon *d, unsigned kind, const struct env *e, struct env_annex *next);
+/* len: what the encoder returned, which may be an error. */
+int envs_annex_publish(struct daemon *d, unsigned kind, const struct env *e, uint64_t version,
+                       const uint8_t *bytes, int len);
+
+/* migration.c */
+void envs_migration_came(struct daemon *d, const struct gossip_record *r);
+void envs_migration_load(struct daemon *d, struct env *e);
+void envs_migration_resign(struct daemon *d, struct env *e, bool all);
+
 /* protection.c */
 void envs_protection_came(struct daemon *d, const struct gossip_record *r);
 void envs_protection_load(struct daemon *d, struct env *e);
-void envs_protection_forget(struct daemon *d, const struct env *e);
 void envs_protection_resign(struct daemon *d, struct env *e, bool all);
 
 /* participants.c */

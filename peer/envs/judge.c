@@ -31,29 +31,64 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
            d->envs->hooks->foreign.has_room_for(d, g, &e);
 }
 
-/* A page of rules must be signed like its environment's definition, which must be known before. */
+/* Is the record signed by `origin`, and may that host define the environment? The definition must
+ * be known before. */
+static bool signed_like_definition(struct daemon *d, const struct vi_id *env, const uint8_t *cert,
+                                   unsigned cert_len, const struct vi_id *origin,
+                                   const uint8_t *bytes, size_t len)
+{
+    static struct env_definition def;
+    const struct env *e = envs_by_id(d, env);
+    struct vi_id id;
+    struct cert c;
+    if (!e)
+        return false;
+
+    def = e->def;
+    memcpy(def.cert, cert, sizeof def.cert);
+    def.cert_len = cert_len;
+    if (!(!strcmp(def.home, d->me.cert.domain) ? keyring_reads(d->keyring, cert, cert_len, &c)
+                                               : d->envs->hooks->foreign.may_define(d, &def, &c)))
+        return false;
+
+    cert_peer_id(&id, c.ed);
+    return vi_id_equal(&id, origin) && (c.caps & CERT_ENV) && !strcmp(def.home, c.domain) &&
+           env_record_verify(bytes, len, c.ed) == 0;
+}
+
 bool envs_good_rules(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
                      uint64_t version, const uint8_t *bytes, size_t len)
 {
     static struct env_rules r;
-    static struct env_definition def;
-    const struct env *e;
-    struct vi_id id;
-    struct cert c;
-    if (env_rules_decode(&r, bytes, len) || !(e = envs_by_id(d, &r.env)))
+    struct vi_id its;
+    if (env_rules_decode(&r, bytes, len))
         return false;
-    def = e->def;
-    memcpy(def.cert, r.cert, sizeof def.cert);
-    def.cert_len = r.cert_len;
-    if (!(!strcmp(def.home, d->me.cert.domain) ? keyring_reads(d->keyring, r.cert, r.cert_len, &c)
-                                               : d->envs->hooks->foreign.may_define(d, &def, &c)))
+
+    env_rules_key(&its, &r.env, r.page);
+    return vi_id_equal(&its, key) && r.version == version &&
+           signed_like_definition(d, &r.env, r.cert, r.cert_len, origin, bytes, len);
+}
+
+bool envs_good_migration(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
+                         uint64_t version, const uint8_t *bytes, size_t len)
+{
+    struct env_migration_record m;
+    struct vi_id its;
+    if (env_migration_decode(&m, bytes, len))
         return false;
-    cert_peer_id(&id, c.ed);
-    if (!vi_id_equal(&id, origin) || r.version != version || !(c.caps & CERT_ENV) ||
-        strcmp(def.home, c.domain))
-        return false;
-    env_rules_key(&id, &r.env, r.page);
-    return vi_id_equal(&id, key) && env_record_verify(bytes, len, c.ed) == 0;
+
+    env_migration_key(&its, &m.head.env);
+    return vi_id_equal(&its, key) && m.head.version == version &&
+           signed_like_definition(d, &m.head.env, m.head.cert, m.head.cert_len, origin, bytes, len);
+}
+
+const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r)
+{
+    static struct env_rules page;
+    struct env_annex a;
+    if (r->kind == ENV_RECORD_RULES)
+        return env_rules_decode(&page, r->bytes, r->len) ? NULL : envs_by_id(d, &page.env);
+    return env_annex_decode(&a, r->bytes, r->len) ? NULL : envs_by_id(d, &a.env);
 }
 
 /* Only the home domain knows an environment's protection. */
@@ -103,6 +138,7 @@ bool envs_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
         return envs_good_definition(d, d->gossip, key, origin, version, bytes, len);
     case ENV_RECORD_RULES: return envs_good_rules(d, key, origin, version, bytes, len);
     case ENV_RECORD_PROTECTION: return good_protection(d, key, origin, version, bytes, len);
+    case ENV_RECORD_MIGRATION: return envs_good_migration(d, key, origin, version, bytes, len);
     case ENV_RECORD_TAKES_PART:
     case ENV_RECORD_ALSO_TAKES_PART:
         return good_list(d, kind == ENV_RECORD_TAKES_PART, key, origin, version, bytes, len);

@@ -10,6 +10,9 @@
  * ENV_RECORD_PROTECTION says whether its guests are restarted elsewhere when their host dies. It is
  * signed like a definition, and stays in the home domain.
  *
+ * ENV_RECORD_MIGRATION says how its guests migrate. It is signed like a definition, and goes to
+ * the domains that the environment is allowed in.
+ *
  * ENV_RECORD_TAKES_PART lists the environments in which a peer takes part. Its key is the peer's
  * id, and that peer signs it. If they are too many for one record, ENV_RECORD_ALSO_TAKES_PART lists
  * the others. Its keys are those of env_list_key().
@@ -17,7 +20,7 @@
  * A newer version of a record replaces the older one. The definition of a removed environment
  * stays, with `removed` set, so that old copies of it can't bring the environment back.
  *
- * Rules and protection have records of their own for the sake of older versions of Violin. These
+ * Rules and settings have records of their own for the sake of older versions of Violin. These
  * refuse records of an unknown kind without harm, but would refuse a definition with unknown
  * fields, and so lose the environment. */
 #ifndef PEER_ENVDEF_H
@@ -31,6 +34,7 @@
 #define ENV_RECORD_RULES           3
 #define ENV_RECORD_ALSO_TAKES_PART 4
 #define ENV_RECORD_PROTECTION      5
+#define ENV_RECORD_MIGRATION       6
 
 #define ENV_NAME_MAX      32 /* with NUL; letters, digits, . _ - ; begins with a letter or digit */
 #define ENV_DOMAIN_MAX    64
@@ -52,6 +56,7 @@
 #define ENV_ALLOWED       8  /* other domains that an environment's guests are allowed in */
 #define ENV_WITNESSES     3  /* of a protected environment, by default */
 #define ENV_WITNESSES_MAX 5
+#define ENV_PAUSE_MS_MAX  86400000
 
 struct env_definition {
     struct vi_id id; /* BLAKE2b-128 of home domain, name and nonce */
@@ -106,6 +111,25 @@ struct env_protection_record {
     uint8_t cert[ENV_CERT_MAX];
 };
 
+/* All zeros are the defaults. */
+struct env_migration {
+    uint32_t max_pause_ms; /* 0: each host's `max-pause` counts */
+    bool packing_off, sharing_off;
+};
+
+/* What the records of an environment's protection and migration begin with. */
+struct env_annex {
+    struct vi_id env;
+    uint64_t version;
+    unsigned cert_len; /* the signer's, as in a definition */
+    uint8_t cert[ENV_CERT_MAX];
+};
+
+struct env_migration_record {
+    struct env_annex head;
+    struct env_migration is;
+};
+
 /* Are the environment's guests allowed in this domain? */
 bool env_allows(const struct env_definition *d, const char *domain);
 /* Is it an existing bridge? Or is it for the guests that have no network card? */
@@ -128,6 +152,8 @@ int env_definition_encode(const struct env_definition *d, const uint8_t sk[64], 
 int env_rules_encode(const struct env_rules *r, const uint8_t sk[64], uint8_t *out, size_t cap);
 int env_protection_encode(const struct env_protection_record *p, const uint8_t sk[64], uint8_t *out,
                           size_t cap);
+int env_migration_encode(const struct env_migration_record *m, const uint8_t sk[64], uint8_t *out,
+                         size_t cap);
 int env_takes_part_encode(const struct env_takes_part *t, const uint8_t sk[64], uint8_t *out,
                           size_t cap);
 
@@ -137,6 +163,9 @@ int env_definition_decode(struct env_definition *d, const uint8_t *data, size_t 
 /* Leaves out rules of a kind that this version doesn't know. */
 int env_rules_decode(struct env_rules *r, const uint8_t *data, size_t len);
 int env_protection_decode(struct env_protection_record *p, const uint8_t *data, size_t len);
+int env_migration_decode(struct env_migration_record *m, const uint8_t *data, size_t len);
+/* Reads only the beginning of one of these two. */
+int env_annex_decode(struct env_annex *a, const uint8_t *data, size_t len);
 int env_takes_part_decode(struct env_takes_part *t, const uint8_t *data, size_t len);
 
 /* Has this key signed the record, whatever its kind? Returns 0 or VI_EAUTH. */
@@ -145,7 +174,8 @@ int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32]);
 void env_list_key(struct vi_id *out, const struct vi_id *peer, unsigned list);
 /* The key under which the record store has a page of rules. */
 void env_rules_key(struct vi_id *out, const struct vi_id *env, unsigned page);
-/* The same for its protection. */
+/* The same for its protection, and for its settings for migration. */
 void env_protection_key(struct vi_id *out, const struct vi_id *env);
+void env_migration_key(struct vi_id *out, const struct vi_id *env);
 
 #endif

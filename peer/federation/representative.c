@@ -80,6 +80,8 @@ static bool do_accept(void *arg, uint8_t kind, const struct vi_id *key, const st
         return envs_good_definition(d, d->federation->gossip, key, origin, version, bytes, len);
     if (kind == ENV_RECORD_RULES)
         return envs_good_rules(d, key, origin, version, bytes, len);
+    if (kind == ENV_RECORD_MIGRATION)
+        return envs_good_migration(d, key, origin, version, bytes, len);
     return kind != FEDERATION_RECORD_TRUST && kind != FEDERATION_RECORD_VIEW &&
            federation_accept(d, d->federation->gossip, kind, key, origin, version, bytes, len);
 }
@@ -509,13 +511,11 @@ static bool shared_tag(struct daemon *d, const uint8_t tag[ENV_TAG_SIZE])
     return false;
 }
 
-/* Is it a page of rules of an environment whose home is our domain (ours), or another one (not
- * ours)? */
+/* Are these rules or settings of an environment whose home is our domain (ours), or another one
+ * (not ours)? */
 static bool rules_of(struct daemon *d, const struct gossip_record *r, bool ours)
 {
-    static struct env_rules page;
-    const struct env *e =
-        env_rules_decode(&page, r->bytes, r->len) ? NULL : envs_by_id(d, &page.env);
+    const struct env *e = envs_ruled_by(d, r);
     return e && ours == !strcmp(e->def.home, d->me.cert.domain) && (!ours || e->def.n_allowed);
 }
 
@@ -528,7 +528,7 @@ static bool goes_out(struct daemon *d, const struct gossip_record *r)
     if (r->kind == ENV_RECORD_DEFINITION)
         return !env_definition_decode(&e, r->bytes, r->len) && e.n_allowed &&
                !strcmp(e.home, d->me.cert.domain);
-    if (r->kind == ENV_RECORD_RULES)
+    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION)
         return rules_of(d, r, true);
     if (r->kind != FEDERATION_RECORD_PRESENCE || federation_presence_decode(&p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || strcmp(c.domain, d->me.cert.domain))
@@ -550,7 +550,7 @@ static bool comes_in(struct daemon *d, const struct gossip_record *r)
     if (r->kind == ENV_RECORD_DEFINITION)
         return !env_definition_decode(&e, r->bytes, r->len) && strcmp(e.home, d->me.cert.domain) &&
                (env_allows(&e, d->me.cert.domain) || envs_by_id(d, &e.id));
-    if (r->kind == ENV_RECORD_RULES)
+    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION)
         return rules_of(d, r, false);
     if (r->kind != FEDERATION_RECORD_PRESENCE || federation_presence_decode(&p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || !strcmp(c.domain, d->me.cert.domain))
@@ -611,7 +611,7 @@ static void carry_over(struct daemon *d)
         if (!has_room(d, &r) ||
             put(d->gossip, r.kind, &r.key, &r.origin, r.version, b, r.len, r.age))
             continue;
-        if (r.kind == ENV_RECORD_DEFINITION || r.kind == ENV_RECORD_RULES)
+        if (r.kind < FEDERATION_RECORD_TRUST)
             envs_record(d, r.kind, &r.key);
         else
             federation_take(d, r.kind, b, r.len, r.age);

@@ -13,6 +13,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env_takes_part t;
     struct env_rules r;
     struct env_protection_record p;
+    struct env_migration_record m;
+    struct env_annex a;
+    if (!env_migration_decode(&m, data, size) &&
+        (m.is.max_pause_ms > ENV_PAUSE_MS_MAX || env_annex_decode(&a, data, size)))
+        __builtin_trap();
     if (!env_protection_decode(&p, data, size) && p.is.on != env_witnesses_valid(p.is.witnesses))
         __builtin_trap();
     env_definition_decode(&d, data, size);

@@ -18,7 +18,7 @@ struct plan {
     unsigned differ, missing, extra;   /* guests; extra ones have higher numbers than wanted */
     char differing[160], running[160]; /* names; running: extra ones that only --force removes */
     bool shares, strict, priority;     /* the environment's own differ from the file's */
-    bool protection;                   /* so does its protection */
+    bool protection, migration;        /* so do its protection and its settings for migration */
     double has_shares, has_priority;
     char unsure[200]; /* which host may have further guests, and can't be asked */
 };
@@ -96,6 +96,7 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     n->has_priority = cli_get_number(&r, "priority", 0);
     n->shares = n->has_shares != (double)f->shares;
     n->protection = protection_differs(&r, f);
+    n->migration = cli_migration_differs(&r, f);
     n->strict = cli_is_true(&r, "strict") != f->strict;
     n->priority = f->priority != ENVFILE_UNSAID && n->has_priority != (double)f->priority;
     return 0;
@@ -117,7 +118,7 @@ static bool exists(struct cli_client *c, const char *name, int *err)
 static bool changes(const struct plan *n)
 {
     return n->create || n->head || n->missing || n->extra || n->differ || n->more_head ||
-           n->shares || n->strict || n->priority || n->protection;
+           n->shares || n->strict || n->priority || n->protection || n->migration;
 }
 
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
@@ -127,11 +128,13 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         printf("{\"environment\": \"%s\", \"create\": %s, \"head\": %s, \"make\": %u, \"remove\": "
                "%u, \"differ\": %u, "
                "\"shares_differ\": %s, \"strict_differs\": %s, \"priority_differs\": %s, "
-               "\"protection_differs\": %s, \"as_it_says\": %s, \"done\": %s}\n",
+               "\"protection_differs\": %s, \"migration_differs\": %s, \"as_it_says\": %s, "
+               "\"done\": %s}\n",
                f->name, n->create ? "true" : "false", n->head ? "true" : "false", n->missing,
                n->extra, n->differ, n->shares ? "true" : "false", n->strict ? "true" : "false",
                n->priority ? "true" : "false", n->protection ? "true" : "false",
-               changes(n) ? "false" : "true", did ? "true" : "false");
+               n->migration ? "true" : "false", changes(n) ? "false" : "true",
+               did ? "true" : "false");
         return;
     }
     if (n->create)
@@ -158,6 +161,8 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
     if (n->protection)
         printf("%s: its protection %s%s\n", f->name, would,
                wants_protection(f) ? "ordered" : "ended");
+    if (n->migration)
+        printf("%s: its settings for migration %schanged\n", f->name, would);
     if (n->differ)
         printf("%s: these guests differ from the file, and stay as they are: %s\n"
                "  one of these was different when they were made: type, kernel, ramdisk, command "
@@ -258,6 +263,7 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         return err;
     n.head = n.create && f->head;
     n.protection = n.create && wants_protection(f);
+    n.migration = n.create && cli_migration_differs(NULL, f);
     n.missing = n.create ? (unsigned)f->guests : 0;
     if (!n.create) {
         cli_write_env(&p, f, true, false, 1, 0, false);
@@ -281,6 +287,8 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         err = fill_up(c, a, f, &n);
     if (!err && n.priority)
         err = set_priority(c, f);
+    if (!err && n.migration)
+        err = cli_set_migration(c, f, &job);
     if (!err && n.protection)
         err = set_protection(c, a, f);
     if (!err)
@@ -418,7 +426,9 @@ const struct cli_command cli_env_apply_commands[] = {
          "`spread` (yes or no). They mean what the options of `violin env create` mean; "
          "`command-line` is `--append`.\n"
          "`protect` (no, yes or disks) and `witnesses` (3 or 5) do what `violin env protect` and "
-         "`env unprotect` do. Without them the protection stays as it is.",
+         "`env unprotect` do. Without them the protection stays as it is. So it is with "
+         "`max-pause`, "
+         "`packing` and `sharing`, which do what `violin env migration` does.",
      .options = options,
      .fails = "the peer refused, or the environment still differs from the file",
      .ask = do_apply},

@@ -11,7 +11,20 @@
 #include "peer/base/text.h"
 #include "peer/config/config.h"
 
-enum kind { TEXT, WHOLE, MEMORY, YESNO, HEAD, DISK, ACTION, TYPE, PROTECT, WITNESSES };
+enum kind {
+    TEXT,
+    WHOLE,
+    MEMORY,
+    YESNO,
+    SWITCH,
+    PAUSE,
+    HEAD,
+    DISK,
+    ACTION,
+    TYPE,
+    PROTECT,
+    WITNESSES
+};
 
 /* `at` is where the value is in struct envfile; for a DISK it is its enum envfile_kind. */
 
@@ -46,6 +59,9 @@ static const struct key {
     {"spread", YESNO, AT(spread), 0, 0},
     {"protect", PROTECT, AT(protect), 0, 0},
     {"witnesses", WITNESSES, AT(witnesses), 0, 0},
+    {"max-pause", PAUSE, AT(max_pause_ms), 0, 86400},
+    {"packing", SWITCH, AT(packing), 0, 0},
+    {"sharing", SWITCH, AT(sharing), 0, 0},
 };
 #define KEYS ARRAY_SIZE(keys)
 
@@ -56,7 +72,7 @@ void envfile_defaults(struct envfile *f)
     f->vcpus = 1;
     f->weight = 256;
     f->shares = 100;
-    f->priority = ENVFILE_UNSAID;
+    f->priority = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
 }
 
 /* In MiB if the key has memory. */
@@ -139,6 +155,16 @@ static int set_head(struct envfile *f, const char *value)
     return value[0] ? 0 : VI_EINVAL;
 }
 
+/* A short time must not become 0 ms, which means that there is no limit. */
+static int set_pause(const struct key *k, const char *value, uint64_t *ms)
+{
+    double s;
+    if (config_number(value, "s", NULL, &s) != CONFIG_NUMBER || s < 0 || s > (double)k->most)
+        return VI_EINVAL;
+    *ms = s > 0 ? (uint64_t)fmax(1, round(s * 1000)) : 0;
+    return 0;
+}
+
 /* words ends with NULL. */
 static int choice(const char *value, const char *const *words, char out[ENVFILE_TEXT])
 {
@@ -180,6 +206,12 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
             return VI_EINVAL;
         *(bool *)at = config_yes(value) == 1;
         return 0;
+    case SWITCH:
+        if (config_yes(value) < 0)
+            return VI_EINVAL;
+        *(uint64_t *)(void *)at = (uint64_t)config_yes(value);
+        return 0;
+    case PAUSE: return set_pause(k, value, (uint64_t *)(void *)at);
     case HEAD: return set_head(f, value);
     case ACTION: return choice(value, actions, at);
     case TYPE: return choice(value, types, at);
@@ -196,6 +228,8 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
 int envfile_set(struct envfile *f, const char *key, const char *value, char *why, size_t cap)
 {
     static const char *const allowed[] = {[YESNO] = "yes or no",
+                                          [SWITCH] = "yes or no",
+                                          [PAUSE] = "a time like 0.5 or 300ms, at most a day",
                                           [HEAD] = "yes, no or the name of a host",
                                           [ACTION] = "destroy, restart or preserve",
                                           [TYPE] = "pvh or hvm",

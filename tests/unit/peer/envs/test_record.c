@@ -282,6 +282,44 @@ static void test_protection(void **unused)
     }
 }
 
+static void test_migration(void **unused)
+{
+    struct env_migration_record m, back;
+    struct env_protection_record p;
+    struct env_definition d;
+    struct env_rules rules;
+    struct env_annex head;
+    uint8_t b[ENV_RECORD_MAX];
+    struct vi_rng rng;
+    (void)unused;
+    vi_rng_seed(&rng, 30);
+    for (unsigned i = 0; i < 200; i++) {
+        size_t n;
+        memset(&m, 0, sizeof m);
+        vi_rng_id(&rng, &m.head.env);
+        m.head.version = UINT64_MAX >> vi_rng_below(&rng, 64);
+        m.head.cert_len = i % 2 ? ENV_CERT_MAX : vi_rng_below(&rng, ENV_CERT_MAX);
+        memset(m.head.cert, 9, m.head.cert_len);
+        m.is.max_pause_ms = ENV_PAUSE_MS_MAX >> vi_rng_below(&rng, 32);
+        m.is.packing_off = vi_rng_below(&rng, 2);
+        m.is.sharing_off = vi_rng_below(&rng, 2);
+
+        n = (size_t)env_migration_encode(&m, sk, b, sizeof b);
+        assert_in_range(n, 1, sizeof b);
+        assert_int_equal(env_migration_decode(&back, b, n), 0);
+        assert_memory_equal(&m, &back, sizeof m);
+        assert_int_equal(env_annex_decode(&head, b, n), 0);
+        assert_memory_equal(&m.head, &head, sizeof head);
+        assert_int_equal(env_record_verify(b, n, pk), 0);
+        assert_int_not_equal(env_migration_decode(&back, b, vi_rng_below(&rng, (uint32_t)n)), 0);
+
+        /* They share one kind in the store. */
+        assert_int_equal(env_definition_decode(&d, b, n), VI_EPROTO);
+        assert_int_equal(env_rules_decode(&rules, b, n), VI_EPROTO);
+        assert_int_equal(env_protection_decode(&p, b, n), VI_EPROTO);
+    }
+}
+
 static void test_names(void **unused)
 {
     struct env_definition d = sample();
@@ -327,6 +365,7 @@ int main(void)
         cmocka_unit_test(test_rules),           cmocka_unit_test(test_rules_fit),
         cmocka_unit_test(test_bad_rules),       cmocka_unit_test(test_rules_keys),
         cmocka_unit_test(test_names),           cmocka_unit_test(test_protection),
+        cmocka_unit_test(test_migration),
     };
     if (sodium_init() < 0)
         return 1;
