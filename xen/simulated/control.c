@@ -17,6 +17,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/text.h"
+#include "xen/simulated/memory.h"
 
 #define CONNECTIONS_MAX 16
 #define LIST_ITEM       448
@@ -213,8 +214,11 @@ static void do_create(struct sim *s, struct connection *c, const char *rest)
         return;
     }
     c->uuid = g.cfg.uuid;
-    err = sim_disks_open(s, &g, false, NULL, why, sizeof why);
+    err = sim_memory_create(s, &g, why, sizeof why);
+    if (!err)
+        err = sim_disks_open(s, &g, false, NULL, why, sizeof why);
     if (err) {
+        sim_memory_drop(s, &c->uuid);
         sim_model_destroy(s->model, sim_model_find(s->model, c->domid, &c->uuid));
         say(c, "error %s", why);
         return;
@@ -224,6 +228,22 @@ static void do_create(struct sim *s, struct connection *c, const char *rest)
     err = sim_net_create(&s->net, &g, created, c);
     if (err)
         created(c, err, "out of memory");
+}
+
+static void do_reserve(struct sim *s, struct connection *c, const char *rest)
+{
+    struct sim_guest g;
+    char why[SIM_DETAIL];
+
+    sim_text_defaults(&g);
+    int err = sim_text_read(&g, rest, why, sizeof why);
+    if (!err)
+        err = sim_memory_reserve(s, &g.cfg.uuid, g.cfg.memory_kb);
+
+    if (err)
+        say_err(c, err, "reserve");
+    else
+        say(c, "ok");
 }
 
 static void do_list(struct sim *s, struct connection *c)
@@ -368,6 +388,8 @@ static void on_line(struct connection *c, char *line)
     sim_now(s);
     if (!strcmp(line, "create")) {
         do_create(s, c, rest);
+    } else if (!strcmp(line, "reserve")) {
+        do_reserve(s, c, rest);
     } else if (!strcmp(line, "list")) {
         do_list(s, c);
     } else if (!strcmp(line, "reboot-host")) {

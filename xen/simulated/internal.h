@@ -71,6 +71,7 @@ int sim_net_remove(struct sim_net *n, const struct sim_guest *g, sim_net_done *d
 struct sim_control;
 struct sim_disk;
 struct sim_job;
+struct sim_memory;
 struct sim_stream;
 
 struct sim {
@@ -96,6 +97,7 @@ struct sim {
     struct sim_job *finished, **finished_last;
     struct sim_job *resting; /* guests whose balloons come to rest before they are described */
     struct sim_stream *streams;
+    struct sim_memory *memories;
     struct sim_control *control;
     struct fencing fencing;
     uv_thread_t owner; /* the only thread that may use the model */

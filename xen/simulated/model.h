@@ -78,6 +78,7 @@ struct sim_guest_config {
     char kernel_file[128]; /* from which `kernel` is read; "": it is an image already */
     bool pygrub;
     char vncpasswd[16];
+    char dumps[32]; /* from which it has real memory (memory.h); "": it has none */
 };
 
 struct sim_guest {

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
+#include "xen/simulated/memory.h"
 
 #define TICK_MS    1000
 #define SAVE_EVERY 10 /* ticks */
@@ -70,6 +71,7 @@ void sim_drop(struct sim *s, struct sim_guest *g)
     if (sim_net_remove(&s->net, g, net_over, s))
         s->handles--;
     sim_store_remove(s->dir, &uuid);
+    sim_memory_drop(s, &uuid);
     sim_disks_close(s, &uuid, NULL);
     sim_model_destroy(s->model, g);
     sim_emit(s, HV_EV_GONE, domid, &uuid, HV_REASON_NONE);
@@ -516,6 +518,7 @@ static void op_close(struct hypervisor *h)
     sim_control_close(s->control);
     sim_watchdog_close(s);
     sim_stream_cancel_all(s);
+    sim_memory_close_all(s);
     sim_jobs_rested(s, VI_NEVER);
     for (struct sim_job *j = s->finished; j; j = j->next)
         j->err = j->err ? j->err : VI_ECANCELED;

@@ -17,6 +17,8 @@
  *   boot_id                made if missing; `reboot-host` replaces it
  *   guests/UUID            one line per guest, replaced atomically; guests outlive the agent
  *   guests/UUID.ID.writes  what the guest has written to the disk ID (disk.c)
+ *   guests/UUID.memory     the memory of a guest that has dumps (memory.h)
+ *   dumps/NAME/0, 1, …     dumps of memory, put there by the user
  *   storage/               stands for / in the paths of shared disks; hosts share it by a link
  *   storage.fault          `STEP fails` or `STEP hangs`, for a step of shared.c; once that has
  *                          happened, storage.met exists
@@ -33,6 +35,7 @@
  *   verify NAME            compares the guest's disks with what it has written to them:
  *                          `ok blocks=N bad=N errors=N`
  *   fail-disks NAME        lets every further write of the guest to this host's disks fail
+ *   reserve uuid=U memory=MIB   allocates the memory of a guest with dumps before it arrives
  *   mem-set NAME MIB       sets the guest's memory target, as `xl mem-set` does
  *   unpause NAME           lets a paused guest run, as `xl unpause` does
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
@@ -50,6 +53,7 @@
  *   shared=/PATH[:VDEV]…   raw files on shared storage
  *   writes=N               blocks per second that the guest writes to random places of its disks
  *   cpu=PERCENT used=MIB dirty=MIB   its load; `dirty` is per second
+ *   dumps=NAME             it has real memory and changes, and its stream has Xen's format
  *   reporter=violin|tools|none   who in the guest reports its memory
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described
  *   movable=no             the guest can't migrate

@@ -12,6 +12,9 @@
  * disk, 2 and 3. After a failure the guest is still running if it wasn't suspended yet, and
  * otherwise it is suspended. A guest that can't migrate live is suspended at once.
  *
+ * A guest with real memory (memory.h) has Xen's stream instead: its pages go in Xen's records, and
+ * the other frames in one record at the end.
+ *
  * The receiver makes the guest only at the end frame, so before that there is nothing to undo.
  * Neither side blocks, and both check again and again that the guest is still the one with which
  * they began. */
@@ -23,6 +26,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "xen/simulated/memory.h"
 
 #define MAGIC      "VISIM001"
 #define MAGIC_SIZE 8
@@ -50,6 +55,7 @@ struct sim_stream {
     void *arg;
     int err;
     char detail[SIM_DETAIL];
+    struct sim_transfer *real; /* NULL unless the guest has real memory */
     /* sending */
     uint64_t scale_num, scale_den; /* bytes to send per byte of memory */
     uint64_t left, sent;
@@ -102,6 +108,8 @@ static void finish(struct sim_stream *t, int err, const char *detail)
         return;
     t->phase = FINISHED;
     unlink_stream(t);
+    sim_transfer_free(t->sim, t->real);
+    t->real = NULL;
     uv_poll_stop(&t->poll);
     uv_close((uv_handle_t *)&t->poll, poll_closed);
     t->done(t->arg, err, detail, t->domid);
@@ -130,7 +138,7 @@ static uint64_t dirtied(struct sim_stream *t, const struct sim_guest *g)
     vi_time now = vi_clock_boottime();
     double secs = (double)(now - t->round_began) / 1e6;
     double bytes = (double)g->cfg.load.dirty_kb_s * 1024 * secs;
-    double most = (double)g->cfg.load.used_kb * 1024;
+    double most = (double)(t->real ? t->real->changing : g->cfg.load.used_kb * 1024);
     t->round_began = now;
     if (bytes > most)
         bytes = most;
@@ -188,8 +196,30 @@ static void next_round(struct sim_stream *t, struct sim_guest *g)
     }
 }
 
+static void fill_real_pages(struct sim_stream *t)
+{
+    uint64_t n = sim_transfer_pages(t->real, t->left, &t->len);
+
+    t->at = 0;
+    t->left -= n && n < t->left ? n : t->left;
+    t->sent += n;
+}
+
+/* Moves the frames in the buffer into the last record, and sends that after the end frame. */
+static void wrap_frames(struct sim_stream *t)
+{
+    if (!sim_writer_context(&t->real->writer, t->buffer, t->len))
+        finish(t, VI_EINVAL, "the guest's state is too long");
+    else
+        t->len = t->phase == TAIL ? sim_writer_end(&t->real->writer) : 0;
+}
+
 static void fill_pages(struct sim_stream *t)
 {
+    if (t->real) {
+        fill_real_pages(t);
+        return;
+    }
     uint32_t n = t->left < CHUNK ? (uint32_t)t->left : CHUNK;
     put_head(t->buffer, FRAME_PAGES, n);
     memset(t->buffer + HEAD, 0x5a, n);
@@ -206,6 +236,8 @@ static void fill_written(struct sim_stream *t, const struct sim_guest *g)
     put_head(t->buffer, FRAME_WRITTEN, (uint32_t)n + 1);
     t->at = 0;
     t->len = HEAD + 1 + n;
+    if (t->real)
+        wrap_frames(t);
 }
 
 static int fill_tail(struct sim_stream *t, const struct sim_guest *g)
@@ -227,6 +259,8 @@ static int fill_tail(struct sim_stream *t, const struct sim_guest *g)
     t->at = 0;
     t->len = HEAD + (size_t)n + HEAD + 8;
     t->phase = TAIL;
+    if (t->real)
+        wrap_frames(t);
     return 0;
 }
 
@@ -264,7 +298,8 @@ static void on_writable(uv_poll_t *poll, int status, int events)
             refill(t);
             continue;
         }
-        ssize_t n = write(t->fd, t->buffer + t->at, t->len - t->at);
+        ssize_t n = t->real ? sim_transfer_write(t->real, t->fd, t->at)
+                            : write(t->fd, t->buffer + t->at, t->len - t->at);
         if (n > 0) {
             t->at += (size_t)n;
         } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
@@ -376,13 +411,59 @@ static bool take_frame(struct sim_stream *t)
     return true;
 }
 
+/* The records of a guest with real memory are complete: takes the frames in the last one. */
+static void unwrap_frames(struct sim_stream *t)
+{
+    const struct sim_reader *r = &t->real->reader;
+
+    if (sim_transfer_arrived(t->real)) {
+        finish(t, VI_EIO, "the guest's memory can't be kept");
+        return;
+    }
+
+    t->have_magic = true;
+    t->received = r->check.pages * SIM_PAGE;
+    for (size_t at = 0, n = 1; t->phase == RECEIVING && n; at += n) {
+        n = r->context_len - at;
+        n = n < sizeof t->buffer - t->len ? n : sizeof t->buffer - t->len;
+        memcpy(t->buffer + t->len, r->context + at, n);
+        t->len += n;
+        while (take_frame(t))
+            ;
+    }
+    finish(t, VI_EPROTO, "the stream isn't complete"); /* unless it has ended already */
+}
+
+static void take_records(struct sim_stream *t, const uint8_t *data, size_t len)
+{
+    if (!t->real && !(t->real = sim_transfer_in(t->sim, &t->description))) {
+        finish(t, VI_EIO, "the guest's memory can't be kept");
+        return;
+    }
+
+    t->len = 0;
+    enum stream_check_status status = sim_reader_take(&t->real->reader, data, len);
+    if (status == STREAM_BAD)
+        finish(t, VI_EPROTO, "the stream is malformed");
+    else if (status == STREAM_DONE)
+        unwrap_frames(t);
+}
+
+static bool has_records(const struct sim_stream *t)
+{
+    return t->real || (!t->have_magic && t->len >= MAGIC_SIZE &&
+                       !memcmp(t->buffer, SIM_RECORDS_MAGIC, MAGIC_SIZE));
+}
+
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
     struct sim_stream *t = poll->data;
     (void)status;
     (void)events;
     for (int i = 0; i < TURNS && t->phase == RECEIVING; i++) {
-        ssize_t n = read(t->fd, t->buffer + t->len, sizeof t->buffer - t->len);
+        size_t room = sizeof t->buffer - t->len;
+        uint8_t *pages = t->real ? sim_reader_room(&t->real->reader, &room) : NULL;
+        ssize_t n = read(t->fd, pages ? pages : t->buffer + t->len, room);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
@@ -392,8 +473,11 @@ static void on_readable(uv_poll_t *poll, int status, int events)
             return;
         }
         t->len += (size_t)n;
-        while (take_frame(t))
-            ;
+        if (has_records(t))
+            take_records(t, pages ? pages : t->buffer, t->len);
+        else
+            while (take_frame(t))
+                ;
     }
 }
 
@@ -423,9 +507,13 @@ static struct sim_stream *stream_new(struct sim *s, int fd, sim_stream_done *don
 int sim_stream_send(struct sim *s, const struct sim_guest *g, int fd, sim_stream_done *done,
                     void *arg)
 {
-    struct sim_stream *t = stream_new(s, fd, done, arg);
-    if (!t)
+    size_t len = 0;
+    struct sim_transfer *real = g->cfg.dumps[0] ? sim_transfer_out(s, g, &len) : NULL;
+    struct sim_stream *t = real || !g->cfg.dumps[0] ? stream_new(s, fd, done, arg) : NULL;
+    if (!t) {
+        sim_transfer_free(s, real);
         return VI_EIO;
+    }
     uint64_t used = g->cfg.load.used_kb < g->current_kb ? g->cfg.load.used_kb : g->current_kb;
     t->uuid = g->cfg.uuid;
     t->domid = g->domid;
@@ -440,6 +528,12 @@ int sim_stream_send(struct sim *s, const struct sim_guest *g, int fd, sim_stream
     t->round_began = vi_clock_boottime();
     memcpy(t->buffer, MAGIC, MAGIC_SIZE);
     t->len = MAGIC_SIZE;
+    if (real) {
+        t->real = real;
+        t->scale_num = t->scale_den = 1;
+        t->left = real->bytes;
+        t->len = len;
+    }
     uv_poll_start(&t->poll, UV_WRITABLE, on_writable);
     return 0;
 }

@@ -196,6 +196,8 @@ static int read_boot(struct sim_guest_config *c, const char *k, const char *v)
         c->pygrub = !strcmp(v, "pygrub");
         return c->pygrub ? 0 : VI_EINVAL;
     }
+    if (!strcmp(k, "dumps"))
+        return read_name(v, c->dumps, sizeof c->dumps);
     if (!strcmp(k, "vncpasswd"))
         return read_name(v, c->vncpasswd, sizeof c->vncpasswd);
     return VI_ENOTFOUND;
@@ -377,6 +379,8 @@ static void add_boot(const struct sim_guest_config *c, char *out, size_t cap, si
         add(out, cap, at, " kernel-file=%s", c->kernel_file);
     if (c->pygrub)
         add(out, cap, at, " bootloader=pygrub");
+    if (c->dumps[0])
+        add(out, cap, at, " dumps=%s", c->dumps);
     if (c->vncpasswd[0])
         add(out, cap, at, " vncpasswd=%s", c->vncpasswd);
 }
