@@ -398,6 +398,11 @@ uint64_t bulk_bytes(const struct bulk *b)
     return atomic_load_explicit(&b->carrier.bytes, memory_order_relaxed);
 }
 
+void bulk_figures(const struct bulk *b, struct bulk_figures *f)
+{
+    carrier_figures(&b->carrier, b->carried && !b->finished, f);
+}
+
 vi_time bulk_carried_at(const struct bulk *b)
 {
     return atomic_load_explicit(&b->carrier.carried_at, memory_order_relaxed);

@@ -98,6 +98,14 @@ int bulk_server_splice(struct bulk_server *s, const uint8_t token[BULK_TOKEN], u
 /* Gives the stream up. Its done() is called later with VI_ECANCELED. */
 void bulk_cancel(struct bulk *b);
 uint64_t bulk_bytes(const struct bulk *b);
+struct bulk_figures {
+    uint64_t bytes;     /* taken from the descriptor */
+    uint64_t delivered; /* of those: known to be at the other host */
+    uint64_t sent;      /* what they have cost on the line */
+    vi_time round_trip; /* of the empty line; 0: not known */
+};
+/* Of a stream that this host sends. This may also be called from within done(). */
+void bulk_figures(const struct bulk *b, struct bulk_figures *f);
 /* When they last grew; 0: never. */
 vi_time bulk_carried_at(const struct bulk *b);
 /* Changes the limit, in KiB/s; 0: no limit. */

@@ -18,7 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "overlay/bulk/bulk.h"
+#include "overlay/bulk/connection.h"
 #include "peer/base/err.h"
 #include "peer/base/thread.h"
 
@@ -309,4 +309,13 @@ void carrier_limit(struct carrier *c, uint64_t bandwidth)
 {
     if (atomic_exchange_explicit(&c->bandwidth, bandwidth, memory_order_relaxed) != bandwidth)
         wake(c);
+}
+
+void carrier_figures(const struct carrier *c, bool connected, struct bulk_figures *f)
+{
+    uint64_t waiting = connected ? connection_waiting(c->tcp) : 0;
+
+    f->sent = f->bytes = atomic_load_explicit(&c->bytes, memory_order_relaxed);
+    f->delivered = waiting < f->bytes ? f->bytes - waiting : 0;
+    f->round_trip = connected ? connection_round_trip(c->tcp) : 0;
 }

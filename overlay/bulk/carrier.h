@@ -8,7 +8,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-#include "overlay/bulk/stream.h"
+#include "overlay/bulk/bulk.h"
 
 struct carrier {
     /* set by the owner before the start */
@@ -38,5 +38,7 @@ int carrier_start(struct carrier *c);
 /* Ends the thread if it still runs, and waits for it. The sockets stay open. */
 void carrier_end(struct carrier *c);
 void carrier_limit(struct carrier *c, uint64_t bandwidth);
+/* connected: `tcp` is still open. */
+void carrier_figures(const struct carrier *c, bool connected, struct bulk_figures *f);
 
 #endif

@@ -398,10 +398,11 @@ static void tell_progress(struct disk_move *m)
  * the capacity; any other gets somewhat more than it uses. */
 static double wanted(const struct dial *dial, uint64_t *before, double had, double capacity)
 {
-    uint64_t bytes = net_dial_bytes(dial);
-    double used = (double)(bytes - (*before < bytes ? *before : bytes)) / 1024;
+    struct bulk_figures f;
+    net_dial_figures(dial, &f);
+    double used = (double)(f.sent - (*before < f.sent ? *before : f.sent)) / 1024;
     bool is_new = *before == 0;
-    *before = bytes;
+    *before = f.sent;
     return is_new || used > 0.8 * had ? capacity : 1.5 * used + capacity / 32;
 }
 

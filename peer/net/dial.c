@@ -157,6 +157,13 @@ uint64_t net_dial_bytes(const struct dial *l)
     return l->bulk ? bulk_bytes(l->bulk) : 0;
 }
 
+void net_dial_figures(const struct dial *l, struct bulk_figures *f)
+{
+    *f = (struct bulk_figures){0};
+    if (l->bulk)
+        bulk_figures(l->bulk, f);
+}
+
 vi_time net_dial_carried_at(const struct dial *l)
 {
     return l->bulk ? bulk_carried_at(l->bulk) : 0;

@@ -21,6 +21,7 @@ struct dial *net_dial(struct daemon *d, const struct vi_id *peer, const void *pu
 void net_dial_cancel(struct dial *l);
 /* Bytes sent so far. */
 uint64_t net_dial_bytes(const struct dial *l);
+void net_dial_figures(const struct dial *l, struct bulk_figures *f);
 vi_time net_dial_carried_at(const struct dial *l);
 /* Changes the bandwidth of a running stream, in KiB/s. */
 void net_dial_limit(struct dial *l, uint64_t bandwidth);

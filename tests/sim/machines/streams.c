@@ -52,6 +52,7 @@ int __wrap_bulk_server_dial(struct bulk_server *s, const struct mesh_addr *to, u
                             enum bulk_hello kind, const uint8_t token[BULK_TOKEN]);
 void __wrap_bulk_cancel(struct bulk *b);
 uint64_t __wrap_bulk_bytes(const struct bulk *b);
+void __wrap_bulk_figures(const struct bulk *b, struct bulk_figures *f);
 void __wrap_bulk_limit(struct bulk *b, uint64_t bandwidth);
 void __wrap_bulk_server_cancel(struct bulk_server *s, const void *done_arg);
 uint64_t __wrap_bulk_server_bytes(const struct bulk_server *s, const void *done_arg);
@@ -206,6 +207,11 @@ void __wrap_bulk_cancel(struct bulk *b)
 uint64_t __wrap_bulk_bytes(const struct bulk *b)
 {
     return b->bytes;
+}
+
+void __wrap_bulk_figures(const struct bulk *b, struct bulk_figures *f)
+{
+    *f = (struct bulk_figures){.bytes = b->bytes, .delivered = b->bytes, .sent = b->bytes};
 }
 
 void __wrap_bulk_limit(struct bulk *b, uint64_t bandwidth)

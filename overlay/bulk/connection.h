@@ -1,0 +1,14 @@
+/* What the kernel knows about a stream's TCP connection, and how much it keeps for it. */
+#ifndef OVERLAY_CONNECTION_H
+#define OVERLAY_CONNECTION_H
+
+#include <stddef.h>
+
+#include "peer/base/clock.h"
+
+/* The shortest one that was seen; 0: not known. */
+vi_time connection_round_trip(int tcp);
+/* Bytes that were written and that the other side hasn't acknowledged. */
+size_t connection_waiting(int tcp);
+
+#endif
