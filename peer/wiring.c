@@ -56,7 +56,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_HISTORY: return policy_answer_history(d, body, len, out);
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
-    case CALL_OFFERS: return 0; /* that it is answered is the answer */
+    case CALL_OFFERS: return handover_offers_answer(out);
     case CALL_GUEST_FILE: return guests_file_answer(d, from, body, len, out);
     case CALL_WHOSE: return guests_whose(d, from, body, len, out);
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
@@ -247,7 +247,7 @@ static bool clears_up(const struct daemon *d)
     while (handover_next(d->handovers, &pos, &v))
         if (v.state == HANDOVER_SOURCE_DESTROYING)
             return true;
-    return false;
+    return policy_off_leave(d);
 }
 
 static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
@@ -320,7 +320,8 @@ static const struct images_hooks images_hooks = {.kept_guest = guests_next_descr
 static void arrived(struct daemon *d, const struct handover_guest *g, const struct vi_id *from)
 {
     guests_arrived(d, g);
-    policy_arrived(d, g, from);
+    if (!g->off)
+        policy_arrived(d, g, from);
 }
 
 static void describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
@@ -336,6 +337,7 @@ static const struct handover_hooks handover_hooks = {
     .arrived = arrived,
     .given = guests_given,
     .kept = guests_stayed,
+    .store = guests_store_off,
     .moved = policy_guest_moved,
     .came = envmove_came,
 };

@@ -208,6 +208,23 @@ int hv_description_decode(struct hv_description *d, const uint8_t *data, size_t 
     return !err && hv_description_fault(d) ? codec_refuse(&description_codec, d, VI_EINVAL) : err;
 }
 
+void hv_description_drop_movable(struct hv_description *desc)
+{
+    unsigned kept = 0;
+    for (unsigned i = 0; i < desc->n_disks; i++)
+        if (desc->disks[i].kind != HV_DISK_MOVABLE)
+            desc->disks[kept++] = desc->disks[i];
+    if (kept == desc->n_disks)
+        return;
+
+    desc->n_disks = kept;
+    for (char *line = desc->options, *end; (end = strchr(line, '\n'));)
+        if (!strncmp(line + (*line == '~'), "disk", 4))
+            memmove(line, end + 1, strlen(end));
+        else
+            line = end + 1;
+}
+
 /* ---- options */
 
 void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap)

@@ -206,6 +206,9 @@ int hv_description_encode(const struct hv_description *d, uint8_t *out, size_t c
 int hv_description_decode(struct hv_description *d, const uint8_t *data, size_t len);
 /* Which part of it can't be sent, such as "its memory"; NULL if all can. */
 const char *hv_description_fault(const struct hv_description *d);
+/* For can_create, which accepts only true copies: leaves out the disks that migrate. The options of
+ * all disks go, too, because they name their disks by number. */
+void hv_description_drop_movable(struct hv_description *desc);
 /* Moves the lines that begin with ~ from `options` to out, as many as there is room for. out may be
  * NULL if cap is 0. */
 void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap);

@@ -25,7 +25,8 @@ static const struct cli_option drain_options[] = {
         "also by Ctrl-C, the draining goes on."),
     CLI_FLAG("empty", 0, empty,
              "As `--wait`, but also fail if anything is left that a drain doesn't take: a guest "
-             "that Violin doesn't manage or that is off, or the true copy of a disk."),
+             "that Violin doesn't manage, one that is off and that no host takes, or the true "
+             "copy of a disk."),
     {0}};
 static const struct cli_option leave_options[] = {
     CLI_VALUE("within", 't', "TIME", deadline,
@@ -346,7 +347,9 @@ const struct cli_command cli_drain_commands[] = {
      .text =
          "The host is this one, or another of the domain. Its guests migrate to other hosts of "
          "the domain, a few at a time and the largest first, even in mode `observe`. No guest "
-         "comes until `violin undrain`, even if the peer is restarted.\n"
+         "comes until `violin undrain`, even if the peer is restarted. Guests that are off "
+         "migrate, too. Those that no host takes are named in the end, and the next `violin drain` "
+         "tries them again.\n"
          "If no host of the domain has room for a guest, its whole environment leaves for "
          "another domain that may have it and takes it in, unless `--within-domain` is given. "
          "No guest is ever ended or suspended for it. The command shows which guests are still "

@@ -69,6 +69,26 @@ static int order(struct cli_client *c, const char *method, const struct cli_para
     return cli_print_error(c);
 }
 
+/* Its host has no room, and gives it to one that starts it. The command goes on there. */
+static int follow_to_host(struct cli_client *c, const struct args *a, msgpack_object *r)
+{
+    struct cli_params p;
+    char id[64], uuid[48] = "";
+    int err;
+
+    cli_get_text(r, "handover", id, sizeof id);
+    if (!a->json)
+        fprintf(stderr, "%s can't run on its host, so it migrates first\n", a->arg[0]);
+    if ((err = cli_follow_handover(c, a, id, r)))
+        return err;
+
+    cli_get_text(r, "uuid", uuid, sizeof uuid);
+    cli_get_text(r, "to", c->other, sizeof c->other);
+    c->uses_other = false;
+    cli_one_param(&p, "guest", uuid);
+    return cli_call(c, "guest.show", &p, r);
+}
+
 static int do_start(struct cli_client *c, struct args *a)
 {
     char name[80], state[32], why[256];
@@ -79,7 +99,11 @@ static int do_start(struct cli_client *c, struct args *a)
     cli_one_param(&p, "guest", a->arg[0]);
     if (a->yes)
         cli_put_number(&p, "yes", 1);
+    if (!a->here)
+        cli_put_number(&p, "anywhere", 1);
     err = order(c, "guest.start", &p, &r);
+    if (!err && cli_get(&r, "handover"))
+        err = follow_to_host(c, a, &r);
     cli_one_param(&p, "guest", a->arg[0]);
     for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
         cli_pause(POLL_MS);
@@ -270,6 +294,7 @@ static const struct cli_option start_options[] = {
     CLI_FLAG("yes", 'y', yes,
              "Confirm that the guest's host is off for good, and start the guest from the copy "
              "here even if that lacks writes. They are lost then."),
+    CLI_FLAG("here", 0, here, "Start it on the host that has it, or not at all."),
     {0}};
 
 static const struct cli_option stop_options[] = {
@@ -302,7 +327,10 @@ const struct cli_command cli_guest_commands[] = {
      .finds = "guest",
      .args = "GUEST",
      .what = "Start a guest that is off.",
-     .text = "It starts as it last ran on this host, with the same disks and MAC addresses. The "
+     .text = "It starts as it last ran, with the same disks and MAC addresses. If its host has too "
+             "little memory or is being drained, or a rule forbids it there, it first migrates "
+             "to the host with the most free memory.\n"
+             "The "
              "other hosts are asked first whether they have a guest of its name, or one with "
              "a shared disk of it. One that doesn't answer isn't waited for.\n"
              "A protected guest whose host is absent is started on its standby: use the command on "

@@ -29,6 +29,11 @@ bool cli_guests_unknown(struct cli_client *c);
 int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result);
 #define CLI_NO_HYPERVISOR "the hypervisor cannot be reached, so this host's guests aren't known"
 
+/* migrate.c: shows a handover's progress until it is over. *h is its last state, valid until the
+ * next call. Returns 0 if the guest has migrated, or an exit status with the reason printed. */
+int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
+                        msgpack_object *h);
+
 /* guest_notes.c: of an answer of `guests`, why their memory stays as it is, or they are off. */
 void cli_print_guest_notes(const msgpack_object *guests);
 

@@ -111,39 +111,45 @@ static void say_not_moved(const msgpack_object *h, const char *state, const char
     fprintf(stderr, "violin: the guest was not moved: %s%s%s\n", to, to[0] ? " says: " : "", why);
 }
 
-/* Follows a handover until it is over, or until only a person can decide it. */
-static int follow(struct cli_client *c, const struct args *a, const char *id)
+static bool has_ended(const msgpack_object *h)
+{
+    return cli_text_is(h, "state", "done") || cli_text_is(h, "state", "aborted") ||
+           cli_text_is(h, "state", "refused") || cli_text_is(h, "state", "lost") ||
+           cli_get_number(h, "undecided", 0) > 0;
+}
+
+int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
+                        msgpack_object *h)
 {
     struct cli_params p;
     char last[48] = "", state[48], why[256];
     bool tty = isatty(2);
     double start = cli_seconds_now();
-    for (;;) {
-        msgpack_object h;
-        int err;
-        cli_one_param(&p, "id", id);
-        err = cli_call(c, "handover.show", &p, &h);
+    cli_one_param(&p, "id", id);
+    for (;; cli_pause(200)) {
+        int err = cli_call(c, "handover.show", &p, h);
         if (err)
             return err;
-        cli_get_text(&h, "state", state, sizeof state);
         if (!a->json)
-            progress_line(&h, cli_seconds_now() - start, tty, last, sizeof last);
-        if (!strcmp(state, "done") || !strcmp(state, "aborted") || !strcmp(state, "refused") ||
-            !strcmp(state, "lost") || cli_get_number(&h, "undecided", 0) > 0) {
-            if (tty && !a->json)
-                fprintf(stderr, "\n");
-            if (a->json)
-                cli_json(&h, true);
-            else if (!strcmp(state, "done"))
-                say_moved(&h, a->arg[0]);
-            if (!strcmp(state, "done"))
-                return CLI_OK;
-            cli_get_text(&h, "why", why, sizeof why);
-            say_not_moved(&h, state, why);
-            return CLI_FAILED;
-        }
-        cli_pause(200);
+            progress_line(h, cli_seconds_now() - start, tty, last, sizeof last);
+        if (has_ended(h))
+            break;
     }
+
+    if (tty && !a->json)
+        fprintf(stderr, "\n");
+    if (cli_text_is(h, "state", "done")) {
+        if (!a->json)
+            say_moved(h, a->arg[0]);
+        return CLI_OK;
+    }
+
+    if (a->json)
+        cli_json(h, true);
+    cli_get_text(h, "state", state, sizeof state);
+    cli_get_text(h, "why", why, sizeof why);
+    say_not_moved(h, state, why);
+    return CLI_FAILED;
 }
 
 static int do_migrate(struct cli_client *c, struct args *a)
@@ -166,8 +172,10 @@ static int do_migrate(struct cli_client *c, struct args *a)
     cli_get_text(&r, "handover", id, sizeof id);
     if (!a->json && cli_pause_text(&r, pause, sizeof pause))
         fprintf(stderr, "%s %s\n", a->arg[0], pause);
-    err = follow(c, a, id);
-    if (!err && !a->json)
+    err = cli_follow_handover(c, a, id, &r);
+    if (!err && a->json)
+        cli_json(&r, true);
+    else if (!err)
         say_displaced(c, id);
     return err;
 }
@@ -192,6 +200,8 @@ const struct cli_command cli_migrate_commands[] = {
          "progress until the migration is over. If the guest can't migrate live, it first says how "
          "long "
          "the guest will stand still; `violin guests` says that, too.\n"
+         "A guest that is off migrates with its disks, and stays off. Without HOST it goes to the "
+         "host with the most free memory.\n"
          "A guest that this host gave away comes back by this command on its present host, or "
          "by `violin env move`. Do not bring it back with `xl migrate`, or with `xl create` and "
          "the same uuid: violin takes such a copy for an old one, pauses it whenever it runs, "
@@ -199,6 +209,6 @@ const struct cli_command cli_migrate_commands[] = {
          "If that happened, stop violin on this host, `xl unpause` the guest and `xl migrate` it "
          "back to where it was. Then start violin, and use `violin migrate` there.",
      .options = options,
-     .fails = "the guest was not moved, and runs where it was",
+     .fails = "the guest was not moved, and is where it was",
      .ask = do_migrate},
     {.name = NULL}};

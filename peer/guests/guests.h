@@ -32,11 +32,20 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
 void guests_arrived(struct daemon *d, const struct handover_guest *offered);
 /* Its migration was given up. */
 void guests_stayed(struct daemon *d, const struct handover_guest *offered);
+/* For handover_hooks.store. */
+int guests_store_off(struct daemon *d, const struct handover_guest *offered, bool came);
 /* It is on another host now. If it wasn't Violin's before, call this while the hypervisor's list
  * still has the guest, which tells its name. */
 void guests_given(struct daemon *d, const struct vi_id *guest);
 /* This host took it for its own, and has learnt better. */
 void guests_disowned(struct daemon *d, const struct vi_id *guest);
+
+/* ---- migrated.c ---- */
+
+/* Has this host a record of it, and no domain? */
+bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g);
+/* Is it also certain that it neither reboots nor is being started? */
+bool guests_is_off(const struct daemon *d, const struct kept_guest *g);
 
 /* ---- crashes.c ---- */
 
@@ -52,11 +61,15 @@ int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t
 
 /* ---- rpc.c ---- */
 
+/* NULL unless exactly one guest of this name is kept here, and has no domain. */
+struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid);
 /* Adds the migrated guests that are off to the answer of `guests`. */
 void guests_write_off(struct daemon *d, struct vi_writer *w);
 void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params);
+/* The same for a guest that is known already. */
+void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest);
 void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params);

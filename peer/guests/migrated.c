@@ -138,6 +138,7 @@ static void seen(struct daemon *d, vi_time now, const struct hv_guest *have)
     if (!g)
         return;
     g->watch.missing = 0;
+    g->watch.moves_off = false;
     if (d->guests->host_shuts_down && g->is.len)
         return; /* it may have been asked to power off, and shall start again */
 
@@ -179,6 +180,33 @@ bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g)
            !host_is_moving(d, &g->is.uuid);
 }
 
+bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g)
+{
+    return g->is.want != WANT_NOTHING && g->is.want != WANT_REMOVE &&
+           keeper_owns(d->keeper, &g->is.uuid) && !host_guest(d, &g->is.uuid);
+}
+
+/* A guest that Violin made is still wanted to run when it has powered off by itself. */
+bool guests_is_off(const struct daemon *d, const struct kept_guest *g)
+{
+    struct guest_view v;
+    keeper_view(d->keeper, &g->is.uuid, &v);
+    if (!v.known || !guests_is_unlisted(d, g) || g->busy ||
+        (g->starting && keeper_means_to_run(d->keeper, g)))
+        return false;
+
+    return g->is.want != WANT_RUN || !vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) ||
+           (g->watch.missing && daemon_now() - g->watch.missing > GONE_FOR_GOOD);
+}
+
+static void look_at_made(const struct daemon *d, vi_time now, struct kept_guest *g)
+{
+    if (host_guest(d, &g->is.uuid))
+        g->watch.missing = 0;
+    else if (!g->watch.missing)
+        g->watch.missing = now;
+}
+
 static void ended(struct daemon *d, struct kept_guest *g)
 {
     g->watch.missing = 0;
@@ -209,6 +237,8 @@ void guests_look(struct daemon *d, vi_time now)
     while (!d->guests->host_shuts_down && (g = keeper_next(d->keeper, &pos))) {
         if (g->starting && !g->busy && guests_is_let_go(d, g))
             (void)keeper_off(d->keeper, g);
+        if (g->is.origin == ORIGIN_MADE)
+            look_at_made(d, now, g);
         if (!guests_has_just_ended(d, g))
             continue;
         if (!g->watch.missing)

@@ -39,8 +39,18 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
             out->disks[out->n_disks++] = made.disks[i];
 }
 
+/* came: else it stays after all. */
+static int take_in(struct daemon *d, const struct handover_guest *offered,
+                   const struct guest_record *r, bool came)
+{
+    if (!offered->off)
+        return keeper_arrived(d->keeper, vi_clock_wall(), r, came);
+    return keeper_arrived_off(d->keeper, vi_clock_wall(), r,
+                              came && offered->off == HANDOVER_STARTS);
+}
+
 static int keep_made(struct daemon *d, const struct handover_guest *offered,
-                     const struct hv_description *desc, bool runs)
+                     const struct hv_description *desc, bool came)
 {
     struct guest_record r = {
         .uuid = offered->uuid,
@@ -55,7 +65,7 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
     err = guest_describe(&r, &full);
     r.env = offered->env;
     if (!err)
-        err = keeper_arrived(d->keeper, vi_clock_wall(), &r, runs);
+        err = take_in(d, offered, &r, came);
 
     if (err) {
         const struct env *e = envs_by_id(d, &offered->env);
@@ -69,7 +79,7 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
 
 /* It is described anew once it is in the list, but the host may go off before. */
 static void keep_migrated(struct daemon *d, const struct handover_guest *offered,
-                          struct hv_description *desc, bool runs)
+                          struct hv_description *desc, bool came)
 {
     struct guest_record r = {.uuid = offered->uuid, .origin = ORIGIN_MIGRATED};
     memcpy(r.name, desc->name, sizeof r.name);
@@ -78,10 +88,10 @@ static void keep_migrated(struct daemon *d, const struct handover_guest *offered
         hv_options_split(desc->options, NULL, 0);
         (void)guest_describe(&r, desc);
     }
-    (void)keeper_arrived(d->keeper, vi_clock_wall(), &r, runs);
+    (void)take_in(d, offered, &r, came);
 }
 
-static void keep(struct daemon *d, const struct handover_guest *offered, bool runs)
+static void keep(struct daemon *d, const struct handover_guest *offered, bool came)
 {
     struct hv_description desc;
     provision_disk_back(d, &offered->uuid);
@@ -91,8 +101,8 @@ static void keep(struct daemon *d, const struct handover_guest *offered, bool ru
 
     /* Its present memory target may be too small to boot with. */
     desc.target_kb = handover_boot_kb(&desc, offered);
-    if (!desc.kept || keep_made(d, offered, &desc, runs) == VI_EFULL)
-        keep_migrated(d, offered, &desc, runs);
+    if (!desc.kept || keep_made(d, offered, &desc, came) == VI_EFULL)
+        keep_migrated(d, offered, &desc, came);
     guests_tell(d);
 }
 
@@ -105,8 +115,17 @@ void guests_stayed(struct daemon *d, const struct handover_guest *offered)
 {
     const struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
     /* Was it the other host's for a moment? Perhaps this host was rebooted since. */
-    if (g && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_NOTHING)
+    if (g && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_NOTHING &&
+        (!offered->off || host_owns(d, &offered->uuid)))
         keep(d, offered, false);
+}
+
+int guests_store_off(struct daemon *d, const struct handover_guest *offered, bool came)
+{
+    struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
+    if (!g || g->is.want == WANT_NOTHING) /* one that stayed may have left or ended since */
+        return came ? VI_EFULL : 0;
+    return keeper_store(d->keeper, g);
 }
 
 void guests_given(struct daemon *d, const struct vi_id *guest)

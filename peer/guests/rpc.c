@@ -17,6 +17,13 @@ static bool is_migrated(const struct kept_guest *g)
     return g->is.origin == ORIGIN_MIGRATED && g->is.want != WANT_NOTHING;
 }
 
+static bool is_named(const struct kept_guest *g, const char *name_or_uuid)
+{
+    struct vi_id id;
+    return vi_id_parse(&id, name_or_uuid) ? !strcmp(g->is.name, name_or_uuid)
+                                          : vi_id_equal(&id, &g->is.uuid);
+}
+
 /* A guest of this host: in the hypervisor's list, kept, or both. */
 struct meant {
     const struct hv_guest *listed;
@@ -25,14 +32,10 @@ struct meant {
 };
 
 /* False: the call has its error. */
-static bool find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m)
+static bool find_named(struct daemon *d, struct rpc_call *call, const char *name, struct meant *m)
 {
-    char name[DAEMON_NAME];
     struct kept_guest *g;
-    struct vi_id id;
     unsigned pos = 0, n;
-    if (!rpc_param_text(call, params, "guest", true, name, sizeof name))
-        return false;
     if (host_guests_unknown(d)) {
         rpc_error(call, VI_ESTATE, "%s", host_guests_unknown(d));
         return false;
@@ -41,10 +44,8 @@ static bool find(struct daemon *d, struct rpc_call *call, struct vi_reader param
     *m = (struct meant){.listed = host_guest_named(d, name)};
     n = m->listed != NULL;
     while ((g = keeper_next(d->keeper, &pos))) {
-        bool named =
-            vi_id_parse(&id, name) ? !strcmp(g->is.name, name) : vi_id_equal(&id, &g->is.uuid);
         bool same = m->listed && vi_id_equal(&m->listed->uuid, &g->is.uuid);
-        if (g->is.want == WANT_NOTHING || (!named && !same))
+        if (g->is.want == WANT_NOTHING || (!is_named(g, name) && !same))
             continue;
         m->kept = g;
         n += !same;
@@ -66,7 +67,27 @@ static bool find(struct daemon *d, struct rpc_call *call, struct vi_reader param
     return n == 1;
 }
 
+static bool find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m)
+{
+    char name[DAEMON_NAME];
+    return rpc_param_text(call, params, "guest", true, name, sizeof name) &&
+           find_named(d, call, name, m);
+}
+
 /* ---- guests that are off ---- */
+
+struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid)
+{
+    struct kept_guest *g, *found = NULL;
+    unsigned n = 0;
+    if (host_guests_unknown(d) || host_guest_named(d, name_or_uuid))
+        return NULL;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (is_named(g, name_or_uuid) && guests_is_unlisted(d, g) && !n++)
+            found = g;
+    return n == 1 ? found : NULL;
+}
 
 static const char *state_of(struct daemon *d, const struct meant *m)
 {
@@ -283,36 +304,47 @@ void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params
         on_asked_to_reboot(r, err, "");
 }
 
-void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)
+static void start(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    struct daemon *d = arg;
-    struct meant m;
     int err;
-    if (!find(d, call, *params, &m))
-        return;
-    if (is_made(&m)) {
-        want_of_made(d, call, &m, WANT_RUN);
+    if (is_made(m)) {
+        want_of_made(d, call, m, WANT_RUN);
         return;
     }
-    if (!m.listed && !takes_orders(d, call, &m))
+    if (!m->listed && !takes_orders(d, call, m))
         return;
 
-    if (!m.listed && guests_is_let_go(d, m.kept)) {
+    if (!m->listed && guests_is_let_go(d, m->kept)) {
         rpc_error(call, VI_ESTATE,
                   "%s is in no environment any more: start it with `xl create`, and the file that "
                   "`violin guest file %s --here` prints",
-                  m.name, m.name);
+                  m->name, m->name);
         return;
     }
 
-    err = m.listed ? 0 : keeper_order_start(d->keeper, m.kept);
+    err = m->listed ? 0 : keeper_order_start(d->keeper, m->kept);
     if (err == VI_EINVAL)
         rpc_error(call, err, "Violin doesn't know what %s is made of: start it with `xl create`",
-                  m.name);
+                  m->name);
     else if (err)
         rpc_error(call, err, "%s", store_error(d->store));
     else
-        answer(d, call, &m);
+        answer(d, call, m);
+}
+
+void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct meant m;
+    if (find(arg, call, *params, &m))
+        start(arg, call, &m);
+}
+
+void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
+{
+    char uuid[VI_UUID_TEXT];
+    struct meant m;
+    if (find_named(d, call, vi_uuid_format(guest, uuid), &m))
+        start(d, call, &m);
 }
 
 void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params)

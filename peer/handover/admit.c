@@ -14,6 +14,7 @@
 struct admission {
     struct daemon *d;
     struct vi_id id, peer;
+    bool off;
     struct hv_description description;
     struct vi_id bases[HANDOVER_DISKS];
 };
@@ -37,10 +38,13 @@ static void on_can_receive(void *arg, int err, const char *detail)
     admitted(w, err, why);
 }
 
+/* A guest that is off boots anew here, so it needs neither the source's CPU nor memory now. */
 static void ask_hypervisor(struct admission *w)
 {
-    if (host_hypervisor(w->d)->ops->can_receive(host_hypervisor(w->d), &w->description,
-                                                on_can_receive, w))
+    struct hypervisor *h = host_hypervisor(w->d);
+    if (w->off)
+        hv_description_drop_movable(&w->description);
+    if ((w->off ? h->ops->can_create : h->ops->can_receive)(h, &w->description, on_can_receive, w))
         admitted(w, VI_EIO, "this host's hypervisor can't be reached");
 }
 
@@ -82,6 +86,7 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
         w->d = d;
         w->id = *id;
         w->peer = *peer;
+        w->off = guest->off != HANDOVER_LIVE;
     }
     if (!w || hv_description_decode(&w->description, guest->description, guest->description_len) ||
         !vi_id_equal(&w->description.uuid, &guest->uuid)) {

@@ -47,6 +47,7 @@ void handover_guests(struct daemon *d)
     if (all_run(d))
         daemon_warn(d, WARN_GIVEN, NULL);
     tell_targets(d);
+    handover_off_watch(d);
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
         const struct guest_owner *o = host_owner_find(d, &g->uuid);

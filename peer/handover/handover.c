@@ -164,11 +164,14 @@ static void on_queried(void *arg, int err, const struct hv_guest *guests, unsign
 {
     struct waiting *w = arg;
     struct handover_event ev = {.kind = HANDOVER_EV_HV, .id = w->id};
+    struct handover_view v;
+    bool found = handover_find(w->d->handovers, &w->id, &v);
     ev.domain.known = err == 0;
     for (unsigned i = 0; !err && i < n; i++) {
         const struct hv_guest *g = &guests[i];
         if (!vi_id_equal(&g->uuid, &w->guest)) {
             ev.domain.mac_taken |= has_mac(g, w);
+            ev.domain.disk_taken |= found && handover_uses_disk(g, v.guest);
             continue;
         }
         ev.domain.there = true;
@@ -354,6 +357,10 @@ static void do_hv(struct daemon *d, const struct handover_effect *fx)
         err = host_hypervisor(d)->ops->destroy(host_hypervisor(d), fx->domid, &w->guest,
                                                on_destroyed, w);
         break;
+    case HANDOVER_OP_KEEP:
+        err = d->streams->hooks->store(d, fx->guest, fx->role == HANDOVER_DESTINATION);
+        hv_ended(w, err, "its record can't be written");
+        return;
     default: handover_disk_do(d, fx, on_hv_done, w); return;
     }
     if (err)
@@ -376,8 +383,10 @@ static void prepare(struct daemon *d, const struct handover_effect *fx, bool on)
 static void transferred(struct daemon *d, const struct handover_effect *fx, bool to_us)
 {
     host_owner_set(d, &fx->guest->uuid, to_us ? &d->me.id : &fx->peer, fx->epoch);
-    ethernet_transferred(d, &fx->guest->env, to_us, fx->data, fx->len);
-    handover_other_cards(d, fx, to_us);
+    if (!fx->guest->off) { /* else no host states its addresses until it starts */
+        ethernet_transferred(d, &fx->guest->env, to_us, fx->data, fx->len);
+        handover_other_cards(d, fx, to_us);
+    }
     if (to_us)
         d->streams->hooks->arrived(d, fx->guest, &fx->peer);
     else
@@ -427,7 +436,8 @@ static void timed(struct daemon *d, const struct handover_effect *fx)
         t->began = now;
     if (fx->state == HANDOVER_SOURCE_STREAMING && g && g->pauses)
         t->stood_kb = g->current_kb;
-    if (fx->state == (t->stood_kb ? HANDOVER_SOURCE_STREAMING : HANDOVER_SOURCE_SUSPENDED))
+    if (!fx->guest->off &&
+        fx->state == (t->stood_kb ? HANDOVER_SOURCE_STREAMING : HANDOVER_SOURCE_SUSPENDED))
         t->stopped_at = now;
     if (fx->state != HANDOVER_SOURCE_DESTROYING || !t->stopped_at)
         return;

@@ -25,6 +25,9 @@ struct handover_hooks {
     void (*describe)(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
     /* At the destination: the guest belongs to this host now. */
     void (*arrived)(struct daemon *d, const struct handover_guest *g, const struct vi_id *from);
+    /* Writes the record of a guest that is off, and has come or stays after all. Returns 0 when it
+     * is on the disk. */
+    int (*store)(struct daemon *d, const struct handover_guest *g, bool came);
     /* At the destination: the migration is complete. */
     void (*came)(struct daemon *d, const struct vi_id *guest);
     /* The guest belongs to the other host now. */
@@ -49,6 +52,13 @@ bool handover_hangs(const struct daemon *d, const struct vi_id *guest);
  * if the error code says it all. */
 int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                    const char *reason, bool salvage, struct rpc_call *call, char *why, size_t cap);
+/* The same for a guest that is off, and that this host keeps. Nobody is answered: hooks.moved tells
+ * of a failure. */
+int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
+                       enum handover_off off, const char *reason, bool salvage, char *why,
+                       size_t cap);
+/* Answers CALL_OFFERS. */
+int handover_offers_answer(uint8_t *out);
 /* The guest migrates already, and to that host, or `peer` is NULL: answers the call with that
  * handover, now or when it has begun. Otherwise returns false, and call is still the caller's. */
 bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
@@ -134,6 +144,10 @@ bool handover_stands_in(const struct daemon *d, const struct vi_id *guest,
  * paused as a copy. */
 void handover_copy_told(struct daemon *d, const struct vi_id *from, const struct hv_guest *g,
                         bool paused);
+
+/* off.c */
+/* Why this kept guest can't migrate while it is off, whatever the destination; NULL: it can. */
+const char *handover_off_obstacle(struct daemon *d, const struct guest_record *g);
 
 /* duplicates.c */
 /* Looks at a new list of guests, and pauses those that run although another host has them. */

@@ -121,6 +121,16 @@ bool handover_copy_given(struct daemon *d, const struct hv_guest *g, const struc
 void handover_explain_refusal(enum handover_role role, const struct handover_guest *g,
                               char why[HANDOVER_WHY]);
 
+/* off.c */
+/* Fills in all of the offer but its disks, and `desc`. Returns 0, or an error with a static
+ * sentence in *why. */
+int handover_off_offer(struct daemon *d, const struct vi_id *guest, enum handover_off off,
+                       struct handover_guest *g, struct hv_description *desc, const char **why);
+/* Does that domain have a disk which migrates with the guest? */
+bool handover_uses_disk(const struct hv_guest *listed, const struct handover_guest *g);
+/* Looks at a new list of guests, and gives up the migrations of those that aren't off any more. */
+void handover_off_watch(struct daemon *d);
+
 /* environments.c */
 /* This host takes part, or no longer has to, in the environments of a guest that comes. */
 void handover_expect(struct daemon *d, const struct handover_effect *fx, bool on);

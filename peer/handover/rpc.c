@@ -83,6 +83,8 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     put_number(w, "since_s", (double)(daemon_now() - v->since) / 1e6);
     put_number(w, "memory_mib", (double)v->guest->kb / 1024);
     put_bool(w, "undecided", v->undecided);
+    if (v->guest->off)
+        put_bool(w, "off", true);
     if (bytes)
         put_uint(w, "bytes", bytes);
     if (v->guest->n_disks)

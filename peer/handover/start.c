@@ -13,6 +13,8 @@
 
 #define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
 
+#define TAKES_OFF 1 /* a bit of the answer to CALL_OFFERS, which is empty in older releases */
+
 static const char too_many_questions[] =
     "too many questions to other hosts are under way; try again soon";
 
@@ -23,6 +25,7 @@ struct beginning {
     struct rpc_call *call;
     char reason[POLICY_TEXT];
     bool salvage;
+    enum handover_off off;
     bool small_only; /* the destination takes no offer in parts */
     struct hv_description description;
 };
@@ -176,15 +179,34 @@ static bool make_small(struct beginning *b, struct handover_guest *g, char *why,
     return handover_is_small(g);
 }
 
+static void hand_to_core(struct beginning *b, const struct handover_guest *guest)
+{
+    struct handover_event ev = {.kind = HANDOVER_EV_START, .peer = b->peer, .guest = guest};
+    int err;
+
+    vi_rng_id(&b->d->rng, &ev.id);
+    ev.epoch = host_guest_epoch(b->d, &b->guest);
+    err = b->salvage ? salvage_order(b->d, &ev.id) : 0;
+    if (!err)
+        err = handovers_step(b->d->handovers, daemon_now(), &ev);
+    if (err)
+        not_begun(b, err,
+                  err == VI_EEXIST ? "it is migrating already"
+                  : err == VI_EINVAL
+                      ? "its description and its disks are more than an offer can hold"
+                      : vi_strerror(err));
+    else
+        begun(b, &ev.id);
+}
+
 /* If the guest has disks that migrate with it, the agent has just listed them. */
 static void begin(struct beginning *b)
 {
     static struct handover_guest guest;
-    struct handover_event ev = {.kind = HANDOVER_EV_START, .peer = b->peer, .guest = &guest};
     const struct hv_guest *have = host_guest(b->d, &b->guest);
     char disk_why[HANDOVER_WHY];
     const char *why = disk_why;
-    int n, err;
+    int n;
     if (!have || !envs_of_guest(b->d, have)) {
         not_begun(b, VI_ENOTFOUND, "the guest is gone");
         return;
@@ -205,19 +227,21 @@ static void begin(struct beginning *b)
         return;
     }
 
-    vi_rng_id(&b->d->rng, &ev.id);
-    ev.epoch = host_guest_epoch(b->d, &b->guest);
-    err = b->salvage ? salvage_order(b->d, &ev.id) : 0;
-    if (!err)
-        err = handovers_step(b->d->handovers, daemon_now(), &ev);
+    hand_to_core(b, &guest);
+}
+
+static void begin_off(struct beginning *b)
+{
+    struct handover_guest guest;
+    char disk_why[HANDOVER_WHY];
+    const char *why;
+    int err = handover_off_offer(b->d, &b->guest, b->off, &guest, &b->description, &why);
     if (err)
-        not_begun(b, err,
-                  err == VI_EEXIST ? "it is migrating already"
-                  : err == VI_EINVAL
-                      ? "its description and its disks are more than an offer can hold"
-                      : vi_strerror(err));
+        not_begun(b, err, why);
+    else if ((err = handover_disk_offer(b->d, &b->description, &guest, disk_why, sizeof disk_why)))
+        not_begun(b, err, disk_why);
     else
-        begun(b, &ev.id);
+        hand_to_core(b, &guest);
 }
 
 static void on_disks(void *arg, int err)
@@ -226,7 +250,18 @@ static void on_disks(void *arg, int err)
     if (err)
         not_begun(b, err, "disk management is not available on this host");
     else
-        begin(b);
+        (b->off ? begin_off : begin)(b);
+}
+
+static void begin_with_disks(struct beginning *b)
+{
+    bool disks = false;
+    for (unsigned i = 0; i < b->description.n_disks; i++)
+        disks |= b->description.disks[i].kind == HV_DISK_MOVABLE;
+
+    int err = disks ? host_disks_ask(b->d, on_disks, b) : 0;
+    if (err || !disks)
+        on_disks(b, err);
 }
 
 /* The destination has said what guests get of its CPU. */
@@ -234,8 +269,6 @@ static void on_fits(void *arg, const struct places_fit *fit)
 {
     struct beginning *b = arg;
     char why[HANDOVER_WHY];
-    bool disks = false;
-    int err;
     if (fit->err) {
         snprintf(why, sizeof why, "it can't run on %s: %s", net_member_name(b->d, &b->peer),
                  fit->why);
@@ -246,12 +279,7 @@ static void on_fits(void *arg, const struct places_fit *fit)
         memcpy(b->description.cpu_features, fit->features, sizeof fit->features);
     if (fit->cost[0])
         vi_text_add(b->reason, sizeof b->reason, "; %s", fit->cost);
-    for (unsigned i = 0; i < b->description.n_disks; i++)
-        disks |= b->description.disks[i].kind == HV_DISK_MOVABLE;
-    if (!disks)
-        begin(b);
-    else if ((err = host_disks_ask(b->d, on_disks, b)) != 0)
-        not_begun(b, err, "disk management is not available on this host");
+    begin_with_disks(b);
 }
 
 /* A released host doesn't know the question, and refuses it if it is in another domain. One that
@@ -315,7 +343,8 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
     unsigned pos = 0;
     while (handover_next(d->handovers, &pos, &v))
         if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) &&
-            (!peer || vi_id_equal(&v.peer, peer))) {
+            (!peer || vi_id_equal(&v.peer, peer)) &&
+            !(v.guest->off && v.state == HANDOVER_SOURCE_ABORTED)) {
             answer(d, call, &v.id, guest);
             return true;
         }
@@ -380,4 +409,57 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
         free(b);
     }
     return err;
+}
+
+/* ---- a guest that is off ---- */
+
+int handover_offers_answer(uint8_t *out)
+{
+    out[0] = TAKES_OFF;
+    return 1;
+}
+
+/* An older host would wait for the guest's memory, so silence isn't enough here. */
+static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct beginning *b = arg;
+    bool silent = err && err != VI_EUNSUPPORTED;
+    char why[HANDOVER_WHY];
+    if (!err && len && body[0] & TAKES_OFF) {
+        begin_with_disks(b);
+        return;
+    }
+
+    snprintf(why, sizeof why, "%s %s", net_member_name(b->d, &b->peer),
+             silent ? "does not answer"
+                    : "has an older Violin, which takes no guest that is off: upgrade it first");
+    not_begun(b, silent ? err : VI_EUNSUPPORTED, why);
+}
+
+int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
+                       enum handover_off off, const char *reason, bool salvage, char *why,
+                       size_t cap)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    const char *against = !g || !host_recovered(d)   ? "the guest is gone"
+                          : host_is_moving(d, guest) ? "it is migrating already"
+                          : !net_is_member(d, peer)  ? "a guest that is off stays in this domain"
+                                                     : handover_off_obstacle(d, &g->is);
+    struct beginning *b = against ? NULL : malloc(sizeof *b);
+    if (!b) {
+        snprintf(why, cap, "%s", against ? against : "out of memory");
+        return against ? VI_ESTATE : VI_ENOMEM;
+    }
+
+    *b = (struct beginning){.d = d, .guest = *guest, .peer = *peer, .off = off, .salvage = salvage};
+    snprintf(b->reason, sizeof b->reason, "%s", reason);
+    (void)guest_described(&g->is, &b->description);
+    if (calls_ask(d->calls, daemon_now(), peer, CALL_OFFERS, (const uint8_t *)"", 0, on_takes_off,
+                  b)) {
+        snprintf(why, cap, "%s", too_many_questions);
+        free(b);
+        return VI_EFULL;
+    }
+    LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
+    return 0;
 }

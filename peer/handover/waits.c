@@ -63,6 +63,12 @@ void handover_warn(struct daemon *d, vi_time now)
     if (undecided)
         daemon_warn(d, WARN_HANDOVER,
                     "%u migration(s) need your decision: see `violin handover list`", undecided);
+    else if (some_wait && w.guest->off)
+        daemon_warn(d, WARN_HANDOVER,
+                    "%s can't be started until %s answers, because it migrates %s there: see "
+                    "`violin handover list`",
+                    w.guest->name, net_member_name(d, &w.peer),
+                    w.role == HANDOVER_SOURCE ? "to" : "from");
     else if (some_wait)
         daemon_warn(d, WARN_HANDOVER,
                     w.state == HANDOVER_SOURCE_GO

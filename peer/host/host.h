@@ -63,7 +63,8 @@ struct host_hooks {
     uint64_t (*disk_room_promised)(const struct daemon *d, const struct vi_id *but);
     bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
-    /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. */
+    /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. Or one that is
+     * off has still to leave. */
     bool (*clears_up)(const struct daemon *d);
     /* The guest belongs to another host, which this host didn't know any more. */
     void (*given)(struct daemon *d, const struct vi_id *guest);

@@ -179,7 +179,7 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     g->crashes = (struct guest_crashes){0};
     g->starting = g->wiped = g->ordered = false;
     g->again = 0;
-    g->why[0] = '\0';
+    g->why[0] = g->stays[0] = '\0';
     k->due = 0;
 }
 
@@ -260,16 +260,45 @@ int keeper_made(struct keeper *k, const struct guest_record *made)
     return err;
 }
 
-int keeper_arrived(struct keeper *k, vi_time wall, const struct guest_record *come, bool runs)
+/* NULL: there is no room. */
+static struct kept_guest *take_in(struct keeper *k, vi_time wall, const struct guest_record *come)
 {
     bool too_many = come->origin == ORIGIN_MADE && keeper_count_made(k, NULL) >= KEEPER_MADE;
     struct kept_guest *g = too_many ? NULL : record_of(k, &come->uuid);
     if (!g)
-        return VI_EFULL;
+        return NULL;
 
     replace(k, g, come);
     g->is.want = WANT_RUN;
     g->is.moved_at = wall;
+    return g;
+}
+
+int keeper_arrived_off(struct keeper *k, vi_time wall, const struct guest_record *come, bool start)
+{
+    struct kept_guest *g = take_in(k, wall, come);
+    if (!g)
+        return VI_EFULL;
+
+    g->is.want = start ? WANT_RUN : WANT_STOP;
+    g->starting = start;
+    g->ordered = start && come->origin == ORIGIN_MIGRATED;
+    g->watch.moves_off = true;
+    return keeper_write(k, g);
+}
+
+int keeper_store(struct keeper *k, struct kept_guest *g)
+{
+    int err = g->is.owner.known ? save_row(k, g, ROW_OWNER) : 0;
+    return err ? err : keeper_write(k, g);
+}
+
+int keeper_arrived(struct keeper *k, vi_time wall, const struct guest_record *come, bool runs)
+{
+    struct kept_guest *g = take_in(k, wall, come);
+    if (!g)
+        return VI_EFULL;
+
     if (runs)
         g->is.boot = k->boot;
     start_if_missed(k, g);

@@ -91,8 +91,12 @@ struct kept_guest {
         vi_time describe_again;
         vi_time missing;    /* since when it is not in the hypervisor's list; 0: it is */
         uint32_t shut_down; /* its latest domain that has ended by itself */
+        bool moves_off;     /* its latest migration was one without a domain */
         uint64_t devices;   /* a hash of them when it was last described */
     } watch;
+
+    /* For peer/policy/off.c: why a drain has left it here; "": it hasn't tried yet. */
+    char stays[GUEST_WHY];
 
     struct guest_crashes {
         unsigned n; /* in a row */
@@ -147,6 +151,10 @@ int keeper_made(struct keeper *k, const struct guest_record *made);
 /* Keeps a guest that has come, or stays after all. runs: it has run here since the host booted.
  * After VI_EIO it is kept, but only until this process ends. */
 int keeper_arrived(struct keeper *k, vi_time wall, const struct guest_record *come, bool runs);
+/* The same for one that is off. start: as if an operator had ordered that. */
+int keeper_arrived_off(struct keeper *k, vi_time wall, const struct guest_record *come, bool start);
+/* Writes all of its record again. */
+int keeper_store(struct keeper *k, struct kept_guest *g);
 /* Another host keeps it from now on. name: NULL if the record has it. */
 int keeper_given(struct keeper *k, vi_time wall, const struct vi_id *guest, const char *name);
 /* Forgets all but its owner. */

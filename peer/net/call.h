@@ -45,7 +45,7 @@ enum call_method {
     CALL_DRAIN = 34,       /* begin, end or describe your draining (policy/drain_wire.h) */
     CALL_CPU = 35,         /* what do guests get of your CPU? (places/cpus.c) */
     CALL_WHOSE = 36,       /* which of these guests have you? (places/whose.h) */
-    CALL_OFFERS = 37,      /* do you take an offer in parts? (handover/start.c) */
+    CALL_OFFERS = 37,      /* which offers do you take? (handover/start.c) */
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
     CALL_NEWS = 40,        /* your warnings and migrations, by pages (answers/news_wire.h) */
     CALL_DETAILS = 43,     /* your past load and your guests, by pages (answers/details/wire.h) */

@@ -68,6 +68,29 @@ static bool foreign_may(struct daemon *d, const struct handover_guest *g, const 
            quotas_disks_fit(d, e->def.home, sectors, why, HANDOVER_WHY);
 }
 
+/* NULL: nothing speaks against a guest that is off, but perhaps the room that it needs to run. */
+static const char *against_off(struct daemon *d, const struct handover_guest *g,
+                               const struct vi_id *from, const struct hv_description *desc)
+{
+    const struct kept_guest *other;
+    unsigned kept = host_arrivals(d);
+    if (!net_is_member(d, from))
+        return "a guest that is off stays in its domain";
+    if (host_draining(d))
+        return "this host is being drained";
+    if (storage_count(desc->disks, desc->n_disks))
+        return "a guest with a disk on shared storage migrates only while it runs";
+
+    for (unsigned pos = 0; (other = keeper_next(d->keeper, &pos));) {
+        if (other->is.want == WANT_NOTHING)
+            continue;
+        if (vi_id_equal(&other->is.uuid, &g->uuid) || !strcmp(other->is.name, desc->name))
+            return "this host keeps a guest with the same name or UUID";
+        kept++;
+    }
+    return kept >= HV_GUESTS_MAX ? "this host keeps as many guests as it can" : NULL;
+}
+
 int policy_admit(struct daemon *d, const struct handover_guest *g, const struct vi_id *from,
                  vi_time offered, const struct hv_description *desc, char why[HANDOVER_WHY])
 {
@@ -76,10 +99,15 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     const struct env *e = envs_by_id(d, &g->env);
     uint64_t kb;
     double pct;
+    const char *against = g->off ? against_off(d, g, from, desc) : NULL;
     bool leased;
     int err;
     if (host_witness_only(d)) {
         snprintf(why, HANDOVER_WHY, "this host " HOST_WITNESS_ONLY);
+        return VI_EREFUSED;
+    }
+    if (against) {
+        snprintf(why, HANDOVER_WHY, "%s", against);
         return VI_EREFUSED;
     }
     if (needs.kb < desc->target_kb) /* what it will really take */
@@ -117,6 +145,8 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     }
     if (places_rules_refuse(d, e, &g->uuid, from, why))
         return VI_EREFUSED;
+    if (g->off == HANDOVER_STAYS_OFF)
+        return 0;
     err = policy_can_take(d->policy, &needs, kb, pct, leased ? 0 : host_arrivals(d), why,
                           HANDOVER_WHY);
     /* The policy's figures are some seconds old. An operator may have made room since. */

@@ -81,6 +81,21 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
                     host_standstill_of(d, g));
 }
 
+static void add_off(struct daemon *d, struct drainword *w)
+{
+    const struct kept_guest *g;
+    for (unsigned pos = 0; w->draining && (g = keeper_next(d->keeper, &pos));) {
+        if (!guests_is_unlisted(d, g) || policy_off_stays(d, g))
+            continue;
+        w->guests++;
+        if (w->n == DRAINWORD_GUESTS)
+            continue;
+        snprintf(w->guest[w->n].name, sizeof w->guest[w->n].name, "%s", g->is.name);
+        snprintf(w->guest[w->n++].why, DRAINWORD_WHY, "it is off, and %s",
+                 host_is_moving(d, &g->is.uuid) ? "migrating" : "waits for its turn");
+    }
+}
+
 static void fill(struct daemon *d, struct drainword *w)
 {
     memset(w, 0, sizeof *w);
@@ -99,6 +114,7 @@ static void fill(struct daemon *d, struct drainword *w)
         why_here(d, g, w->guest[w->n].why, sizeof w->guest[w->n].why);
         w->n++;
     }
+    add_off(d, w);
     w->drained = host_drained(d);
     w->stuck = w->draining && !w->drained && daemon_now() - d->orders->left_at > STUCK_FOR;
 }
@@ -168,6 +184,7 @@ void policy_drain_turn(struct daemon *d, vi_time now)
     if (!host_hypervisor_there(d) || !host_recovered(d))
         return;
     note_leaving(d, now, here);
+    policy_off_drain(d);
     if (host_drained(d) && !d->orders->drain_told)
         tell_drained(d);
     d->orders->drain_told = host_drained(d);
@@ -230,6 +247,7 @@ static void begin(struct daemon *d, const struct drainword_order *o, const char 
     /* `violin drain` without options on a host that is being drained only shows how far it is. */
     bool anew = !d->orders->drain_until,
          told = !anew && (o->deadline_s || (o->within && !d->orders->drain_within));
+    policy_off_anew(d);
     if (!anew && !told)
         return;
     if (anew)

@@ -32,9 +32,12 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
             add(w, g->name, why);
     }
 
-    while ((kept = keeper_next(d->keeper, &pos)))
-        if (kept->is.want != WANT_NOTHING && !host_guest(d, &kept->is.uuid))
-            add(w, kept->is.name, "a guest that is off, and can only be started on this host");
+    while ((kept = keeper_next(d->keeper, &pos))) {
+        const char *stays = guests_is_unlisted(d, kept) ? policy_off_stays(d, kept) : NULL;
+        snprintf(why, sizeof why, "a guest that is off%s%s", stays ? ": " : "", stays ? stays : "");
+        if (guests_is_unlisted(d, kept))
+            add(w, kept->is.name, why);
+    }
 
     for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);

@@ -25,6 +25,26 @@ struct policy_choosing {
 };
 #define CHOOSINGS 8
 
+/* A guest that is off, and shall go to another host (off.c). */
+struct errand {
+    enum {
+        ERRAND_FREE,
+        ERRAND_WAITS, /* until `again` */
+        ERRAND_ASKS,  /* the other hosts */
+        ERRAND_OFFERS /* the handover has it */
+    } state;
+    enum { ERRAND_DRAIN, ERRAND_MIGRATE, ERRAND_START } kind;
+    struct rpc_call *call; /* NULL: nobody waits for an answer */
+    struct vi_id guest, peer;
+    bool named; /* the operator has chosen `peer` */
+    bool force, salvage;
+    vi_time began, again;
+    unsigned n_failed;
+    struct vi_id failed[8];     /* hosts that didn't take it */
+    char why[2 * HANDOVER_WHY]; /* the last of them didn't */
+};
+#define ERRANDS 32
+
 struct operator_orders {
     vi_time drain_until; /* wall clock; 0: not draining; drain.c has the value for no deadline */
     vi_time drain_since; /* wall clock: the last order */
@@ -38,6 +58,7 @@ struct operator_orders {
     struct evacuation evacuate;
     struct policy_choosing choosing[CHOOSINGS]; /* those that wait to ask again */
     vi_time choose_again;
+    struct errand errands[ERRANDS];
     bool said_empty; /* an event has said that the host can be switched off */
     vi_time placement_again;
 };
@@ -55,6 +76,21 @@ void policy_fetch_history(struct daemon *d, const struct vi_id *guest, const str
 
 /* migrate.c */
 void policy_migrate_turn(struct daemon *d, vi_time now);
+
+/* off.c */
+/* Migrates a guest that has no domain, and answers c->call. peer: NULL if it is to be chosen. */
+void policy_off_migrate(struct daemon *d, const struct policy_choosing *c,
+                        const struct vi_id *peer);
+void policy_off_turn(struct daemon *d, vi_time now);
+vi_time policy_off_deadline(const struct daemon *d);
+/* As policy_guest_moved(). False: it is none of these guests. */
+bool policy_off_moved(struct daemon *d, const struct vi_id *guest, int err, const char *why);
+/* Once a second while the host is being drained. */
+void policy_off_drain(struct daemon *d);
+/* A drain was ordered, so the guests that it has left here are tried again. */
+void policy_off_anew(struct daemon *d);
+/* Why a drain leaves a guest here that has no domain; NULL: it doesn't. */
+const char *policy_off_stays(const struct daemon *d, const struct kept_guest *g);
 
 /* evacuate.c */
 /* A drain was ordered: forgets earlier tries. */

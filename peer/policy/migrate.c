@@ -164,8 +164,7 @@ struct missing {
 static void say_missing(struct rpc_call *call, const char *guest)
 {
     rpc_error(call, VI_ENOTFOUND,
-              "there is no guest `%s` of an environment on this host; `violin guests` shows them. "
-              "One that is off needs `violin guest start` first",
+              "there is no guest `%s` of an environment on this host; `violin guests` shows them",
               guest);
 }
 
@@ -204,6 +203,7 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
     struct daemon *d = arg;
     char name[128], host[128];
     const struct hv_guest *g;
+    const struct kept_guest *off;
     struct vi_id peer;
     struct policy_choosing c;
     uint64_t force = 0, salvage = 0;
@@ -217,17 +217,18 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
         rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
         return;
     }
-    if (!g) {
+    off = g ? NULL : guests_unlisted_named(d, name);
+    if (!g && !off) {
         not_here(d, call, name, host);
         return;
     }
-    if (envs_is_unmanaged(d, g)) {
+    if (g && envs_is_unmanaged(d, g)) {
         char why[HOSTVIEW_WHY];
         rpc_error(call, VI_ENOTFOUND, "Violin doesn't manage %s: %s", g->name,
                   envs_why_unmanaged(g, why, sizeof why));
         return;
     }
-    if (envmove_is_moving(d, &g->uuid)) {
+    if (g && envmove_is_moving(d, &g->uuid)) {
         rpc_error(
             call, VI_ESTATE,
             "%s's environment is moving to another domain; `violin env moves` shows how far it is",
@@ -240,15 +241,17 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
         rpc_error(call, VI_EINVAL, "%s is on %s already", name, host);
         return;
     }
-    if (!salvage && handover_join(d, &g->uuid, host[0] ? &peer : NULL, call))
-        return; /* a drain or the policy was faster */
 
     c = (struct policy_choosing){.call = call,
-                                 .guest = g->uuid,
+                                 .guest = g ? g->uuid : off->is.uuid,
                                  .force = force,
                                  .salvage = salvage,
                                  .until = daemon_now() + CHOOSE_FOR};
-    if (host[0])
+    if (!salvage && handover_join(d, &c.guest, host[0] ? &peer : NULL, call))
+        return; /* a drain or the policy was faster */
+    if (off)
+        policy_off_migrate(d, &c, host[0] ? &peer : NULL);
+    else if (host[0])
         begin(d, &c, &peer);
     else
         choose(d, &c);

@@ -127,7 +127,10 @@ void policy_close(struct daemon *d)
 vi_time policy_next_turn(const struct daemon *d)
 {
     /* daemon_policy_pump waits for both: a deadline that it leaves would keep the loop turning */
-    return host_hypervisor_there(d) && host_recovered(d) ? policy_deadline(d->policy) : VI_NEVER;
+    vi_time core =
+        host_hypervisor_there(d) && host_recovered(d) ? policy_deadline(d->policy) : VI_NEVER;
+    vi_time off = policy_off_deadline(d);
+    return core < off ? core : off;
 }
 
 void policy_mode(struct daemon *d)
@@ -415,6 +418,7 @@ void policy_turn(struct daemon *d, vi_time now)
     const struct policy_effect *fx;
     policy_drain_turn(d, now);
     policy_migrate_turn(d, now);
+    policy_off_turn(d, now);
     if (d->orders->look_after && host_figures_of(d) > d->orders->look_after) {
         d->orders->look_after = 0;
         policy_hurry(d->policy, now);
@@ -452,6 +456,8 @@ void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struc
                               .why = why,
                               .told = told,
                               .soon = err && images_awaited(why)};
+    if (policy_off_moved(d, guest, err, why))
+        return;
     if (told && lacks_shared_disk(d, guest, err, why)) {
         places_refused(d, guest, peer, why);
         ev.soon = true; /* another host is tried */

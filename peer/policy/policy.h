@@ -51,6 +51,12 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
 /* migrate.c */
 void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *params);
 
+/* off.c */
+/* The method `guest.start` for this host's own guests. */
+void policy_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *params);
+/* Has a drain still to take a guest that is off? */
+bool policy_off_leave(const struct daemon *d);
+
 /* command.c */
 /* Writes the command by which a person can do what the policy has only suggested; "" if there is
  * none. Returns out. */

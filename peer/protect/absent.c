@@ -204,7 +204,7 @@ void protect_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *
         !rpc_param_uint(call, *params, "yes", 1, &yes))
         return;
     if (!find_named(d, name, &v)) {
-        guests_do_start(d, call, params);
+        policy_do_guest_start(d, call, params);
         return;
     }
 

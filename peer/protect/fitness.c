@@ -46,27 +46,11 @@ static void on_checked(void *arg, int err, const char *detail)
         protected_step_ended(pg, err, why);
 }
 
-/* The hypervisor accepts only true copies of writable disks, so the question leaves them out. The
- * options of disks go, too, because they name their disks by number. */
-static void leave_out_disks(struct hv_description *desc)
-{
-    unsigned kept = 0;
-    for (unsigned i = 0; i < desc->n_disks; i++)
-        if (desc->disks[i].kind != HV_DISK_MOVABLE)
-            desc->disks[kept++] = desc->disks[i];
-    desc->n_disks = kept;
-    for (char *line = desc->options, *end; (end = strchr(line, '\n'));)
-        if (!strncmp(line + (*line == '~'), "disk", 4))
-            memmove(line, end + 1, strlen(end));
-        else
-            line = end + 1;
-}
-
 void protected_check(struct protected_guest *pg, struct hv_description *desc)
 {
     struct hypervisor *h = host_hypervisor(pg->d);
     if (pg->recipe.n_disks)
-        leave_out_disks(desc);
+        hv_description_drop_movable(desc);
     pg->busy = h->ops->can_create(h, desc, on_checked, pg) == 0;
     pg->step_due = pg->busy ? daemon_now() + STEP_MOST : 0;
 }

@@ -206,6 +206,21 @@ static void follow_growth(struct protected_guest *pg)
     (void)take_recipe(pg, &r); /* if it fails, the next look tries again */
 }
 
+/* A guest that has come while it is off can't be described, but its disks have new generations. */
+static void follow_record(struct protected_guest *pg)
+{
+    if (!pg || !pg->hash || host_guest(pg->d, &pg->guest) || host_is_moving(pg->d, &pg->guest))
+        return;
+
+    struct recipe r = pg->recipe;
+    for (unsigned i = 0; i < r.n_disks; i++) {
+        const struct disk_info *disk = host_disk(pg->d, &r.disk[i].id);
+        if (disk && disk->record.kind == DISK_TRUE)
+            r.disk[i].generation = disk->record.generation;
+    }
+    (void)take_recipe(pg, &r); /* if it fails, the next look tries again */
+}
+
 bool protect_has_standby(struct daemon *d, const struct vi_id *disk)
 {
     struct survive_view v;
@@ -333,6 +348,7 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
         if (v.role == SURVIVE_OWNER) {
             look_for_missing(d, &v.entry->guest);
             follow_growth(protected_find(d, &v.entry->guest));
+            follow_record(protected_find(d, &v.entry->guest));
         }
         if (protect_owns(&v) && v.lack == SURVIVE_LACKS_TENURE &&
             now - v.since > 2 * v.entry->lease)
@@ -366,7 +382,7 @@ static bool was_thrown_away(const struct protected_guest *pg, const struct kept_
     struct survive_view v;
     return kept->is.origin == ORIGIN_MIGRATED && !pg->recipe.n_disks &&
            !protected_has_shared_disks(pg) && !(pg->domid && kept->watch.shut_down == pg->domid) &&
-           !kept->starting && !pg->d->protect->leaving &&
+           !kept->starting && !kept->watch.moves_off && !pg->d->protect->leaving &&
            !(survive_find(pg->d->survive, &pg->guest, &v) && v.off);
 }
 

@@ -11,7 +11,9 @@
  *
  * If the guest has disks, room for them is made before READY is said. After RESTORED, SYNCED leads
  * to COMPLETING, COMPLETE is written to disk, and then GO may come. The disks' copy here is the
- * true one from OWNED on. If the handover is given up before that, the copy is removed. */
+ * true one from OWNED on. If the handover is given up before that, the copy is removed.
+ *
+ * Of a guest that is off, only the record comes. It is stored where another guest is unpaused. */
 #include <stdio.h>
 #include <string.h>
 
@@ -119,13 +121,18 @@ void dest_abort(struct handovers *s, vi_time now, struct handover *h, const char
     }
 }
 
+static enum handover_op last_step(const struct handover *h)
+{
+    return h->guest.off ? HANDOVER_OP_KEEP : HANDOVER_OP_UNPAUSE;
+}
+
 /* The disks here must be the true ones before the guest runs on them. */
 static void owned(struct handovers *s, struct handover *h)
 {
     if (!handover_passes(s, h, HANDOVER_GATE_RUN))
         return; /* the tick asks again */
     activate(s, h);
-    handover_hv(s, h, h->guest.n_disks ? HANDOVER_OP_OWN : HANDOVER_OP_UNPAUSE);
+    handover_hv(s, h, h->guest.n_disks ? HANDOVER_OP_OWN : last_step(h));
 }
 
 /* Removes everything of the guest here, its disks too. */
@@ -164,6 +171,34 @@ static void synced(struct handovers *s, vi_time now, struct handover *h)
         handover_send(s, h, MSG_ABORTED);
 }
 
+/* Repeats the message that belongs to the present state. */
+static void tell_state(struct handovers *s, struct handover *h)
+{
+    if (h->wait != WAIT_NONE)
+        return;
+    if (h->state == HANDOVER_DEST_RESTORED)
+        handover_send(s, h, MSG_RESTORED);
+    else if (h->state == HANDOVER_DEST_COMPLETE)
+        handover_send(s, h, MSG_COMPLETE);
+    else if (h->state == HANDOVER_DEST_RUNNING)
+        handover_send(s, h, MSG_RUNNING);
+    else if (h->state == HANDOVER_DEST_ABORTED)
+        handover_send(s, h, MSG_ABORTED);
+}
+
+/* No memory comes, so the guest counts as restored as soon as the source has finished. */
+static void synced_off(struct handovers *s, vi_time now, struct handover *h)
+{
+    if (h->state == HANDOVER_DEST_READY && h->wait == WAIT_NONE) {
+        handover_enter(s, now, h, HANDOVER_DEST_RESTORING, NULL);
+        handover_persist(s, h, HANDOVER_DEST_RESTORED);
+    }
+    if (h->guest.n_disks)
+        synced(s, now, h);
+    else
+        tell_state(s, h);
+}
+
 /* May GO come now? For a guest with disks only when they are complete. */
 static bool waits_for_go(const struct handover *h)
 {
@@ -199,21 +234,6 @@ static void renewed(struct handovers *s, vi_time now, struct handover *h)
         h->until = now + SILENT_FOR;
     else if (h->state == HANDOVER_DEST_RESTORED && h->wait == WAIT_NONE)
         handover_send(s, h, MSG_RESTORED);
-    else if (h->state == HANDOVER_DEST_ABORTED)
-        handover_send(s, h, MSG_ABORTED);
-}
-
-/* Repeats the message that belongs to the present state. */
-static void tell_state(struct handovers *s, struct handover *h)
-{
-    if (h->wait != WAIT_NONE)
-        return;
-    if (h->state == HANDOVER_DEST_RESTORED)
-        handover_send(s, h, MSG_RESTORED);
-    else if (h->state == HANDOVER_DEST_COMPLETE)
-        handover_send(s, h, MSG_COMPLETE);
-    else if (h->state == HANDOVER_DEST_RUNNING)
-        handover_send(s, h, MSG_RUNNING);
     else if (h->state == HANDOVER_DEST_ABORTED)
         handover_send(s, h, MSG_ABORTED);
 }
@@ -262,7 +282,9 @@ void dest_message(struct handovers *s, vi_time now, struct handover *h, const st
         break;
     case MSG_RENEW: renewed(s, now, h); break;
     case MSG_SYNCED:
-        if (h->guest.n_disks)
+        if (h->guest.off)
+            synced_off(s, now, h);
+        else if (h->guest.n_disks)
             synced(s, now, h);
         break;
     case MSG_MEMORY:
@@ -344,7 +366,8 @@ static void not_unpaused(struct handovers *s, vi_time now, struct handover *h, c
     h->refusals++;
     if (h->refusals == UNPAUSES)
         h->undecided = true;
-    snprintf(h->why, sizeof h->why, "it can't be unpaused here (%.60s)%s", reason,
+    snprintf(h->why, sizeof h->why, "it can't be %s here (%.60s)%s",
+             h->guest.off ? "stored" : "unpaused", reason,
              h->undecided ? "; `violin handover resolve ID give-up` gives it back" : "");
     if (h->refusals == 1 || h->refusals == UNPAUSES) /* these are worth a line in the log */
         handover_enter(s, now, h, HANDOVER_DEST_OWNED, NULL);
@@ -457,10 +480,21 @@ void dest_persisted(struct handovers *s, vi_time now, struct handover *h)
     }
 }
 
+static void looked_for_off(struct handovers *s, struct handover *h)
+{
+    if (h->gives_back) {
+        snprintf(h->why, sizeof h->why, "decided by an operator: given up here");
+        handover_persist(s, h, HANDOVER_DEST_LOST);
+    } else if (h->stored)
+        handover_persist(s, h, HANDOVER_DEST_RUNNING);
+    else
+        handover_hv(s, h, HANDOVER_OP_KEEP);
+}
+
 static void looked(struct handovers *s, vi_time now, struct handover *h,
                    const struct handover_domain *d)
 {
-    bool ours = d->there && d->domid == h->domid;
+    bool ours = d->there && d->domid == h->domid && !h->guest.off;
     if (h->state == HANDOVER_DEST_ABORTING && h->recorded != HANDOVER_DEST_ABORTED) {
         /* it was given up during the QUERY */
         handover_persist(s, h, HANDOVER_DEST_ABORTED);
@@ -472,11 +506,12 @@ static void looked(struct handovers *s, vi_time now, struct handover *h,
     }
     switch (h->state) {
     case HANDOVER_DEST_CHECKING:
-        if (ours && (d->paused || d->running))
+        if (h->guest.off ? !d->there : ours && (d->paused || d->running))
             handover_persist(s, h, HANDOVER_DEST_OWNED);
         else { /* somebody ended the copy here: the guest continues at the source */
             h->domid = ours ? h->domid : 0;
-            handover_enter(s, now, h, HANDOVER_DEST_ABORTING, "the received copy is gone");
+            handover_enter(s, now, h, HANDOVER_DEST_ABORTING,
+                           h->guest.off ? HANDOVER_WAS_STARTED : "the received copy is gone");
             handover_persist(s, h, HANDOVER_DEST_ABORTED);
         }
         break;
@@ -484,6 +519,8 @@ static void looked(struct handovers *s, vi_time now, struct handover *h,
         /* This comes first: whatever happens to the guest, these are its disks. */
         if (h->guest.n_disks && !h->disks_done)
             handover_hv(s, h, HANDOVER_OP_OWN);
+        else if (h->guest.off)
+            looked_for_off(s, h);
         else if (d->there && d->running) {
             /* The domain id is another one if the guest was rebooted meanwhile. */
             h->domid = d->domid;
@@ -565,7 +602,7 @@ static void disks_done(struct handovers *s, vi_time now, struct handover *h,
         if (h->let_go_then)
             let_go(s, now, h, NULL);
         else
-            handover_hv(s, h, HANDOVER_OP_UNPAUSE);
+            handover_hv(s, h, last_step(h));
         break;
     default: /* DISCARD */
         h->disks_done = true;
@@ -583,7 +620,9 @@ void dest_hv(struct handovers *s, vi_time now, struct handover *h, const struct 
     switch (h->op) {
     case HANDOVER_OP_RESTORE: restored(s, now, h, ev); break;
     case HANDOVER_OP_QUERY: looked(s, now, h, &ev->domain); break;
+    case HANDOVER_OP_KEEP:
     case HANDOVER_OP_UNPAUSE:
+        h->stored = h->guest.off && !ev->err;
         if (ev->err)
             not_unpaused(s, now, h, ev->why ? ev->why : vi_strerror(ev->err));
         else
@@ -647,7 +686,8 @@ void dest_tick(struct handovers *s, vi_time now, struct handover *h)
 
 void dest_recover(struct handovers *s, vi_time now, struct handover *h)
 {
-    bool same_boot = vi_id_equal(&h->boot, &s->cfg.boot);
+    /* A guest that is off has lost nothing by a reboot. */
+    bool same_boot = h->guest.off || vi_id_equal(&h->boot, &s->cfg.boot);
     h->recovered = true;
     switch (h->recorded) {
     case HANDOVER_DEST_READY:

@@ -461,9 +461,7 @@ static int resolve(struct handovers *s, vi_time now, struct handover *h, bool ke
                            "decided by an operator: kept here");
             handover_persist(s, h, HANDOVER_SOURCE_ABORTED);
         } else {
-            handover_enter(s, now, h, HANDOVER_SOURCE_DESTROYING,
-                           "decided by an operator: given up here");
-            handover_hv(s, h, HANDOVER_OP_DESTROY);
+            source_let_go(s, now, h, "decided by an operator: given up here");
         }
     } else if (h->state == HANDOVER_DEST_LOST) {
         dest_decided(s, now, h, keep, "decided by an operator");
@@ -499,7 +497,7 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
             h->guest.wanted_kb = ev->kb;
         break;
     case HANDOVER_EV_ARRIVING:
-        if (h->state == HANDOVER_DEST_READY) {
+        if (h->state == HANDOVER_DEST_READY && !h->guest.off) {
             handover_enter(s, now, h, HANDOVER_DEST_RESTORING, NULL);
             handover_hv(s, h, HANDOVER_OP_RESTORE);
             handover_fault(s, "handover.stream.arriving");
@@ -593,13 +591,20 @@ bool handover_has_guest(const struct handovers *s, const struct vi_id *uuid)
     return false;
 }
 
-bool handover_expects_stream(const struct handovers *s, const struct vi_id *id,
-                             const struct vi_id *peer)
+static bool is_ready_for(const struct handovers *s, const struct vi_id *id,
+                         const struct vi_id *peer)
 {
     for (unsigned i = 0; i < HANDOVERS_MAX; i++)
         if (s->h[i].used && vi_id_equal(&s->h[i].id, id) && vi_id_equal(&s->h[i].peer, peer))
             return s->h[i].state == HANDOVER_DEST_READY && s->h[i].wait == WAIT_NONE;
     return false;
+}
+
+bool handover_expects_stream(const struct handovers *s, const struct vi_id *id,
+                             const struct vi_id *peer)
+{
+    struct handover_view v;
+    return handover_find(s, id, &v) && !v.guest->off && is_ready_for(s, id, peer);
 }
 
 static bool is_arriving(const struct handover *h)
@@ -621,7 +626,7 @@ bool handover_expects_disk(const struct handovers *s, const struct vi_id *id,
                            const struct vi_id *peer, unsigned i)
 {
     struct handover_view v;
-    return handover_find(s, id, &v) && i < v.guest->n_disks && handover_expects_stream(s, id, peer);
+    return handover_find(s, id, &v) && i < v.guest->n_disks && is_ready_for(s, id, peer);
 }
 
 bool handover_has_disk(const struct handovers *s, const struct vi_id *disk)

@@ -31,6 +31,8 @@
 #define HANDOVER_SMALL_DESCRIPTION 900
 #define HANDOVER_SMALL_DISKS       4
 
+#define HANDOVER_WAS_STARTED "a guest with its UUID, its MAC address or its disk was started here"
+
 enum handover_role { HANDOVER_SOURCE = 1, HANDOVER_DESTINATION = 2 };
 
 enum handover_state {
@@ -118,9 +120,18 @@ struct handover_disk {
     char wish[HANDOVER_WISH];
 };
 
+/* A guest that is off has no domain on either host: only its record and its disks migrate. The
+ * numbers are stored, and sent to other hosts. */
+enum handover_off {
+    HANDOVER_LIVE,
+    HANDOVER_STAYS_OFF,
+    HANDOVER_STARTS /* the destination starts it when the handover is over */
+};
+
 struct handover_guest {
     struct vi_id uuid, env;
     char name[HANDOVER_NAME];
+    enum handover_off off;
     uint32_t domid;
     uint64_t kb;
     double pct;
@@ -143,8 +154,9 @@ struct handover_domain {
     bool there;
     uint32_t domid;
     bool running, paused, suspended, incoming;
-    bool mac_taken; /* a guest with another UUID uses one of its MAC addresses */
-    uint64_t kb;    /* memory that it has; 0: not known. The answer to RESTORE has only this */
+    bool mac_taken;  /* a guest with another UUID uses one of its MAC addresses */
+    bool disk_taken; /* the same for its disks */
+    uint64_t kb;     /* memory that it has; 0: not known. The answer to RESTORE has only this */
 };
 
 enum handover_event_kind {
@@ -226,7 +238,10 @@ enum handover_op {
     /* The copy here becomes the true one, with generation + 1. From now on record what changes
      * after this handover. */
     HANDOVER_OP_OWN,
-    HANDOVER_OP_DISCARD /* remove what MAKE has made, whether it is owned or not */
+    HANDOVER_OP_DISCARD, /* remove what MAKE has made, whether it is owned or not */
+    /* In the place of UNPAUSE and RESUME for a guest that is off: get its record onto this host's
+     * disk. Until that has succeeded, only the journal has the guest. */
+    HANDOVER_OP_KEEP
 };
 
 enum handover_effect_kind {

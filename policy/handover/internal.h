@@ -88,6 +88,7 @@ struct handover {
     /* Destination, OWNED and LOST: somebody has decided that the guest, which can't be unpaused
      * here, goes back to the source. */
     bool gives_back;
+    bool stored;    /* HANDOVER_OP_KEEP has succeeded */
     bool held;      /* it waits at a gate: see handover_config.allows */
     bool overruled; /* source: the guest's witnesses have given it to another host */
     /* Source: sectors in sync now, the most so far, and those compared with old copies. */
@@ -172,6 +173,8 @@ void source_hv(struct handovers *s, vi_time now, struct handover *h,
                const struct handover_event *ev);
 void source_tick(struct handovers *s, vi_time now, struct handover *h);
 void source_recover(struct handovers *s, vi_time now, struct handover *h);
+/* Ends the copy here for good. */
+void source_let_go(struct handovers *s, vi_time now, struct handover *h, const char *why);
 void source_abort(struct handovers *s, vi_time now, struct handover *h, const char *why);
 void source_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep,
                      const char *why);

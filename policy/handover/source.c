@@ -12,7 +12,9 @@
  * If the guest has disks, READY leads to MIRRORING on disk, and STREAMING begins when everything is
  * in sync. After SUSPENDED, SYNCING finishes the last writes on both sides. Then SYNCED is said,
  * and COMPLETE leads to CHECKING. If this is given up, the mirror ends before the guest is
- * resumed. */
+ * resumed.
+ *
+ * A guest that is off has nothing to suspend, resume or destroy. SYNCED stands for its stream. */
 #include <stdio.h>
 #include <string.h>
 
@@ -180,11 +182,22 @@ static void complete_there(struct handovers *s, vi_time now, struct handover *h,
         handover_send(s, h, MSG_ABORT);
 }
 
-static void running_there(struct handovers *s, vi_time now, struct handover *h)
+/* The guest is the other host's for good. */
+static void clear_away(struct handovers *s, struct handover *h)
+{
+    if (!h->guest.off)
+        handover_hv(s, h, HANDOVER_OP_DESTROY);
+    else if (h->guest.n_disks)
+        handover_hv(s, h, HANDOVER_OP_RETIRE);
+    else
+        handover_persist(s, h, HANDOVER_SOURCE_DONE);
+}
+
+void source_let_go(struct handovers *s, vi_time now, struct handover *h, const char *why)
 {
     h->undecided = false;
-    handover_enter(s, now, h, HANDOVER_SOURCE_DESTROYING, "");
-    handover_hv(s, h, HANDOVER_OP_DESTROY);
+    handover_enter(s, now, h, HANDOVER_SOURCE_DESTROYING, why);
+    clear_away(s, h);
 }
 
 /* The destination has given the handover up, so the guest stays here. */
@@ -216,9 +229,7 @@ void source_overrule(struct handovers *s, vi_time now, struct handover *h, bool 
         source_abort(s, now, h, why);
     } else if (h->wait == WAIT_NONE && !keep) {
         h->overruled = true;
-        h->undecided = false;
-        handover_enter(s, now, h, HANDOVER_SOURCE_DESTROYING, why);
-        handover_hv(s, h, HANDOVER_OP_DESTROY);
+        source_let_go(s, now, h, why);
     } else if (h->wait == WAIT_NONE && !at_gate) {
         h->err = VI_ECANCELED;
         h->undecided = false;
@@ -257,7 +268,7 @@ void source_message(struct handovers *s, vi_time now, struct handover *h, const 
     case MSG_COMPLETE: complete_there(s, now, h, m); break;
     case MSG_RUNNING:
         if (h->state == HANDOVER_SOURCE_GO && h->wait == WAIT_NONE)
-            running_there(s, now, h);
+            source_let_go(s, now, h, "");
         else if (h->state == HANDOVER_SOURCE_DONE)
             handover_send(s, h, MSG_DONE);
         break;
@@ -336,6 +347,8 @@ static void suspended_here(struct handovers *s, vi_time now, struct handover *h)
         handover_hv(s, h, HANDOVER_OP_FINISH);
     } else if (h->restored_seen)
         check(s, now, h);
+    else if (h->guest.off)
+        handover_send(s, h, MSG_SYNCED);
 }
 
 /* ABORTED is on the disk. The mirror ends, and then the guest is resumed, unless another handover
@@ -371,7 +384,10 @@ void source_persisted(struct handovers *s, vi_time now, struct handover *h)
         /* The destination needs this when the stream comes. The first message may have been lost,
          * or be outdated. */
         handover_send(s, h, MSG_MEMORY);
-        handover_hv(s, h, HANDOVER_OP_SUSPEND);
+        if (h->guest.off)
+            handover_persist(s, h, HANDOVER_SOURCE_SUSPENDED);
+        else
+            handover_hv(s, h, HANDOVER_OP_SUSPEND);
         break;
     case HANDOVER_SOURCE_SUSPENDED:
         handover_fault(s, "handover.suspended.journalled");
@@ -440,6 +456,17 @@ static bool lacks_memory(const struct handover *h, const struct handover_domain 
     return true;
 }
 
+static void looked_for_off(struct handovers *s, vi_time now, struct handover *h,
+                           const struct handover_domain *d)
+{
+    if (h->state != HANDOVER_SOURCE_CHECKING)
+        handover_hv(s, h, HANDOVER_OP_KEEP);
+    else if (d->there || d->mac_taken || d->disk_taken)
+        source_abort(s, now, h, HANDOVER_WAS_STARTED);
+    else
+        write_go(s, now, h);
+}
+
 /* Handles the answer to a QUERY. What it means depends on the state. */
 static void looked(struct handovers *s, vi_time now, struct handover *h,
                    const struct handover_domain *d)
@@ -454,7 +481,10 @@ static void looked(struct handovers *s, vi_time now, struct handover *h,
         h->wait = WAIT_NONE;
         return;
     }
-    if (h->state == HANDOVER_SOURCE_CHECKING && ours && lacks_memory(h, d, why, sizeof why)) {
+    if (h->guest.off && (h->state == HANDOVER_SOURCE_CHECKING || !moves_otherwise(s, h))) {
+        looked_for_off(s, now, h, d);
+    } else if (h->state == HANDOVER_SOURCE_CHECKING && ours &&
+               lacks_memory(h, d, why, sizeof why)) {
         source_abort(s, now, h, why);
     } else if (h->state == HANDOVER_SOURCE_CHECKING) {
         /* After a reboot of this host our copy is gone, and the destination's is the only one. */
@@ -555,6 +585,7 @@ void source_hv(struct handovers *s, vi_time now, struct handover *h,
     switch (h->op) {
     case HANDOVER_OP_SUSPEND: suspended(s, now, h, ev); break;
     case HANDOVER_OP_QUERY: looked(s, now, h, &ev->domain); break;
+    case HANDOVER_OP_KEEP:
     case HANDOVER_OP_RESUME:
         if (ev->err) {
             /* The tick looks again. While the suspend is still under way, the error is
@@ -609,7 +640,7 @@ void source_tick(struct handovers *s, vi_time now, struct handover *h)
         else if (now >= h->until)
             source_abort(s, now, h, "the destination does not say that it has the guest");
         else
-            handover_send(s, h, MSG_RENEW);
+            handover_send(s, h, h->guest.off ? MSG_SYNCED : MSG_RENEW);
         break;
     case HANDOVER_SOURCE_MIRRORING:
         if (now >= h->until)
@@ -628,7 +659,7 @@ void source_tick(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_SOURCE_RESUMING: resuming(s, h); break;
     case HANDOVER_SOURCE_ABORTING: handover_persist(s, h, HANDOVER_SOURCE_ABORTED); break;
     case HANDOVER_SOURCE_GO: handover_send(s, h, MSG_GO); break;
-    case HANDOVER_SOURCE_DESTROYING: handover_hv(s, h, HANDOVER_OP_DESTROY); break;
+    case HANDOVER_SOURCE_DESTROYING: clear_away(s, h); break;
     case HANDOVER_SOURCE_ABORTED: handover_send(s, h, MSG_ABORT); break;
     default: break;
     }
@@ -646,7 +677,7 @@ void source_recover(struct handovers *s, vi_time now, struct handover *h)
         h->err = VI_ECANCELED;
         /* Our copy was lost with the host. If the destination has a complete one, only that can
          * continue. */
-        if (!same_boot && h->recorded == HANDOVER_SOURCE_SUSPENDED) {
+        if (!same_boot && h->recorded == HANDOVER_SOURCE_SUSPENDED && !h->guest.off) {
             h->until = now + 2 * SILENT_FOR;
             h->restarted = true;
             handover_send(s, h, MSG_ASK);

@@ -37,12 +37,12 @@ bool handover_disks_ok(const struct handover_guest *g)
 }
 
 /* A map, so that later releases can add keys. Unknown keys are ignored. */
-enum { KEY_BOOT = 1, KEY_WANTED = 2, KEY_OPTIONS = 3, KEYS_MOST = 32 };
+enum { KEY_BOOT = 1, KEY_WANTED = 2, KEY_OPTIONS = 3, KEY_OFF = 4, KEYS_MOST = 32 };
 
 static void write_memory(struct vi_writer *w, const void *guest)
 {
     const struct handover_guest *g = guest;
-    vi_write_map(w, 2 + (g->options[0] != '\0'));
+    vi_write_map(w, 2U + (g->options[0] != '\0') + (g->off != HANDOVER_LIVE));
     vi_write_uint(w, KEY_BOOT);
     vi_write_uint(w, g->boot_kb);
     vi_write_uint(w, KEY_WANTED);
@@ -50,6 +50,10 @@ static void write_memory(struct vi_writer *w, const void *guest)
     if (g->options[0]) {
         vi_write_uint(w, KEY_OPTIONS);
         vi_write_str(w, g->options);
+    }
+    if (g->off) {
+        vi_write_uint(w, KEY_OFF);
+        vi_write_uint(w, g->off);
     }
 }
 
@@ -75,6 +79,8 @@ static void read_memory(struct vi_reader *r, void *guest)
             g->wanted_kb = vi_read_uint(r, MOST_KB);
         else if (key == KEY_OPTIONS)
             read_options(r, g);
+        else if (key == KEY_OFF)
+            g->off = (enum handover_off)vi_read_uint(r, HANDOVER_STARTS);
         else
             vi_read_skip(r);
     }
@@ -118,6 +124,7 @@ static const struct codec offer_codec = CODEC(message, OFFER_MAX, F_TUPLE(
     F_UINT(message, epoch, MOST_EPOCH),
     F_STRUCT(message, guest, guest_codec),
     F_STRUCT(message, guest, wishing_disks_codec),
+    F_OPTIONAL(F_UINT(message, guest.off, HANDOVER_STARTS)),
     F_LATER));
 
 #define IN(kinds, ...)  F_WHEN(message, kind, kinds, __VA_ARGS__)
@@ -272,7 +279,7 @@ static void send_parts(struct handovers *s, struct handover *h)
 
 void handover_send_offer(struct handovers *s, struct handover *h)
 {
-    if (handover_is_small(&h->guest) && !has_wishes(&h->guest))
+    if (handover_is_small(&h->guest) && !has_wishes(&h->guest) && !h->guest.off)
         handover_send(s, h, MSG_OFFER);
     else
         send_parts(s, h);
@@ -324,7 +331,7 @@ int handover_record_encode(const struct handover *h, enum handover_state st, uin
                            size_t cap)
 {
     struct record r = {h->guest.n_disks ? VERSION_DISKS : VERSION, *h};
-    if (h->compares || h->came_kb || h->guest.boot_kb || h->guest.wanted_kb)
+    if (h->compares || h->came_kb || h->guest.boot_kb || h->guest.wanted_kb || h->guest.off)
         r.version = VERSION_MEMORY;
     if (has_wishes(&h->guest))
         r.version = VERSION_WISHES;

@@ -187,6 +187,18 @@ def its_host_is_upgraded():
     assert old.sim_guest("b")["memory"] == "512"
 
 
+@test
+def a_guest_that_is_off():
+    """isn't offered to the release before"""
+    lab.guest(old, "d", bridge=env["bridge"], memory=64, maxmem=64, used=16)
+    move("d", old, new)
+    new.violin("guest", "stop", "d", timeout=240)
+    r = new.violin("migrate", "d", old.name, check=False, timeout=120)
+    assert r.returncode == 1 and "older Violin, which takes no guest that is off" in r.stderr, r
+    new.violin("guest", "start", "d", timeout=240)
+    assert lab.where("d") == [new]
+
+
 if __name__ == "__main__":
     try:
         main()

@@ -1,0 +1,252 @@
+#!/usr/bin/env python3
+"""Guests that are off migrate with their disks: by an order, in a drain, and to start where there is room. After each
+migration one host has the guest and the true copy of its disk, with every byte, whichever process was killed."""
+import glob
+import os
+import signal
+import subprocess
+
+from harness import main, part, test
+from lab import Lab, run, wait_for
+from mortal import kill
+
+lab = Lab(hosts=3, settings={"settle-time": 0, "protect-tenure": 8})
+h1, h2, h3 = lab.hosts
+
+
+def fails(h, *words):
+    r = h.violin(*words, check=False, timeout=180)
+    assert r.returncode == 1, r
+    return r.stderr
+
+
+def living():
+    return [h for h in lab.hosts if h.proc]
+
+
+def keepers(name):
+    return [h for h in living() if any(g["name"] == name and g["host"] == h.name for g in h.json("guests", "--all")["guests"])]
+
+
+def true_copies():
+    return [h for h in living() if any(k["kind"] == "true" for k in h.json("disk", "list")["disks"])]
+
+
+def disk_file(h):
+    (path,) = glob.glob(os.path.join(h.dir, "sim", "disks", "*.img"))
+    return path
+
+
+def bytes_of(h):
+    with open(disk_file(h), "rb") as f:
+        return f.read()
+
+
+def scribble(h):
+    """New bytes, so that no old copy is right by chance."""
+    with open(disk_file(h), "r+b") as f:
+        f.write(os.urandom(1 << 20))
+    return bytes_of(h)
+
+
+def settled():
+    wait_for("no migration is under way", lambda: not any(h.status()["handovers"]["active"] for h in living()), 180)
+
+
+def is_off_on(h, content, name="shop-1"):
+    settled()
+    wait_for(f"only {h.name} has it and its disk", lambda: keepers(name) == [h] == true_copies())
+    assert not lab.where(name) and bytes_of(h) == content
+    return h
+
+
+def make():
+    lab.form()
+    with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
+        f.write("a kernel")
+    h1.violin("image", "add", kernel)
+    h1.violin("env", "create", "shop", "--guests", "1", "--kernel", "vmlinuz", "--memory", "256", "--disk", "4M", timeout=180)
+    (owner,) = lab.where("shop-1")
+    return owner
+
+
+def begin():
+    """a guest that Violin has made is stopped"""
+    global home
+    home = make()
+    h1.violin("guest", "stop", "shop-1", timeout=240)
+
+
+def other_than(*hosts):
+    return next(h for h in (h2, h3, h1) if h not in hosts)
+
+
+test(begin)
+
+
+@test
+def by_an_order():
+    """to a host that lacks its kernel, then to any; it stays off through a restart, and starts there"""
+    global home
+    content, to = scribble(home), other_than(home)
+    assert f"shop-1 is on {to.name} now" in h1.violin("migrate", "shop-1", to.name, timeout=180).stderr
+    is_off_on(to, content)
+    assert "already" in fails(h1, "migrate", "shop-1", to.name)
+
+    content, moved = scribble(to), h1.json("migrate", "shop-1")
+    (home,) = [h for h in lab.hosts if h.name == moved["to"] != to.name]
+    assert moved["off"] and moved["disks"] == 1
+    home.stop()
+    home.start()
+    lab.wait_members(3)
+    is_off_on(home, content)
+    h1.violin("guest", "start", "shop-1", timeout=180)
+    assert lab.where("shop-1") == [home]
+
+
+@test
+def it_starts_where_there_is_room():
+    """it migrates first"""
+    global home
+    h1.violin("guest", "stop", "shop-1", timeout=240)
+    content, roomy = scribble(home), other_than(home)
+    for h in lab.hosts:
+        lab.guest(h, "filler", bridge="xenbr0", memory=1700, maxmem=1700)
+    roomy.sim("destroy filler")
+    wait_for("the room is known", lambda: [m["name"] for m in home.json("members") if m["memory_free_mib"] > 256] == [roomy.name])
+    started = h1.violin("guest", "start", "shop-1", timeout=180)
+    assert started.stdout == "shop-1 runs\n" and f"is on {roomy.name} now" in started.stderr, started
+    assert lab.where("shop-1") == [roomy] and bytes_of(roomy) == content
+    for h in set(lab.hosts) - {roomy}:
+        h.sim("destroy filler")
+    home = roomy
+
+
+part("drain", begin)
+
+
+@test
+def a_drain_takes_them():
+    """also one that `xl` made and that has only just ended, which is reached afterwards; what stays is named"""
+    global home
+    bridge = h1.json("env", "create", "office")["bridge"]
+    first = other_than(home)
+    wait_for("it has the bridge", lambda: run("ip", "-n", first.ns, "link", "show", bridge))
+    lab.guest(first, "web", bridge=bridge, memory=64)
+    wait_for("it has migrated", lambda: first.violin("migrate", "web", home.name))
+    for name in "shop-1", "web":
+        h1.violin("guest", "stop", name, timeout=240)
+    content = scribble(home)
+
+    others = [h for h in lab.hosts if h is not home]
+    for h in others:
+        h.violin("drain")
+    assert "a guest that is off: no other host may take it" in home.violin("drain", "--wait", timeout=180).stdout
+    assert "being drained" in fails(h1, "migrate", "shop-1", first.name)
+    first.violin("undrain")
+    home.violin("drain", "--empty", timeout=180)
+    is_off_on(first, content)
+    assert keepers("web") == [first]
+    h1.violin("guest", "start", "web", timeout=180)
+    assert lab.where("web") == [first]
+    for h in lab.hosts:
+        h.violin("undrain")
+    home = first
+
+
+def strike(point, side, goes, reboots):
+    global home
+    to = other_than(home)
+    victim = home if side == "source" else to
+    done = os.path.join(victim.dir, "state", "fault-done")
+    victim.stop()
+    victim.start({"VIOLIN_FAULT": f"handover.{point}:{'stop' if reboots else 'kill'}"})
+    lab.wait_members(3)
+    content = scribble(home)
+
+    order = lab.spawn(home.ns, home.program, "-c", home.conf, "migrate", "shop-1", to.name, stderr=subprocess.DEVNULL)
+    wait_for("the fault has struck", lambda: os.path.exists(done), 120)
+    if reboots:
+        kill(victim)
+        for path in glob.glob(os.path.join(victim.dir, "sim", "boot*")):
+            os.unlink(path)
+        victim.start()
+    order.wait(180)
+    wait_for("it answers", victim.status)
+    if goes is None:
+        settled()
+        goes = keepers("shop-1") == [to]
+    home = is_off_on(to if goes else home, content)
+    victim.stop()
+    os.unlink(done)
+    victim.start()
+    lab.wait_members(3)
+
+
+def faults(side, reboots, *points):
+    for point, goes in points:
+        def f(point=point, goes=goes):
+            strike(point, side, goes, reboots)
+        f.__name__ = f"{side}_{'rebooted' if reboots else 'killed'}_at_{point.replace('.', '_')}"
+        f.__doc__ = {True: "the guest goes", False: "the guest stays", None: "it goes or stays"}[goes]
+        test(f)
+
+
+part("source", begin)
+faults("source", False, ("mirroring.journalled", False), ("suspended.journalled", False), ("go.journalled", True),
+       ("disks.retired", True))
+faults("source", True, ("synced.sent", False), ("go.sent", True))
+
+
+@test
+def its_destination_dies():
+    """the guest can be started without that host's word"""
+    to = other_than(home, h1)
+    home.stop()
+    home.start({"VIOLIN_FAULT": "handover.mirroring.journalled:stop"})
+    lab.wait_members(3)
+    order = lab.spawn(home.ns, home.program, "-c", home.conf, "migrate", "shop-1", to.name, stderr=subprocess.DEVNULL)
+    wait_for("its host stands still", lambda: os.path.exists(os.path.join(home.dir, "state", "fault-done")), 120)
+    kill(to)
+    os.kill(home.pid_of("peer-child"), signal.SIGCONT)
+    assert order.wait(180) == 1
+    home.violin("guest", "start", "shop-1", timeout=180)
+    assert lab.where("shop-1") == [home]
+
+
+part("destination", begin)
+faults("destination", False, ("disks.made", False), ("restored.journalled", None), ("owned.journalled", True),
+       ("running.journalled", True))
+faults("destination", True, ("complete.journalled", True), ("disks.owned", True))
+
+part("protected")
+
+
+def protection():
+    def holds():
+        (g,) = living()[0].json("env", "protection", "shop")["guests"]
+        return g["holds"] and g
+    return wait_for("it is protected", holds, 180)
+
+
+@test
+def a_protected_one_stays_protected():
+    """its new host gets a standby, which starts it at an order when that host has died"""
+    owner = make()
+    h1.violin("env", "protect", "shop", "--disks", timeout=180)
+    protection()
+    h1.violin("guest", "stop", "shop-1", timeout=240)
+    content, to = bytes_of(owner), other_than(owner, h1)
+    h1.violin("migrate", "shop-1", to.name, timeout=180)
+    is_off_on(to, content)
+
+    g = wait_for("it is protected there", lambda: (g := protection())["host"] == to.name and g, 180)
+    (standby,) = [h for h in lab.hosts if h.name in g["standbys"]]
+    assert not lab.where("shop-1")
+    kill(to)
+    wait_for("it is started", lambda: standby.violin("guest", "start", "shop-1", timeout=180), 180)
+    assert standby in lab.where("shop-1") and bytes_of(standby) == content
+
+
+with lab:
+    main()
