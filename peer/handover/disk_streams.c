@@ -91,6 +91,14 @@ static uint64_t bytes_of(const struct disk_move *m)
     return bytes;
 }
 
+static void mirrored(struct moving_disk *l, int err, const char *why)
+{
+    struct disk_op *op = l->op;
+    l->op = NULL;
+    if (op)
+        disk_op_part(op, err, why);
+}
+
 static void release(struct disk_move *m)
 {
     struct transit *t;
@@ -99,21 +107,16 @@ static void release(struct disk_move *m)
     t = handover_transit(m->d, &m->handover);
     if (t)
         t->disk_bytes += bytes_of(m);
-    for (unsigned i = 0; i < m->n; i++)
-        disk_line_end(&m->line[i].streams);
     LIST_REMOVE(m, link);
+    for (unsigned i = 0; i < m->n; i++) {
+        disk_line_end(&m->line[i].streams);
+        /* If its stream was never opened, the core still waits for the mirror's end. */
+        mirrored(&m->line[i], VI_ECANCELED, "the copy was given up");
+    }
     free(m);
 }
 
 /* ---- giving up */
-
-static void mirrored(struct moving_disk *l, int err, const char *why)
-{
-    struct disk_op *op = l->op;
-    l->op = NULL;
-    if (op)
-        disk_op_part(op, err, why);
-}
 
 static void end_line(struct moving_disk *l)
 {
