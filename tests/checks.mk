@@ -91,10 +91,11 @@ check-upgrade: need-upgrade $(BUILD)/violin
 # The second release has protected guests and standby copies.
 .PHONY: check-upgrade-protected
 PROTECTING := 7f67843
-check-upgrade-protected: need $(BUILD)/violin
-	$(Q)mkdir -p $(BUILD)/$(PROTECTING)/source
-	$(Q)git archive $(PROTECTING) | tar x -C $(BUILD)/$(PROTECTING)/source
-	$(Q)$(MAKE) -C $(BUILD)/$(PROTECTING)/source BUILD=$(abspath $(BUILD))/$(PROTECTING) all
+$(BUILD)/$(PROTECTING)/violin: | need
+	$(Q)mkdir -p $(@D)/source
+	$(Q)git archive $(PROTECTING) | tar x -C $(@D)/source
+	$(Q)$(MAKE) -C $(@D)/source BUILD=$(abspath $(@D)) all
+check-upgrade-protected: need $(BUILD)/violin $(BUILD)/$(PROTECTING)/violin
 	$(Q)RELEASED=$(BUILD)/$(PROTECTING)/violin VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 \
 	    upgrade-protected "$(PYTHON) tests/net/check_protected_upgrade.py" "$(PYTHON) tests/net/check_domain_upgrade.py"
 

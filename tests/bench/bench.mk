@@ -3,7 +3,8 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(BENCHES): bench-%: need $(BUILD)/violin $(BUILD)/violin-sim
+$(filter-out bench-migrate,$(BENCHES)): $(BUILD)/violin-sim
+$(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
 bench-sleep: $(BUILD)/tests/nights
@@ -11,7 +12,18 @@ bench-overlay: $(BUILD)/tests/overlay_probe
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
 TRACES ?= $(wildcard ../shared/traces/*.csv.gz)
 bench-policy: export TRACES := $(TRACES)
-$(BUILD)/tests/overlay_probe: $(BUILD)/obj/tests/bench/overlay_probe.o
+# The release that migrations are compared with, and where the dumps of real guests are kept.
+LAST_RELEASE ?= $(BUILD)/$(PROTECTING)/violin
+SAMPLES      ?= $(BUILD)/samples
+bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
+bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
+bench-migrate: export SAMPLES := $(SAMPLES)
+bench-migrate: export VIOLIN := $(abspath $(BUILD)/violin)
+$(BUILD)/tests/xl_stream: $(BUILD)/obj/tests/bench/xl_stream.o $(BUILD)/libviolin.a
+	@echo '  LINK   $@'
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+$(BUILD)/tests/overlay_probe $(BUILD)/tests/line_relay: $(BUILD)/tests/%: $(BUILD)/obj/tests/bench/%.o
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^

@@ -43,19 +43,23 @@ def first_difference(one, other):
         return a.tell() - len(chunk)
 
 
+def give_dumps(lab, name, dumps):
+    """Every host of the lab has these files under that name."""
+    for h in lab.hosts:
+        folder = os.path.join(h.dir, "sim", "dumps", name)
+        os.makedirs(folder, exist_ok=True)
+        for entry in os.scandir(folder):
+            os.unlink(entry.path)
+        for n, path in enumerate(dumps):
+            os.symlink(os.path.abspath(path), os.path.join(folder, str(n)))
+
+
 class RealGuest:
     """Its memory begins as the first of the dumps. While it is sent, it writes `dirty` MiB/s to the pages in which they
     differ. The other words are those of Lab.guest()."""
 
     def __init__(self, lab, host, name, dumps, **words):
-        for h in lab.hosts:
-            folder = os.path.join(h.dir, "sim", "dumps", name)
-            os.makedirs(folder, exist_ok=True)
-            for entry in os.scandir(folder):
-                os.unlink(entry.path)
-            for n, path in enumerate(dumps):
-                os.symlink(os.path.abspath(path), os.path.join(folder, str(n)))
-
+        give_dumps(lab, name, dumps)
         self.name = name
         self.mib = max(32, -(-os.path.getsize(dumps[0]) // MIB))
         size = {"memory": self.mib, "maxmem": self.mib, "used": self.mib // 2}
@@ -68,7 +72,7 @@ class RealGuest:
     @contextlib.contextmanager
     def arrives_whole(self, source, destination):
         """After the block, the destination must have every byte that the guest had when it was suspended."""
-        kept = os.path.join(source.dir, f"{self.uuid}.memory")
+        kept = self.memory(source) + ".kept"
         os.link(self.memory(source), kept)
         destination.sim(f"reserve uuid={self.uuid} memory={self.mib}")
         try:

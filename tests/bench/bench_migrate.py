@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""bench_migrate.py: how long real guests take to migrate over real lines, beside `xl migrate` and the last release.
+
+Two hosts in namespaces of one machine, with Debian 12's TCP. The guests are simulated, and have the memory, the changes
+and the disks of real Debian guests of 512 MiB (memory_samples.sh). Their memory goes in Xen's records. After each run,
+the memory and the disks that arrived are compared with the source's.
+
+Systems:
+  violin          `violin migrate` between real peers
+  violin-7f67843  the same with that release. Its simulated guests send as many constant bytes, which is the same for a
+                  program that doesn't pack. So its memory isn't compared, and only the busy guest changes any.
+  ssh             the same stream through ssh, in Xen's rounds, as `xl migrate` sends it
+  zstd            the same through `zstd -1` and then ssh, as XCP-ng can pack it
+`xl` moves no disks. Here a disk goes through the same pipe before its guest, which doesn't write to it.
+
+Metrics:
+  whole_s  from the order until the command ends; for several guests the sum, as they go one after the other
+  pause_s  from the suspend until the guest runs at the destination, looked at every 5 ms; of several, the longest.
+           For ssh and zstd it ends with the last byte, without the round trip in which `xl` hands the guest over.
+  sent_mb  10^6 bytes that the line carried in both directions
+  orders   only in wan-cut: 2 if the migration failed and was ordered again; the other metrics count both
+
+Cases (migrate_cases.py): `wan` has 100 Mbit/s, a round trip of 40 ms and a queue of 40 ms; `lan` has 1 Gbit/s. The
+guest is warm and idle. The busy one rewrites the pages that redis, sqlite and a computation changed, at 200 MiB/s.
+`lines` has what a ping and a plain TCP stream make of each line.
+
+Runs that mostly wait for a `wan` line go side by side, each on a line of its own. Then the others go alone.
+RUNS (3) is how often each is run; QUICK=1: once. CASES=wan-guest,lan-guest and SYSTEMS=violin,ssh run only those, and
+keep the other rows of the last report. SAMPLES is the samples' folder; they are made if they are missing."""
+import concurrent.futures
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "net"))
+from line import WAN  # noqa: E402
+from migrate_cases import AIMS, CASES, METRICS, RANDOM, SYSTEMS  # noqa: E402
+from report import ROOT, Report  # noqa: E402
+from sshd import install_ssh  # noqa: E402
+
+RUNS = int(os.environ.get("RUNS", "1" if os.environ.get("QUICK") == "1" else "3"))
+SAMPLES = os.path.abspath(os.environ.get("SAMPLES") or os.path.join(ROOT, "build", "samples"))
+SIDE_BY_SIDE = 5  # each takes about a fifth of a core
+
+
+def chosen(variable, known):
+    names = os.environ.get(variable, "").replace(",", " ").split()
+    for name in set(names) - set(known):
+        sys.exit(f"{variable} has no `{name}`: use {', '.join(known)}")
+    return [name for name in known if name in names or not names]
+
+
+def link_samples(cases, folder):
+    """Fills a folder with what these cases need."""
+    names = {name for c in cases for g in c.guests for name in (*g.dumps, g.disk, c.image)} - {""}
+    if not all(os.path.exists(os.path.join(SAMPLES, name)) for name in names - {RANDOM}):
+        subprocess.run([os.path.join(HERE, "memory_samples.sh"), SAMPLES], check=True)
+
+    for name in names - {RANDOM}:
+        os.symlink(os.path.join(SAMPLES, name), os.path.join(folder, name))
+    if RANDOM in names:
+        with open(os.path.join(folder, RANDOM), "wb") as f:
+            f.writelines(os.urandom(1 << 20) for _ in range(512))
+            os.fsync(f.fileno())
+
+
+class Bench:
+    def __init__(self, samples):
+        self.samples, self.began = samples, time.monotonic()
+        self.runs, self.failed = {}, []
+
+    def run_once(self, case, system, cut_mb=0):
+        """Its figures, or None after a failure."""
+        command = [sys.executable, os.path.join(HERE, "migrate_systems.py"), case, system, self.samples, str(cut_mb)]
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if done.returncode:
+            self.failed.append(f"{case} {system}")
+            print(f"{done.stdout}\nFAILED: {case} {system}", flush=True)
+            return None
+
+        figures = json.loads(done.stdout.splitlines()[-1])
+        said = ", ".join(f"{k} {v:.2f}" for k, v in figures.items() if k != "orders")
+        print(f"{time.monotonic() - self.began:5.0f} s  {case} {system}: {said}", flush=True)
+        return figures
+
+    def run_cases(self, system, cases):
+        """One after the other, since a case that is cut needs the bytes of an earlier one."""
+        for case in cases:
+            uncut = CASES[case].cut_half_of
+            if uncut and (uncut, system) not in self.runs:
+                return
+            figures = self.run_once(case, system, self.runs[uncut, system][-1]["sent_mb"] / 2 if uncut else 0)
+            if figures:
+                self.runs.setdefault((case, system), []).append(figures)
+
+    def run_all(self, cases, systems):
+        uncut = [c for c in cases if not CASES[c].cut_half_of]
+        chains = [[c, *(cut for cut in cases if CASES[cut].cut_half_of == c)] for c in uncut]
+        jobs = [(system, chain) for chain in chains for system in systems]
+        waiting = [(s, chain) for s, chain in jobs
+                   if CASES[chain[0]].line is WAN and (s != "violin" or RANDOM in CASES[chain[0]].guests[0].dumps)]
+
+        longest_first = sorted(waiting, key=lambda job: -len(CASES[job[1][0]].guests))
+        with concurrent.futures.ThreadPoolExecutor(SIDE_BY_SIDE) as pool:
+            list(pool.map(lambda job: self.run_cases(*job), longest_first))
+        for job in jobs:
+            if job not in waiting:
+                self.run_cases(*job)
+
+
+def earlier_rows(but):
+    try:
+        with open(os.path.join(ROOT, "build", "bench", "migrate.json")) as f:
+            return [row for row in json.load(f)["rows"] if (row["case"], row["system"]) not in but]
+    except FileNotFoundError:
+        return []
+
+
+def judge_aims(rows, fresh):
+    medians = {(r["case"], r["system"], r["metric"]): r["median"] for r in rows}
+    for aim in AIMS:
+        value, met = aim.judge(medians)
+        earlier = value is not None and not {f[:2] for f in (aim.figure, aim.per) if f} <= fresh
+        yield {"case": aim.case, "aim": aim.text, "value": value and round(value, 3), "met": met, "earlier": earlier}
+
+
+def write(bench, asked, lines):
+    report = Report("migrate")
+    report.rows = earlier_rows(but=asked)
+    for (case, system), runs in bench.runs.items():
+        for metric, unit in {**METRICS, **({"orders": ""} if CASES[case].cut_half_of else {})}.items():
+            report.add(case, system, metric, unit, [figures[metric] for figures in runs])
+    report.rows.sort(key=lambda r: (list(CASES).index(r["case"]), SYSTEMS.index(r["system"])))
+
+    aims = list(judge_aims(report.rows, set(bench.runs)))
+    report.notes = {"definitions": __doc__, "cpus": os.cpu_count(), "lines": lines, "aims": aims}
+    report.write()
+    for a in aims:
+        verdict = "not measured" if a["met"] is None else f"{a['value']:7.2f}  {'met' if a['met'] else 'NOT MET'}"
+        print(f"{a['case']:16} {a['aim']:36} {verdict}{' (with rows of an earlier run)' if a['earlier'] else ''}")
+
+
+def main():
+    names, systems = chosen("CASES", CASES), chosen("SYSTEMS", SYSTEMS)
+    cases = [c for c in CASES if c in names or c in {CASES[name].cut_half_of for name in names}]
+    if {"ssh", "zstd"} & set(systems):
+        install_ssh()
+
+    with tempfile.TemporaryDirectory(prefix="violin-samples-") as samples:
+        link_samples([CASES[c] for c in cases], samples)
+        bench = Bench(samples)
+        one_case_of = {CASES[c].line.name: c for c in reversed(cases)}
+        lines = {line: bench.run_once(case, "line") for line, case in one_case_of.items()}
+        for _ in range(RUNS):
+            bench.run_all(cases, systems)
+
+    write(bench, {(c, s) for c in cases for s in systems}, lines)
+    if bench.failed:
+        sys.exit(f"failed: {', '.join(bench.failed)}")
+
+
+if __name__ == "__main__":
+    main()
