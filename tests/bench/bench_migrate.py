@@ -22,14 +22,18 @@ Metrics:
 
 Cases (migrate_cases.py): `wan` has 100 Mbit/s, a round trip of 40 ms and a queue of 40 ms; `lan` has 1 Gbit/s. The
 guest is warm and idle. The busy one rewrites the pages that redis, sqlite and a computation changed, at 200 MiB/s.
+In wan-guest-image an empty guest has come with the image before, so both hosts have hashed it. The siblings of
+wan-environment have disks of 1 GiB, to which each writes 5 blocks a second; the destination has nothing of them.
 `lines` has what a ping and a plain TCP stream make of each line.
 
 Runs that mostly wait for a `wan` line go side by side, each on a line of its own. Then the others go alone.
+A row says `busy_machine` if other work kept the CPUs busy between the runs.
 RUNS (3) is how often each is run; QUICK=1: once. CASES=wan-guest,lan-guest and SYSTEMS=violin,ssh run only those, and
 keep the other rows of the last report. SAMPLES is the samples' folder; they are made if they are missing."""
 import concurrent.futures
 import json
 import os
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -45,6 +49,7 @@ from sshd import install_ssh  # noqa: E402
 RUNS = int(os.environ.get("RUNS", "1" if os.environ.get("QUICK") == "1" else "3"))
 SAMPLES = os.path.abspath(os.environ.get("SAMPLES") or os.path.join(ROOT, "build", "samples"))
 SIDE_BY_SIDE = 5  # each takes about a fifth of a core
+BUSY_CORES = 0.3  # if other work takes more, the figures say little
 
 
 def chosen(variable, known):
@@ -68,10 +73,22 @@ def link_samples(cases, folder):
             os.fsync(f.fileno())
 
 
+def cores_in_use():
+    """Looks for a second. Call it between runs."""
+    def idle():
+        with open("/proc/stat") as f:
+            return sum(map(int, f.readline().split()[4:6])) / os.sysconf("SC_CLK_TCK")
+
+    began, before = time.monotonic(), idle()
+    time.sleep(1)
+    return os.cpu_count() - (idle() - before) / (time.monotonic() - began)
+
+
 class Bench:
     def __init__(self, samples):
         self.samples, self.began = samples, time.monotonic()
         self.runs, self.failed = {}, []
+        self.other_work = [cores_in_use()]
 
     def run_once(self, case, system, cut_mb=0):
         """Its figures, or None after a failure."""
@@ -107,9 +124,11 @@ class Bench:
         longest_first = sorted(waiting, key=lambda job: -len(CASES[job[1][0]].guests))
         with concurrent.futures.ThreadPoolExecutor(SIDE_BY_SIDE) as pool:
             list(pool.map(lambda job: self.run_cases(*job), longest_first))
+        self.other_work.append(cores_in_use())
         for job in jobs:
             if job not in waiting:
                 self.run_cases(*job)
+        self.other_work.append(cores_in_use())
 
 
 def earlier_rows(but):
@@ -122,18 +141,23 @@ def earlier_rows(but):
 
 def judge_aims(rows, fresh):
     medians = {(r["case"], r["system"], r["metric"]): r["median"] for r in rows}
+    disturbed = {(r["case"], r["system"]) for r in rows if r.get("busy_machine")}
     for aim in AIMS:
         value, met = aim.judge(medians)
-        earlier = value is not None and not {f[:2] for f in (aim.figure, aim.per) if f} <= fresh
-        yield {"case": aim.case, "aim": aim.text, "value": value and round(value, 3), "met": met, "earlier": earlier}
+        used = {figure[:2] for figure in (aim.figure, aim.per) if figure and value is not None}
+        doubts = {"with rows of an earlier run": used - fresh, "on a busy machine": used & disturbed}
+        yield {"case": aim.case, "aim": aim.text, "value": value and round(value, 3), "met": met,
+               "doubts": [doubt for doubt, rows_with_it in doubts.items() if rows_with_it]}
 
 
 def write(bench, asked, lines):
     report = Report("migrate")
-    report.rows = earlier_rows(but=asked)
     for (case, system), runs in bench.runs.items():
         for metric, unit in {**METRICS, **({"orders": ""} if CASES[case].cut_half_of else {})}.items():
             report.add(case, system, metric, unit, [figures[metric] for figures in runs])
+    for row in report.rows:
+        row["busy_machine"] = statistics.median(bench.other_work) > BUSY_CORES
+    report.rows += earlier_rows(but=asked)
     report.rows.sort(key=lambda r: (list(CASES).index(r["case"]), SYSTEMS.index(r["system"])))
 
     aims = list(judge_aims(report.rows, set(bench.runs)))
@@ -141,7 +165,7 @@ def write(bench, asked, lines):
     report.write()
     for a in aims:
         verdict = "not measured" if a["met"] is None else f"{a['value']:7.2f}  {'met' if a['met'] else 'NOT MET'}"
-        print(f"{a['case']:16} {a['aim']:36} {verdict}{' (with rows of an earlier run)' if a['earlier'] else ''}")
+        print(f"{a['case']:16} {a['aim']:36} {', '.join([verdict, *a['doubts']])}")
 
 
 def main():

@@ -15,6 +15,7 @@ class Guest:
     name: str
     dumps: tuple[str, ...]  # its memory, and then its changes
     dirty: float = 0  # MiB/s
+    cpu: int = 10  # percent; a cap below it slows the guest, and its writes to memory
     disk: str = ""
 
 
@@ -28,7 +29,7 @@ class Case:
 
 
 IDLE = Guest("idle", ("1.warm", "1.idle"), dirty=0.25)
-BUSY = Guest("busy", (*IDLE.dumps, "1.redis", "1.sqlite", "1.floats0", "1.floats"), dirty=200)
+BUSY = Guest("busy", (*IDLE.dumps, "1.redis", "1.sqlite", "1.floats0", "1.floats"), dirty=200, cpu=100)
 SIBLINGS = (dataclasses.replace(IDLE, name="sibling1", disk="1.disk"),
             *(Guest(f"sibling{n}", (f"{n}.warm",), disk=f"{n}.disk") for n in (2, 3, 4)))
 

@@ -192,7 +192,8 @@ class Violin(System):
         return host.json("disk", "show", guest.name)["device"]
 
     def add_disk(self, guest):
-        self.source.violin("disk", "create", guest.name, os.path.getsize(self.sample(guest.disk)), timeout=LONGEST)
+        size = f"{os.path.getsize(self.sample(guest.disk)) // MIB}M"
+        self.source.violin("disk", "create", guest.name, size, timeout=LONGEST)
         copy_into(self.sample(guest.disk), self.disk_file(self.source, guest))
         return {"disk": guest.name, "writes": DISK_WRITES}
 
@@ -202,7 +203,7 @@ class Violin(System):
     def create(self, guest, words):
         """Returns its UUID, and a context for its migration."""
         real = RealGuest(self.lab, self.source, guest.name, list(map(self.sample, guest.dumps)), dirty=guest.dirty,
-                         **words)
+                         cpu=guest.cpu, **words)
         return real.uuid, real.arrives_whole(self.source, self.destination)
 
     def runs_on(self, host, guest_uuid):
