@@ -115,11 +115,11 @@ static struct sim_memory **find(struct sim *s, const struct vi_id *guest)
 /* The guest's memory, if it is open already. Otherwise size is as for map_file(). */
 static struct sim_memory *open_memory(struct sim *s, const struct vi_id *guest, uint64_t size)
 {
-    struct sim_memory **at = find(s, guest);
-    if (*at)
-        return *at;
+    struct sim_memory **at = find(s, guest), *m = *at;
+    if (m)
+        return m;
 
-    struct sim_memory *m = calloc(1, sizeof *m);
+    m = calloc(1, sizeof *m);
     if (!m)
         return NULL;
 
