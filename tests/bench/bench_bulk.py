@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """bench_bulk.py: how fast a guest's memory, a disk and an image go from host to host, beside iperf3 and scp.
 
+All send random bytes, which can't be packed; bench_migrate.py has real guests.
+
 Two hosts in namespaces of one machine. All go the same way, one after another in each round, and nothing is on a disk: the
 files are in /dev/shm. `idle` is the same with nothing sent. Of each:
   speed      of the middle 80 % of the bytes that arrive at the second host, so that no beginning or end counts
@@ -15,8 +17,9 @@ import os, signal, statistics, subprocess, sys, tempfile, time
 
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [here, os.path.join(os.path.dirname(here), "net")]
-from lab import Lab, wait_for
+from lab import Lab, run, wait_for
 from packages import install
+from real_memory import RealGuest
 from report import Report
 from sshd import Sshd, install_ssh
 
@@ -111,8 +114,9 @@ class Bulk:
     def __init__(self, lab):
         self.lab, (self.h1, self.h2) = lab, lab.hosts
         self.file = os.path.join(lab.dir, "root.img")
-        if {"scp", "image"} & set(WAYS):
-            self.make_file()
+        self.make_file()
+        if "scp" in WAYS:
+            self.sshd = Sshd(lab, self.h2, self.h1)
         self.bridge = self.h1.json("env", "create", "e")["bridge"]
         wait_for("both know it", lambda: self.h2.json("env", "list"), 30)
         lab.spawn(self.h2.ns, "iperf3", "-s", stdout=subprocess.DEVNULL)
@@ -121,8 +125,8 @@ class Bulk:
         with open(self.file, "wb") as f:
             for _ in range(SIZE):
                 f.write(os.urandom(MIB))
-        self.sshd = Sshd(self.lab, self.h2, self.h1)
-        self.hash = self.h1.violin("image", "add", self.file, "--name", "root", timeout=600).stdout.strip()
+        if "image" in WAYS:
+            self.hash = self.h1.violin("image", "add", self.file, "--name", "root", timeout=600).stdout.strip()
 
     def iperf3(self):
         wait_for("iperf3 answers", lambda: self.lab.spawn(self.h1.ns, "iperf3", "-c", self.h2.ip, "-n", f"{SIZE}M",
@@ -131,17 +135,25 @@ class Bulk:
     def scp(self):
         self.sshd.push(self.file, "/dev/null")
 
+    def prepare(self, way):
+        """What would count as CPU time otherwise."""
+        if way == "guest":
+            guest = RealGuest(self.lab, self.h1, "g", [self.file], bridge=self.bridge)
+            self.h2.sim(f"reserve uuid={guest.uuid} memory={guest.mib}")
+        elif way == "disk":
+            self.h1.violin("disk", "create", "root", f"{SIZE}M")
+            run("dd", f"if={self.file}", f"of={self.h1.json('disk', 'show', 'root')['device']}", "bs=1M", "conv=notrunc")
+            self.lab.guest(self.h1, "g", bridge=self.bridge, memory=32, maxmem=32, used=16, disk="root")
+
     def guest(self):
-        self.move(memory=SIZE * 2, maxmem=SIZE * 2, used=SIZE)
+        self.move()
 
     def disk(self):
-        self.h1.violin("disk", "create", "root", f"{SIZE}M")
-        self.move(memory=32, maxmem=32, used=16, disk="root")
+        self.move()
         for h in self.lab.hosts:
             h.violin("disk", "remove", "root", "--force")
 
-    def move(self, **numbers):
-        self.lab.guest(self.h1, "g", bridge=self.bridge, **numbers)
+    def move(self):
         wait_for("the guest is listed", lambda: [g for g in self.h1.json("guests") if g["name"] == "g" and g["movable"]], 60)
         wait_for("it may move", lambda: self.h1.violin("migrate", "g", self.h2.name, timeout=600), 60)
         self.h2.sim("destroy g")
@@ -161,13 +173,11 @@ def main():
     tempfile.tempdir = "/dev/shm"
     got = {w: {m: [] for m in METRICS} for w in ("idle", *WAYS)}
     with Lab(hosts=2, memory=SIZE * 3, settings={"mode": "observe"}) as lab:
-        for h in lab.hosts:  # the simulated hypervisor sends so many MiB of a guest's memory, not only a few
-            with open(os.path.join(h.dir, "sim", "host.conf"), "a") as f:
-                f.write(f"stream={SIZE}\n")
         lab.form()
         bulk = Bulk(lab)
         for r in range(ROUNDS):
             for way, figures in got.items():
+                bulk.prepare(way)
                 with Watch(lab) as w:
                     getattr(bulk, way)()
                 figures["lag"].append(w.lag())
