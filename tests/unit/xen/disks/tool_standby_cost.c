@@ -1,6 +1,7 @@
-/* standby_cost FOLDER MIB RUNS DRBD: what writes cost on a disk without a standby copy, on one with
- * it, and on the device DRBD, for tests/bench/bench_standby.py. The standby copy has both agents'
- * code and the peers' encrypted streams, over loopback. Prints a line of JSON for each run. */
+/* standby_cost FOLDER MIB RUNS DRBD TUNNELED: what writes cost on a disk without a standby copy, on
+ * one with it, and on two devices of DRBD, for tests/bench/bench_standby.py. The standby copy has
+ * both agents' code and the peers' encrypted streams, over loopback. Prints a line of JSON for each
+ * run. */
 #include "tests/unit/xen/disks/agents_world.h"
 
 #include "tests/unit/overlay/bulk/two_members.h"
@@ -8,6 +9,7 @@
 #define PORT    7411
 #define WRITERS 16
 #define WRITES  480
+#define SYSTEMS 4
 
 static const struct load {
     const char *name;
@@ -122,13 +124,13 @@ static int open_filled(const char *path, const void *data)
 
 int main(int argc, char **argv)
 {
-    const char *const systems[] = {"one copy", "standby copy", "DRBD"};
+    const char *const systems[SYSTEMS] = {"one copy", "standby copy", "DRBD", "DRBD in a tunnel"};
     const struct vi_id alone = {.b = {0xd2}}, copy = {.b = {0xc0}};
     void *bytes = aligned_alloc(BLOCK, 1 << 20);
     struct result r, served;
-    int data[2], signs[2], fd[3];
-    begin_world(argc == 5 && bytes && sodium_init() >= 0 ? argc : 0, argv);
-    memset(bytes, 'v', 1 << 20);
+    int data[2], signs[2], fd[SYSTEMS];
+    begin_world(argc == 6 && bytes && sodium_init() >= 0 ? argc : 0, argv);
+    randombytes_buf(bytes, 1 << 20);
     make_hosts();
     vi_rng_seed(&rng, 1);
     open_hosts();
@@ -145,11 +147,12 @@ int main(int argc, char **argv)
     fd[0] = open_filled("/dev/mapper/violin-alone", bytes);
     fd[1] = open_filled("/dev/mapper/violin-both", bytes);
     fd[2] = open_filled(argv[4], bytes);
+    fd[3] = open_filled(argv[5], bytes);
     for (int run = 0; run < atoi(argv[3]); run++)
         for (unsigned l = 0; l < sizeof loads / sizeof *loads; l++)
-            for (int i = 0; i < 3; i++)
+            for (int i = 0; i < SYSTEMS; i++)
                 measure(systems[i], fd[i], &loads[l], bytes);
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < SYSTEMS; i++)
         close(fd[i]);
     free(bytes);
     must(step(0, &copy, &disk, DISK_STEP_RELEASE) || step(1, &copy, &disk, DISK_STEP_DISCARD),
