@@ -239,6 +239,7 @@ static void close_all(struct peer *p)
     uv_timer_stop(&p->wake);
     service_close(d);
     daemon_rpc_close(d);
+    remote_tunnels_close(d);
     images_close(d);
     standby_close(d);
     disks_growth_close(d);

@@ -79,6 +79,8 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
 static bool expects_stream(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
                            size_t len)
 {
+    if (remote_tunnel_expects(d, from, purpose, len))
+        return true;
     return standby_expects(d, from, purpose, len) || handover_disk_expects(d, from, purpose, len) ||
            handover_expects(d, from, purpose, len) || images_expects(d, from, purpose, len);
 }
@@ -87,6 +89,8 @@ static int stream(void *arg, const struct vi_id *peer, const uint8_t *purpose, s
                   bulk_done **done, void **done_arg)
 {
     struct daemon *d = arg;
+    if (remote_tunnel_expects(d, peer, purpose, len))
+        return remote_tunnel_stream(d, peer, purpose, len, done, done_arg);
     if (standby_expects(d, peer, purpose, len))
         return standby_stream(d, peer, purpose, done, done_arg);
     if (len == DISK_PURPOSE)

@@ -240,6 +240,15 @@ struct hv_event {
     enum hv_reason reason;
 };
 
+/* What of a guest somebody wants to see. */
+struct hv_view {
+    bool screen;       /* its VNC server; else its text console */
+    uint64_t position; /* in the console's output, as in xen/consoles.h; 0: its last output */
+};
+#define HV_NO_SCREEN                                                                               \
+    "it has no screen: only an HVM guest with `vnc`, or a guest with `vfb`, has one"
+#define HV_VIEW_SUSPENDED "it is suspended"
+
 /* Callbacks with an operation's result. err is 0 or a vi_err; detail is a sentence for people
  * and never NULL. */
 typedef void hv_done(void *arg, int err, const char *detail);
@@ -255,6 +264,9 @@ typedef void hv_image_done(void *arg, int err, const char *detail,
                            const uint8_t hash[HV_HASH_SIZE]);
 /* text: at most HV_FILE_MAX bytes and a NUL, if err is 0. */
 typedef void hv_file_done(void *arg, int err, const char *detail, const char *text);
+/* If err is 0, fd is a stream socket that belongs to the callee, and position is where a console's
+ * output begins on it. */
+typedef void hv_view_done(void *arg, int err, const char *detail, int fd, uint64_t position);
 typedef void hv_on_event(void *arg, const struct hv_event *ev);
 
 struct hypervisor;
@@ -333,6 +345,11 @@ struct hypervisor_ops {
      * file is plainly this guest's. */
     int (*file)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
                 void *arg);
+    /* Opens a socket to the guest's console or screen, which ends with its domain at the latest.
+     * VI_EAGAIN: it is suspended, or has no console yet. VI_EEXIST: `xl console` has it.
+     * VI_EUNSUPPORTED: it has no screen. */
+    int (*view)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                const struct hv_view *view, hv_view_done *done, void *arg);
     /* Waits until what a paused guest has written to its shared disks has left this host. Only the
      * agent's fence asks for that, so `remote` has NULL. */
     int (*flush)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,

@@ -236,6 +236,16 @@ static void on_file(void *arg, int err, const char *detail, const char *text)
     agent_result(arg, &link_file, &file, -1);
 }
 
+static void on_view(void *arg, int err, const char *detail, int fd, uint64_t position)
+{
+    if (err) {
+        agent_answer(arg, err, detail);
+        return;
+    }
+    agent_result(arg, &link_view, &(struct hv_view){.position = position}, fd);
+    close(fd); /* the peer has its own descriptor now */
+}
+
 static void on_restore(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
 {
     struct agent_job *j = arg;
@@ -308,6 +318,7 @@ static int run_on_guest(struct agent_job *j, const char **why)
         err = take_stream(j, &fd);
         return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, on_done, j);
     case AGENT_FILE: return h->ops->file(h, q->domid, &q->uuid, on_file, j);
+    case AGENT_VIEW: return h->ops->view(h, q->domid, &q->uuid, &q->view, on_view, j);
     case AGENT_UNPAUSE: return h->ops->unpause(h, q->domid, &q->uuid, on_done, j);
     case AGENT_PAUSE: return h->ops->pause(h, q->domid, &q->uuid, on_done, j);
     case AGENT_RESUME: return h->ops->resume(h, q->domid, &q->uuid, on_done, j);

@@ -162,7 +162,9 @@ static int next_message(struct cli_client *c)
         }
         if (!wait_readable(c))
             return CLI_STOPPED;
-        n = read(c->fd, c->in + c->in_len, c->in_cap - c->in_len);
+        size_t room = c->in_cap - c->in_len;
+        n = read(c->fd, c->in + c->in_len,
+                 c->read_most && c->read_most < room ? c->read_most : room);
         if (n < 0 && errno == EINTR)
             continue;
         c->was_late = n < 0 && errno == EAGAIN;

@@ -23,7 +23,8 @@ struct cli_client {
                        * closes it */
     uint8_t *in;
     size_t in_len, in_cap;
-    size_t in_used; /* bytes of the last message, which are still in `in` */
+    size_t in_used;   /* bytes of the last message, which are still in `in` */
+    size_t read_most; /* at once, which bounds what is read beyond a message; 0: no bound */
     uint32_t next_id;
     bool quiet;          /* errors in answers are not printed, because the caller deals with them */
     bool silent;         /* nothing at all is printed, and the peer isn't waited for */

@@ -15,6 +15,9 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_env_move_commands[], cli_image_commands[], cli_disk_commands[], cli_keys_commands[],
     cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
 
+/* console/commands.c */
+extern const struct cli_command cli_guest_console_commands[];
+
 /* host.c: the commands about the authority's key that work without a peer */
 int cli_do_export(const struct cli_context *x, struct args *a);
 int cli_do_import(const struct cli_context *x, struct args *a);

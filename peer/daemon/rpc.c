@@ -6,6 +6,7 @@
 #include "peer/daemon/rpc.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdarg.h>
@@ -188,6 +189,22 @@ void rpc_end(struct rpc_call *call)
         call->out = NULL;
     }
     call_free(call);
+}
+
+int rpc_end_and_take(struct rpc_call *call)
+{
+    struct client *c = call->client;
+    uv_os_fd_t fd;
+    int taken = -1;
+
+    rpc_end(call);
+    if (!c || c->closing)
+        return -1;
+    if (!uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe) &&
+        !uv_fileno((uv_handle_t *)&c->pipe, &fd))
+        taken = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    client_close(c);
+    return taken;
 }
 
 static size_t encode_error(uint8_t *out, size_t cap, uint32_t id, int code, const char *text)

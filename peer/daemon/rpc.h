@@ -61,6 +61,9 @@ void rpc_close(struct rpc *r);
 struct vi_writer *rpc_begin(struct rpc_call *call, size_t max);
 /* Sends the result, and closes its outermost map or array if that is open. */
 void rpc_end(struct rpc_call *call);
+/* The same, and then takes the connection away from the server, for other bytes than calls. Returns
+ * its socket. -1: the client has gone, or hasn't read its earlier answers. */
+int rpc_end_and_take(struct rpc_call *call);
 /* Answers the call with an error: a map of code and message. */
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

@@ -21,6 +21,7 @@ union result_value {
     struct fence_facts fence;
     struct link_image image;
     struct link_file file;
+    struct hv_view view;
     struct link_card card;
     struct link_disks_listed disks;
 };
@@ -30,7 +31,8 @@ static const struct codec *const result_codecs[R_IGNORED + 1] = {
     [R_RESTORE] = &link_built, [R_ENV] = &link_env,
     [R_FACTS] = &link_facts,   [R_FENCE] = &link_fence_facts,
     [R_IMAGE] = &link_image,   [R_CARD] = &link_card,
-    [R_FILE] = &link_file,     [R_DISKS] = &link_disks_listed};
+    [R_FILE] = &link_file,     [R_DISKS] = &link_disks_listed,
+    [R_VIEW] = &link_view};
 
 /* v is all zeros after an error. */
 static void call_back(const struct call *k, int err, const char *text, const union result_value *v,
@@ -50,6 +52,7 @@ static void call_back(const struct call *k, int err, const char *text, const uni
     case R_FENCE: k->cb.fence(k->arg, err, &v->fence); break;
     case R_IMAGE: k->cb.image(k->arg, err, text, v->image.hash); break;
     case R_FILE: k->cb.file(k->arg, err, text, v->file.text); break;
+    case R_VIEW: k->cb.view(k->arg, err, text, fd, v->view.position); break;
     case R_CARD: k->cb.card(k->arg, v->card.mac); break;
     case R_ENV:
         k->cb.env(k->arg, err, text,
@@ -75,7 +78,7 @@ static void answer(struct call *slot, int err, const char *text, struct vi_reade
         codec_read(r, result_codecs[k.kind], &v);
         err = r->err ? VI_EPROTO : 0;
     }
-    if (!err && (k.kind == R_ENV || k.kind == R_QUEUE)) {
+    if (!err && (k.kind == R_ENV || k.kind == R_QUEUE || k.kind == R_VIEW)) {
         given = *fd;
         *fd = -1;
         err = given < 0 ? VI_EIO : 0;

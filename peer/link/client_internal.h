@@ -22,6 +22,7 @@ enum result {
     R_FENCE,
     R_IMAGE,
     R_FILE,
+    R_VIEW,
     R_CARD,
     R_DISKS,
     R_IGNORED
@@ -43,6 +44,7 @@ struct call {
         agent_fence_done *fence;
         hv_image_done *image;
         hv_file_done *file;
+        hv_view_done *view;
         agent_card_done *card;
         disks_list_done *disks;
     } cb;

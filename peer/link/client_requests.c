@@ -77,6 +77,13 @@ static int op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uui
     return ask_hypervisor(h, &q, &(struct call){R_FILE, .cb.file = done, .arg = arg}, -1);
 }
 
+static int op_view(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                   const struct hv_view *view, hv_view_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_VIEW, .domid = domid, .uuid = *uuid, .view = *view};
+    return ask_hypervisor(h, &q, &(struct call){R_VIEW, .cb.view = done, .arg = arg}, -1);
+}
+
 static int op_set_memory(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                          uint64_t kb, hv_done *done, void *arg)
 {
@@ -182,6 +189,7 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .reboot = op_reboot,
     .image = op_image,
     .file = op_file,
+    .view = op_view,
     .attach = op_attach,
     .detach = op_detach,
     .close = op_close,

@@ -114,6 +114,9 @@ static const struct method methods[AGENT_COUNT] = {
 
     [AGENT_DESCRIBE] = {"describe", ON_GUEST, PARAMS(GUEST)},
     [AGENT_FILE] = {"file", ON_GUEST, PARAMS(GUEST)},
+    [AGENT_VIEW] = {"view", ON_GUEST, PARAMS(GUEST,
+        F_BOOL(agent_request, view.screen),
+        F_ANY(agent_request, view.position))},
     [AGENT_SUSPEND] = {"suspend", ON_GUEST | HAS_STREAM, PARAMS(GUEST)},
     [AGENT_UNPAUSE] = {"unpause", ON_GUEST, PARAMS(GUEST)},
     [AGENT_PAUSE] = {"pause", ON_GUEST, PARAMS(GUEST)},

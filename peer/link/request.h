@@ -41,6 +41,7 @@ enum agent_method {
     AGENT_REBOOT,
     AGENT_IMAGE,
     AGENT_FILE,
+    AGENT_VIEW,
     AGENT_ATTACH,
     AGENT_DETACH,
     /* The operations of disks.h. HASHES brings the second descriptor for the next MIRROR or
@@ -91,6 +92,7 @@ struct agent_request {
     uint64_t sectors, generation; /* never 0 */
     bool base, hashes, has_image;
     enum disk_step step;
+    struct hv_view view;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
     /* FENCE: `list` is written. After decoding, `tenures` reads so many valid ones, as long as the

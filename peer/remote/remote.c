@@ -39,6 +39,7 @@ void remote_free(struct daemon *d)
     if (!d->remote)
         return;
 
+    remote_tunnels_free(d);
     outcomes_sweep(&d->remote->outcomes, VI_NEVER);
     free(d->remote);
 }
@@ -46,6 +47,7 @@ void remote_free(struct daemon *d)
 void remote_turn(struct daemon *d, vi_time now)
 {
     remote_calls_turn(d, now);
+    remote_tunnels_turn(d, now);
     if (now < d->remote->next_sweep)
         return;
 

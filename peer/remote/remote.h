@@ -28,6 +28,17 @@ int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint
 void remote_do_guests_all(void *arg, struct rpc_call *call, struct vi_reader *params);
 void remote_do_locate(void *arg, struct rpc_call *call, struct vi_reader *params);
 
+/* console.c */
+void remote_do_console(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_do_screen(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_do_console_join(void *arg, struct rpc_call *call, struct vi_reader *params);
+/* tunnel.c: as the hooks `expects` and `stream` of net/ */
+bool remote_tunnel_expects(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
+                           size_t len);
+int remote_tunnel_stream(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
+                         size_t len, bulk_done **done, void **done_arg);
+void remote_tunnels_close(struct daemon *d);
+
 /* mode.c */
 void remote_do_domain_mode(void *arg, struct rpc_call *call, struct vi_reader *params);
 void remote_mode_load(struct daemon *d);

@@ -21,10 +21,10 @@ static void refuse(struct remote_answer *a, int err)
     a->total = a->n = (unsigned)strlen((char *)a->piece);
 }
 
-static bool may_change(const struct daemon *d, const struct vi_id *from)
+bool remote_member_operates(const struct daemon *d, const struct vi_id *member)
 {
     struct gossip_member m;
-    return gossip_member_find(d->gossip, from, &m) && remote_may_operate(d, m.key);
+    return gossip_member_find(d->gossip, member, &m) && remote_may_operate(d, m.key);
 }
 
 /* Returns 0, or an error with a sentence in why. e: NULL if no method has that name. */
@@ -39,7 +39,7 @@ static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_en
         snprintf(why, cap, "%s does this only for a command that is used on it", d->me.name);
         return VI_EREFUSED;
     }
-    if (e->changes && !may_change(d, from)) {
+    if (e->changes && !remote_member_operates(d, from)) {
         remote_say_no_right(net_member_name(d, from), why, cap);
         return VI_EAUTH;
     }

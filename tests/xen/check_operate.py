@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_operate.py PROGRAM [FACT…]: on real Xen, guests are run from any host. Facts and figures: build/xen/operate.json.
+"""check_operate.py PROGRAM [FACT…]: on real Xen, guests are run from any host. It writes build/xen/operate.json.
 
 The facts are in the modules operate_*.py, and each module has hosts of its own: its make_lab(program) returns their
 XenLab, and is only called if one of its facts runs. Each fact has @follows, so that it can run alone. A module whose

@@ -250,6 +250,7 @@ static const struct hypervisor_ops libxl_ops = {
     .reboot = do_ask_reboot,
     .image = do_image,
     .file = backend_file,
+    .view = backend_view,
     .attach = do_attach,
     .detach = do_detach,
     .flush = do_flush,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/log.h"
+#include "xen/consoles.h"
 #include "xen/libxl/internal.h"
 
 /* from a scan to the next by the timer, which finds pauses, renames, and lost watches */
@@ -26,6 +27,8 @@ static void tell(struct backend *lx, enum hv_event_kind kind, const struct backe
         ev.domid = dom->domid;
         ev.uuid = dom->uuid;
         ev.reason = dom->reason;
+        if (kind == HV_EV_GONE)
+            consoles_forget(lx->consoles, dom->domid);
     }
     if (lx->base.on_event && !lx->closing)
         lx->base.on_event(lx->base.event_arg, &ev);
@@ -101,6 +104,7 @@ static void act_where_due(struct backend *lx)
 {
     for (unsigned i = 0; i < lx->n_doms; i++) {
         struct backend_dom *dom = &lx->doms[i];
+        backend_view_seen(lx, dom);
         if (!dom->memory_known)
             backend_memory_appeared(lx, dom);
         if (dom->held && dom->state == HV_RUNNING && !backend_busy(lx, dom->domid, NULL))

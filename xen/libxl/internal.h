@@ -73,6 +73,7 @@ struct backend_dom {
     bool stays_held;    /* Setting it back failed, which has been logged. It is tried again. */
     uint64_t target_kb; /* its memory target when it was last listed */
     bool memory_known;  /* backend_memory_appeared() has run for it */
+    bool serial_known;  /* its serial port is recorded, or it has none */
     unsigned shared_described; /* how many shared disks its latest description had */
     struct balloon_watch balloon;
     struct backend_static st;
@@ -96,6 +97,7 @@ enum backend_callback {
     BACKEND_LIST,
     BACKEND_DESCRIBE,
     BACKEND_RESTORE,
+    BACKEND_VIEW,
     BACKEND_IMAGE,
     BACKEND_FILE
 };
@@ -116,6 +118,7 @@ struct backend_op {
         hv_describe_done *describe;
         hv_restore_done *restore;
         hv_image_done *image;
+        hv_view_done *view;
         hv_file_done *file;
     } cb;
     void *arg;
@@ -152,6 +155,8 @@ struct backend_op {
     uint8_t hash[HV_HASH_SIZE];
 
     struct backend_shared *shared; /* NULL: its guest has no shared disks */
+
+    struct hv_view view;
 
     /* attach, detach */
     struct vi_id disk_id;
@@ -191,9 +196,10 @@ struct backend {
     struct xs_handle *xs;
     struct hypervisor_libxl_fence fence;
     struct images *images;
-    struct disks *disks; /* the host's disks; NULL: none */
-    bool unread;         /* a guest's image has changed and hasn't been hashed since */
-    bool looking;        /* the image folders are being searched */
+    struct consoles *consoles; /* NULL until one is needed */
+    struct disks *disks;       /* the host's disks; NULL: none */
+    bool unread;               /* a guest's image has changed and hasn't been hashed since */
+    bool looking;              /* the image folders are being searched */
     vi_time looked_at;
     /* outside: bridge for interfaces that lead out of the environment, or NULL */
     char *self, *state_folder, *outside;
@@ -398,6 +404,12 @@ void backend_step_restore(struct backend_op *op);
 
 int backend_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
                  void *arg);
+
+/* ---- view.c: a guest's console and screen */
+int backend_view(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                 const struct hv_view *view, hv_view_done *done, void *arg);
+/* Call it for each domain after each scan. */
+void backend_view_seen(struct backend *lx, struct backend_dom *dom);
 
 /* ---- create.c: new guests from images */
 /* Makes a paused domain from op->config, and continues with `then`; op->rc has the result. */

@@ -9,6 +9,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/log.h"
+#include "xen/consoles.h"
 #include "xen/libxl/internal.h"
 
 #define OPS_MAX 256 /* one more is refused with VI_EFULL */
@@ -109,6 +110,7 @@ static void call_back(struct backend_op *op, int err, const char *detail)
     case BACKEND_RESTORE:
         op->cb.restore(op->arg, err, detail, err ? 0 : op->domid, err ? 0 : op->kb);
         break;
+    case BACKEND_VIEW: op->cb.view(op->arg, err, detail, -1, 0); break;
     case BACKEND_FILE: op->cb.file(op->arg, err, detail, ""); break;
     case BACKEND_IMAGE: op->cb.image(op->arg, err, detail, op->hash); break;
     }
@@ -278,6 +280,8 @@ void backend_close(struct hypervisor *h)
     struct backend_op *op, *next;
 
     lx->closing = true;
+    consoles_free(lx->consoles);
+    lx->consoles = NULL;
     if (lx->scan_timer.data) /* it isn't set up if Xen wasn't found */
         uv_timer_stop(&lx->scan_timer);
     for (op = lx->ops; op; op = next) {

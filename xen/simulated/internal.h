@@ -72,6 +72,7 @@ struct sim_control;
 struct sim_disk;
 struct sim_job;
 struct sim_memory;
+struct sim_port;
 struct sim_stream;
 
 struct sim {
@@ -99,6 +100,8 @@ struct sim {
     struct sim_stream *streams;
     struct sim_memory *memories;
     struct sim_control *control;
+    struct sim_port *ports;    /* guests' consoles and screens that have been opened */
+    struct consoles *consoles; /* NULL until one is needed */
     struct fencing fencing;
     uv_thread_t owner; /* the only thread that may use the model */
     pid_t watchdog;    /* its process, if that is greater than 0 */
@@ -129,6 +132,7 @@ enum sim_job_kind {
     JOB_RESTORE,
     JOB_IMAGE,
     JOB_FILE,
+    JOB_VIEW,
     JOB_NONE
 };
 
@@ -143,6 +147,7 @@ struct sim_job {
         hv_describe_done *describe;
         hv_restore_done *restore;
         hv_image_done *image;
+        hv_view_done *view;
         hv_file_done *file;
     } cb;
     void *arg;
@@ -153,6 +158,7 @@ struct sim_job {
     uint64_t kb;
     struct vi_id uuid;
     struct hv_description description;
+    struct hv_view view;
     uint8_t hash[HV_HASH_SIZE];
     uv_work_t work;
 };
@@ -194,6 +200,13 @@ int sim_op_image(struct hypervisor *h, const char *name, hv_image_done *done, vo
 int sim_op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
                 void *arg);
 void sim_file_answer(struct sim_job *j);
+
+/* view.c: a guest's console or screen, which is opened when the job is answered. look ends those of
+ * guests that are gone, and all when the hypervisor closes. */
+int sim_op_view(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                const struct hv_view *view, hv_view_done *done, void *arg);
+void sim_view_answer(struct sim_job *j);
+void sim_ports_look(struct sim *s);
 
 /* stream.c: migration streams. done is called once, from the loop, and fd is closed. */
 typedef void sim_stream_done(void *arg, int err, const char *detail, uint32_t domid);

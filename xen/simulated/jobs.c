@@ -44,6 +44,7 @@ void sim_job_answer(struct sim_job *j)
     case JOB_RESTORE: j->cb.restore(j->arg, j->err, j->detail, j->domid, j->kb); break;
     case JOB_IMAGE: j->cb.image(j->arg, j->err, j->detail, j->hash); break;
     case JOB_FILE: sim_file_answer(j); break;
+    case JOB_VIEW: sim_view_answer(j); break;
     case JOB_NONE: break;
     }
     free(j);

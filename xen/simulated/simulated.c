@@ -45,6 +45,7 @@ void sim_emit(struct sim *s, enum hv_event_kind kind, uint32_t domid, const stru
               enum hv_reason reason)
 {
     struct hv_event e = {.kind = kind, .domid = domid, .uuid = *uuid, .reason = reason};
+    sim_ports_look(s);
     if (s->hv.on_event && !s->closing)
         s->hv.on_event(s->hv.event_arg, &e);
 }
@@ -495,6 +496,7 @@ static void on_tick(uv_timer_t *t)
 {
     struct sim *s = t->data;
     sim_jobs_rested(s, sim_now(s));
+    sim_ports_look(s);
     if (++s->ticks % SAVE_EVERY)
         return;
     for (unsigned i = 0; i < sim_model_count(s->model); i++)
@@ -516,6 +518,7 @@ static void op_close(struct hypervisor *h)
     for (unsigned i = 0; i < sim_model_count(s->model); i++)
         sim_save(s, sim_model_at(s->model, i));
     sim_control_close(s->control);
+    sim_ports_look(s);
     sim_watchdog_close(s);
     sim_stream_cancel_all(s);
     sim_memory_close_all(s);
@@ -548,6 +551,7 @@ static const struct hypervisor_ops ops = {
     .reboot = op_reboot,
     .image = sim_op_image,
     .file = sim_op_file,
+    .view = sim_op_view,
     .attach = op_attach,
     .detach = op_detach,
     .close = op_close,

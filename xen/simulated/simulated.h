@@ -23,6 +23,7 @@
  *   storage.fault          `STEP fails` or `STEP hangs`, for a step of shared.c; once that has
  *                          happened, storage.met exists
  *   watchdog               exists while the host's watchdog is armed (fencing.c)
+ *   xenconsole.DOMID       whoever locks it stands for `xl console` (view.c)
  *   sim.sock               the control socket: a command per line; answers `ok …` or `error …`
  *
  * Commands:

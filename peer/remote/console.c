@@ -1,0 +1,108 @@
+/* The methods that lead to a guest's console or screen. tunnel.c carries the bytes. */
+#include "peer/remote/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/rpc_fields.h"
+
+struct opening {
+    struct daemon *d;
+    struct rpc_call *call;
+    bool screen;
+    char name[HV_NAME_MAX];
+};
+
+static void on_view(void *arg, int err, const char *detail, int fd, uint64_t position)
+{
+    struct opening *o = arg;
+    struct vi_writer *w;
+    struct vi_id ticket;
+    char text[VI_ID_TEXT];
+
+    if (err) {
+        rpc_error(o->call, err, "the %s of %s on %s can't be opened: %s",
+                  o->screen ? "screen" : "console", o->name, o->d->me.name,
+                  detail[0] ? detail : vi_strerror(err));
+    } else if (remote_tunnel_offer(o->d, o->call, fd, &ticket) && (w = rpc_begin(o->call, 128))) {
+        vi_open_map(w);
+        put_text(w, "ticket", vi_id_format(&ticket, text));
+        if (!o->screen)
+            put_uint(w, "position", position);
+        rpc_end(o->call);
+    }
+    free(o);
+}
+
+/* NULL: the call has its error. */
+static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *call,
+                                            struct vi_reader params)
+{
+    char name[DAEMON_NAME];
+    if (!rpc_param_text(call, params, "guest", true, name, sizeof name))
+        return NULL;
+
+    const struct hv_guest *g = host_guest_named(d, name);
+    if (host_guests_unknown(d))
+        rpc_error(call, VI_ESTATE, "%s", host_guests_unknown(d));
+    else if (!g)
+        rpc_error(call, VI_ENOTFOUND, "no guest `%s` runs on %s", name, d->me.name);
+    else if (g->incoming)
+        rpc_error(call, VI_EAGAIN, "%s is still arriving on %s", g->name, d->me.name);
+    else if (!envs_of_guest(d, g))
+        rpc_error(call, VI_EREFUSED,
+                  "%s is in no environment, so Violin leaves it alone: use `xl console` or `xl "
+                  "vncviewer` on %s",
+                  g->name, d->me.name);
+    else
+        return g;
+    return NULL;
+}
+
+static void open_view(struct daemon *d, struct rpc_call *call, struct vi_reader params,
+                      const struct hv_view *view)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    const struct hv_guest *g = guest_to_view(d, call, params);
+    struct opening *o;
+    if (!g)
+        return;
+    if (!(o = malloc(sizeof *o))) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    *o = (struct opening){.d = d, .call = call, .screen = view->screen};
+    snprintf(o->name, sizeof o->name, "%s", g->name);
+    int err = h->ops->view(h, g->domid, &g->uuid, view, on_view, o);
+    if (err)
+        on_view(o, err, "", -1, 0);
+}
+
+void remote_do_console(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct hv_view view = {0};
+    if (rpc_param_uint(call, *params, "position", INT64_MAX, &view.position))
+        open_view(arg, call, *params, &view);
+}
+
+void remote_do_screen(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    open_view(arg, call, *params, &(struct hv_view){.screen = true});
+}
+
+void remote_do_console_join(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    char name[DAEMON_NAME], text[DAEMON_NAME];
+    struct vi_id host, ticket;
+    if (!rpc_param_text(call, *params, "host", true, name, sizeof name) ||
+        !rpc_param_text(call, *params, "ticket", true, text, sizeof text) ||
+        net_member_by_name(arg, call, name, &host))
+        return;
+
+    if (vi_id_parse(&ticket, text))
+        rpc_error(call, VI_EINVAL, "`%s` is not a ticket: `guest.console` gives one", text);
+    else
+        remote_tunnel_join(arg, call, &host, &ticket);
+}

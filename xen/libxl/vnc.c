@@ -1,0 +1,86 @@
+/* See vnc.h. */
+#include "xen/libxl/vnc.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+
+union address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+static bool listens(int fd, int port, union address *at)
+{
+    int on = 0;
+    socklen_t on_size = sizeof on, at_size = sizeof *at;
+
+    if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &on, &on_size) || !on ||
+        getsockname(fd, &at->any, &at_size))
+        return false;
+    return (at->any.sa_family == AF_INET && ntohs(at->v4.sin_port) == port) ||
+           (at->any.sa_family == AF_INET6 && ntohs(at->v6.sin6_port) == port);
+}
+
+static bool find_listener(pid_t pid, int port, union address *at)
+{
+    char path[32];
+    const struct dirent *e;
+    bool found = false;
+
+    snprintf(path, sizeof path, "/proc/%d/fd", (int)pid);
+    DIR *folder = opendir(path);
+    int process = (int)syscall(SYS_pidfd_open, pid, 0);
+    while (folder && process >= 0 && !found && (e = readdir(folder))) {
+        char target[sizeof "socket:"] = "";
+        if (readlinkat(dirfd(folder), e->d_name, target, sizeof target - 1) < 0 ||
+            strcmp(target, "socket:") != 0)
+            continue;
+
+        int copy = (int)syscall(SYS_pidfd_getfd, process, (int)strtol(e->d_name, NULL, 10), 0);
+        if (copy < 0)
+            continue;
+        found = listens(copy, port, at);
+        close(copy);
+    }
+
+    if (folder)
+        closedir(folder);
+    if (process >= 0)
+        close(process);
+    return found;
+}
+
+int vnc_connect(pid_t device_model, int port, char *why, size_t cap)
+{
+    union address at = {0};
+    int on = 1;
+
+    if (!find_listener(device_model, port, &at)) {
+        snprintf(why, cap, "its device model isn't found to listen at TCP port %d", port);
+        return VI_EUNSUPPORTED;
+    }
+
+    /* Linux takes the address that stands for all as loopback. */
+    int fd = socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd >= 0 && (!connect(fd, &at.any, sizeof at) || errno == EINPROGRESS)) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+        return fd;
+    }
+
+    snprintf(why, cap, "its VNC server at port %d can't be reached: %s", port, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return VI_EIO;
+}
