@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/answers/answers.h"
+#include "peer/backup/backup.h"
 #include "peer/base/array.h"
 #include "peer/power/power.h"
 #include "peer/protect/protect.h"
@@ -52,6 +53,16 @@ const struct rpc_entry methods[] = {{"status", answers_do_status, false},
                                     RPC_TAKES("guest"),
                                     {"guest.forget", guests_do_forget, true},
                                     RPC_TAKES("guest"),
+                                    {"guest.backup", backup_do_backup, true},
+                                    RPC_TAKES("guest stream to room"),
+                                    {"guest.restore.part", backup_do_restore_part, true},
+                                    RPC_TAKES("stream text"),
+                                    {"guest.restore", backup_do_restore, true},
+                                    RPC_TAKES("stream name env"),
+                                    {"guest.restore.end", backup_do_restore_end, true},
+                                    RPC_TAKES("stream"),
+                                    {"backup.stream", backup_do_stream, true},
+                                    RPC_TAKES("stream to"),
                                     {"domain.guests", answers_do_domain_guests, false},
                                     RPC_TAKES("unmanaged"),
                                     {"domain.news", answers_do_domain_news, false},

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "peer/answers/answers.h"
+#include "peer/backup/backup.h"
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
@@ -88,6 +89,7 @@ static void turn(struct daemon *d)
         answers_load_turn(d, now);
         envs_warn_of_absent(d, now, sleep_sleeps);
         remote_turn(d, now);
+        backups_turn(d, now);
         daemon_warnings_turn(d, now);
         daemon_store_turn(d, now);
     }
@@ -241,6 +243,7 @@ static void close_all(struct peer *p)
     daemon_rpc_close(d);
     remote_tunnels_close(d);
     images_close(d);
+    backups_close(d);
     standby_close(d);
     disks_growth_close(d);
     handover_close(d);
@@ -264,6 +267,7 @@ static void close_all(struct peer *p)
 static void free_all(struct daemon *d)
 {
     service_free(d);
+    backups_free(d);
     standby_free(d);
     protect_free(d);
     shared_free(d);

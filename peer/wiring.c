@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "peer/answers/answers.h"
+#include "peer/backup/backup.h"
 #include "peer/base/err.h"
 #include "peer/envmove/quota.h"
 #include "peer/methods.h"
@@ -79,7 +80,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
 static bool expects_stream(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
                            size_t len)
 {
-    if (remote_tunnel_expects(d, from, purpose, len))
+    if (remote_tunnel_expects(d, from, purpose, len) || backup_expects(d, from, purpose, len))
         return true;
     return standby_expects(d, from, purpose, len) || handover_disk_expects(d, from, purpose, len) ||
            handover_expects(d, from, purpose, len) || images_expects(d, from, purpose, len);
@@ -93,6 +94,8 @@ static int stream(void *arg, const struct vi_id *peer, const uint8_t *purpose, s
         return remote_tunnel_stream(d, peer, purpose, len, done, done_arg);
     if (standby_expects(d, peer, purpose, len))
         return standby_stream(d, peer, purpose, done, done_arg);
+    if (backup_expects(d, peer, purpose, len))
+        return backup_stream(d, purpose, done, done_arg);
     if (len == DISK_PURPOSE)
         return handover_disk_stream(d, peer, purpose, done, done_arg);
     if (handover_expects(d, peer, purpose, len))
@@ -273,6 +276,7 @@ static const struct host_hooks host_hooks = {
     .promised = {by_handovers, envmove_room_leased, provision_room_promised},
     .disk_room_promised = disk_room_promised,
     .is_moving = is_moving,
+    .in_backup = backups_have,
     .sleeps = sleep_sleeps,
     .clears_up = clears_up,
     .given = guests_disowned,
@@ -359,9 +363,11 @@ int wire(struct daemon *d)
     d->streams = handover_streams_new(&handover_hooks);
     d->standby = standby_new();
     d->orders = policy_orders_new();
+    d->backups = backups_new();
     d->power = power_new(protect_may_leave);
     return d->services && d->net && d->authority && d->host && d->envs && d->ethernet &&
-                   d->places && d->images && d->streams && d->standby && d->orders && d->power
+                   d->places && d->images && d->streams && d->standby && d->orders && d->backups &&
+                   d->power
                ? 0
                : VI_ENOMEM;
 }

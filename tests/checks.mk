@@ -67,6 +67,11 @@ check-disk-faults: need-disk-faults
 	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-faults \
 	    "$(PYTHON) tests/disks/check_faults.py $(BUILD)$(if $(CASES), '$(CASES)')"
 
+# Backups over the kernel's snapshots, in user-mode Linux.
+.PHONY: check-disk-backup
+check-disk-backup: need-disk-faults $(BUILD)/tests/backup_probe
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-backup "$(PYTHON) tests/disks/check_backup.py $(BUILD)"
+
 # The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
 .PHONY: check-shared
 check-shared: need-disk-faults $(BUILD)/tests/shared_probe

@@ -143,6 +143,10 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
         return VI_EINVAL;
     }
     j->fd = -1; /* disks.h: the operation owns it in every case */
+    if (q->method == AGENT_DISK_BACKUP)
+        return d->ops->backup(d, &q->set, fd, on_done, j);
+    if (q->method == AGENT_DISK_RESTORE)
+        return d->ops->restore(d, &q->set, fd, on_done, j);
     if (q->method == AGENT_DISK_MIRROR)
         return d->ops->mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, on_done, j);
     if (q->method == AGENT_DISK_SALVAGE)
@@ -173,6 +177,8 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
                                on_done, j);
     case AGENT_DISK_STANDBY_STEP:
         return o->standby_step(d, &q->handover, &q->disk, q->step, on_done, j);
+    case AGENT_DISK_BACKUP:
+    case AGENT_DISK_RESTORE:
     case AGENT_DISK_STANDBY_MIRROR:
     case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:

@@ -23,8 +23,8 @@ struct args {
     const char *after, *append, *bridge, *cpu, *deadline, *domain, *duration, *env, *guest, *guests,
         *head, *host, *interval, *kernel, *kind, *limit, *listen, *max_memory, *max_pause, *memory,
         *name, *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *packing,
-        *passphrase_file, *priority, *ramdisk, *remove, *shares, *sharing, *since, *state, *subject,
-        *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
+        *passphrase_file, *priority, *ramdisk, *remove, *room, *shares, *sharing, *since, *state,
+        *subject, *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */
     } disk[CLI_DISKS_MAX];

@@ -17,6 +17,8 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
 
 /* console/commands.c */
 extern const struct cli_command cli_guest_console_commands[];
+/* backup/ */
+extern const struct cli_command cli_backup_commands[], cli_restore_commands[];
 
 /* host.c: the commands about the authority's key that work without a peer */
 int cli_do_export(const struct cli_context *x, struct args *a);

@@ -60,6 +60,7 @@ struct daemon {
     struct protect *protect;
     struct sleep_daemon *sleep;
     struct remote *remote;
+    struct backups *backups;            /* backup/ */
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */
     struct load_log *load_log;          /* answers/ */

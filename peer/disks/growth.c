@@ -25,6 +25,7 @@
 static int check_state(struct daemon *d, const struct disk_info *k, char why[WHY])
 {
     const char *name = k->record.name;
+    const struct hv_guest *guest = host_disk_guest(d, &k->record.id);
 
     if (!host_recovered(d)) {
         snprintf(why, WHY,
@@ -34,6 +35,8 @@ static int check_state(struct daemon *d, const struct disk_info *k, char why[WHY
     if (handover_has_disk(d->handovers, &k->record.id))
         snprintf(why, WHY,
                  "%s is migrating: wait until it has arrived (see `violin handover list`)", name);
+    else if (guest && host_in_backup(d, &guest->uuid))
+        snprintf(why, WHY, "%s is being backed up: wait until that has ended", name);
     else if (k->record.kind != DISK_TRUE)
         snprintf(why, WHY,
                  "only the true copy of %s can grow: `violin disk show %s` says where it is", name,

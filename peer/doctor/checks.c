@@ -15,8 +15,8 @@
 #define PATH_ROUNDING 8U /* sizes between two probes (overlay/datapath/pmtu.h) */
 
 const struct doctor_module doctor_modules[DOCTOR_MODULES] = {
-    {"nf_tables", false}, {"loop", true},     {"dm-mod", true},
-    {"dm-mirror", true},  {"dm-delay", true}, {"nbd", true}};
+    {"nf_tables", false}, {"loop", true}, {"dm-mod", true},     {"dm-mirror", true},
+    {"dm-delay", true},   {"nbd", true},  {"dm-snapshot", true}};
 
 /* ---- writing a finding ---- */
 
@@ -196,8 +196,9 @@ static void check_modules(const struct doctor_facts *f, struct findings *out)
         unknown |= f->modules[i] == ANSWER_UNKNOWN;
         if (f->modules[i] == ANSWER_NO)
             advise(add(out, "modules", "the kernel module %s isn't loaded", m->name),
-                   m->disks ? "Disks that migrate with their guests can't be used on this host."
-                            : "Guests are kept from their host's own addresses less strictly.",
+                   !strcmp(m->name, "dm-snapshot") ? "Guests of this host can't be backed up."
+                   : m->disks ? "Disks that migrate with their guests can't be used on this host."
+                              : "Guests are kept from their host's own addresses less strictly.",
                    "`modprobe %s`; `systemctl restart systemd-modules-load` loads all that Violin "
                    "needs, if its file in modules-load.d is installed.",
                    m->name);

@@ -68,7 +68,7 @@ struct doctor_member {
     enum answer udp, tcp;
 };
 
-#define DOCTOR_MODULES 6
+#define DOCTOR_MODULES 7
 #define DOCTOR_MEMBERS 32
 #define DOCTOR_LINES   32
 

@@ -74,6 +74,12 @@ void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params);
 
+/* ---- restored.c ---- */
+
+/* Keeps a guest whose disks have come from a backup. It is off. After an error it isn't kept. */
+int guests_restored(struct daemon *d, const struct hv_description *desc,
+                    const struct handover_disk *disks, unsigned n);
+
 /* ---- whose.c ---- */
 
 /* Answers CALL_WHOSE: which of some guests are on this host, or kept here. */

@@ -64,6 +64,10 @@ bool guests_is_let_go(struct daemon *d, const struct kept_guest *g);
 /* Did it run in this boot of the host, is gone, and doesn't count as off yet? */
 bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g);
 
+/* moves.c: the record of a guest that Violin has made elsewhere, without its description. */
+struct guest_record guests_made_record(const struct hv_description *desc,
+                                       const struct handover_disk *disks, unsigned n);
+
 /* crashes.c */
 void guests_warn_of_crashes(struct daemon *d, vi_time now);
 

@@ -14,6 +14,17 @@ static bool has_vdev(const struct hv_description *d, const char *vdev)
     return false;
 }
 
+struct guest_record guests_made_record(const struct hv_description *desc,
+                                       const struct handover_disk *disks, unsigned n)
+{
+    return (struct guest_record){
+        .uuid = desc->uuid,
+        .origin = ORIGIN_MADE,
+        .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
+        .head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment), /* by a takeover */
+        .disks = provision_made_with(&desc->uuid, disks, n)};
+}
+
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
 {
     const struct kept_guest *g = keeper_kept(d->keeper, guest, ORIGIN_MADE);
@@ -52,12 +63,7 @@ static int take_in(struct daemon *d, const struct handover_guest *offered,
 static int keep_made(struct daemon *d, const struct handover_guest *offered,
                      const struct hv_description *desc, bool came)
 {
-    struct guest_record r = {
-        .uuid = offered->uuid,
-        .origin = ORIGIN_MADE,
-        .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
-        .head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment), /* by a takeover */
-        .disks = provision_made_with(&offered->uuid, offered->disks, offered->n_disks)};
+    struct guest_record r = guests_made_record(desc, offered->disks, offered->n_disks);
     struct hv_description full = *desc;
     int err;
     if (strstr(offered->options, GUEST_CRASH_ENDS))

@@ -374,6 +374,10 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
                                       : "it is migrating already");
         return VI_ESTATE;
     }
+    if (host_in_backup(d, guest)) {
+        snprintf(why, cap, "%s can't migrate now: " HOST_IN_BACKUP, g->name);
+        return VI_ESTATE;
+    }
     if (!g->movable) {
         snprintf(why, cap, "%s can't migrate: %s", g->name[0] ? g->name : "the guest",
                  g->why_not[0] ? g->why_not
@@ -443,6 +447,7 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
     const struct kept_guest *g = keeper_find(d->keeper, guest);
     const char *against = !g || !host_recovered(d)   ? "the guest is gone"
                           : host_is_moving(d, guest) ? "it is migrating already"
+                          : host_in_backup(d, guest) ? HOST_IN_BACKUP
                           : !net_is_member(d, peer)  ? "a guest that is off stays in this domain"
                                                      : handover_off_obstacle(d, &g->is);
     struct beginning *b = against ? NULL : malloc(sizeof *b);

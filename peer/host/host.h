@@ -62,6 +62,7 @@ struct host_hooks {
     unsigned (*promised[HOST_PROMISERS])(const struct daemon *d, uint64_t *kb, double *pct);
     uint64_t (*disk_room_promised)(const struct daemon *d, const struct vi_id *but);
     bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
+    bool (*in_backup)(const struct daemon *d, const struct vi_id *guest);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
     /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. Or one that is
      * off has still to leave. */
@@ -220,6 +221,10 @@ unsigned host_arrivals(const struct daemon *d);
 /* Sectors for disks that aren't made yet; those of the guest `but`, if not NULL, don't count. */
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but);
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest);
+/* Is the guest being backed up? Then it stays here. NULL asks for any backup or restore that needs
+ * this host. */
+bool host_in_backup(const struct daemon *d, const struct vi_id *guest);
+#define HOST_IN_BACKUP "it is being backed up"
 /* Has Violin put that member to sleep? Then it has no guests. */
 bool host_member_sleeps(const struct daemon *d, const struct vi_id *member);
 

@@ -47,6 +47,11 @@ bool host_member_sleeps(const struct daemon *d, const struct vi_id *member)
     return d->host->hooks->sleeps(d, member);
 }
 
+bool host_in_backup(const struct daemon *d, const struct vi_id *guest)
+{
+    return d->host->hooks->in_backup(d, guest);
+}
+
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest)
 {
     return d->host->hooks->is_moving(d, guest);

@@ -54,6 +54,18 @@ static int op_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_BACKUP, .set = *set};
+    return agent_call_with_stream(client_of(s), &q, DONE_CALL(done, arg), fd);
+}
+
+static int op_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_RESTORE, .set = *set};
+    return agent_call_with_stream(client_of(s), &q, DONE_CALL(done, arg), fd);
+}
+
 /* The second descriptor goes first, in a message of its own. If the agent can't take it, the answer
  * to the copy's request says so. */
 static int copy(struct disks *s, struct agent_request *q, int fd, int hashes,
@@ -207,6 +219,8 @@ const struct disks_ops agent_disks_ops = {
     .adopt = op_adopt,
     .remove = op_remove,
     .grow = op_grow,
+    .backup = op_backup,
+    .restore = op_restore,
     .mirror = op_mirror,
     .salvage = op_salvage,
     .finish = op_finish,

@@ -71,7 +71,8 @@ enum {
     ON_GUEST = 1,    /* domid and uuid name a guest */
     ON_DISK = 2,     /* an operation of disks.h on the disk `disk` */
     BY_HANDOVER = 4, /* `handover` says who asks */
-    HAS_STREAM = 8   /* a descriptor comes with it */
+    HAS_STREAM = 8,  /* a descriptor comes with it */
+    ON_SET = 16      /* an operation of disks.h on the disks of `set` */
 };
 
 struct method {
@@ -93,6 +94,10 @@ struct method {
 #define NAME        F_NAME(agent_request, name, is_printable_word)
 #define SECTORS     F_RANGE(agent_request, sectors, 1, DISK_SECTORS_MAX)
 #define GENERATION  F_RANGE(agent_request, generation, 1, UINT64_MAX)
+#define SET         F_LIST(agent_request, set.disk, set.n, F_TUPLE(                     \
+    F_BYTES(agent_request, set.disk[0].id),                                             \
+    F_NAME(agent_request, set.disk[0].name, is_printable_word),                         \
+    F_RANGE(agent_request, set.disk[0].sectors, 1, DISK_SECTORS_MAX)))
 #define STEP        (ON_DISK | BY_HANDOVER)
 #define COPY(name)  {name, STEP | HAS_STREAM, PARAMS(DISK_OF, F_BOOL(agent_request, hashes))}
 
@@ -158,6 +163,9 @@ static const struct method methods[AGENT_COUNT] = {
         F_NAME(agent_request, path, path_ok))},
     [AGENT_DISK_REMOVE] = {"disk.remove", ON_DISK, PARAMS(DISK)},
     [AGENT_DISK_GROW] = {"disk.grow", ON_DISK, PARAMS(DISK, SECTORS)},
+    [AGENT_DISK_BACKUP] = {"disk.backup", ON_SET | HAS_STREAM, PARAMS(SET,
+        F_UINT(agent_request, set.room, DISK_SECTORS_MAX))},
+    [AGENT_DISK_RESTORE] = {"disk.restore", ON_SET | HAS_STREAM, PARAMS(SET)},
 
     [AGENT_DISK_HASHES] = {"disk.hashes", STEP | HAS_STREAM, PARAMS(DISK_OF)},
     [AGENT_DISK_MIRROR] = COPY("disk.mirror"),
@@ -194,7 +202,7 @@ bool agent_request_has_stream(const struct agent_request *q)
 
 bool agent_request_on_disk(const struct agent_request *q)
 {
-    return q->method == AGENT_DISK_LIST || methods[q->method].is & ON_DISK;
+    return q->method == AGENT_DISK_LIST || methods[q->method].is & (ON_DISK | ON_SET);
 }
 
 bool agent_may_touch(const struct hv_guest *g)
@@ -215,6 +223,9 @@ static bool makes_sense(const struct agent_request *q)
 {
     unsigned is = methods[q->method].is;
     bool is_multicast = q->mac[0] & 1;
+    for (unsigned i = 0; i < q->set.n; i++)
+        if (vi_id_is_zero(&q->set.disk[i].id))
+            return false;
     return !(is & ON_DISK && vi_id_is_zero(&q->disk)) &&
            !(is & BY_HANDOVER && vi_id_is_zero(&q->handover)) && !is_multicast;
 }

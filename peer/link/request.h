@@ -51,6 +51,8 @@ enum agent_method {
     AGENT_DISK_ADOPT,
     AGENT_DISK_REMOVE,
     AGENT_DISK_GROW,
+    AGENT_DISK_BACKUP,
+    AGENT_DISK_RESTORE,
     AGENT_DISK_HASHES,
     AGENT_DISK_MIRROR,
     AGENT_DISK_SALVAGE,
@@ -93,6 +95,7 @@ struct agent_request {
     bool base, hashes, has_image;
     enum disk_step step;
     struct hv_view view;
+    struct disk_set set;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
     /* FENCE: `list` is written. After decoding, `tenures` reads so many valid ones, as long as the

@@ -60,6 +60,8 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
                   : "it is migrating";
     else if (g->incoming)
         why = "it is just arriving";
+    else if (host_in_backup(d, &g->uuid))
+        why = HOST_IN_BACKUP;
     else if (!g->movable)
         why = g->why_not;
     else if (host_pinned(d, g->name))

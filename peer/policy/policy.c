@@ -169,11 +169,12 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->has_standby = p->disk_kb && host_guest_protected(d, &g->uuid);
     p->extra_kb = g->extra_kb;
     p->pause_s = host_standstill_of(d, g);
-    p->movable = g->movable && !host_pinned(d, g->name);
+    p->movable = g->movable && !host_pinned(d, g->name) && !host_in_backup(d, &g->uuid);
     snprintf(p->why_not, sizeof p->why_not, "%s",
-             !g->movable  ? g->why_not
-             : p->movable ? ""
-                          : "pinned by the configuration of this host");
+             !g->movable                   ? g->why_not
+             : p->movable                  ? ""
+             : host_in_backup(d, &g->uuid) ? HOST_IN_BACKUP
+                                           : "pinned by the configuration of this host");
 }
 
 static void evaluate(struct daemon *d, vi_time now)

@@ -3,6 +3,7 @@
 #ifndef PEER_REMOTE_REMOTE_H
 #define PEER_REMOTE_REMOTE_H
 
+#include "peer/remote/roster.h"
 #include "peer/sleep/sleep.h"
 
 /* remote.c */
@@ -25,6 +26,11 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
 /* roster_tell.c: CALL_ROSTER */
 int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* roster_ask.c */
+/* Asks all members. `done` finds `call` in its roster. False: too many questions are under way. */
+bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
+                       void (*done)(struct roster *r), void *call);
+/* Why a host's guests are missing, as in "host2 is absent". */
+const char *roster_reply_text(enum roster_reply reply);
 void remote_do_guests_all(void *arg, struct rpc_call *call, struct vi_reader *params);
 void remote_do_locate(void *arg, struct rpc_call *call, struct vi_reader *params);
 

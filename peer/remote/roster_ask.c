@@ -52,12 +52,17 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
     vi_close(w);
 }
 
-static void write_missing(struct vi_writer *w, const struct roster *r)
+const char *roster_reply_text(enum roster_reply reply)
 {
     static const char *const why[] = {[ROSTER_SILENT] = "doesn't answer",
                                       [ROSTER_OLDER] = "runs an older release",
                                       [ROSTER_UNKNOWN] = "can't reach its hypervisor",
                                       [ROSTER_ABSENT] = "is absent"};
+    return why[reply];
+}
+
+static void write_missing(struct vi_writer *w, const struct roster *r)
+{
     char name[CERT_NAME_MAX + 1];
 
     vi_write_str(w, "missing");
@@ -68,7 +73,7 @@ static void write_missing(struct vi_writer *w, const struct roster *r)
         envs_absent_name(r->arg, &h->id, name);
         vi_open_map(w);
         put_text(w, "host", name);
-        put_text(w, "why", why[h->reply]);
+        put_text(w, "why", roster_reply_text(h->reply));
         vi_close(w);
     }
     vi_close(w);
@@ -118,20 +123,19 @@ static int own_page(void *arg, const uint8_t *body, size_t len, uint8_t *out)
     return remote_roster_answer(arg, body, len, out);
 }
 
-static void ask(struct daemon *d, struct rpc_call *call, const struct roster_question *q)
+bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
+                       void (*done)(struct roster *r), void *call)
 {
     struct roster r = {.question = *q,
                        .host = calloc(HOSTS_MOST, sizeof *r.host),
                        .self = d->me.id,
                        .own = own_page,
-                       .done = answer,
+                       .done = done,
                        .arg = d,
                        .call = call};
     struct gossip_member m;
-    if (!r.host) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return;
-    }
+    if (!r.host)
+        return false;
 
     add_host(&r, &d->me.id, ROSTER_SILENT);
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
@@ -140,8 +144,12 @@ static void ask(struct daemon *d, struct rpc_call *call, const struct roster_que
                      m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT ? ROSTER_SILENT
                                                                           : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);
+    return roster_begin(d->gathers, &r);
+}
 
-    if (!roster_begin(d->gathers, &r))
+static void ask(struct daemon *d, struct rpc_call *call, const struct roster_question *q)
+{
+    if (!remote_ask_roster(d, q, answer, call))
         rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
 }
 

@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 import threading
 
-MODULES = "dm-mod dm-mirror dm-delay loop nbd"
+MODULES = "dm-mod dm-mirror dm-delay dm-snapshot loop nbd"
 # The kernel is many processes. They all end with their namespace, and that with the test.
 ENDS_WITH_US = ["setpriv", "--pdeathsig", "KILL", "unshare", "--pid", "--fork", "--kill-child"]
 INIT = """#!/bin/sh

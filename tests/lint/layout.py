@@ -6,7 +6,8 @@ PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/keeper", "pe
         "peer/cli", "peer/watch", "peer/web", "peer/commands",
         "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
         "peer/shared", "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/guests", "peer/disks",
-        "peer/policy", "peer/power", "peer/protect", "peer/sleep", "peer/remote", "peer/answers", "peer/service"]
+        "peer/policy", "peer/power", "peer/protect", "peer/sleep", "peer/remote", "peer/backup",
+        "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
@@ -35,10 +36,11 @@ PUBLIC = {
     "peer/daemon": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
     "peer/net": {"net.h"}, "peer/authority": {"authority.h"}, "peer/host": {"host.h", "witness.h"}, "peer/envs": {"envs.h", "named.h", "record.h"},
     "peer/ethernet": {"ethernet.h"}, "peer/places": {"places.h"}, "peer/images": {"images.h"}, "peer/handover": {"handover.h", "old_copies.h", "disk_line.h"},
-    "peer/standby": {"standby.h"}, "peer/keeper": {"keeper.h", "may_run.h", "record.h"}, "peer/guests": {"guests.h"},
+    "peer/standby": {"standby.h"}, "peer/keeper": {"keeper.h", "manifest.h", "may_run.h", "record.h"}, "peer/guests": {"guests.h"},
     "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h", "quota.h"}, "peer/provision": {"provision.h"},
     "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
     "peer/protect": {"protect.h"}, "peer/sleep": {"sleep.h"}, "peer/remote": {"remote.h"}, "policy/sleep": set(),
+    "peer/backup": {"backup.h"},
     "peer": {"peer.h"},
 }
 

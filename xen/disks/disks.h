@@ -18,6 +18,7 @@
 #ifndef XEN_DISKS_H
 #define XEN_DISKS_H
 
+#include "xen/disks/backup_wire.h"
 #include "xen/disks/store.h"
 #include "xen/hypervisor.h"
 
@@ -34,6 +35,19 @@ enum disk_step {
     DISK_STEP_RETIRE,  /* a true copy becomes an old one; VI_ESTATE while a guest uses it */
     DISK_STEP_PROMOTE, /* cuts the stream of `copy`, and then see disk_store_promote() */
     DISK_STEP_DISCARD  /* a standby copy becomes an old one */
+};
+
+#define DISK_SETS_MAX 8 /* backups and restores at once; one more gets VI_EFULL */
+
+/* The writable disks of a guest, for a backup or a restore. */
+struct disk_set {
+    unsigned n;
+    struct disk_of_set {
+        struct vi_id id;
+        char name[DISK_NAME];
+        uint64_t sectors;
+    } disk[BACKUP_DISKS_MAX];
+    uint64_t room; /* sectors for each snapshot of a backup; 0: the host chooses */
 };
 
 struct disk_info {
@@ -89,6 +103,13 @@ struct disks_ops {
     /* See disk_store_grow(). VI_EAGAIN while the disk is being copied, or holds. */
     int (*grow)(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
                 void *arg);
+
+    /* Sends the disks as they are at one instant over the stream socket fd, while their guest goes
+     * on writing: see backup_wire.h. Meanwhile they can't be mirrored, grown or removed, and a
+     * request to mirror one to a standby ends the backup. */
+    int (*backup)(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
+    /* Makes all of the disks from such a stream, or none. Old copies of them are removed first. */
+    int (*restore)(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
 
     /* ---- the source of a handover */
 

@@ -54,6 +54,8 @@ int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t c
  * way includes it. Call both from the loop. */
 bool disk_host_named(struct disks *s, const char *name, struct vi_id *id);
 void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len);
+/* The same before each write, for a backup under way. */
+void disk_host_will_write(struct disks *s, const struct vi_id *id, uint64_t at, size_t len);
 /* For plain files, too: the size that the guest sees, which may grow. 0: there is no such disk. */
 uint64_t disk_host_sectors(struct disks *s, const struct vi_id *id);
 /* For plain files, too: must the writes so far still wait for a standby, before they are done? */

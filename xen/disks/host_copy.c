@@ -46,7 +46,7 @@ static struct disk_way *of_handover(struct disk_host *h, const struct vi_id *han
 bool disk_way_running(struct disk_host *h, const struct vi_id *id)
 {
     struct disk_way *w = find(h, id);
-    return w && w->running;
+    return (w && w->running) || disk_in_set(h, id, false);
 }
 
 struct disk_way *disk_way_of_standby(struct disk_host *h, const struct vi_id *id, bool serves)
@@ -406,6 +406,14 @@ static void begin_way(struct disk_job *j)
         old->serves == w->serves && !h->closing) {
         stop(old); /* the request was repeated, with new streams */
         wait_for(old, j, begin_way);
+        return;
+    }
+    if (disk_in_set(h, &j->id, false)) {
+        if (w->standby)
+            disk_backup_give_way(h, &j->id);
+        j->way = NULL;
+        free_way(w);
+        disk_job_later(j, VI_ESTATE, "it is being backed up");
         return;
     }
     if ((old && old->running) || !has_place(w) || h->closing) {

@@ -41,8 +41,9 @@ struct disk_job {
     struct disk_info *list;
     unsigned n;
     uint64_t room;
-    struct disk_way *way; /* mirror, serve */
-    uint64_t deadline;    /* complete: as uv_now(); 0: none */
+    struct disk_set_work *set; /* backup, restore */
+    struct disk_way *way;      /* mirror, serve */
+    uint64_t deadline;         /* complete: as uv_now(); 0: none */
 };
 
 /* One side of a copy. After it has ended, its result is remembered until something else is done to
@@ -116,6 +117,7 @@ struct disk_host {
     pthread_mutex_t store_lock; /* whoever uses the store, or writes `seen`, holds it */
     struct disk_way *ways;
     struct disk_ailing *ailing;
+    struct disk_set_work *sets;
     unsigned n_running, n_jobs;
     struct disk_job *making; /* disks that are being made */
     pthread_t thread;
@@ -216,6 +218,14 @@ int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi
                       enum disk_step step, hv_done *done, void *arg);
 /* Makes the standby copy of a serve whose disk has failed an old one, and then answers its job. */
 void disk_standby_failed(struct disk_job *j, const char *why);
+
+/* ---- host_set.c, host_backup.c, host_restore.c */
+int disk_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
+int disk_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
+/* Is the disk being restored, or else being backed up? */
+bool disk_in_set(struct disk_host *h, const struct vi_id *id, bool restored);
+/* Has the disk's backup end soon. */
+void disk_backup_give_way(struct disk_host *h, const struct vi_id *id);
 
 /* ---- host_make.c */
 int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,

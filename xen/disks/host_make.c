@@ -67,15 +67,10 @@ static int open_image(struct disk_job *j, uint64_t *size)
     return fd < 0 ? said(j, VI_ENOTFOUND, "this host has no such image") : fd;
 }
 
-static bool all_zero(const uint8_t *data, size_t len)
-{
-    return data[0] == 0 && memcmp(data, data + 1, len - 1) == 0;
-}
-
 /* Skips zeros, since the file is full of them. */
 static bool put(int to, const uint8_t *data, size_t len, uint64_t at)
 {
-    return all_zero(data, len) || file_write_all_at(to, data, len, at);
+    return backup_is_zero(data, len) || file_write_all_at(to, data, len, at);
 }
 
 /* Reports the progress. False: the host's disks are being closed. */
@@ -196,7 +191,7 @@ bool disk_being_made(struct disk_host *h, const struct vi_id *id)
     for (struct disk_job *j = h->making; j; j = j->next_making)
         if (vi_id_equal(&j->id, id))
             return true;
-    return false;
+    return disk_in_set(h, id, true);
 }
 
 static bool name_being_made(struct disk_host *h, const char *name)

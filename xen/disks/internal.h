@@ -67,6 +67,9 @@ bool dm_caches(const char *path);
 
 /* ---- loop.c */
 
+/* Makes a loop device on the file, which goes when nobody has it open any more. The caller closes
+ * *held. */
+int loop_open_held(const char *file, int *held, char path[DISK_PATH], char *why, size_t cap);
 /* Gives a loop device the size that its file has now. Any other device stays as it is. */
 void loop_follow_file(const char *loop);
 /* A loop device answers a write from its file's cache. If the storage loses it later, the device's

@@ -36,9 +36,11 @@ bool disk_lies_on(const char *device, const char *path)
     return does;
 }
 
-static int loop_on(int control_fd, int file, unsigned sector_size, char path[DISK_PATH])
+static int loop_on(int control_fd, int file, unsigned sector_size, int *held, char path[DISK_PATH])
 {
-    struct loop_config c = {.fd = (uint32_t)file, .block_size = sector_size};
+    struct loop_config c = {.fd = (uint32_t)file,
+                            .block_size = sector_size,
+                            .info.lo_flags = held ? LO_FLAGS_AUTOCLEAR : 0};
     int number = ioctl(control_fd, LOOP_CTL_GET_FREE), loop, err;
     if (number < 0)
         return VI_EIO;
@@ -47,12 +49,15 @@ static int loop_on(int control_fd, int file, unsigned sector_size, char path[DIS
     if (loop < 0)
         return VI_EIO;
     err = ioctl(loop, LOOP_CONFIGURE, &c) ? (errno == EBUSY ? VI_EAGAIN : VI_EIO) : 0;
-    close(loop);
+    if (held && !err)
+        *held = loop;
+    else
+        close(loop);
     return err;
 }
 
-static int loop_open(const char *file, unsigned sector_size, char path[DISK_PATH], char *why,
-                     size_t cap)
+static int loop_open(const char *file, unsigned sector_size, int *held, char path[DISK_PATH],
+                     char *why, size_t cap)
 {
     int control_fd = open("/dev/loop-control", O_RDWR | O_CLOEXEC),
         fd = open(file, O_RDWR | O_CLOEXEC), err = VI_EAGAIN;
@@ -62,7 +67,7 @@ static int loop_open(const char *file, unsigned sector_size, char path[DISK_PATH
     }
     for (int i = 0; err == VI_EAGAIN && i < LOOP_TRIES;
          i++) /* somebody else has taken the free number */
-        err = loop_on(control_fd, fd, sector_size, path);
+        err = loop_on(control_fd, fd, sector_size, held, path);
     if (err == VI_EIO || err == VI_EAGAIN)
         snprintf(why, cap, "%s: can't get a loop device: %s", file, strerror(errno));
     if (control_fd >= 0)
@@ -70,6 +75,11 @@ static int loop_open(const char *file, unsigned sector_size, char path[DISK_PATH
     if (fd >= 0)
         close(fd);
     return err;
+}
+
+int loop_open_held(const char *file, int *held, char path[DISK_PATH], char *why, size_t cap)
+{
+    return loop_open(file, 0, held, path, why, cap);
 }
 
 static void limit_path(const char *loop, const char *name, char out[128])
@@ -133,7 +143,7 @@ static void forget_loss(const char *loop)
 int disk_loop_open(const char *file, unsigned sector_size, char path[DISK_PATH], char *why,
                    size_t cap)
 {
-    int err = loop_open(file, sector_size, path, why, cap);
+    int err = loop_open(file, sector_size, NULL, path, why, cap);
     if (!err)
         forget_loss(path);
     if (!err && set_discards(path, 0))

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "xen/disks/snapshot.h"
 
 /* Sectors. A mirror splits requests at its regions, and refuses one that is larger than the disk.
  */
@@ -43,7 +44,7 @@ int route_remove(const char *name, enum route route, char *why, size_t cap)
 
 static int remove_routes(const char *name, char *why, size_t cap)
 {
-    int first_err = 0;
+    int first_err = snapshot_remove(name, why, cap); /* it may lie on them */
     for (enum route route = ROUTES; route-- > 0;) {
         int err = route_remove(name, route, why, cap);
         first_err = first_err ? first_err : err;

@@ -295,6 +295,8 @@ static void write_one(struct sim *s, struct sim_disk *d)
         return;
     d->table[block].intended = ++d->number;
     fill(data, &d->id, block, d->number);
+    if (!d->shared)
+        disk_host_will_write(s->disks, &d->id, (uint64_t)block * SIM_BLOCK, SIM_BLOCK);
     if (!save_entry(d, block) || d->fails ||
         pwrite(d->fd, data, SIM_BLOCK, (off_t)block * SIM_BLOCK) != SIM_BLOCK) {
         if (!d->shared && disk_host_write_failed(s->disks, &d->id))

@@ -61,8 +61,8 @@ static void test_modules(void **unused)
     look();
     for (unsigned i = 0; i < DOCTOR_MODULES; i++) {
         const char *name = doctor_modules[i].name;
-        bool missing =
-            !strcmp(name, "nbd") || !strcmp(name, "dm-mirror") || !strcmp(name, "dm-delay");
+        bool missing = !strcmp(name, "nbd") || !strcmp(name, "dm-mirror") ||
+                       !strcmp(name, "dm-delay") || !strcmp(name, "dm-snapshot");
         assert_int_equal(f.modules[i], missing ? ANSWER_NO : ANSWER_YES);
     }
 }
