@@ -26,11 +26,13 @@ In wan-guest-image an empty guest has come with the image before, so both hosts 
 wan-environment have disks of 1 GiB, to which each writes 5 blocks a second; the destination has nothing of them.
 `lines` has what a ping and a plain TCP stream make of each line.
 
-Runs that mostly wait for a `wan` line go side by side, each on a line of its own. Then the others go alone.
+Runs that mostly wait for a `wan` line go side by side, each on a line of its own; so do the siblings of the systems
+that send them independently. Then the others go alone.
 A row says `busy_machine` if other work kept the CPUs busy between the runs.
 RUNS (3) is how often each is run; QUICK=1: once. CASES=wan-guest,lan-guest and SYSTEMS=violin,ssh run only those, and
 keep the other rows of the last report. SAMPLES is the samples' folder; they are made if they are missing."""
-import concurrent.futures
+import dataclasses
+import itertools
 import json
 import os
 import statistics
@@ -38,6 +40,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "net"))
@@ -48,7 +51,7 @@ from sshd import install_ssh  # noqa: E402
 
 RUNS = int(os.environ.get("RUNS", "1" if os.environ.get("QUICK") == "1" else "3"))
 SAMPLES = os.path.abspath(os.environ.get("SAMPLES") or os.path.join(ROOT, "build", "samples"))
-SIDE_BY_SIDE = 5  # each takes about a fifth of a core
+SIDE_BY_SIDE = 4  # beside one of zstd; each takes about a fifth of a core
 BUSY_CORES = 0.3  # if other work takes more, the figures say little
 
 
@@ -84,51 +87,74 @@ def cores_in_use():
     return os.cpu_count() - (idle() - before) / (time.monotonic() - began)
 
 
+@dataclasses.dataclass
+class Job:
+    """Its cases run one after the other, since a case that is cut needs the bytes of an earlier one."""
+    system: str
+    cases: list[str]
+    guests: tuple[str, ...] = ()  # only these of the case
+
+    def mostly_waits(self):
+        case = CASES[self.cases[0]]
+        return case.line is WAN and (self.system != "violin" or RANDOM in case.guests[0].dumps)
+
+
+def jobs_of(cases, systems):
+    """Only Violin gains from a guest's siblings. So for the others, each guest is a job of its own."""
+    for case in (c for c in cases if not CASES[c].cut_half_of):
+        chain = [case, *(cut for cut in cases if CASES[cut].cut_half_of == case)]
+        for system in systems:
+            if system == "violin":
+                yield Job(system, chain)
+            else:
+                yield from (Job(system, chain, (g.name,)) for g in CASES[case].guests)
+
+
 class Bench:
     def __init__(self, samples):
         self.samples, self.began = samples, time.monotonic()
         self.runs, self.failed = {}, []
         self.other_work = [cores_in_use()]
 
-    def run_once(self, case, system, cut_mb=0):
+    def run_once(self, case, system, cut_mb=0, guests=()):
         """Its figures, or None after a failure."""
         command = [sys.executable, os.path.join(HERE, "migrate_systems.py"), case, system, self.samples, str(cut_mb)]
-        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        done = subprocess.run([*command, *guests], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        name = " ".join([case, system, *guests])
         if done.returncode:
-            self.failed.append(f"{case} {system}")
-            print(f"{done.stdout}\nFAILED: {case} {system}", flush=True)
+            self.failed.append(name)
+            print(f"{done.stdout}\nFAILED: {name}", flush=True)
             return None
 
         figures = json.loads(done.stdout.splitlines()[-1])
         said = ", ".join(f"{k} {v:.2f}" for k, v in figures.items() if k != "orders")
-        print(f"{time.monotonic() - self.began:5.0f} s  {case} {system}: {said}", flush=True)
+        print(f"{time.monotonic() - self.began:5.0f} s  {name}: {said}", flush=True)
         return figures
 
-    def run_cases(self, system, cases):
-        """One after the other, since a case that is cut needs the bytes of an earlier one."""
-        for case in cases:
-            uncut = CASES[case].cut_half_of
-            if uncut and (uncut, system) not in self.runs:
-                return
-            figures = self.run_once(case, system, self.runs[uncut, system][-1]["sent_mb"] / 2 if uncut else 0)
-            if figures:
-                self.runs.setdefault((case, system), []).append(figures)
+    def run_job(self, job):
+        """Returns the figures of each case and system, which are None from a failure on."""
+        first, *cut = job.cases
+        uncut = self.run_once(first, job.system, 0, job.guests)
+        others = [uncut and self.run_once(case, job.system, uncut["sent_mb"] / 2, job.guests) for case in cut]
+        return [((case, job.system), figures) for case, figures in zip(job.cases, [uncut, *others])]
 
-    def run_all(self, cases, systems):
-        uncut = [c for c in cases if not CASES[c].cut_half_of]
-        chains = [[c, *(cut for cut in cases if CASES[cut].cut_half_of == c)] for c in uncut]
-        jobs = [(system, chain) for chain in chains for system in systems]
-        waiting = [(s, chain) for s, chain in jobs
-                   if CASES[chain[0]].line is WAN and (s != "violin" or RANDOM in CASES[chain[0]].guests[0].dumps)]
+    def run_all(self, jobs):
+        waiting = sorted((job for job in jobs if job.mostly_waits()), key=lambda job: -len(job.cases))
+        with ThreadPoolExecutor(SIDE_BY_SIDE) as plain, ThreadPoolExecutor(1) as packing:  # zstd takes half a core
+            futures = [(packing if job.system == "zstd" else plain).submit(self.run_job, job) for job in waiting]
+        results = [future.result() for future in futures]
+        self.other_work.append(cores_in_use())
 
-        longest_first = sorted(waiting, key=lambda job: -len(CASES[job[1][0]].guests))
-        with concurrent.futures.ThreadPoolExecutor(SIDE_BY_SIDE) as pool:
-            list(pool.map(lambda job: self.run_cases(*job), longest_first))
+        results += [self.run_job(job) for job in jobs if not job.mostly_waits()]
         self.other_work.append(cores_in_use())
-        for job in jobs:
-            if job not in waiting:
-                self.run_cases(*job)
-        self.other_work.append(cores_in_use())
+
+        parts = {}
+        for key, figures in itertools.chain(*results):
+            parts.setdefault(key, []).append(figures)
+        for key, of in parts.items():
+            if all(of):
+                whole = {m: (max if m == "pause_s" else sum)(figures[m] for figures in of) for m in of[0]}
+                self.runs.setdefault(key, []).append(whole)
 
 
 def earlier_rows(but):
@@ -180,7 +206,7 @@ def main():
         one_case_of = {CASES[c].line.name: c for c in reversed(cases)}
         lines = {line: bench.run_once(case, "line") for line, case in one_case_of.items()}
         for _ in range(RUNS):
-            bench.run_all(cases, systems)
+            bench.run_all(list(jobs_of(cases, systems)))
 
     write(bench, {(c, s) for c in cases for s in systems}, lines)
     if bench.failed:

@@ -89,7 +89,10 @@ static void take_frames(struct way *w)
         *f = (struct frame){.due = w->busy_until + delay, .len = (size_t)len};
         memcpy(f->bytes, bytes, f->len);
 
-        *(w->first ? &w->last->next : &w->first) = f;
+        if (w->first)
+            w->last->next = f;
+        else
+            w->first = f;
         w->last = f;
     }
 }

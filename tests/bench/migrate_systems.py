@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""migrate_systems.py CASE SYSTEM FOLDER CUT_MB: one run of bench_migrate.py, in a lab of its own.
+"""migrate_systems.py CASE SYSTEM FOLDER CUT_MB [GUEST]: one run of bench_migrate.py, in a lab of its own.
 
 FOLDER has the samples, and is on a disk. The connections break after CUT_MB, unless that is 0. With the system `line`,
-it measures the case's line instead. It prints the figures as JSON."""
+it measures the case's line instead. With GUEST, only that one of the case moves. It prints the figures
+as JSON."""
 import contextlib
+import dataclasses
 import json
 import os
 import shlex
@@ -293,14 +295,15 @@ def measure(lab, case, system, samples, cut_mb):
 
 
 def main():
-    case, system, samples, cut_mb = sys.argv[1:]
+    name, system, samples, cut_mb, *only = sys.argv[1:]
+    case = dataclasses.replace(CASES[name], guests=tuple(g for g in CASES[name].guests if g.name in only or not only))
     program = os.environ["LAST_RELEASE"] if system == RELEASED else None
     memory = tempfile.mkdtemp(prefix="violin-memory-", dir="/dev/shm")
     try:
         with Lab(hosts=2, cpus=8, memory=8192, program=program, settings={"mode": "observe"}) as lab:
             for h in lab.hosts:  # the guests' memory is in memory, and everything else on a disk
                 os.symlink(tempfile.mkdtemp(dir=memory), os.path.join(h.dir, "sim", "guests"))
-            print(json.dumps(measure(lab, CASES[case], system, samples, float(cut_mb))))
+            print(json.dumps(measure(lab, case, system, samples, float(cut_mb))))
     finally:
         shutil.rmtree(memory)
 

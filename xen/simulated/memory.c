@@ -323,10 +323,10 @@ int sim_transfer_arrived(struct sim_transfer *x)
 
 void sim_transfer_free(struct sim *s, struct sim_transfer *x)
 {
-    if (!x)
+    struct sim_memory *m = x ? x->memory : NULL;
+    if (!m)
         return;
 
-    struct sim_memory *m = x->memory;
     if (*find(s, &m->guest) == m && !sim_model_by_uuid(s->model, &m->guest))
         sim_memory_drop(s, &m->guest);
     release(s, m);
