@@ -5,7 +5,7 @@ import shutil
 
 import facts
 from facts import bridge, fact, follows, state_of, wait_for
-from images import IDLE, SELDOM
+from images import IDLE
 from xenlab import OBSERVE, XenLab
 
 # A kernel as IDLE, which answers each byte at the first serial port with the next one.
@@ -64,7 +64,9 @@ class Command:
 
 
 def migrate(name, to):
-    wait_for(f"{name} migrates", lambda: h1.violin(f"migrate {name} {to.name} --force") or True)
+    """A slow machine may take a host for dead, so the order is repeated."""
+    wait_for(f"{name} migrates", lambda: state_of(to, name) == "running" or
+             h1.violin(f"migrate {name} {to.name} --force"))
     wait_for(f"only {to.name} has it", lambda: facts.copies(lab.hosts, name) == [to.name])
 
 
@@ -84,43 +86,6 @@ def console_hosts():
     wait_for("both have its bridge", lambda: all(h.json("env list") and bridge(h, "web") for h in lab.hosts))
 
 
-@fact
-@follows(console_hosts)
-def console_migrates():
-    """a console from the other host goes on through a migration and a reboot, and gives way to `xl console`"""
-    h2.create("text", bridge(h2, "web"), "00:16:3e:09:00:01", 96, 96, SELDOM)
-    wait_for("it has booted", lambda: "DOMU-UP" in h2.guest_log("text"), 900)
-    found("text")
-    c = Command(h1, "console", "violin guest console text")
-    c.shows("DOMU-UP")
-    c.type("(i=0; while [ ! -e /tmp/stop ]; do i=$((i+1)); echo tick $i.; sleep 1; done) &\\n")
-    c.calculates(100)
-
-    migrate("text", h1)
-    c.shows("[text is on host1 now]")
-    c.calculates(200)
-    c.type("touch /tmp/stop\\n")
-    c.calculates(300)
-    ticks = [int(n) for n in re.findall(r"tick (\d+)\.", c.text())]
-    assert len(ticks) > 2 and ticks == list(range(1, len(ticks) + 1)), ticks
-
-    c.type("reboot -f\\n")
-    c.shows("[the console of text begins anew on host1]")
-    wait_for("it boots again", lambda: c.text().count("DOMU-UP") == 2, 900)
-    c.calculates(400)
-
-    h1.sh(f"cp /mnt/xenconsole {XENCONSOLE}")
-    xl = Command(h1, "xl", "xl console text")
-    c.shows("`xl console` has it")
-    c.shows("ended with 1")
-    xl.calculates(500)
-    xl.end()
-    again = wait_for("Violin has it again", lambda: h1.violin("guest console text"))
-    assert "sum 401" in again and "sum 501" not in again, again
-    h1.sh("xl destroy text")
-    return {"lines_through_the_migration": len(ticks), "lines_lost": 0}
-
-
 def greeting(port):
     """What a viewer on host1 is told: the server's version, and at the end the screen's title."""
     v = Command(h1, "viewer", f"socat - TCP:127.0.0.1:{port}")
@@ -133,19 +98,22 @@ def greeting(port):
 @fact
 @follows(console_hosts)
 def console_of_a_pc():
-    """an HVM guest's serial port and VNC screen from the other host, before and after it has migrated there"""
-    h1.violin("delegate host2 operate")
+    """an HVM guest's serial port and VNC screen from the other host, through a migration"""
+    wait_for("host2 gets the right", lambda: h1.violin("delegate host2 operate"))
     h2.xl_create("pc", f'name = "pc"\ntype = "hvm"\nkernel = "/mnt/images/answers"\nmemory = 48\nserial = "pty"\n'
                        f'vif = [ "bridge={bridge(h2, "web")},type=vif" ]\n')
     found("pc")
-    c = Command(h1, "serial", "violin guest console pc")
+    c = Command(h1, "serial", "violin guest console pc --follow")
     wait_for("it answers", lambda: c.type("HAL") or "IBM" in c.text(), 600)
-    c.end()
     screen = Command(h1, "screen", "violin guest screen pc --port 5999")
     screen.shows("127.0.0.1:5999")
     greeting(5999)
 
     migrate("pc", h1)
+    c.shows("[pc is on host1 now]")
+    c.type("VMS")
+    c.shows("WNT")
+    c.end()
     greeting(5999)
     screen.shows("a viewer sees pc on host1")
     screen.end()
@@ -157,3 +125,45 @@ def console_of_a_pc():
     wait_for("its last output is shown", recorded)
     assert state_of(h1, "pc") == "running"
     h1.sh("xl destroy pc")
+
+
+@fact
+@follows(console_hosts)
+def console_migrates():
+    """a PVH guest's console from the other host gives way to `xl console`, and follows a migration and a reboot"""
+    h2.create("text", bridge(h2, "web"), "00:16:3e:09:00:01", 96, 96, "report=3600")
+    wait_for("it has booted", lambda: "DOMU-UP" in h2.guest_log("text"), 900, every=10)
+    found("text")
+    c = Command(h1, "console", "violin guest console text --follow")
+    c.shows("DOMU-UP")
+    c.calculates(100)
+
+    h2.sh(f"cp /mnt/xenconsole {XENCONSOLE}")
+    xl = Command(h2, "xl", "xl console text")
+    c.shows("`xl console` has it")
+    c.shows("ended with 1")
+    h2.type("text", "echo sum $((200 + 1))")  # xl reads only a terminal
+    xl.shows("sum 201")
+    xl.end()
+    wait_for("`xl console` has ended", lambda: not h2.sh("pidof xenconsole", check=False))
+    c = Command(h1, "console", "violin guest console text --follow")
+    c.shows("sum 101")
+    assert "sum 201" not in c.text()
+
+    c.type("(i=0; while [ ! -e /tmp/stop ]; do i=$((i+1)); echo tick $i.; sleep 20; done) &\\n")
+    c.shows("tick 1.")
+    migrate("text", h1)
+    c.shows("[text is on host1 now]")
+    wait_for("it goes on counting", lambda: "tick" in c.text().split("host1 now")[1])
+    c.type(": >/tmp/stop\\n")
+    c.calculates(300)
+    ticks = [int(n) for n in re.findall(r"tick (\d+)\.", c.text())]
+    assert ticks == list(range(1, len(ticks) + 1)), ticks
+    print(f"      the console has shown all {len(ticks)} lines", flush=True)
+
+    c.type("reboot -f\\n")
+    c.shows("[the console of text begins anew on host1]")
+    wait_for("it boots again", lambda: c.text().count("DOMU-UP") == 2, 900, every=10)
+    c.calculates(400)
+    h1.sh("xl destroy text")
+    return {"lines_through_the_migration": len(ticks)}

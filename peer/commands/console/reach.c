@@ -139,7 +139,10 @@ static enum reach_outcome open_at(struct reach *r, const struct place *at, struc
     cli_one_param(&p, "guest", at->uuid);
     if (r->position)
         cli_put_number(&p, "position", r->position);
-    if ((err = cli_call_plain(r->c, r->method, &p, &answer)))
+    err = cli_call_plain(r->c, r->method, &p, &answer);
+    if (err == CLI_FAILED && r->c->code == VI_ETIMEDOUT)
+        return because(r, REACH_AWAY, "%s is on %s, which doesn't answer", r->name, at->host);
+    if (err)
         return failed(r, err);
 
     uint64_t position = (uint64_t)cli_get_number(&answer, "position", 0);
