@@ -53,7 +53,7 @@ def snapshots_in_use():
 
 def numbers_on(host, device):
     said = inside(host, "writer", f"echo has $(dd if=/dev/{device} bs=4096 count={PLACES} 2>/dev/null | tr -d '\\0') .",
-                  r"\nhas ([\d ]+)\.")
+                  r"has ([\d ]+)\.")
     return sorted(map(int, said.group(1).split()))
 
 
@@ -81,13 +81,13 @@ def disk_grows():
     before = writes(h2)[-1][0]
     h1.violin(f"disk grow random {GROWN}M")
     wait_for("the guest sees it", lambda: int(
-        inside(h2, "writer", "echo size $(cat /sys/block/xvda/size).", r"\nsize (\d+)\.").group(1)) == GROWN * 2048)
+        inside(h2, "writer", "echo size $(cat /sys/block/xvda/size).", r"size (\d+)\.").group(1)) == GROWN * 2048)
 
     last = GROWN * 256 - 1
     write = f"dd of=/dev/xvda bs=4096 seek={last} count=1 conv=sync,fsync"
-    inside(h2, "writer", f"echo new room | {write} && echo written $?", r"\nwritten 0")
+    inside(h2, "writer", f"echo new room | {write} && echo written $?", r"written 0")
     assert h2.sh(f"dd if=/dev/mapper/violin-random bs=4096 skip={last} 2>/dev/null | tr -d '\\0'").strip() == "new room"
-    inside(h2, "writer", f"{write} </dev/zero && echo written $?", r"\nwritten 0")
+    inside(h2, "writer", f"{write} </dev/zero && echo written $?", r"written 0")
 
     goes_on_writing(h2)
     return {"from_mib": DISKS["random"], "to_mib": GROWN, "blocks_verified": verified(h2),
@@ -102,8 +102,9 @@ def backup_restored():
     wait_for("it counts", lambda: counted() > 3)
     began = time.monotonic()
     # The archive begins with the images, which are read at once. Then its reader waits.
-    h2.sh(f"({WITH_LIBRARY} violin guest backup writer - | (dd bs=1M iflag=fullblock count={images_mib() + 1}; "
-          f"until [ -e /tmp/read ]; do sleep 2; done; cat) >{TAR}; echo ended with $?) >/tmp/backup.log 2>&1 &")
+    reader = f"dd bs=1M iflag=fullblock count={images_mib() + 1}; until [ -e /tmp/read ]; do sleep 2; done; cat"
+    h2.sh(f": >/tmp/backup.log; setsid bash -c '{WITH_LIBRARY} violin guest backup writer - | ({reader}) >{TAR}; "
+          "echo ended with $?' >/tmp/backup.log 2>&1 &")
     wait_for("the guest writes through snapshots",
              lambda: snapshots_in_use() == len(DISKS) or "ended" in h2.sh("cat /tmp/backup.log"), 600)
     waited_from = counted()
