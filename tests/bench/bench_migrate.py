@@ -21,7 +21,8 @@ Metrics:
   orders   only in wan-cut: 2 if the migration failed and was ordered again; the other metrics count both
 
 Cases (migrate_cases.py): `wan` has 100 Mbit/s, a round trip of 40 ms and a queue of 40 ms; `lan` has 1 Gbit/s. The
-guest is warm and idle. The busy one rewrites the pages that redis, sqlite and a computation changed, at 200 MiB/s.
+guest is warm and idle. The busy one rewrites 50 MB at 200 MiB/s: the pages that redis, sqlite and a computation
+changed, and as many others as are missing, in the same bits.
 In wan-guest-image an empty guest has come with the image before, so both hosts have hashed it. The siblings of
 wan-environment have disks of 1 GiB, to which each writes 5 blocks a second; the destination has nothing of them.
 `lines` has what a ping and a plain TCP stream make of each line.
@@ -46,6 +47,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "net"))
 from line import WAN  # noqa: E402
 from migrate_cases import AIMS, CASES, METRICS, RANDOM, SYSTEMS  # noqa: E402
+from migrate_samples import provide  # noqa: E402
 from report import ROOT, Report  # noqa: E402
 from sshd import install_ssh  # noqa: E402
 
@@ -60,20 +62,6 @@ def chosen(variable, known):
     for name in set(names) - set(known):
         sys.exit(f"{variable} has no `{name}`: use {', '.join(known)}")
     return [name for name in known if name in names or not names]
-
-
-def link_samples(cases, folder):
-    """Fills a folder with what these cases need."""
-    names = {name for c in cases for g in c.guests for name in (*g.dumps, g.disk, c.image)} - {""}
-    if not all(os.path.exists(os.path.join(SAMPLES, name)) for name in names - {RANDOM}):
-        subprocess.run([os.path.join(HERE, "memory_samples.sh"), SAMPLES], check=True)
-
-    for name in names - {RANDOM}:
-        os.symlink(os.path.join(SAMPLES, name), os.path.join(folder, name))
-    if RANDOM in names:
-        with open(os.path.join(folder, RANDOM), "wb") as f:
-            f.writelines(os.urandom(1 << 20) for _ in range(512))
-            os.fsync(f.fileno())
 
 
 def cores_in_use():
@@ -201,7 +189,7 @@ def main():
         install_ssh()
 
     with tempfile.TemporaryDirectory(prefix="violin-samples-") as samples:
-        link_samples([CASES[c] for c in cases], samples)
+        provide([CASES[c] for c in cases], SAMPLES, samples)
         bench = Bench(samples)
         one_case_of = {CASES[c].line.name: c for c in reversed(cases)}
         lines = {line: bench.run_once(case, "line") for line, case in one_case_of.items()}

@@ -6,7 +6,8 @@ from line import FAST, LAN, WAN, Shape
 RELEASED = "violin-7f67843"
 SYSTEMS = ["violin", RELEASED, "ssh", "zstd"]
 METRICS = {"whole_s": "s", "pause_s": "s", "sent_mb": "MB"}
-RANDOM = "random"  # the name of a dump that is no sample
+RANDOM, TOPPED_UP = "random", "topped-up"  # dumps that migrate_samples.py derives
+BUSY_BYTES = 50_000_000
 
 
 @dataclasses.dataclass(frozen=True)
@@ -29,7 +30,8 @@ class Case:
 
 
 IDLE = Guest("idle", ("1.warm", "1.idle"), dirty=0.25)
-BUSY = Guest("busy", (*IDLE.dumps, "1.redis", "1.sqlite", "1.floats0", "1.floats"), dirty=200, cpu=100)
+BUSY = Guest("busy", (*IDLE.dumps, "1.redis", "1.sqlite", "1.floats0", "1.floats", TOPPED_UP),
+             dirty=200, cpu=100)
 SIBLINGS = (dataclasses.replace(IDLE, name="sibling1", disk="1.disk"),
             *(Guest(f"sibling{n}", (f"{n}.warm",), disk=f"{n}.disk") for n in (2, 3, 4)))
 

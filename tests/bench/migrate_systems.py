@@ -19,7 +19,7 @@ import uuid
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "net"))
 from lab import Lab, run, wait_for  # noqa: E402
 from line import TOOLS, Line  # noqa: E402
-from migrate_cases import CASES, RELEASED  # noqa: E402
+from migrate_cases import BUSY_BYTES, CASES, RELEASED  # noqa: E402
 from real_memory import MIB, PAGE, RealGuest, first_difference, give_dumps  # noqa: E402
 from sshd import Sshd  # noqa: E402
 
@@ -272,14 +272,8 @@ class Released(Violin):
             return made["uuid"], contextlib.nullcontext()
 
         # Its simulator limits a round to the used memory, and the last one to what is dirtied in a moment.
-        busy = f"load {guest.name} used={self.changing_mib(guest)} dirty=10000000"
+        busy = f"load {guest.name} used={BUSY_BYTES / MIB} dirty=10000000"
         return made["uuid"], self.after(mib / 10, lambda: self.source.sim(busy))
-
-    def changing_mib(self, guest):
-        with contextlib.ExitStack() as files:
-            dumps = [files.enter_context(open(self.sample(name), "rb")) for name in guest.dumps]
-            pages = sum(len({f.read(PAGE) for f in dumps}) > 1 for _ in range(self.mib(guest) * MIB // PAGE))
-        return pages * PAGE / MIB
 
 
 def measure(lab, case, system, samples, cut_mb):
