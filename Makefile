@@ -23,7 +23,8 @@ MAKEFLAGS += --no-print-directory
 endif
 
 comma     := ,
-SRC       := $(filter-out peer/main.c,$(sort $(shell find gossip overlay policy xen peer -name '*.c')))
+HOOK      := xen/libxl/hook/rounds.c
+SRC       := $(filter-out peer/main.c $(HOOK),$(sort $(shell find gossip overlay policy xen peer -name '*.c')))
 OBJ       := $(SRC:%.c=$(BUILD)/obj/%.o)
 SIMSRC    := $(sort $(shell find tests/sim -name '*.c'))
 SIMMAIN   := $(filter %_main.c,$(SIMSRC))
@@ -65,7 +66,7 @@ help:
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'
 	@echo 'make check-xen-guests  HVM guests move between real Xen hosts, and guests to the next Debian release (one to two hours)'
 	@echo 'make check-xen-as-is  guests that ran before Violin leave a real Xen host as they are, with their disks (one hour)'
-	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes or hangs; an agent dies (40 minutes)'
+	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes, hangs or is too busy; an agent dies (50 minutes)'
 	@echo 'make check-xen-operate  guests on real Xen are run from any host; FACTS="NAMES" plays only those (half an hour)'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
@@ -105,9 +106,15 @@ need:
 need-%:
 	@deploy/need.sh --install --demo --tests --$*
 
-$(BUILD)/violin: $(BUILD)/obj/peer/main.o $(BUILD)/libviolin.a
+$(BUILD)/violin: $(BUILD)/obj/peer/main.o $(BUILD)/libviolin.a | $(BUILD)/rounds.so
 	@echo '  LINK   $@'
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+
+# It is loaded into a program of Xen, which has no sanitizer.
+$(BUILD)/rounds.so: $(HOOK) $(HOOK:.c=.h)
+	@echo '  LINK   $@'
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(VCFLAGS) $(filter-out -fsanitize%,$(CFLAGS) $(LDFLAGS)) -fPIC -shared -o $@ $< -ldl
 
 $(BUILD)/violin-sim: $(BUILD)/obj/tests/sim/violin_sim_main.o $(BUILD)/libsim.a $(BUILD)/libviolin.a
 	@echo '  LINK   $@'
@@ -154,7 +161,7 @@ $(BUILD)/tests/oom: LDFLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(BUILD)/tests/weeks: LDFLAGS += -Wl,@tests/sim/machines/wrapped
 
 compile_commands.json: always
-	$(Q)for f in $(SRC) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c); do \
+	$(Q)for f in $(SRC) $(HOOK) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c); do \
 	    printf '{"directory": "%s", "file": "%s", "command": "%s -c %s"},\n' '$(CURDIR)' $$f '$(CC) $(VCFLAGS) $(CFLAGS)' $$f; \
 	done | sed '1s/^/[/; $$s/,$$/]/' >$@
 

@@ -13,13 +13,14 @@ prefixed = sed 's,@PREFIX@,$(PREFIX),g' deploy/$(1) | install -D -m $(2) /dev/st
 # systemd reads changed units only when it is told to.
 reload = @if [ -z "$(DESTDIR)" ] && [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 
-install: $(BUILD)/violin
+install: $(BUILD)/violin $(BUILD)/rounds.so
 	install -D -m 755 $(BUILD)/violin $(DESTDIR)$(PREFIX)/sbin/violin
 	install -D -m 644 deploy/violin.conf.example $(DESTDIR)/etc/violin/violin.conf.example
 	$(call prefixed,violin.service,644,lib/systemd/system/violin.service)
 	$(call prefixed,violin-agent.service,644,lib/systemd/system/violin-agent.service)
 	$(call prefixed,violin-web.service,644,lib/systemd/system/violin-web.service)
 	$(call prefixed,xendomains.conf,644,lib/systemd/system/xendomains.service.d/violin.conf)
+	install -D -m 644 $(BUILD)/rounds.so $(DESTDIR)$(PREFIX)/lib/violin/rounds.so
 	$(call prefixed,host-stops,755,lib/violin/host-stops)
 	$(call prefixed,xendomains.py,755,lib/violin/xendomains/xen)
 	install -D -m 644 deploy/violin.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/violin.conf

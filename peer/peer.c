@@ -201,6 +201,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     if (!err)
         err = handover_open(d, why, cap);
     if (!err)
+        envmove_configure(d); /* with what earlier migrations have taken */
+    if (!err)
         err = protect_open(d, why, cap);
     if (!err)
         err = net_listen(d, why, cap);

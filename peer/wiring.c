@@ -55,6 +55,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_GUEST: return places_rules_named(d, body, len, out);
     case CALL_MOVES: return policy_moves(d, body, len, out);
     case CALL_HISTORY: return policy_answer_history(d, body, len, out);
+    case CALL_PACE: return handover_pace_answer(d, from, body, len, out);
     case CALL_VIEW: return places_host_answer(d, body, len, out);
     case CALL_CPU: return places_cpu_answer(d, out);
     case CALL_OFFERS: return handover_offers_answer(out);
@@ -281,6 +282,7 @@ static const struct host_hooks host_hooks = {
     .clears_up = clears_up,
     .given = guests_disowned,
     .shut_down = guests_shut_down,
+    .copied = handover_copied,
 };
 
 /* ---- envs/ ---- */

@@ -32,7 +32,9 @@ static struct policy_needs needs_of(const struct plan_guest *g)
 
 static double cost_of(const struct policy *p, const struct plan_guest *g)
 {
-    return ((double)g->size_kb / policy_bandwidth(p) * 0.5 + 1) * (g->pct / 100 + 0.05);
+    struct policy_pace pace = policy_pace(p, &g->uuid, NULL);
+
+    return (policy_pace_seconds(&pace, g->size_kb, 0) * 0.5 + pace.pause_s) * (g->pct / 100 + 0.05);
 }
 
 /* ---- rules of environments ---- */
@@ -124,10 +126,25 @@ static void leave(struct policy_plan *plan, struct plan_guest *g)
     from->guests_after--;
 }
 
+/* This host has measured only its own lines. Others are taken to be like the best of these. */
+static struct policy_pace pace_of(const struct policy *p, const struct policy_plan *plan,
+                                  const struct plan_guest *g, unsigned to)
+{
+    const struct vi_id *a = &plan->host[g->host].id, *b = &plan->host[to].id;
+    const struct vi_id *other = vi_id_equal(a, &plan->self)   ? b
+                                : vi_id_equal(b, &plan->self) ? a
+                                                              : NULL;
+    struct policy_pace pace = policy_pace(p, &g->uuid, other);
+
+    pace.speed_measured &= other != NULL;
+    return pace;
+}
+
 static bool move(const struct policy *p, struct policy_plan *plan, struct plan_guest *g,
                  unsigned to, bool makes_room)
 {
     struct plan_host *there = &plan->host[to];
+    struct policy_pace pace = pace_of(p, plan, g, to);
     struct plan_move *m;
     if (plan->n_moves >= PLAN_MOVES) {
         plan->cut = true;
@@ -138,7 +155,8 @@ static bool move(const struct policy *p, struct policy_plan *plan, struct plan_g
                             .from = g->host,
                             .to = to,
                             .cost_s = cost_of(p, g),
-                            .carry_s = (double)(g->size_kb + g->disk_kb) / policy_bandwidth(p),
+                            .carry_s = policy_pace_seconds(&pace, g->size_kb, g->disk_kb),
+                            .pace = pace,
                             .makes_room = makes_room};
     leave(plan, g);
     g->charged_kb = needs_of(g).kb;

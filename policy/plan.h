@@ -62,11 +62,13 @@ struct plan_move {
     unsigned guest, from, to;
     double cost_s;  /* in CPU seconds, as in move.c */
     double carry_s; /* how long its transfer is expected to take */
+    struct policy_pace pace;
     /* it would make room for a stuck guest; the policy doesn't do this by itself */
     bool makes_room;
 };
 
 struct policy_plan {
+    struct vi_id self; /* the host whose policy computes this */
     unsigned n_hosts, n_guests, n_moves;
     struct plan_host host[PLAN_HOSTS];
     struct plan_guest guest[PLAN_GUESTS];

@@ -6,6 +6,8 @@
 #include "policy/envmove/quota.h"
 #include "policy/envmove/survey.h"
 #include "policy/handover/handover.h"
+#include "policy/handover/pace.h"
+#include "policy/handover/rounds.h"
 #include "policy/host/history.h"
 #include "policy/host/host.h"
 #include "policy/plan.h"

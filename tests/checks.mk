@@ -188,6 +188,6 @@ $(FAULTY): $(BUILD)/faults/obj/%.o: %.c
 	@echo '  CC     $< (fault points)'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(VCFLAGS) -DVIOLIN_FAULTS=1 $(CFLAGS) -MMD -MP -c -o $@ $<
-$(BUILD)/faults/violin: $(BUILD)/obj/peer/main.o $(FAULTY) $(BUILD)/libviolin.a
+$(BUILD)/faults/violin: $(BUILD)/obj/peer/main.o $(FAULTY) $(BUILD)/libviolin.a | $(BUILD)/rounds.so
 	@echo '  LINK   $@'
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)

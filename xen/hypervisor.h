@@ -231,6 +231,8 @@ enum hv_event_kind {
     HV_EV_BACK,
     /* The guest asked for a soft reset, which can't be done. It is started again instead. */
     HV_EV_NO_SOFT_RESET,
+    /* A round of the guest's copy has ended, and the next waits for `steer`. */
+    HV_EV_ROUND,
 };
 
 struct hv_event {
@@ -238,6 +240,14 @@ struct hv_event {
     uint32_t domid;
     struct vi_id uuid;
     enum hv_reason reason;
+    uint64_t changed_kb; /* HV_EV_ROUND: memory that would have to be sent again */
+};
+
+enum hv_step {
+    HV_STEP_ASK,   /* before `suspend`: its rounds shall wait, if this hypervisor can do that */
+    HV_STEP_COUNT, /* repeat HV_EV_ROUND, with the present figure */
+    HV_STEP_GO_ON,
+    HV_STEP_STOP /* suspend the guest, and send the rest */
 };
 
 /* What of a guest somebody wants to see. */
@@ -298,6 +308,11 @@ struct hypervisor_ops {
      * To cancel, close the other end of fd. */
     int (*suspend)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
                    hv_done *done, void *arg);
+    /* Steers the rounds of `suspend`; VI_ESTATE unless one waits. A cap with HV_STEP_GO_ON slows
+     * the guest until it is suspended or the copy fails, and shows neither in `list` nor in
+     * `describe`. HV_EV_CHANGED tells when the guest is suspended. May be NULL. */
+    int (*steer)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, enum hv_step step,
+                 uint32_t cap, hv_done *done, void *arg);
     /* Builds the guest from d and the stream in fd, and leaves it paused and marked as incoming.
      * After a failure nothing of it remains. */
     int (*restore)(struct hypervisor *h, const struct hv_description *d, int fd,

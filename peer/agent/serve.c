@@ -317,6 +317,8 @@ static int run_on_guest(struct agent_job *j, const char **why)
     case AGENT_SUSPEND:
         err = take_stream(j, &fd);
         return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, on_done, j);
+    case AGENT_STEER:
+        return h->ops->steer(h, q->domid, &q->uuid, q->round_step, q->cap, on_done, j);
     case AGENT_FILE: return h->ops->file(h, q->domid, &q->uuid, on_file, j);
     case AGENT_VIEW: return h->ops->view(h, q->domid, &q->uuid, &q->view, on_view, j);
     case AGENT_UNPAUSE: return h->ops->unpause(h, q->domid, &q->uuid, on_done, j);

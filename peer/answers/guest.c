@@ -45,6 +45,23 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     vi_close(w);
 }
 
+void answers_write_pace(struct daemon *d, struct vi_writer *w, const struct hv_guest *g,
+                        const struct vi_id *host)
+{
+    struct policy_pace pace = policy_pace(d->policy, &g->uuid, host);
+
+    vi_write_str(w, "migration");
+    vi_open_map(w);
+    put_number(w, "seconds", policy_pace_seconds(&pace, g->current_kb, host_disk_kb(d, g)));
+    put_number(w, "memory_mib_s", MIB(pace.memory_kb_s));
+    put_bool(w, "measured", pace.speed_measured);
+    if (pace.pause_measured)
+        put_number(w, "last_pause_s", pace.pause_s);
+    if (pace.too_busy)
+        put_bool(w, "too_busy", true);
+    vi_close(w);
+}
+
 static void write_decisions(struct daemon *d, struct vi_writer *w, const struct vi_id *guest)
 {
     vi_time offset = vi_clock_wall() - daemon_now();
@@ -104,6 +121,8 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
         put_text(w, "environment", e->def.name);
     put_text(w, "state", hv_state_name(g->state));
     write_numbers(d, w, g);
+    if (e && g->movable)
+        answers_write_pace(d, w, g, NULL);
     write_decisions(d, w, &g->uuid);
     write_advice(w, g);
     policy_write_obstacles(d, w, g);

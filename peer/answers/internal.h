@@ -47,4 +47,9 @@ unsigned answers_todo_count(struct daemon *d); /* `suggestions` in status */
 void answers_whynot(struct daemon *d, struct rpc_call *call, const struct hv_guest *g,
                     const char *host);
 
+/* guest.c: writes the field `migration`: what it would take to that host, or with NULL to the best
+ * one. */
+void answers_write_pace(struct daemon *d, struct vi_writer *w, const struct hv_guest *g,
+                        const struct vi_id *host);
+
 #endif

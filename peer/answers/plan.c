@@ -240,6 +240,9 @@ static void write_moves(struct vi_writer *w, const struct places_hosts *v, const
             put_number(w, "disk_mib", (double)g->disk_kb / 1024);
         put_number(w, "cpu_pct", g->pct);
         put_number(w, "seconds", m->carry_s);
+        put_bool(w, "measured", m->pace.speed_measured);
+        if (m->pace.pause_measured)
+            put_number(w, "last_pause_s", m->pace.pause_s);
         if (p->guest[m->guest]->pauses)
             put_number(w, "pause_s", host_standstill_s(v->d, g->size_kb));
         put_bool(w, "makes_room", m->makes_room);
@@ -361,6 +364,7 @@ static void planned(struct places_hosts *v)
         goto out;
     if (e)
         mark_env(p, e);
+    p->plan.self = v->d->me.id;
     p->plan.rules = places_rules_all(v->d);
     policy_plan(v->d->policy, &p->plan);
     if (p->plan.cut)

@@ -194,6 +194,8 @@ static void answer(struct asking *q, const struct whynot_answer *a, const char *
     put_number(w, "needs_mib", (double)q->needs.kb / 1024);
     put_number(w, "needs_pct", q->needs.pct);
     write_reasons(w, "here", here, n);
+    if (g)
+        answers_write_pace(d, w, g, &q->peer);
     if (silent)
         put_text(w, "silent", silent);
     if (q->fit.cost[0])

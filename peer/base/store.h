@@ -82,6 +82,7 @@ enum store_kind {
     STORE_SLEEPER = 64,         /* the note of a host that sleeps: peer/sleep/record.h */
     STORE_DOMAIN_MODE = 72,     /* peer/remote/mode_record.h */
     STORE_LOAD = 77,            /* of the past day: peer/answers/details/load_day.h */
+    STORE_PACES = 15,           /* what the latest migrations have taken: policy/handover/pace.h */
     STORE_STANDS_IN = 18,       /* a copy that runs for its original: peer/handover/copies.c */
     STORE_AGES = 19,            /* since when the guests have run here: peer/host/ages.c */
     STORE_FEDERATION = 20,      /* a domain that ours is or was federated with */

@@ -153,6 +153,24 @@ static void print_numbers(const msgpack_object *numbers)
                cli_get_number(numbers, "disk_mib_s", 0));
 }
 
+static void print_pace(const msgpack_object *m)
+{
+    char line[300] = "", time[32];
+    if (!m)
+        return;
+
+    vi_text_add(line, sizeof line, "A migration would take about %s, at the %s %.0f MiB/s.",
+                cli_format_value(cli_get(m, "seconds"), CLI_SECONDS, time, sizeof time),
+                cli_is_true(m, "measured") ? "measured" : "assumed",
+                cli_get_number(m, "memory_mib_s", 0));
+    if (cli_get(m, "last_pause_s"))
+        vi_text_add(line, sizeof line, " It stood still for %.2f s in its last one.",
+                    cli_get_number(m, "last_pause_s", 0));
+    if (cli_is_true(m, "too_busy"))
+        vi_text_add(line, sizeof line, " One was given up within the last hour, for its pause.");
+    cli_line(line, 0);
+}
+
 static void print_guest(const msgpack_object *r)
 {
     const msgpack_object *list = cli_get(r, "decisions");
@@ -162,6 +180,7 @@ static void print_guest(const msgpack_object *r)
         printf(" of %s", cli_format_value(cli_get(r, "environment"), CLI_TEXT, text, sizeof text));
     printf(", %s\n", cli_format_value(cli_get(r, "state"), CLI_TEXT, text, sizeof text));
     print_numbers(cli_get(r, "numbers"));
+    print_pace(cli_get(r, "migration"));
     printf("%s", cli_length(list) ? "\nDecisions\n" : "\nNothing was decided about it yet.\n");
     for (uint32_t i = 0; i < cli_length(list); i++)
         print_decision(list, i);
@@ -213,6 +232,7 @@ static void print_why_not(const msgpack_object *r)
         printf("the policy of %s does not migrate it there by itself:\n", from);
         lines(here, "  ");
     }
+    print_pace(cli_get(r, "migration"));
     if (cli_get(r, "cost"))
         printf("note: %s\n", cli_format_value(cli_get(r, "cost"), CLI_TEXT, text, sizeof text));
     if (cli_is_true(r, "paused"))

@@ -95,6 +95,16 @@ void cli_print_obstacles(const msgpack_object *guests, uint32_t n, const char *n
 /* What to say after a guest's name. False: it migrates live. */
 bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap);
 
+/* migrate_progress.c: shows answers of `handover.show` on standard error. */
+struct cli_migration {
+    bool tty, announced;
+    double began, said, slowed;
+    char stage[48];
+};
+struct cli_migration cli_migration_new(void);
+void cli_migration_show(struct cli_migration *m, const msgpack_object *h);
+void cli_migration_sum_up(const msgpack_object *h);
+
 /* revoke.c: names what is on the host, and asks a person. CLI_OK: go on. */
 int cli_before_revoke(struct cli_client *c, const struct args *a);
 /* Has standbys start the environment's guests that are off on absent hosts, and waits for them. */

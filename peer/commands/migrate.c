@@ -1,34 +1,9 @@
 /* `violin migrate`: moves one guest live, and shows how far it is. */
 #include <string.h>
-#include <unistd.h>
 
-#include "peer/base/text.h"
+#include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
 #include "xen/hypervisor.h"
-
-/* On a terminal one line that changes; otherwise a line for each state. */
-static void progress_line(const msgpack_object *h, double seconds, bool tty, char *last, size_t cap)
-{
-    char state[48], sent[32], memory[32], disks[32], line[160];
-    const msgpack_object *bytes = cli_get(h, "bytes");
-    cli_get_text(h, "state", state, sizeof state);
-    snprintf(line, sizeof line, "%6.1f s  %-12s", seconds, state);
-    if (!bytes && cli_get_number(h, "disk_bytes", 0) > 0)
-        vi_text_add(
-            line, sizeof line, " %s of its disks sent, %s of %s are copied",
-            cli_format_value(cli_get(h, "disk_bytes"), CLI_BYTES, sent, sizeof sent),
-            cli_format_value(cli_get(h, "disk_in_sync_mib"), CLI_MIB, memory, sizeof memory),
-            cli_format_value(cli_get(h, "disk_mib"), CLI_MIB, disks, sizeof disks));
-    else if (bytes)
-        vi_text_add(line, sizeof line, " %s sent, the guest has %s",
-                    cli_format_value(bytes, CLI_BYTES, sent, sizeof sent),
-                    cli_format_value(cli_get(h, "memory_mib"), CLI_MIB, memory, sizeof memory));
-    if (tty)
-        fprintf(stderr, "\r%-70s", line);
-    else if (strcmp(last, state))
-        fprintf(stderr, "%s\n", line);
-    snprintf(last, cap, "%s", state);
-}
 
 static void print_lost_of(const msgpack_object *disk)
 {
@@ -96,6 +71,7 @@ static void say_displaced(struct cli_client *c, const char *handover)
 static void say_moved(const msgpack_object *h, const char *guest)
 {
     char to[80];
+    cli_migration_sum_up(h);
     if (cli_get_text(h, "to", to, sizeof to))
         fprintf(stderr, "%s is on %s now\n", guest, to);
     print_lost(h);
@@ -122,21 +98,20 @@ int cli_follow_handover(struct cli_client *c, const struct args *a, const char *
                         msgpack_object *h)
 {
     struct cli_params p;
-    char last[48] = "", state[48], why[256];
-    bool tty = isatty(2);
-    double start = cli_seconds_now();
+    char state[48], why[256];
+    struct cli_migration shown = cli_migration_new();
     cli_one_param(&p, "id", id);
     for (;; cli_pause(200)) {
         int err = cli_call(c, "handover.show", &p, h);
         if (err)
             return err;
         if (!a->json)
-            progress_line(h, cli_seconds_now() - start, tty, last, sizeof last);
+            cli_migration_show(&shown, h);
         if (has_ended(h))
             break;
     }
 
-    if (tty && !a->json)
+    if (shown.tty && !a->json)
         fprintf(stderr, "\n");
     if (cli_text_is(h, "state", "done")) {
         if (!a->json)
@@ -156,14 +131,20 @@ static int do_migrate(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char id[64], pause[128];
+    char id[64], pause[128], why[200];
+    struct envfile f;
     int err;
+    if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
+        return cli_usage("%s", why);
+
     cli_params_init(&p);
     cli_put(&p, "guest", a->arg[0]);
     if (a->force)
         cli_put_number(&p, "force", 1);
     if (a->salvage)
         cli_put_number(&p, "salvage", 1);
+    if (a->max_pause)
+        cli_put_number(&p, "max_pause_ms", f.max_pause_ms);
     if (a->n > 1)
         cli_put(&p, "host", a->arg[1]);
     err = cli_call(c, "migrate", &p, &r);
@@ -188,6 +169,9 @@ static const struct cli_option options[] = {
     CLI_FLAG("salvage", 0, salvage,
              "Migrate it although its disks have sectors that can't be read. These become zeros, "
              "and are named."),
+    CLI_VALUE("max-pause", 0, "TIME", max_pause,
+              "The longest pause, like 0.5 or 300ms, instead of `max-pause` of its environment or "
+              "host. 0 accepts any pause."),
     {0}};
 
 const struct cli_command cli_migrate_commands[] = {
@@ -202,6 +186,9 @@ const struct cli_command cli_migrate_commands[] = {
          "the guest will stand still; `violin guests` says that, too.\n"
          "A guest that is off migrates with its disks, and stays off. Without HOST it goes to the "
          "host with the most free memory.\n"
+         "The progress line has what was copied, the part that packing saved, the speed on the "
+         "line, the time left and the expected pause. If the pause has a limit, a guest that "
+         "changes its memory too fast is slowed, and stays if that doesn't help.\n"
          "A guest that this host gave away comes back by this command on its present host, or "
          "by `violin env move`. Do not bring it back with `xl migrate`, or with `xl create` and "
          "the same uuid: violin takes such a copy for an old one, pauses it whenever it runs, "

@@ -26,12 +26,16 @@ static void print_move(const msgpack_object *m, unsigned number)
     if (disk_mib > 0)
         snprintf(disks, sizeof disks, " and %.0f MiB of disks", disk_mib);
     printf(
-        "  %2u. %s  %s → %s, %.0f MiB%s in about %.0f s, %.0f %% of a CPU: %s\n      on %s: %s\n",
+        "  %2u. %s  %s → %s, %.0f MiB%s in about %.0f s%s, %.0f %% of a CPU: %s\n      on %s: %s\n",
         number, guest, from, to, cli_get_number(m, "memory_mib", 0), disks,
-        cli_get_number(m, "seconds", 0), cli_get_number(m, "cpu_pct", 0),
-        why[0] && strcmp(why, "-") ? why : "makes room", from, command);
+        cli_get_number(m, "seconds", 0), cli_is_true(m, "measured") ? " (as measured)" : "",
+        cli_get_number(m, "cpu_pct", 0), why[0] && strcmp(why, "-") ? why : "makes room", from,
+        command);
     if (cli_pause_text(m, pause, sizeof pause))
         printf("      %s %s\n", guest, pause);
+    else if (cli_get(m, "last_pause_s"))
+        printf("      %s stood still for %.2f s when it migrated last\n", guest,
+               cli_get_number(m, "last_pause_s", 0));
 }
 
 static void print_moves(const msgpack_object *r)

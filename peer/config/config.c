@@ -237,9 +237,12 @@ static const struct key keys[] = {
     K_WHOLE("payoff-horizon", payoff_horizon, 600, 10, 86400, "s",
             "Time within which a migration must gain more than it costs; "
             "sixfold for a precaution."),
-    K_WHOLE("max-pause", max_pause, 0, 0, 86400, "s",
-            "Longest pause with which the policy may migrate a guest that can't migrate live. With "
-            "0, such a guest migrates only by `violin migrate` and in a drain."),
+    K_REAL(
+        "max-pause", max_pause, 0, 0, 86400, "s",
+        "Longest pause of a guest that migrates from this host, such as 0.5. A guest that changes "
+        "its memory too fast for that is slowed, and stays if that doesn't help. With 0, the "
+        "limit is 5 s for the policy, and there is none for an order. The policy migrates a "
+        "guest that can't migrate live only if a limit is set, and its pause is within that."),
     K_WHOLE("forecast-after", forecast_after, 600, 1, 86400, "s",
             "How long load is watched before its forecast counts. Packing waits a fifth of this."),
     K_WHOLE("report-stale", report_stale, 20, 5, 3600, "s",

@@ -76,7 +76,7 @@ struct config {
     char pinned[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_pinned;
     long payoff_horizon; /* s */
-    long max_pause;      /* s */
+    double max_pause;    /* s */
     long forecast_after; /* s */
     long report_stale;   /* s */
     /* hosts that sleep */

@@ -203,7 +203,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .movable = g->movable && !host_pinned(d, g->name) &&
                                                      !e->protection.on && !envs_joined_by(d, g) &&
                                                      !places_rules_pinned(d, e, &g->uuid),
-                                          .by_order = host_standstill_too_long(d, g),
+                                          .by_order = envs_stands_too_long(d, g),
                                           .running = g->state == HV_RUNNING};
         federation_domain_key(&guests[n++].home, e->def.home);
     }
@@ -233,6 +233,7 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, doub
 static void configured(struct daemon *d, struct envmove_config *to)
 {
     struct envmove_config c;
+    struct policy_pace pace;
     envmove_config_init(&c);
     c.self = d->me.id;
     c.automatic = !strcmp(d->cfg.mode, "auto");
@@ -241,6 +242,10 @@ static void configured(struct daemon *d, struct envmove_config *to)
     c.range_high = d->cfg.range_high;
     if (d->cfg.migration_bandwidth)
         c.bandwidth_kbps = (double)d->cfg.migration_bandwidth * 1024;
+    pace = (struct policy_pace){c.bandwidth_kbps, c.bandwidth_kbps, .pause_s = c.pause_s};
+    handover_pace(d, NULL, NULL, true, &pace);
+    c.bandwidth_kbps = pace.memory_kb_s;
+    c.pause_s = pace.pause_s;
     c.links = (unsigned)d->cfg.env_moves_at_once;
     c.per_host = c.links < 2 ? c.links : 2;
     c.short_stale = 4 * d->cfg.evaluation_period * VI_SEC > c.short_stale
@@ -354,11 +359,13 @@ static void persist(struct daemon *d, const struct envmove_effect *fx)
 
 static void hand_over(struct daemon *d, const struct envmove_effect *fx)
 {
+    /* Only the lead knows who has begun the move. A host that observes begins none by itself. */
+    struct handover_wish wish = {.ordered = !fx->shift && strcmp(d->cfg.mode, "auto") != 0};
     char why[HANDOVER_WHY] = "";
     int err = handover_start(d, &fx->guest, &fx->peer,
                              fx->shift ? "it makes room for an environment of another domain"
                                        : "its environment moves to another domain",
-                             false, NULL, why, sizeof why);
+                             &wish, NULL, why, sizeof why);
     if (err)
         envmove_moved(d, &fx->guest, &fx->peer, err, why[0] ? why : vi_strerror(err));
 }
@@ -368,6 +375,8 @@ void envmove_moved(struct daemon *d, const struct vi_id *guest_id, const struct 
 {
     struct envmove_event ev = {
         .kind = ENVMOVE_EV_MOVED, .guest = *guest_id, .peer = *peer, .err = err, .why = why};
+    if (!err && net_is_foreign(d, peer))
+        envmove_configure(d); /* with what this migration has taken */
     step(d, &ev);
 }
 

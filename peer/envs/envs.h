@@ -124,6 +124,13 @@ int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p
 int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,
                        size_t cap);
 
+/* ---- migration.c ---- */
+/* The environment's `max-pause`, or else this host's; 0: neither has one. e may be NULL. */
+vi_time envs_max_pause(const struct daemon *d, const struct env *e);
+/* Would a guest that can't migrate live stand still for longer, so that only an order or a drain
+ * migrates it? */
+bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g);
+
 /* ---- who takes part ---- */
 /* Does this host take part, so that other hosts send it the environment's frames? */
 bool envs_takes_part(const struct env *e);

@@ -67,3 +67,16 @@ void envs_migration_resign(struct daemon *d, struct env *e, bool all)
         daemon_warn(d, WARN_GUEST, "the settings of %s can't be signed again: %s", e->def.name,
                     vi_strerror(err));
 }
+
+vi_time envs_max_pause(const struct daemon *d, const struct env *e)
+{
+    if (e && e->migration.max_pause_ms)
+        return e->migration.max_pause_ms * VI_MSEC;
+    return (vi_time)(d->cfg.max_pause * VI_SEC);
+}
+
+bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g)
+{
+    return g->pauses &&
+           host_standstill_of(d, g) * VI_SEC > (double)envs_max_pause(d, envs_of_guest(d, g));
+}

@@ -50,17 +50,19 @@ static struct transit *transit_of(struct daemon *d, const struct vi_id *id, bool
     memset(freed, 0, sizeof *freed);
     freed->used = true;
     freed->id = *id;
-    freed->fd = -1;
+    freed->fd = freed->copying.unread = -1;
     return freed;
 }
 
-void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason, bool by_itself)
+void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason, bool by_itself,
+                     const struct handover_wish *wish)
 {
     struct transit *t = transit_of(d, id, true);
     if (!t)
         return;
     snprintf(t->reason, sizeof t->reason, "%s", reason);
     t->by_itself = by_itself;
+    t->wish = *wish;
 }
 
 static void step(struct daemon *d, struct handover_event *ev)
@@ -198,6 +200,7 @@ static struct moved *moved_of(struct daemon *d, const struct vi_id *id)
 
 static void keep_figures(struct daemon *d, const struct vi_id *id)
 {
+    const struct transit *t = handover_transit(d, id);
     struct moved *m = moved_of(d, id);
     struct disk_figures f;
     handover_disk_figures(d, id, &f);
@@ -206,6 +209,10 @@ static void keep_figures(struct daemon *d, const struct vi_id *id)
         d->streams->next_moved = (d->streams->next_moved + 1) % HANDOVERS_MAX;
     }
     *m = (struct moved){.id = *id, .bytes = handover_bytes(d, id), .disk_bytes = f.bytes};
+    if (t) {
+        m->pause = t->pause;
+        m->copying = t->copying;
+    }
 }
 
 static void on_stream_done(void *arg, int err, const char *why, uint64_t bytes)
@@ -215,6 +222,7 @@ static void on_stream_done(void *arg, int err, const char *why, uint64_t bytes)
     struct handover_event ev = {.kind = HANDOVER_EV_STREAM, .id = w->id, .err = err, .why = why};
     if (t) {
         t->dial = NULL;
+        handover_rounds_stream_ended(t);
         t->bytes = bytes;
         if (err && !bytes)
             snprintf(t->unopened, sizeof t->unopened, "%s", why);
@@ -241,9 +249,11 @@ static int start_stream(struct daemon *d, const struct handover_effect *fx, int 
         return VI_ENOMEM;
     }
     t->peer = fx->peer;
+    handover_rounds_begin(d, t, fx, fd);
     t->dial = net_dial(d, &fx->peer, fx->id.b, VI_ID_SIZE, fd,
                        (uint64_t)d->cfg.migration_bandwidth * 1024, on_stream_done, w, why, cap);
     if (!t->dial) {
+        handover_rounds_stream_ended(t);
         free(w);
         return VI_ENOTFOUND;
     }
@@ -254,7 +264,9 @@ static int start_stream(struct daemon *d, const struct handover_effect *fx, int 
 static void on_suspended(void *arg, int err, const char *detail)
 {
     struct waiting *w = arg;
-    const struct transit *t = transit_of(w->d, &w->id, false);
+    struct transit *t = transit_of(w->d, &w->id, false);
+    if (t)
+        handover_rounds_written(t, err);
     hv_ended(w, err, err && t && t->unopened[0] ? t->unopened : detail);
 }
 
@@ -434,6 +446,10 @@ static void timed(struct daemon *d, const struct handover_effect *fx)
         return;
     if (fx->state == HANDOVER_SOURCE_OFFERED || fx->state == HANDOVER_DEST_ADMITTING)
         t->began = now;
+    if (fx->state == HANDOVER_SOURCE_MIRRORING)
+        t->copying.disks_began = now;
+    if (fx->state == HANDOVER_SOURCE_STREAMING && t->copying.disks_began)
+        t->copying.disks_took = now - t->copying.disks_began;
     if (fx->state == HANDOVER_SOURCE_STREAMING && g && g->pauses)
         t->stood_kb = g->current_kb;
     if (!fx->guest->off &&
@@ -441,6 +457,8 @@ static void timed(struct daemon *d, const struct handover_effect *fx)
         t->stopped_at = now;
     if (fx->state != HANDOVER_SOURCE_DESTROYING || !t->stopped_at)
         return;
+    if (t->copying.rounds.suspended_at) /* the last round belongs to the pause */
+        t->stopped_at = t->copying.rounds.suspended_at;
     t->pause = now - t->stopped_at;
     if (t->stood_kb)
         host_standstill_measured(d, t->stood_kb, t->pause);
@@ -516,6 +534,7 @@ static void over(struct daemon *d, const struct handover_effect *fx)
     handover_disk_end(d, &fx->id);
     if (fx->role == HANDOVER_DESTINATION)
         prepare(d, fx, false);
+    handover_paces_over(d, fx, t);
     if (fx->role == HANDOVER_SOURCE)
         d->streams->hooks->moved(d, &fx->guest->uuid, &fx->peer, fx->err, fx->why, true);
     else if (!fx->err)
@@ -567,6 +586,7 @@ void handover_turn(struct daemon *d, vi_time now)
         step(d, &tick);
     }
     handover_admit_turn(d, now);
+    handover_rounds_turn(d, now);
     while ((fx = handovers_effect(d->handovers))) {
         copy = *fx;
         if (fx->guest) {
@@ -582,7 +602,8 @@ void handover_turn(struct daemon *d, vi_time now)
 vi_time handover_deadline(const struct daemon *d)
 {
     vi_time t = host_recovered(d) ? handovers_deadline(d->handovers) : VI_NEVER,
-            admit = d->streams->next_admit;
+            admit = d->streams->next_admit, rounds = handover_rounds_deadline(d);
+    t = rounds < t ? rounds : t;
     return admit && admit < t ? admit : t;
 }
 
@@ -611,6 +632,7 @@ int handover_open(struct daemon *d, char *why, size_t cap)
                                 .key_of = net_key_of,
                                 .fault = daemon_fault,
                                 .allows = d->streams->hooks->allows};
+    handover_paces_load(d);
     store_journal_id(d->store, &c.journal);
     memcpy(c.sign_key, d->me.ed_sk, sizeof c.sign_key);
     d->handovers = handovers_new(&c, &d->rng, daemon_now());
@@ -630,6 +652,7 @@ void handover_close(struct daemon *d)
             if (d->streams->transits[i].fd >= 0)
                 close(d->streams->transits[i].fd);
             d->streams->transits[i].fd = -1;
+            handover_rounds_stream_ended(&d->streams->transits[i]);
         }
     disk_streams_close(d);
 }

@@ -40,18 +40,26 @@ struct handover_hooks {
                   const char *why, bool told);
 };
 
+/* How a guest is to migrate. */
+struct handover_wish {
+    bool ordered; /* by a person; then its pause has a limit only if somebody has set one */
+    bool salvage; /* sectors of its disks that can't be read don't keep it here */
+    bool has_limit;
+    vi_time limit; /* of its pause, instead of `max-pause`; 0: none */
+};
+
 /* Is a migration of that guest being prepared, which the core doesn't know of yet? */
 bool handover_begins(const struct daemon *d, const struct vi_id *guest);
 /* Does its migration wait for a host that doesn't answer, or for a person's decision? */
 bool handover_hangs(const struct daemon *d, const struct vi_id *guest);
 /* start.c */
 /* Begins to migrate a guest of this host to another one. The reason goes into the history.
- * salvage: sectors of its disks that can't be read don't keep it here; only a person orders that.
  * After 0, call (which may be NULL) belongs to the handover: it is answered with the handover's id,
  * or with an error. After an error nothing was begun and call is still the caller's; why is empty
  * if the error code says it all. */
 int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
-                   const char *reason, bool salvage, struct rpc_call *call, char *why, size_t cap);
+                   const char *reason, const struct handover_wish *wish, struct rpc_call *call,
+                   char *why, size_t cap);
 /* The same for a guest that is off, and that this host keeps. Nobody is answered: hooks.moved tells
  * of a failure. */
 int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
@@ -101,6 +109,17 @@ bool handover_owes(const struct daemon *d, const struct vi_id *peer);
 /* KiB of memory that a guest which Violin made starts with after a reboot. A host of the previous
  * release doesn't say it; then it is half of the guest's maximum, as `env create` gives it. */
 uint64_t handover_boot_kb(const struct hv_description *d, const struct handover_guest *g);
+
+/* rounds.c: host_hooks.copied */
+void handover_copied(struct daemon *d, const struct hv_event *ev);
+
+/* paces.c */
+/* As policy_config.pace. guest may be NULL. foreign: without a host, those of other domains are
+ * meant. */
+void handover_pace(const struct daemon *d, const struct vi_id *guest, const struct vi_id *host,
+                   bool foreign, struct policy_pace *pace);
+int handover_pace_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                         size_t len, uint8_t *out);
 
 /* disk_streams.c */
 /* Bytes of the purpose of a disk's stream: the handover's id (16), which of the disk's streams it

@@ -5,6 +5,20 @@
 #include <sys/queue.h>
 #include "peer/handover/handover.h"
 
+/* How a guest is copied from this host: rounds.c. */
+struct copying {
+    struct rounds rounds;
+    struct vi_id guest;
+    uint32_t domid;
+    int unread;         /* the stream's descriptor, to see what waits in it; -1: it has ended */
+    enum hv_step step;  /* the last order to the hypervisor */
+    vi_time again_at;   /* when that is repeated; 0: it needn't be */
+    bool too_busy;      /* the migration was given up for its pause */
+    uint32_t slowest;   /* the least cap that it has had; 0: none */
+    vi_time written_at; /* the hypervisor was done */
+    vi_time disks_began, disks_took; /* 0: not yet */
+};
+
 /* What this host does outside the core for one handover: its memory stream, and figures for the
  * history. */
 struct transit {
@@ -26,12 +40,16 @@ struct transit {
     vi_time pause;       /* from then until the other host said that the guest runs there */
     char reason[POLICY_TEXT]; /* why the guest migrates, for the history */
     bool by_itself;           /* nobody waits for it, and it is tried again if it fails */
+    struct handover_wish wish;
+    struct copying copying;
 };
 
 /* Bytes that a handover which is over has sent, for `violin handover list`. */
 struct moved {
     struct vi_id id;
     uint64_t bytes, disk_bytes;
+    vi_time pause;
+    struct copying copying;
 };
 
 /* Another host states a MAC address of a guest here: copies.c. */
@@ -75,6 +93,7 @@ struct handover_streams {
     struct beginning_list beginnings; /* guests that are described for a migration: start.c */
     struct disk_move_list disk_moves; /* disk_streams.c */
     struct salvage_list salvages;     /* salvage.c */
+    struct paces paces;
     vi_time next_disks_turn;
     vi_time next_admit; /* 0: no guest waits for this host to find out how much room it has */
 };
@@ -97,9 +116,26 @@ struct disk_op {
  * loop's next iteration. */
 struct transit *handover_transit(const struct daemon *d, const struct vi_id *id);
 /* Remembers why the guest migrates, for the history. */
-void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason, bool by_itself);
+void handover_reason(struct daemon *d, const struct vi_id *id, const char *reason, bool by_itself,
+                     const struct handover_wish *wish);
 /* Bytes of the guest's memory stream that went over the network so far. */
 uint64_t handover_bytes(const struct daemon *d, const struct vi_id *id);
+
+/* rounds.c */
+/* Call it before the hypervisor sends the guest, with the stream's end of their socket pair. */
+void handover_rounds_begin(struct daemon *d, struct transit *t, const struct handover_effect *fx,
+                           int fd);
+/* The hypervisor has sent the guest, or has failed to. */
+void handover_rounds_written(struct transit *t, int err);
+void handover_rounds_stream_ended(struct transit *t);
+void handover_rounds_turn(struct daemon *d, vi_time now);
+vi_time handover_rounds_deadline(const struct daemon *d);
+
+/* paces.c */
+void handover_paces_load(struct daemon *d);
+/* A handover is over: the source notes what it has taken, and the destination asks for that. */
+void handover_paces_over(struct daemon *d, const struct handover_effect *fx,
+                         const struct transit *t);
 
 /* admit.c */
 /* May this guest come, which waits since `offered`? The core is told, perhaps later. */

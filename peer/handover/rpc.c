@@ -1,6 +1,7 @@
 /* The control socket's methods that list handovers, show one, and take an operator's decision. */
 #include "peer/handover/internal.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,6 +56,75 @@ static void write_disks(struct daemon *d, struct vi_writer *w, const struct hand
                        2048);
 }
 
+static void put_time(struct vi_writer *w, const char *key, vi_time t)
+{
+    if (t > 0)
+        put_number(w, key, (double)t / VI_SEC);
+}
+
+/* While the disks are copied, only earlier migrations tell what the memory will take. */
+static void disks_outlook(struct daemon *d, const struct handover_view *v, const struct copying *c,
+                          struct rounds_outlook *o)
+{
+    struct policy_pace pace = policy_pace(d->policy, &v->guest->uuid, &v->peer);
+    double age = (double)(daemon_now() - c->disks_began) / VI_SEC, sectors = 0;
+    struct disk_figures f;
+
+    handover_disk_figures(d, &v->id, &f);
+    for (unsigned i = 0; i < v->guest->n_disks; i++)
+        sectors += (double)v->guest->disks[i].sectors;
+    if (age < 1 || !f.in_sync)
+        return;
+
+    o->line_bytes_s = (double)f.bytes / age;
+    o->left = (vi_time)(VI_SEC * fmin(1e9, age * (sectors / (double)f.in_sync - 1) +
+                                               policy_pace_seconds(&pace, v->guest->kb, 0)));
+}
+
+static void write_outlook(struct daemon *d, struct vi_writer *w, const struct handover_view *v,
+                          const struct copying *c)
+{
+    struct policy_pace pace = policy_pace(d->policy, &v->guest->uuid, &v->peer);
+    struct rounds_outlook o;
+
+    rounds_outlook(&c->rounds, daemon_now(), &o);
+    if (v->state == HANDOVER_SOURCE_MIRRORING)
+        disks_outlook(d, v, c, &o);
+    if (!o.pause && pace.pause_measured)
+        o.pause = (vi_time)(pace.pause_s * VI_SEC);
+
+    if (o.line_bytes_s > 0)
+        put_uint(w, "bytes_per_s", (uint64_t)o.line_bytes_s);
+    put_time(w, "left_s", o.left);
+    put_time(w, "expected_pause_s", o.pause);
+}
+
+/* bytes: of the memory, before packing. */
+static void write_copy(struct daemon *d, struct vi_writer *w, const struct handover_view *v,
+                       uint64_t bytes)
+{
+    const struct moved *m = moved_of(d, v);
+    const struct transit *t = handover_transit(d, &v->id);
+    const struct copying *c = m ? &m->copying : t ? &t->copying : NULL;
+    const struct rounds_line *line = c ? &c->rounds.line : NULL;
+
+    if (!c)
+        return;
+    if (!v->over)
+        write_outlook(d, w, v, c);
+    if (line->taken) /* the stream's last bytes may have gone since it was looked at */
+        put_uint(w, "sent_bytes",
+                 (uint64_t)((double)bytes * (double)line->sent / (double)line->taken));
+    if (c->rounds.first_took || c->rounds.stage == ROUNDS_COPYING)
+        put_uint(w, "round", c->rounds.number);
+    if (c->rounds.stopped && !v->over)
+        put_bool(w, "last_round", true);
+    if (c->slowest)
+        put_uint(w, "slowed_pct", c->slowest);
+    put_time(w, "max_pause_s", c->rounds.cfg.limit);
+    put_time(w, "pause_s", m ? m->pause : t->pause);
+}
+
 const char *handover_progress(const struct daemon *d, const struct vi_id *id, uint64_t *bytes)
 {
     const struct transit *t = handover_transit(d, id);
@@ -87,6 +157,8 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
         put_bool(w, "off", true);
     if (bytes)
         put_uint(w, "bytes", bytes);
+    if (source)
+        write_copy(d, w, v, bytes);
     if (v->guest->n_disks)
         write_disks(d, w, v);
     if (why[0])
@@ -99,7 +171,7 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
 void handover_do_list(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, 65536);
+    struct vi_writer *w = rpc_begin(call, HANDOVERS_MAX * 2048);
     struct handover_view v;
     unsigned pos = 0;
     (void)params;

@@ -24,7 +24,7 @@ struct beginning {
     struct vi_id guest, peer;
     struct rpc_call *call;
     char reason[POLICY_TEXT];
-    bool salvage;
+    struct handover_wish wish;
     enum handover_off off;
     bool small_only; /* the destination takes no offer in parts */
     struct hv_description description;
@@ -56,7 +56,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
 
 static void begun(struct beginning *b, const struct vi_id *id)
 {
-    handover_reason(b->d, id, b->reason, !b->call);
+    handover_reason(b->d, id, b->reason, !b->call, &b->wish);
     if (b->call)
         answer(b->d, b->call, id, &b->guest);
     LIST_REMOVE(b, link);
@@ -186,7 +186,7 @@ static void hand_to_core(struct beginning *b, const struct handover_guest *guest
 
     vi_rng_id(&b->d->rng, &ev.id);
     ev.epoch = host_guest_epoch(b->d, &b->guest);
-    err = b->salvage ? salvage_order(b->d, &ev.id) : 0;
+    err = b->wish.salvage ? salvage_order(b->d, &ev.id) : 0;
     if (!err)
         err = handovers_step(b->d->handovers, daemon_now(), &ev);
     if (err)
@@ -357,7 +357,8 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
 }
 
 int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
-                   const char *reason, bool salvage, struct rpc_call *call, char *why, size_t cap)
+                   const char *reason, const struct handover_wish *wish, struct rpc_call *call,
+                   char *why, size_t cap)
 {
     struct beginning *b;
     const struct hv_guest *g = NULL;
@@ -403,7 +404,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     b->guest = *guest;
     b->peer = *peer;
     b->call = call;
-    b->salvage = salvage;
+    b->wish = *wish;
     snprintf(b->reason, sizeof b->reason, "%s", reason);
     LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
     err = host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, guest, on_described, b);
@@ -456,7 +457,8 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
         return against ? VI_ESTATE : VI_ENOMEM;
     }
 
-    *b = (struct beginning){.d = d, .guest = *guest, .peer = *peer, .off = off, .salvage = salvage};
+    *b = (struct beginning){
+        .d = d, .guest = *guest, .peer = *peer, .off = off, .wish.salvage = salvage};
     snprintf(b->reason, sizeof b->reason, "%s", reason);
     (void)guest_described(&g->is, &b->description);
     if (calls_ask(d->calls, daemon_now(), peer, CALL_OFFERS, (const uint8_t *)"", 0, on_takes_off,

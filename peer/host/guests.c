@@ -149,6 +149,11 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
         break;
     case HV_EV_BACK: (void)d->host->hv->ops->host(d->host->hv, on_host, d); break;
     case HV_EV_NO_SOFT_RESET: no_soft_reset(d, &ev->uuid); break;
+    case HV_EV_ROUND: d->host->hooks->copied(d, ev); return;
+    case HV_EV_CHANGED:
+        if (ev->reason == HV_SUSPEND)
+            d->host->hooks->copied(d, ev);
+        break;
     case HV_EV_SHUTDOWN: d->host->hooks->shut_down(d, ev); break;
     default: break; /* the new list shows what has changed */
     }

@@ -70,6 +70,8 @@ struct host_hooks {
     /* The guest belongs to another host, which this host didn't know any more. */
     void (*given)(struct daemon *d, const struct vi_id *guest);
     void (*shut_down)(struct daemon *d, const struct hv_event *ev); /* a guest has */
+    /* A round of a guest's copy has ended, or the guest was suspended. */
+    void (*copied)(struct daemon *d, const struct hv_event *ev);
 };
 
 /* ---- room.c: the file systems that Violin writes to ---- */
@@ -90,8 +92,6 @@ uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid);
  * can't migrate live. For a guest that can, they are 0. */
 double host_standstill_s(const struct daemon *d, uint64_t kb);
 double host_standstill_of(const struct daemon *d, const struct hv_guest *g);
-/* Is that more than `max-pause`, so that only an order or a drain migrates the guest? */
-bool host_standstill_too_long(const struct daemon *d, const struct hv_guest *g);
 /* Such a guest has left. Others are expected to be copied as fast. */
 void host_standstill_measured(struct daemon *d, uint64_t kb, vi_time took);
 /* Does the configuration forbid the guest to migrate? */

@@ -33,11 +33,6 @@ double host_standstill_of(const struct daemon *d, const struct hv_guest *g)
     return g->pauses ? host_standstill_s(d, g->current_kb) : 0;
 }
 
-bool host_standstill_too_long(const struct daemon *d, const struct hv_guest *g)
-{
-    return host_standstill_of(d, g) > (double)d->cfg.max_pause;
-}
-
 void host_standstill_measured(struct daemon *d, uint64_t kb, vi_time took)
 {
     d->host->standstill_kbs = ceil((double)kb / fmax((double)took / VI_SEC, 1));

@@ -106,6 +106,14 @@ static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
     return ask_hypervisor(h, &q, DONE_CALL(done, arg), fd);
 }
 
+static int op_steer(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                    enum hv_step step, uint32_t cap, hv_done *done, void *arg)
+{
+    struct agent_request q = {
+        .method = AGENT_STEER, .domid = domid, .uuid = *uuid, .round_step = step, .cap = cap};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
 static int op_unpause(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
                       void *arg)
 {
@@ -178,6 +186,7 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .set_memory = op_set_memory,
     .set_sched = op_set_sched,
     .suspend = op_suspend,
+    .steer = op_steer,
     .restore = op_restore,
     .unpause = op_unpause,
     .pause = op_pause,

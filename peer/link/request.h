@@ -15,6 +15,7 @@ enum agent_method {
     AGENT_SET_MEMORY,
     AGENT_SET_SCHED,
     AGENT_SUSPEND,
+    AGENT_STEER,
     AGENT_RESTORE,
     AGENT_UNPAUSE,
     AGENT_PAUSE,
@@ -78,6 +79,7 @@ struct agent_request {
     struct vi_id uuid; /* of the guest or of the environment */
     uint64_t kb;
     uint32_t weight, cap;
+    enum hv_step round_step;
     unsigned mtu, queues;
     bool remove_bridge;
     struct agent_bridge bridge;

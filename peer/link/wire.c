@@ -112,10 +112,11 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     IO_COUNTERS(hv_guest, io_bytes)));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
-    F_UINT(hv_event, kind, HV_EV_NO_SOFT_RESET),
+    F_UINT(hv_event, kind, HV_EV_ROUND),
     F_ANY(hv_event, domid),
     F_BYTES(hv_event, uuid),
-    F_UINT(hv_event, reason, HV_WATCHDOG)));
+    F_UINT(hv_event, reason, HV_WATCHDOG),
+    F_OPTIONAL(F_UINT(hv_event, changed_kb, UINT64_C(1) << 40))));
 
 const struct codec link_description = CODEC(hv_description, CODEC_UNBOUNDED,
     F_CUSTOM_ALL(write_description, read_description));

@@ -20,7 +20,8 @@ struct evacuation {
 struct policy_choosing {
     struct rpc_call *call; /* NULL: this place is free */
     struct vi_id guest;
-    bool force, salvage;
+    bool force;
+    struct handover_wish wish;
     vi_time until; /* so long other hosts are asked again whether they have room */
 };
 #define CHOOSINGS 8

@@ -10,7 +10,8 @@
 struct ordering {
     struct daemon *d;
     struct vi_id guest, peer;
-    bool ruled, salvage;
+    bool ruled;
+    struct handover_wish wish;
     struct rpc_call *call;
 };
 
@@ -24,7 +25,7 @@ static void on_told(void *arg, int err, const uint8_t *body, size_t len)
     err = handover_start(o->d, &o->guest, &o->peer,
                          o->ruled ? "ordered by an operator, against a rule"
                                   : "ordered by an operator, who insisted",
-                         o->salvage, o->call, why, sizeof why);
+                         &o->wish, o->call, why, sizeof why);
     if (err)
         rpc_error(o->call, err, "%s", why[0] ? why : vi_strerror(err));
     free(o);
@@ -40,12 +41,8 @@ static int order(struct daemon *d, const struct policy_choosing *c, const struct
     int err;
     if (!o)
         return VI_ENOMEM;
-    *o = (struct ordering){.d = d,
-                           .guest = c->guest,
-                           .peer = *peer,
-                           .ruled = ruled,
-                           .salvage = c->salvage,
-                           .call = c->call};
+    *o = (struct ordering){
+        .d = d, .guest = c->guest, .peer = *peer, .ruled = ruled, .wish = c->wish, .call = c->call};
     err = calls_ask(d->calls, daemon_now(), peer, CALL_TAKE_IN, c->guest.b, VI_ID_SIZE, on_told, o);
     if (err)
         free(o);
@@ -67,7 +64,7 @@ static void begin(struct daemon *d, const struct policy_choosing *c, const struc
         return;
     }
     err = c->force ? order(d, c, peer, ruled)
-                   : handover_start(d, guest, peer, "ordered by an operator", c->salvage, call, why,
+                   : handover_start(d, guest, peer, "ordered by an operator", &c->wish, call, why,
                                     sizeof why);
     if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
@@ -206,11 +203,12 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
     const struct kept_guest *off;
     struct vi_id peer;
     struct policy_choosing c;
-    uint64_t force = 0, salvage = 0;
+    uint64_t force = 0, salvage = 0, max_pause_ms = UINT64_MAX;
     if (!rpc_param_text(call, *params, "guest", true, name, sizeof name) ||
         !rpc_param_name(call, *params, "host", host, sizeof host) ||
         !rpc_param_uint(call, *params, "force", 1, &force) ||
-        !rpc_param_uint(call, *params, "salvage", 1, &salvage))
+        !rpc_param_uint(call, *params, "salvage", 1, &salvage) ||
+        !rpc_param_uint(call, *params, "max_pause_ms", ENV_PAUSE_MS_MAX, &max_pause_ms))
         return;
     g = host_guest_named(d, name);
     if (!g && host_guests_unknown(d)) {
@@ -245,8 +243,10 @@ void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *param
     c = (struct policy_choosing){.call = call,
                                  .guest = g ? g->uuid : off->is.uuid,
                                  .force = force,
-                                 .salvage = salvage,
+                                 .wish = {.ordered = true, .salvage = salvage},
                                  .until = daemon_now() + CHOOSE_FOR};
+    c.wish.has_limit = max_pause_ms != UINT64_MAX;
+    c.wish.limit = c.wish.has_limit ? (vi_time)max_pause_ms * VI_MSEC : 0;
     if (!salvage && handover_join(d, &c.guest, host[0] ? &peer : NULL, call))
         return; /* a drain or the policy was faster */
     if (off)

@@ -37,6 +37,6 @@ void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct 
 
     if (g->pauses) {
         put_number(w, "pause_s", host_standstill_of(d, g));
-        put_bool(w, "only_by_order", host_standstill_too_long(d, g));
+        put_bool(w, "only_by_order", envs_stands_too_long(d, g));
     }
 }

@@ -310,7 +310,7 @@ void policy_off_migrate(struct daemon *d, const struct policy_choosing *c, const
         return;
     e->kind = ERRAND_MIGRATE;
     e->force = c->force;
-    e->salvage = c->salvage;
+    e->salvage = c->wish.salvage;
     e->named = peer != NULL;
     if (peer)
         e->peer = *peer;

@@ -58,6 +58,12 @@ static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsi
     return n;
 }
 
+static void pace_of(void *d, const struct vi_id *guest, const struct vi_id *host,
+                    struct policy_pace *pace)
+{
+    handover_pace(d, guest, host, false, pace);
+}
+
 static struct policy_config configured(struct daemon *d)
 {
     const struct config *c = &d->cfg;
@@ -81,7 +87,7 @@ static struct policy_config configured(struct daemon *d)
     p.cooldown = c->cooldown * VI_SEC;
     p.no_return = c->no_return * VI_SEC;
     p.horizon = c->payoff_horizon * VI_SEC;
-    p.max_pause = c->max_pause * VI_SEC;
+    p.max_pause = (vi_time)(c->max_pause * VI_SEC);
     p.forecast_after = c->forecast_after * VI_SEC;
     p.report_stale = c->report_stale * VI_SEC;
     p.moves_per_hour = (unsigned)c->moves_per_hour;
@@ -92,6 +98,7 @@ static struct policy_config configured(struct daemon *d)
     p.peer = peer_of;
     p.next_peer = next_peer;
     p.unsuited = places_unsuited;
+    p.pace = pace_of;
     p.peers_arg = d;
     return p;
 }
@@ -169,6 +176,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->has_standby = p->disk_kb && host_guest_protected(d, &g->uuid);
     p->extra_kb = g->extra_kb;
     p->pause_s = host_standstill_of(d, g);
+    p->max_pause = e->migration.max_pause_ms * VI_MSEC;
     p->movable = g->movable && !host_pinned(d, g->name) && !host_in_backup(d, &g->uuid);
     snprintf(p->why_not, sizeof p->why_not, "%s",
              !g->movable                   ? g->why_not
@@ -359,6 +367,7 @@ static uint32_t cap_of(const struct daemon *d, const struct vi_id *guest)
 
 static void perform(struct daemon *d, vi_time now, const struct policy_effect *fx)
 {
+    struct handover_wish wish = {.ordered = d->orders->drain_until != 0};
     char why[HANDOVER_WHY] = "";
     switch (fx->kind) {
     case POLICY_FX_MEMORY:
@@ -373,7 +382,7 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         break;
     case POLICY_FX_PROBE: probe(d, now, fx); break;
     case POLICY_FX_MOVE:
-        if (handover_start(d, &fx->guest, &fx->peer, reason_of(d, &fx->guest), false, NULL, why,
+        if (handover_start(d, &fx->guest, &fx->peer, reason_of(d, &fx->guest), &wish, NULL, why,
                            sizeof why))
             policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, why, false);
         break;

@@ -31,6 +31,14 @@
 
 struct policy_peer;
 
+/* What a migration is expected to take. */
+struct policy_pace {
+    double memory_kb_s, disk_kb_s; /* of the guest, whatever packing leaves of them */
+    double pause_s;
+    bool speed_measured, pause_measured; /* otherwise they are assumed */
+    bool too_busy; /* its last migration was given up for its pause, a short while ago */
+};
+
 struct policy_config {
     bool automatic; /* act; false: only tell what would be done */
     /* Placement: keep guests on few hosts (policy/host/pack.c). false: keep them where they are
@@ -50,7 +58,7 @@ struct policy_config {
     vi_time forecast_after;
     vi_time max_pause; /* a guest with a longer pause_s migrates only by order, or in a drain */
     unsigned moves_per_hour, arrivals_max;
-    double bandwidth_kbps; /* KiB per second that a migration is expected to carry */
+    double bandwidth_kbps; /* KiB per second that a migration is assumed to carry */
     double
         saturation; /* from this part of its capacity on, uplink or disk is saturated; 0: never */
     double uplink_bytes_s, disk_bytes_s; /* their capacities; 0: as the snapshots say */
@@ -67,6 +75,10 @@ struct policy_config {
      * all hosts are alike. */
     const char *(*unsuited)(void *arg, const struct vi_id *guest, const struct vi_id *host,
                             bool *slow_clock);
+    /* Replaces assumptions by what was measured for that guest, and with that host. Without a
+     * host it is the best one. NULL: nothing is measured. */
+    void (*pace)(void *arg, const struct vi_id *guest, const struct vi_id *host,
+                 struct policy_pace *pace);
     void *peers_arg;
 };
 /* Sets the defaults. */
@@ -94,6 +106,7 @@ struct policy_guest {
     uint64_t disk_kb;  /* size of its disks that migrate with it */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
     double pause_s;    /* it can't migrate live, and would stand still so long; 0: it can */
+    vi_time max_pause; /* its environment's, instead of the host's; 0: that has none */
     char why_not[96];
 };
 
@@ -417,7 +430,10 @@ const char *policy_peer_full(const struct policy *p, const struct policy_peer *p
                              const struct policy_needs *needs);
 /* Returns how utilised a host with this load would be with that guest. */
 double policy_utilisation(const struct policy_load *l, const struct policy_needs *n);
-double policy_bandwidth(const struct policy *p); /* the configured KiB/s of a migration */
+/* What a guest's migration to that host, or with NULL to the best one, is expected to take. */
+struct policy_pace policy_pace(const struct policy *p, const struct vi_id *guest,
+                               const struct vi_id *host);
+double policy_pace_seconds(const struct policy_pace *pace, uint64_t memory_kb, uint64_t disk_kb);
 /* Returns the rules of the last snapshot. */
 const struct policy_rule *policy_rules_now(const struct policy *p, unsigned *n);
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "policy/host/internal.h"
+#include "policy/host/payoff.h"
 
 #define LASTS    12 /* evaluations of saturation before a guest leaves; copying a file is shorter */
 #define MATTERS  0.05 /* a smaller part of a device's capacity is no reason for anything */
@@ -133,7 +133,7 @@ static double size_kb(const struct guest_state *g)
 static const char *stays(struct policy *p, vi_time now, const struct guest_state *g, unsigned k)
 {
     const char *why = policy_rather_stays(p, now, g);
-    if (!why && size_kb(g) / p->cfg.bandwidth_kbps > p->io.lasted[k] * (double)p->cfg.period / 1e6)
+    if (!why && payoff_seconds(p, g, NULL) > p->io.lasted[k] * (double)p->cfg.period / 1e6)
         why = "migrating it would take longer than the saturation has lasted";
     return why;
 }

@@ -46,7 +46,7 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
         return g->in.why_not;
     if (rule)
         return rule;
-    if (g->in.pause_s > (double)p->cfg.max_pause / 1e6)
+    if (g->in.pause_s > (double)(g->in.max_pause ? g->in.max_pause : p->cfg.max_pause) / 1e6)
         return "it can't migrate live, and would stand still for longer than `max-pause`";
     if (!g->measured)
         return "it has not been measured yet";
@@ -55,6 +55,9 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
         return "it was moved a short while ago";
     if (now - g->seen_at < p->cfg.settle)
         return "it was started a short while ago";
+    if (policy_pace(p, &g->in.uuid, NULL).too_busy)
+        return "its last migration was given up less than an hour ago, because it would have stood "
+               "still for too long";
     if (now < g->back_off_until)
         return g->asked_in_vain ? "the hosts that were asked had no room for it a short while ago"
                                 : "its last migration failed a short while ago";
@@ -68,7 +71,7 @@ const char *policy_rather_stays(struct policy *p, vi_time now, const struct gues
     const char *why = policy_stays(p, now, g);
     if (!why && g->in.has_standby)
         why = "it is protected, and its disks would have no standby copy while it migrates";
-    if (!why && g->in.disk_kb && payoff_seconds(p, g) > (double)p->cfg.horizon / 1e6)
+    if (!why && payoff_disks_too_slow(p, g, NULL))
         why = "copying its disks would take longer than a move may take to pay off";
     return why;
 }
@@ -327,6 +330,9 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
     const char *busy = policy_io_unfit(p, g, there, c->mends);
     if (busy || c->mends[0])
         return busy;
+    if (net > 0 &&
+        (net <= payoff_line_loss(p, g, host, c->cost) || payoff_disks_too_slow(p, g, host)))
+        return "the line to it has been too slow for this migration to pay";
     return net <= 0                               ? "it would be too full with it before long"
            : net <= payoff_clock_loss(p, g, host) ? "reading the time would be too slow there"
                                                   : NULL;
@@ -451,6 +457,18 @@ static const char *reason(const struct policy *p, const struct guest_state *g)
     return "this host will be short of CPU before long";
 }
 
+static void say_pace(const struct policy *p, struct policy_decision *d, const struct guest_state *g)
+{
+    struct policy_pace pace = policy_pace(p, &g->in.uuid, &d->peer);
+
+    if (g->in.pause_s > 0 || pace.pause_measured)
+        policy_number(d, "pause_s", g->in.pause_s > 0 ? g->in.pause_s : pace.pause_s);
+    if (g->in.disk_kb)
+        policy_number(d, "disk_mib", MIB(g->in.disk_kb));
+    if (g->in.disk_kb || pace.speed_measured)
+        policy_number(d, "takes_s", payoff_seconds(p, g, &d->peer));
+}
+
 static void decide_move(struct policy *p, vi_time now)
 {
     struct choosing *c = &p->choosing;
@@ -486,12 +504,7 @@ static void decide_move(struct policy *p, vi_time now)
         policy_number(d, "utilisation_there", c->utilisation[best]);
         d->peer = c->peer[best];
         policy_number(d, "talks_kb_s", c->talk[best] / 1e3);
-        if (g->in.pause_s > 0)
-            policy_number(d, "pause_s", g->in.pause_s);
-        if (g->in.disk_kb) {
-            policy_number(d, "disk_mib", MIB(g->in.disk_kb));
-            policy_number(d, "takes_s", payoff_seconds(p, g));
-        }
+        say_pace(p, d, g);
         policy_say(p, d);
     }
     if (!p->cfg.automatic)

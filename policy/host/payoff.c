@@ -8,8 +8,9 @@
  * guest that is short of memory loses the part of its work by which it is above its range. What the
  * destination will leave unserved with the guest is subtracted.
  *
- * Cost: the seconds of the transfer × what the guest does meanwhile at half speed, and a pause of a
- * second, or longer if it can't migrate live. A precaution is priced as if the guest were busy, and
+ * Cost: the seconds of the transfer × what the guest does meanwhile at half speed, and its pause.
+ * Both are as they were measured; until then a pause counts as a second, or longer if the guest
+ * can't migrate live. A precaution is priced as if the guest were busy, and
  * has more time to pay.
  *
  * Disks that migrate with a guest take time, in which nothing is gained. So guests without disks go
@@ -26,9 +27,32 @@
 /* A precaution has this many horizons to pay, because a forecast holds longer than a shortage. */
 #define PRECAUTION_HORIZONS 6
 
-double payoff_seconds(const struct policy *p, const struct guest_state *g)
+struct policy_pace policy_pace(const struct policy *p, const struct vi_id *guest,
+                               const struct vi_id *host)
 {
-    return (double)(g->in.current_kb + g->in.disk_kb) / p->cfg.bandwidth_kbps;
+    struct policy_pace pace = {p->cfg.bandwidth_kbps, p->cfg.bandwidth_kbps, .pause_s = PAUSE_S};
+
+    if (p->cfg.pace)
+        p->cfg.pace(p->cfg.peers_arg, guest, host, &pace);
+    return pace;
+}
+
+double policy_pace_seconds(const struct policy_pace *pace, uint64_t memory_kb, uint64_t disk_kb)
+{
+    return (double)memory_kb / pace->memory_kb_s + (double)disk_kb / pace->disk_kb_s;
+}
+
+double payoff_seconds(const struct policy *p, const struct guest_state *g, const struct vi_id *host)
+{
+    struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
+
+    return policy_pace_seconds(&pace, g->in.current_kb, g->in.disk_kb);
+}
+
+bool payoff_disks_too_slow(const struct policy *p, const struct guest_state *g,
+                           const struct vi_id *host)
+{
+    return g->in.disk_kb && payoff_seconds(p, g, host) > (double)p->cfg.horizon / 1e6;
 }
 
 static double unserved(double demand, double capacity)
@@ -98,7 +122,10 @@ double payoff_clock_loss(const struct policy *p, const struct guest_state *g,
 /* Returns the part of that time in which something is gained: not while its disks are copied. */
 static double gaining_part(const struct policy *p, const struct guest_state *g, double seconds)
 {
-    return fmax(0, 1 - (double)g->in.disk_kb / p->cfg.bandwidth_kbps / seconds);
+    if (!g->in.disk_kb)
+        return 1;
+    return fmax(0,
+                1 - (double)g->in.disk_kb / policy_pace(p, &g->in.uuid, NULL).disk_kb_s / seconds);
 }
 
 double payoff_gain(const struct policy *p, const struct guest_state *g,
@@ -110,9 +137,25 @@ double payoff_gain(const struct policy *p, const struct guest_state *g,
     return gain * gaining_part(p, g, seconds);
 }
 
+/* Returns how many seconds of its work the guest loses. */
+static double lost_seconds(const struct policy *p, const struct guest_state *g,
+                           const struct vi_id *host)
+{
+    struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
+
+    return policy_pace_seconds(&pace, g->in.current_kb, g->in.disk_kb) * 0.5 +
+           fmax(pace.pause_s, g->in.pause_s);
+}
+
 static double cost_at(const struct policy *p, const struct guest_state *g, double pct)
 {
-    return (payoff_seconds(p, g) * 0.5 + fmax(PAUSE_S, g->in.pause_s)) * (pct / 100.0 + 0.05);
+    return lost_seconds(p, g, NULL) * (pct / 100.0 + 0.05);
+}
+
+double payoff_line_loss(const struct policy *p, const struct guest_state *g,
+                        const struct vi_id *host, double cost)
+{
+    return p->cfg.pace ? cost * (lost_seconds(p, g, host) / lost_seconds(p, g, NULL) - 1) : 0;
 }
 
 double payoff_cost(const struct policy *p, const struct guest_state *g)

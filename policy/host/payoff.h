@@ -5,8 +5,15 @@
 #include "policy/host/internal.h"
 
 /* Returns how long its memory and its disks will take. Disks count in full, because only a host
- * that is asked for room tells whether it has old copies. */
-double payoff_seconds(const struct policy *p, const struct guest_state *g);
+ * that is asked for room tells whether it has old copies. host NULL: to the best one. */
+double payoff_seconds(const struct policy *p, const struct guest_state *g,
+                      const struct vi_id *host);
+/* Would that be longer than a migration may take to pay? */
+bool payoff_disks_too_slow(const struct policy *p, const struct guest_state *g,
+                           const struct vi_id *host);
+/* Returns how much more the migration costs to that host than the `cost` to the best one. */
+double payoff_line_loss(const struct policy *p, const struct guest_state *g,
+                        const struct vi_id *host, double cost);
 /* Returns how much of what is unserved this guest's leaving would relieve. */
 double payoff_relief(const struct policy *p, const struct guest_state *g);
 /* Gain and cost when something is short. `hungry` is the guest that lacks memory, or NULL. */

@@ -44,11 +44,6 @@ void policy_config_init(struct policy_config *c)
     c->bandwidth_kbps = 50 * 1024;
 }
 
-double policy_bandwidth(const struct policy *p)
-{
-    return p->cfg.bandwidth_kbps;
-}
-
 const struct policy_rule *policy_rules_now(const struct policy *p, unsigned *n)
 {
     *n = p->n_rules;

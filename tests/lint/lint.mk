@@ -1,6 +1,6 @@
 # Part of the Makefile: linters and the formatter.
 
-LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(SRC) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c))
+LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(SRC) $(HOOK) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c))
 ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr --error-exitcode=1 --cppcheck-build-dir=$(BUILD)/lint/analysis \
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
 lint: need-analysis

@@ -143,6 +143,17 @@ static int do_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
     return 0;
 }
 
+static int do_steer(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                    enum hv_step step, uint32_t cap, hv_done *done, void *arg)
+{
+    struct backend_op *op = guest_op(h, backend_step_steer, domid, uuid, done, arg);
+    if (!op)
+        return VI_EFULL;
+    op->round_step = step;
+    op->cap = cap;
+    return 0;
+}
+
 static int do_restore(struct hypervisor *h, const struct hv_description *d, int fd,
                       hv_restore_done *done, void *arg)
 {
@@ -239,6 +250,7 @@ static const struct hypervisor_ops libxl_ops = {
     .set_memory = do_set_memory,
     .set_sched = do_set_sched,
     .suspend = do_suspend,
+    .steer = do_steer,
     .restore = do_restore,
     .unpause = do_unpause,
     .pause = do_pause,
@@ -368,6 +380,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     }
     signal(SIGPIPE, SIG_IGN);
     backend_boot_restrict();
+    backend_rounds_open(lx);
     backend_logger_init(lx);
     lx->xs = xs_open(0);
     if (!lx->xs) {

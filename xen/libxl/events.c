@@ -73,6 +73,7 @@ static void note(struct backend *lx, const libxl_dominfo *info, bool quiet)
         return;
     }
     now.held = backend_is_held(lx, info->domid);
+    backend_slow_recall(lx, &now);
     if (dom) { /* the domain id was reused between two scans */
         struct backend_dom gone = *dom;
         *dom = now;
@@ -107,6 +108,8 @@ static void act_where_due(struct backend *lx)
         backend_view_seen(lx, dom);
         if (!dom->memory_known)
             backend_memory_appeared(lx, dom);
+        if (dom->slowed && !backend_busy(lx, dom->domid, NULL))
+            backend_unslow(lx, dom);
         if (dom->held && dom->state == HV_RUNNING && !backend_busy(lx, dom->domid, NULL))
             backend_let_go(lx, dom);
         if (dom->state == HV_SHUTDOWN && dom->mark == BACKEND_MARK_OWNED && !dom->acted &&

@@ -245,7 +245,7 @@ static void read_sched(struct backend *lx, uint32_t domid, struct hv_guest *g)
 
     libxl_domain_sched_params_init(&s);
     g->weight = 256;
-    if (libxl_domain_sched_params_get(lx->ctx, domid, &s) == 0) {
+    if (backend_sched_get(lx, domid, &s) == 0) {
         g->weight = s.weight > 0 ? (uint32_t)s.weight : 256;
         g->cap = s.cap > 0 ? (uint32_t)s.cap : 0;
     }

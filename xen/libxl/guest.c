@@ -58,7 +58,7 @@ void backend_step_set_sched(struct backend_op *op)
     libxl_domain_sched_params_init(&s);
     s.sched = libxl_get_scheduler(lx->ctx);
     s.weight = (int)op->weight;
-    s.cap = (int)op->cap;
+    s.cap = (int)backend_sched_cap(lx, op->domid, op->cap);
     int rc = libxl_domain_sched_params_set(lx->ctx, op->domid, &s);
     libxl_domain_sched_params_dispose(&s);
     if (rc)

@@ -74,6 +74,8 @@ struct backend_dom {
     uint64_t target_kb; /* its memory target when it was last listed */
     bool memory_known;  /* backend_memory_appeared() has run for it */
     bool serial_known;  /* its serial port is recorded, or it has none */
+    bool steered;       /* its next copy waits after each round */
+    uint32_t slowed, own_cap;  /* the cap that a migration has set, or 0; the one before that */
     unsigned shared_described; /* how many shared disks its latest description had */
     struct balloon_watch balloon;
     struct backend_static st;
@@ -174,8 +176,12 @@ struct backend_op {
     /* How often the watch has reported the target: once when it was set, and more often if somebody
      * has written another one. */
     unsigned touched;
-    uint64_t held_kb; /* the guest's target while its balloon comes to rest */
-    bool late;        /* libxl has given up waiting for the guest to suspend */
+    uint64_t held_kb;              /* the guest's target while its balloon comes to rest */
+    bool late;                     /* libxl has given up waiting for the guest to suspend */
+    struct backend_rounds *rounds; /* NULL: they aren't steered */
+    bool slows;
+
+    enum hv_step round_step; /* steer */
 
     /* reboot */
     unsigned attempts, refused;
@@ -203,6 +209,7 @@ struct backend {
     vi_time looked_at;
     /* outside: bridge for interfaces that lead out of the environment, or NULL */
     char *self, *state_folder, *outside;
+    char *hook; /* the path of rounds.so; NULL: it is missing */
     struct allowed allowed;
     char root[256]; /* before the paths of this host's own files; "" except in tests */
     uv_uid_t uid;   /* the peer's */
@@ -399,6 +406,24 @@ void backend_step_describe(struct backend_op *op);
 void backend_step_can_receive(struct backend_op *op);
 void backend_step_suspend(struct backend_op *op);
 void backend_step_restore(struct backend_op *op);
+
+/* ---- rounds.c: the rounds of a live copy */
+void backend_rounds_open(struct backend *lx);
+pid_t backend_rounds_fork(void *backend); /* fork() for libxl */
+/* Call them before libxl begins to send op's guest, and when any operation ends. */
+void backend_rounds_begin(struct backend_op *op);
+void backend_rounds_end(struct backend_op *op);
+void backend_step_steer(struct backend_op *op);
+
+/* ---- slow.c: the cap of a guest that changes its memory too fast */
+void backend_slow(struct backend *lx, struct backend_dom *dom, uint32_t cap);
+void backend_unslow(struct backend *lx, struct backend_dom *dom);
+/* Call it for a domain that is new to this agent. */
+void backend_slow_recall(struct backend *lx, struct backend_dom *dom);
+/* As libxl_domain_sched_params_get(), but with the guest's own cap. */
+int backend_sched_get(struct backend *lx, uint32_t domid, libxl_domain_sched_params *s);
+/* The guest gets `own` as its own cap. Returns the one that Xen must have now. */
+uint32_t backend_sched_cap(struct backend *lx, uint32_t domid, uint32_t own);
 
 /* ---- file.c: a guest's own file */
 

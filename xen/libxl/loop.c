@@ -209,7 +209,8 @@ static const libxl_osevent_hooks osevent_hooks = {
 };
 
 /* libxl and libuv each wait only for their own children, by process id. */
-static const libxl_childproc_hooks childproc_hooks = {.chldowner = libxl_sigchld_owner_mainloop};
+static const libxl_childproc_hooks childproc_hooks = {.chldowner = libxl_sigchld_owner_mainloop,
+                                                      .fork_replacement = backend_rounds_fork};
 
 static void on_sigchld(uv_signal_t *h, int signum)
 {

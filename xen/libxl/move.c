@@ -101,7 +101,7 @@ static void described(struct backend_op *op)
     }
     err = backend_describe_config(lx, op->domid, &op->config, op->d, why, sizeof why);
     libxl_domain_sched_params_init(&s);
-    if (!err && libxl_domain_sched_params_get(lx->ctx, op->domid, &s) == 0) {
+    if (!err && backend_sched_get(lx, op->domid, &s) == 0) {
         if (s.weight > 0 && s.weight <= 65535)
             op->d->weight = (uint32_t)s.weight;
         if (s.cap > 0 && (uint32_t)s.cap <= 100 * op->d->vcpus)
@@ -274,6 +274,7 @@ static void suspended(struct backend_op *op)
 
 static void sent(struct backend_op *op)
 {
+    backend_rounds_end(op);
     backend_shared_leave_then(op, suspended);
 }
 
@@ -292,6 +293,8 @@ static void send_now(struct backend_op *op)
     bool pauses = dom && backend_pauses(op->lx, backend_static_of(op->lx, dom)->type);
 
     blocking(op->fd);
+    if (!pauses)
+        backend_rounds_begin(op);
     backend_started(op,
                     libxl_domain_suspend(op->lx->ctx, op->domid, op->fd,
                                          pauses ? 0 : LIBXL_SUSPEND_LIVE, backend_how(op, sent)),

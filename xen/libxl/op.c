@@ -175,6 +175,7 @@ void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     vsnprintf(detail, sizeof detail, fmt, ap);
     va_end(ap);
     op->exclusive = false;
+    backend_rounds_end(op);
     backend_work_ended(op);
     backend_shared_ended(op, err);
     call_back(op, err, detail);
@@ -248,6 +249,7 @@ static void backend_handle_closed(uv_handle_t *h)
     free(lx->self);
     free(lx->state_folder);
     free(lx->outside);
+    free(lx->hook);
     free(lx);
 }
 

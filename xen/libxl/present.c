@@ -119,7 +119,7 @@ int backend_present(struct backend *lx, uint32_t domid, const struct vi_id *uuid
     }
     libxl_domain_sched_params_dispose(&b->sched_params);
     libxl_domain_sched_params_init(&b->sched_params);
-    (void)libxl_domain_sched_params_get(lx->ctx, domid, &b->sched_params);
+    (void)backend_sched_get(lx, domid, &b->sched_params);
     drop_disks(lx, domid, c);
     drop_nics(lx, domid, c);
     return 0;

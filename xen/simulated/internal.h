@@ -32,7 +32,7 @@ bool sim_name_ok(const char *name); /* [A-Za-z0-9_.+-], as hv_description_decode
 /* ---- store: the folder ----------------------------------------------------------------------- */
 
 struct sim_store_host {
-    bool shadow;
+    bool shadow, no_hook;
     struct sim_host_config host;
     uint64_t stream_max_kb;
     char netns_prefix[32];
@@ -88,7 +88,7 @@ struct sim {
     char storage[208];                  /* the folder in which the targets of shared disks are */
     const struct hypervisor_ops *plain; /* the operations, and what shared.c makes of them */
     struct hypervisor_ops ops;
-    bool shadow;
+    bool shadow, no_hook;
     struct sim_disk *open_disks;
     struct vi_rng rng; /* chooses the blocks that guests write to */
     vi_time wrote_at;
@@ -214,6 +214,8 @@ int sim_stream_send(struct sim *s, const struct sim_guest *g, int fd, sim_stream
                     void *arg);
 int sim_stream_receive(struct sim *s, const struct hv_description *d, int fd, sim_stream_done *done,
                        void *arg);
+/* VI_ESTATE unless the guest's copy waits between two rounds. */
+int sim_stream_steer(struct sim *s, struct sim_guest *g, enum hv_step step, uint32_t cap);
 void sim_stream_cancel_all(struct sim *s); /* calls done with VI_ECANCELED before it returns */
 
 /* disk.c: guests' disks. Each is open and locked as long as its guest is here. A table has what the

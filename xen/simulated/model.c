@@ -47,7 +47,7 @@ static double wanted(const struct sim_guest *g)
 
 static double allowed(const struct sim_guest *g)
 {
-    double w = wanted(g);
+    double w = g->slowed && wanted(g) > g->slowed ? g->slowed : wanted(g);
     return g->cfg.cap && w > g->cfg.cap ? g->cfg.cap : w;
 }
 
@@ -594,7 +594,8 @@ static void let_go(struct sim_guest *g)
 
 void sim_model_sent(struct sim_guest *g)
 {
-    g->sending = false;
+    g->sending = g->steered = false;
+    g->slowed = 0;
     if (g->state != HV_SUSPENDED)
         let_go(g);
 }

@@ -88,7 +88,9 @@ struct sim_guest {
     enum hv_reason reason;
     bool incoming;
     uint64_t current_kb, target_kb;
-    bool sending; /* it is being sent, so set_memory is refused */
+    bool sending;    /* it is being sent, so set_memory is refused */
+    bool steered;    /* its next copy waits after each round */
+    uint32_t slowed; /* a cap while it is being sent; 0: none */
     /* the target that the guest gets back if it goes on here after it was sent; 0: the present
      * one */
     uint64_t wanted_kb;

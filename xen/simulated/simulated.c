@@ -247,12 +247,13 @@ static void suspended(void *arg, int err, const char *detail, uint32_t domid)
 {
     struct sim_job *j = arg;
     struct sim_guest *g = sim_model_find(j->sim->model, j->domid, &j->uuid);
+    bool told = g && g->steered; /* when it was suspended */
     (void)domid;
     if (g) {
         sim_model_sent(g);
         sim_save(j->sim, g);
     }
-    if (!err)
+    if (!err && !told)
         sim_emit(j->sim, HV_EV_CHANGED, j->domid, &j->uuid, HV_SUSPEND);
     sim_job_later(j, err, detail);
 }
@@ -278,6 +279,20 @@ static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
                           err == VI_ESTATE   ? "the guest isn't running"
                           : err == VI_EAGAIN ? "the guest is being sent already"
                                              : "the stream can't be used");
+}
+
+static int op_steer(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                    enum hv_step step, uint32_t cap, hv_done *done, void *arg)
+{
+    struct sim_guest *g;
+    struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
+    if (!j || !g)
+        return j ? 0 : VI_ENOMEM;
+
+    if (step == HV_STEP_ASK)
+        g->steered = true;
+    int err = step == HV_STEP_ASK ? 0 : sim_stream_steer(j->sim, g, step, cap);
+    return sim_job_finish(j, err, err ? "no copy of the guest waits" : "");
 }
 
 static void restored(void *arg, int err, const char *detail, uint32_t domid)
@@ -540,6 +555,7 @@ static const struct hypervisor_ops ops = {
     .set_memory = op_set_memory,
     .set_sched = op_set_sched,
     .suspend = op_suspend,
+    .steer = op_steer,
     .restore = op_restore,
     .unpause = op_unpause,
     .pause = op_pause,
@@ -587,6 +603,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
         goto fail;
     s->stream_max_kb = host.stream_max_kb;
     s->shadow = host.shadow;
+    s->no_hook = host.no_hook;
     snprintf(s->netns_prefix, sizeof s->netns_prefix, "%s", host.netns_prefix);
     snprintf(s->outside, sizeof s->outside, "%s", cfg->outside_bridge ? cfg->outside_bridge : "");
     s->images = images_new(cfg->image_folders, cfg->n_image_folders);

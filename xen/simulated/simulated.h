@@ -12,6 +12,7 @@
  *                            uplink=120 disk=120   their speeds in MiB/s
  *                            no-dom0-mem    Xen was started without `dom0_mem=`
  *                            shadow         Xen has shadow paging, so PV guests migrate live
+ *                            no-hook        the rounds of a copy can't be steered
  *                            netns=PREFIX   a guest that Violin makes gets its interface in the
  *                                           network namespace PREFIX + its name, which must exist
  *   boot_id                made if missing; `reboot-host` replaces it
@@ -30,7 +31,7 @@
  *   create KEY=VALUE…      makes a guest, see below
  *   list                   one item per guest, separated by "; ": name= uuid= domid= state=
  *                          incoming=0|1 memory= target= maxmem= used= cpu= weight= cap= cpu_ms=
- *                          steal_ms= mac= bridge=
+ *                          steal_ms= mac= bridge= slowed=
  *   load NAME [cpu=…] [used=…] [dirty=…] [writes=…] [rest=…]   changes a guest's load
  *             [sends=…] [receives=…] [disk-io=…]   MiB/s that are only counted; also for `create`
  *   verify NAME            compares the guest's disks with what it has written to them:
@@ -53,7 +54,8 @@
  *   disk=/PATH[:VDEV]…     raw files below `disk-adopt`
  *   shared=/PATH[:VDEV]…   raw files on shared storage
  *   writes=N               blocks per second that the guest writes to random places of its disks
- *   cpu=PERCENT used=MIB dirty=MIB   its load; `dirty` is per second
+ *   cpu=PERCENT used=MIB dirty=MIB   its load; `dirty` is per second, and less in the
+ *                          proportion in which a migration slows the guest
  *   dumps=NAME             it has real memory and changes, and its stream has Xen's format
  *   reporter=violin|tools|none   who in the guest reports its memory
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described

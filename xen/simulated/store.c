@@ -82,6 +82,8 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
                 out->host.disk_mib_s = n;
             else if (!strcmp(w, "shadow"))
                 out->shadow = true;
+            else if (!strcmp(w, "no-hook"))
+                out->no_hook = true;
             else if (!strcmp(w, "no-dom0-mem"))
                 out->host.no_dom0_mem = true;
             else if (!strncmp(w, "netns=", 6) && sim_name_ok(w + 6) &&

@@ -7,7 +7,8 @@
  *           4 what the guest has written to one of its disks: index (1 byte), numbers (disk.c)
  *
  * The sender begins with all used memory, limited by `stream` in host.conf. Then it sends in rounds
- * what the guest has dirtied meanwhile, until little is left or ROUNDS_MAX is reached. Now the
+ * what the guest has dirtied meanwhile, until little is left or ROUNDS_MAX is reached. A
+ * steered copy waits after each round instead, and is told whether there is another one. Now the
  * guest is suspended and its network cut. The last dirty memory follows, and then type 4 for each
  * disk, 2 and 3. After a failure the guest is still running if it wasn't suspended yet, and
  * otherwise it is suspended. A guest that can't migrate live is suspended at once.
@@ -39,7 +40,7 @@
 #define TURNS      32 /* chunks in a row before the loop gets to its other work */
 
 enum frame { FRAME_PAGES = 1, FRAME_STATE = 2, FRAME_END = 3, FRAME_WRITTEN = 4 };
-enum phase { LIVE, CUTTING, LAST, TAIL, RECEIVING, FINISHED };
+enum phase { LIVE, WAITING, CUTTING, LAST, TAIL, RECEIVING, FINISHED };
 
 struct sim_stream {
     struct sim_stream *next;
@@ -59,9 +60,9 @@ struct sim_stream {
     /* sending */
     uint64_t scale_num, scale_den; /* bytes to send per byte of memory */
     uint64_t left, sent;
-    uint64_t whole; /* bytes of a guest that is suspended before its copy; else 0 */
     unsigned round;
-    vi_time round_began;
+    double dirty; /* bytes of memory that the guest has changed since the round began */
+    vi_time counted_at;
     unsigned told; /* disks whose writes have been sent */
     /* receiving */
     struct hv_description description;
@@ -132,17 +133,26 @@ static void put_head(uint8_t *p, enum frame type, uint32_t len)
 
 static void on_writable(uv_poll_t *poll, int status, int events);
 
+/* The part of its speed that the guest has. */
+static double speed_of(const struct sim_guest *g)
+{
+    double wants = g->cfg.load.cpu > 0 ? g->cfg.load.cpu : 100.0 * g->cfg.vcpus;
+
+    return g->slowed && g->slowed < wants ? g->slowed / wants : 1;
+}
+
 /* Memory that the guest has dirtied since the round began, scaled as its memory is. */
 static uint64_t dirtied(struct sim_stream *t, const struct sim_guest *g)
 {
     vi_time now = vi_clock_boottime();
-    double secs = (double)(now - t->round_began) / 1e6;
-    double bytes = (double)g->cfg.load.dirty_kb_s * 1024 * secs;
+    double secs = (double)(now - t->counted_at) / 1e6;
     double most = (double)(t->real ? t->real->changing : g->cfg.load.used_kb * 1024);
-    t->round_began = now;
-    if (bytes > most)
-        bytes = most;
-    return (uint64_t)(bytes * (double)t->scale_num / (double)t->scale_den);
+
+    t->counted_at = now;
+    t->dirty += (double)g->cfg.load.dirty_kb_s * 1024 * secs * speed_of(g);
+    if (t->dirty > most)
+        t->dirty = most;
+    return (uint64_t)(t->dirty * (double)t->scale_num / (double)t->scale_den);
 }
 
 static void cut_done(void *arg, int err, const char *detail)
@@ -159,7 +169,6 @@ static void cut_done(void *arg, int err, const char *detail)
     } else if (err) {
         finish(t, err, detail);
     } else {
-        t->left = t->whole ? t->whole : dirtied(t, g);
         t->phase = LAST;
         if (uv_poll_start(&t->poll, UV_WRITABLE, on_writable))
             finish(t, VI_EIO, "can't wait for the stream");
@@ -173,7 +182,10 @@ static void stop_guest(struct sim_stream *t, struct sim_guest *g)
         finish(t, err, "the guest stopped running meanwhile");
         return;
     }
+    g->slowed = 0;
     sim_save(t->sim, g);
+    if (g->steered)
+        sim_emit(t->sim, HV_EV_CHANGED, t->domid, &t->uuid, HV_SUSPEND);
     t->phase = CUTTING;
     t->waits++;
     uv_poll_stop(&t->poll);
@@ -186,14 +198,64 @@ static void stop_guest(struct sim_stream *t, struct sim_guest *g)
 
 static void next_round(struct sim_stream *t, struct sim_guest *g)
 {
-    uint64_t more = dirtied(t, g);
-    if (++t->round >= ROUNDS_MAX || more <= LITTLE) {
-        t->round_began = vi_clock_boottime();
-        t->left = more;
-        stop_guest(t, g);
-    } else {
-        t->left = more;
+    t->left = dirtied(t, g);
+    t->dirty = 0;
+    t->round++;
+}
+
+static void tell_round(struct sim_stream *t, const struct sim_guest *g)
+{
+    struct hv_event ev = {.kind = HV_EV_ROUND,
+                          .domid = t->domid,
+                          .uuid = t->uuid,
+                          .changed_kb = dirtied(t, g) / 1024};
+
+    if (t->sim->hv.on_event)
+        t->sim->hv.on_event(t->sim->hv.event_arg, &ev);
+}
+
+static void on_hung_up(uv_poll_t *poll, int status, int events)
+{
+    (void)status;
+    (void)events;
+    finish(poll->data, VI_EIO, "the other end of the stream is closed");
+}
+
+static void round_ended(struct sim_stream *t, struct sim_guest *g)
+{
+    if (g->steered && !t->sim->no_hook) {
+        t->phase = WAITING;
+        uv_poll_start(&t->poll, UV_DISCONNECT, on_hung_up);
+        tell_round(t, g);
+        return;
     }
+
+    next_round(t, g);
+    if (t->round >= ROUNDS_MAX || t->left <= LITTLE)
+        stop_guest(t, g);
+}
+
+int sim_stream_steer(struct sim *s, struct sim_guest *g, enum hv_step step, uint32_t cap)
+{
+    struct sim_stream *t = s->streams;
+
+    while (t && (t->phase != WAITING || t->domid != g->domid))
+        t = t->next;
+    if (!t)
+        return VI_ESTATE;
+    if (step == HV_STEP_COUNT) {
+        tell_round(t, g);
+        return 0;
+    }
+
+    next_round(t, g);
+    g->slowed = cap;
+    t->phase = LIVE;
+    if (step == HV_STEP_STOP)
+        stop_guest(t, g);
+    else
+        uv_poll_start(&t->poll, UV_WRITABLE, on_writable);
+    return 0;
 }
 
 static void fill_real_pages(struct sim_stream *t)
@@ -275,12 +337,11 @@ static void refill(struct sim_stream *t)
     } else if (t->phase == LIVE && g->state != HV_RUNNING) {
         finish(t, VI_ESTATE, "the guest stopped running meanwhile");
     } else if (t->phase == LIVE && sim_pauses(t->sim, g)) {
-        t->whole = t->left;
         stop_guest(t, g);
     } else if (t->left) {
         fill_pages(t);
     } else if (t->phase == LIVE) {
-        next_round(t, g);
+        round_ended(t, g);
     } else if (t->told < g->cfg.n_disks) {
         fill_written(t, g);
     } else if (fill_tail(t, g)) {
@@ -525,7 +586,7 @@ int sim_stream_send(struct sim *s, const struct sim_guest *g, int fd, sim_stream
         used = s->stream_max_kb;
     }
     t->left = used * 1024;
-    t->round_began = vi_clock_boottime();
+    t->counted_at = vi_clock_boottime();
     memcpy(t->buffer, MAGIC, MAGIC_SIZE);
     t->len = MAGIC_SIZE;
     if (real) {

@@ -357,6 +357,7 @@ static const char *const wrong[] = {
     "top --times 0",
     "federate",
     "env limit a",
+    "migrate g --max-pause soon",
     "env migration a --max-pause soon",
     "env migration a --packing zstd",
     "members --state well",

@@ -445,6 +445,36 @@ static void test_a_disk_beyond_the_horizon_stays(void **unused)
     assert_int_equal(h.t.moves, 1);
 }
 
+static unsigned slow_host;
+static bool too_busy;
+
+static void measured(void *arg, const struct vi_id *guest, const struct vi_id *host,
+                     struct policy_pace *pace)
+{
+    (void)arg;
+    (void)guest;
+    pace->too_busy = too_busy;
+    if (host && vi_id_equal(host, &h.peer[slow_host].id))
+        pace->memory_kb_s = 100;
+}
+
+static void test_what_was_measured_counts(void **unused)
+{
+    unsigned fast = ph_peer(&h, 2000, 100);
+    (void)unused;
+    slow_host = ph_peer(&h, 9000, 0);
+    too_busy = true;
+    h.cfg.pace = measured;
+    ph_open(&h);
+    ph_run(&h, 5);
+    assert_int_equal(h.t.probes, 0);
+    assert_true(refused("would have stood still for too long"));
+
+    too_busy = false;
+    ph_evaluate(&h);
+    assert_true(ph_probed(&h, fast) && !ph_probed(&h, slow_host));
+}
+
 static void test_settling(void **unused)
 {
     (void)unused;
@@ -726,6 +756,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_one_with_a_small_disk_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_disk_beyond_the_horizon_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_settling, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_what_was_measured_counts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_in_need, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_cool_down, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_cool_down_of_one_not_seen_yet, set_up, tear_down),

@@ -1,0 +1,242 @@
+/* See rounds.h. */
+#include "policy/handover/rounds.h"
+
+#include <math.h>
+
+#define FREE_ROUNDS 5              /* as many as Xen makes by itself */
+#define LITTLE      (50 * 4096)    /* bytes; Xen's own figure for a rest that isn't worth a round */
+#define SHORT       (20 * VI_MSEC) /* the same as a time, unless a round trip is longer */
+/* A round helps if it leaves less than this part of the work. */
+#define SHRINKS 0.8
+/* The part of the time within the limit that a prediction may fill. */
+#define MARGIN 0.8
+/* Pages go as differences only from their second repetition on. So no guest is slowed before this
+ * round has ended. */
+#define WARM_ROUNDS 3
+#define SLOWEST_PCT 3
+#define IDLE_PCT    10 /* a guest that uses less isn't known to change its memory with its CPU */
+#define IN_VAIN_MAX 2
+
+#define USUAL_BESIDE (100 * VI_MSEC) /* the journals, and the hypervisors' own work */
+/* A prediction may be wrong. Once the guest stands still, waiting is better than beginning anew. */
+#define GRACE (30 * VI_SEC)
+
+#define STALE      (10 * VI_MSEC) /* an older count is repeated */
+#define LOOK_DRAIN (3 * VI_MSEC)
+#define LOOK_BEGIN (20 * VI_MSEC)
+#define TELLS_RATE (500 * VI_MSEC) /* a younger round doesn't */
+
+static vi_time time_of(double seconds)
+{
+    return (vi_time)(fmin(seconds, 1e9) * VI_SEC);
+}
+
+static double seconds_of(vi_time t)
+{
+    return (double)t / VI_SEC;
+}
+
+void rounds_begin(struct rounds *r, const struct rounds_config *cfg)
+{
+    *r = (struct rounds){.cfg = *cfg, .stage = ROUNDS_COPYING, .number = 1};
+}
+
+void rounds_counted(struct rounds *r, vi_time now, uint64_t bytes)
+{
+    if (r->stage != ROUNDS_COPYING && r->stage != ROUNDS_COUNTING)
+        return;
+
+    r->stage = r->stage == ROUNDS_COPYING ? ROUNDS_DRAINING : ROUNDS_COUNTED;
+    r->left = bytes;
+    r->counted_at = now;
+}
+
+void rounds_suspended(struct rounds *r, vi_time now)
+{
+    if (r->stage == ROUNDS_UNUSED || r->stage >= ROUNDS_SUSPENDED)
+        return;
+
+    r->stage = ROUNDS_SUSPENDED;
+    r->suspended_at = now;
+}
+
+void rounds_written(struct rounds *r)
+{
+    if (r->stopped || r->cfg.copy_only)
+        rounds_end(r);
+}
+
+void rounds_end(struct rounds *r)
+{
+    if (r->stage != ROUNDS_UNUSED)
+        r->stage = ROUNDS_OVER;
+    r->cap = 0;
+}
+
+/* ---- predicting ---- */
+
+/* After the last byte, the hosts exchange two round trips' messages, and two more about disks. */
+static vi_time beside(const struct rounds *r)
+{
+    vi_time least = (r->cfg.has_disks ? 4 : 2) * r->line.round_trip;
+
+    if (!r->cfg.beside)
+        return least + USUAL_BESIDE;
+    return r->cfg.beside > least ? r->cfg.beside : least;
+}
+
+/* How long the last copy may take. Slowing the guest doesn't shorten the rest of the pause, so a
+ * quarter of the limit is always left. */
+static vi_time budget(const struct rounds *r)
+{
+    double limit = seconds_of(r->cfg.limit), rest = r->cfg.copy_only ? 0 : seconds_of(beside(r));
+
+    return time_of(MARGIN * fmax(limit - rest, limit / 4));
+}
+
+/* The line is empty. The last acknowledgement took a round trip that no byte has used. */
+static void measure(struct rounds *r, vi_time now)
+{
+    uint64_t taken = r->line.taken - r->from.taken, sent = r->line.sent - r->from.sent;
+    double all = seconds_of(now - r->began);
+    double busy = fmax(all - seconds_of(r->line.round_trip), all / 2);
+
+    r->took = time_of(busy);
+    if (r->number == 1)
+        r->first_took = now - r->began;
+    if (taken && sent) {
+        r->cost = busy / (double)taken;
+        r->line_cost = busy / (double)sent;
+    }
+}
+
+/* ---- deciding ---- */
+
+static uint32_t slowest(const struct rounds *r)
+{
+    return r->cfg.vcpus > SLOWEST_PCT ? r->cfg.vcpus : SLOWEST_PCT;
+}
+
+/* Half of the CPU that the guest gets now. */
+static uint32_t slower(const struct rounds *r)
+{
+    double has = r->cap ? r->cap : r->cfg.cap ? r->cfg.cap : 100.0 * r->cfg.vcpus;
+    uint32_t half;
+
+    if (r->cfg.used_pct >= IDLE_PCT)
+        has = fmin(has, r->cfg.used_pct);
+    half = (uint32_t)fmax(has / 2, slowest(r));
+    return r->cfg.cap && r->cfg.cap < half ? r->cfg.cap : half;
+}
+
+/* The first round has zeros, and pages that the other host has already. Changed pages may cost all
+ * of their size. */
+static bool is_short(const struct rounds *r)
+{
+    double cost = r->number == 1 ? fmax(r->cost, r->line_cost) : r->cost;
+    vi_time copy = time_of((double)r->left * cost);
+
+    return (copy <= SHORT || copy <= r->line.round_trip) && (!r->cfg.limit || copy <= budget(r));
+}
+
+/* before: what the round that has just ended was expected to take. */
+static enum rounds_order choose(struct rounds *r, vi_time before)
+{
+    bool fits = !r->cfg.limit || r->copy <= budget(r);
+    bool helps =
+        r->number == 1 || (double)r->copy < SHRINKS * fmax((double)r->took, (double)before);
+
+    if (r->left <= LITTLE || is_short(r))
+        return ROUNDS_STOP;
+    if (fits)
+        return helps && r->number < FREE_ROUNDS && !r->cap ? ROUNDS_GO_ON : ROUNDS_STOP;
+    if (r->number >= ROUNDS_MAX)
+        return ROUNDS_TOO_BUSY;
+    if (helps || r->number < WARM_ROUNDS)
+        return ROUNDS_GO_ON;
+
+    if (slower(r) == r->cap && ++r->in_vain >= IN_VAIN_MAX)
+        return ROUNDS_TOO_BUSY;
+    r->cap = slower(r);
+    return ROUNDS_GO_ON;
+}
+
+static enum rounds_order decide(struct rounds *r, vi_time now)
+{
+    vi_time before = r->copy;
+    enum rounds_order order;
+
+    r->copy = time_of((double)r->left * r->cost);
+    order = choose(r, before);
+
+    r->began = now;
+    r->from = r->line;
+    r->stopped = order == ROUNDS_STOP;
+    if (order == ROUNDS_GO_ON) {
+        r->stage = ROUNDS_COPYING;
+        r->number++;
+    } else {
+        r->stage = r->stopped ? ROUNDS_STOPPING : ROUNDS_OVER;
+        r->cap = 0;
+    }
+    return order;
+}
+
+static vi_time overrun_at(const struct rounds *r)
+{
+    return r->cfg.limit ? r->suspended_at + r->cfg.limit + (r->stopped ? GRACE : 0) : VI_NEVER;
+}
+
+enum rounds_order rounds_step(struct rounds *r, vi_time now, const struct rounds_line *line)
+{
+    if (!r->began && line->written) /* it came some time since the last look */
+        r->began = r->looked_at ? r->looked_at : now;
+    r->line = *line;
+    r->looked_at = now;
+
+    if (r->stage == ROUNDS_DRAINING && line->delivered >= line->written) {
+        measure(r, now);
+        r->stage = now - r->counted_at > STALE ? ROUNDS_COUNTING : ROUNDS_COUNTED;
+        if (r->stage == ROUNDS_COUNTING)
+            return ROUNDS_COUNT;
+    }
+    if (r->stage == ROUNDS_COUNTED)
+        return decide(r, now);
+
+    if (r->stage == ROUNDS_SUSPENDED && now >= overrun_at(r)) {
+        rounds_end(r);
+        return ROUNDS_OVERRUN;
+    }
+    return ROUNDS_WAIT;
+}
+
+vi_time rounds_deadline(const struct rounds *r)
+{
+    switch (r->stage) {
+    case ROUNDS_COPYING: return r->began ? VI_NEVER : r->looked_at + LOOK_BEGIN;
+    case ROUNDS_DRAINING: return r->looked_at + LOOK_DRAIN;
+    case ROUNDS_COUNTED: return r->looked_at;
+    case ROUNDS_SUSPENDED: return overrun_at(r);
+    default: return VI_NEVER;
+    }
+}
+
+/* ---- for people ---- */
+
+void rounds_outlook(const struct rounds *r, vi_time now, struct rounds_outlook *out)
+{
+    double age = seconds_of(now - r->began), cost = r->cost;
+    double taken = (double)(r->line.taken - r->from.taken);
+    double size = (double)(r->first_took ? r->left : r->cfg.memory);
+
+    *out = (struct rounds_outlook){.line_bytes_s = r->line_cost > 0 ? 1 / r->line_cost : 0};
+    if (r->began && r->stage != ROUNDS_OVER && now - r->began >= TELLS_RATE && taken > 0) {
+        out->line_bytes_s = (double)(r->line.sent - r->from.sent) / age;
+        cost = age / taken;
+    }
+
+    if (r->first_took)
+        out->pause = r->copy + beside(r);
+    if (cost > 0 && r->stage != ROUNDS_OVER)
+        out->left = time_of(fmax(size - taken, 0) * cost) + (r->stopped ? 0 : r->copy) + beside(r);
+}

@@ -1,0 +1,131 @@
+/* Slows a guest while it is copied, by the scheduler's cap, and gives it its own cap back.
+ *
+ * A note in xenstore has both caps, and is written first, so that the next agent can lift the cap
+ * if this one dies. The note is kept by UUID: if the guest reboots meanwhile, xl gives the new
+ * domain the cap that the old one had. A cap that somebody else has set since then stays. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/log.h"
+#include "xen/libxl/internal.h"
+
+#define NOTES     "/tool/violin/slowed/"
+#define PATH_SIZE (sizeof NOTES + VI_UUID_TEXT)
+
+static const char *note_path(const struct backend_dom *dom, char path[PATH_SIZE])
+{
+    char uuid[VI_UUID_TEXT];
+
+    snprintf(path, PATH_SIZE, NOTES "%s", vi_uuid_format(&dom->uuid, uuid));
+    return path;
+}
+
+void backend_slow_recall(struct backend *lx, struct backend_dom *dom)
+{
+    char path[PATH_SIZE];
+    unsigned len;
+    char *text = xs_read(lx->xs, XBT_NULL, note_path(dom, path), &len);
+    uint64_t own, slowed;
+
+    if (text && guest_pair_parse(text, &own, &slowed) == 0) {
+        dom->own_cap = (uint32_t)own;
+        dom->slowed = (uint32_t)slowed;
+    }
+    free(text);
+}
+
+static bool note(struct backend *lx, struct backend_dom *dom, uint32_t own, uint32_t slowed)
+{
+    char path[PATH_SIZE], text[32];
+    int n = snprintf(text, sizeof text, "%u %u", own, slowed);
+
+    if (!xs_write(lx->xs, XBT_NULL, note_path(dom, path), text, (unsigned)n))
+        return false;
+    dom->own_cap = own;
+    dom->slowed = slowed;
+    return true;
+}
+
+/* Is this cap Violin's? An agent may have died between a note and the step down that it tells of,
+ * so the step before counts, too: that is at most twice as much, and one for rounding. */
+static bool is_ours(const struct backend_dom *dom, int cap)
+{
+    return dom->slowed && cap >= (int)dom->slowed && cap <= 2 * (int)dom->slowed + 1;
+}
+
+int backend_sched_get(struct backend *lx, uint32_t domid, libxl_domain_sched_params *s)
+{
+    const struct backend_dom *dom = backend_find(lx, domid);
+    int rc = libxl_domain_sched_params_get(lx->ctx, domid, s);
+
+    if (rc == 0 && dom && is_ours(dom, s->cap))
+        s->cap = (int)dom->own_cap;
+    return rc;
+}
+
+uint32_t backend_sched_cap(struct backend *lx, uint32_t domid, uint32_t own)
+{
+    struct backend_dom *dom = backend_find(lx, domid);
+
+    return dom && dom->slowed && note(lx, dom, own, dom->slowed) ? dom->slowed : own;
+}
+
+/* The guest's cap without Violin's; -1: not known. */
+static int own_cap(struct backend *lx, uint32_t domid)
+{
+    libxl_domain_sched_params s;
+    int cap;
+
+    libxl_domain_sched_params_init(&s);
+    cap = backend_sched_get(lx, domid, &s) ? -1 : s.cap;
+    libxl_domain_sched_params_dispose(&s);
+    return cap;
+}
+
+static int set_cap(struct backend *lx, uint32_t domid, int cap)
+{
+    libxl_domain_sched_params s;
+    int rc;
+
+    libxl_domain_sched_params_init(&s);
+    s.cap = cap;
+    rc = libxl_domain_sched_params_set(lx->ctx, domid, &s);
+    libxl_domain_sched_params_dispose(&s);
+    return rc;
+}
+
+void backend_slow(struct backend *lx, struct backend_dom *dom, uint32_t cap)
+{
+    int own = cap == dom->slowed ? -1 : own_cap(lx, dom->domid);
+
+    if (own < 0 || (own > 0 && (uint32_t)own <= cap))
+        return;
+    if (!note(lx, dom, (uint32_t)own, cap) || set_cap(lx, dom->domid, (int)cap))
+        vi_log(VI_LOG_WARN, "xen", "%s can't be slowed for its migration", dom->name);
+}
+
+/* After a failure the guest is still known as slowed, so the next scan tries again. */
+void backend_unslow(struct backend *lx, struct backend_dom *dom)
+{
+    libxl_dominfo info;
+    enum hv_guest_state state;
+    enum hv_reason reason;
+    char path[PATH_SIZE];
+    int own;
+
+    if (!dom->slowed || backend_lookup(lx, dom->domid, &dom->uuid, &info))
+        return;
+    backend_state(&info, &state, &reason);
+    libxl_dominfo_dispose(&info);
+
+    own = own_cap(lx, dom->domid);
+    if (own < 0 || set_cap(lx, dom->domid, own))
+        return;
+
+    /* A domain that has ended may have a successor, and a paused one may not be complete yet. */
+    if (state == HV_SHUTDOWN || state == HV_PAUSED)
+        return;
+    dom->slowed = 0;
+    xs_rm(lx->xs, XBT_NULL, note_path(dom, path));
+}
