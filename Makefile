@@ -68,6 +68,7 @@ help:
 	@echo 'make check-xen-as-is  guests that ran before Violin leave a real Xen host as they are, with their disks (one hour)'
 	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes, hangs or is too busy; an agent dies (50 minutes)'
 	@echo 'make check-xen-operate  guests on real Xen are run from any host; FACTS="NAMES" plays only those (half an hour)'
+	@echo 'make check-cloud  the cloud image of Debian, made from its packages, boots with the seed that Violin made; no Xen (15 minutes)'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
 	@echo 'make check-upgrade  a domain of the release before, built from this repository, is upgraded host by host and keeps all it has (8 minutes)'
@@ -137,6 +138,9 @@ $(BUILD)/commit: always
 
 # The status page is put into this file.
 $(patsubst %,$(BUILD)/%/peer/web/files.o,obj faults/obj fuzz/obj): $(wildcard peer/web/page/*)
+
+# The reporter is put into this one, for the seeds of cloud images.
+$(patsubst %,$(BUILD)/%/peer/provision/seed.o,obj faults/obj fuzz/obj): $(wildcard deploy/guest/violin-report*)
 
 $(BUILD)/obj/%.o: %.c
 	@echo '  CC     $<'

@@ -16,6 +16,7 @@
 /* what guests are made from, and how many */
 #define GUESTS                                                                                     \
     "name kernel guests first head head_host add shares strict priority spread memory_mib "        \
+    "firmware ssh_keys user_data gateway dns "                                                     \
     "type max_mib vcpus weight ramdisk images disks cmdline network on_poweroff on_reboot "        \
     "on_crash "                                                                                    \
     "check"

@@ -125,6 +125,7 @@ check-long: need-all
 	$(Q)$(MAKE) check-disks
 	$(Q)$(MAKE) check-disk-homes
 	$(Q)$(MAKE) check-shared
+	$(Q)$(MAKE) check-cloud
 	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
 	$(Q)$(MAKE) check-many
 	$(Q)$(MAKE) check-crowd

@@ -167,8 +167,9 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     switch (q->method) {
     case AGENT_DISK_LIST: return o->list(d, on_list, j);
     case AGENT_DISK_CREATE:
-        return o->create(d, &q->disk, q->name, q->sectors, q->has_image ? q->hash : NULL,
-                         on_progress, on_done, j);
+        return (q->converts ? o->convert : o->create)(d, &q->disk, q->name, q->sectors,
+                                                      q->has_image ? q->hash : NULL, on_progress,
+                                                      on_done, j);
     case AGENT_DISK_ADOPT: return o->adopt(d, &q->disk, q->name, q->path, on_done, j);
     case AGENT_DISK_REMOVE: return o->remove(d, &q->disk, on_done, j);
     case AGENT_DISK_GROW: return o->grow(d, &q->disk, q->sectors, on_done, j);

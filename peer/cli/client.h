@@ -50,7 +50,7 @@ void cli_disconnect(struct cli_client *c);
 
 /* The parameters of a call. After cli_params_init() the caller writes keys and values into w. */
 struct cli_params {
-    uint8_t bytes[4096];
+    uint8_t bytes[56 << 10]; /* a cloud image's keys and user data are the most */
     struct vi_writer w;
 };
 void cli_params_init(struct cli_params *p);

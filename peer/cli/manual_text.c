@@ -60,7 +60,8 @@ const struct manual_section manual_after[] = {
      "they had last. If violin had reduced that, it may be too little to boot with. Give the guest "
      "more with `xl mem-set` before you reboot it."},
     {"Guests made from images",
-     "`violin env create --guests` and `violin env apply` boot guests from an image. The image's "
+     "`violin env create --guests` and `violin env apply` boot guests from an image. A stock cloud "
+     "image needs nothing: see violin-cloud(7). Any other image's "
      "own init must do this:\n"
      "Root file system\tMount it read-only, with a tmpfs for what is written, if "
      "`violin.root=tmpfs` is on the kernel's command line.\n"

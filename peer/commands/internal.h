@@ -69,6 +69,9 @@ int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
  * guests: the numbers of the guests to make. check: only ask whether it could be done. */
 void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool head,
                    unsigned first, unsigned guests, bool check);
+/* Reads the files that f names for a cloud image. A relative path begins in the folder of the file
+ * `beside`, which may be NULL. Returns 0, or CLI_USAGE with the reason printed. */
+int cli_env_read_seed(struct envfile *f, const char *beside);
 extern const struct cli_field cli_move_fields[]; /* env/move.c: a migration to another domain */
 
 /* env/protect.c: calls env.protect. witnesses: "3", "5" or NULL. */

@@ -34,6 +34,8 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
 
     if (!out->kept && strstr(made.options, GUEST_CRASH_ENDS))
         (void)hv_options_add(out->options, GUEST_CRASH_ENDS);
+    if (strstr(made.options, GUEST_UEFI) && !strstr(out->options, GUEST_UEFI))
+        (void)hv_options_add(out->options, GUEST_UEFI);
     out->kept = true;
     if (!out->boot_kb)
         out->boot_kb = made.target_kb;

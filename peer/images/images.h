@@ -32,6 +32,9 @@ unsigned image_of_description(const struct hv_description *desc, uint8_t out[][I
 /* Makes images of these guests' other files, and keeps the guests here until then. (take.c) */
 void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n);
 
+/* Makes an image of a few MiB at most, unless it is here. It blocks meanwhile. (put.c) */
+int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, size_t cap);
+
 /* ---- images that an arriving guest needs ---- */
 /* Begins to fetch the guest's images that aren't here, and asks the host `from` first. why gets the
  * reason to refuse the guest for now, and stays as it is if all images are here. */

@@ -18,6 +18,7 @@
 
 /* Among its options: its operator has chosen `destroy` for a crash, which is also the default. */
 #define GUEST_CRASH_ENDS "~on_crash_chosen=1\n"
+#define GUEST_UEFI       "bios=ovmf\n"
 
 enum guest_origin {
     ORIGIN_UNKNOWN, /* only its owner is known */

@@ -17,12 +17,15 @@ static int op_list(struct disks *s, disks_list_done *done, void *arg)
     return agent_call(client_of(s), &q, &(struct call){R_DISKS, .cb.disks = done, .arg = arg}, -1);
 }
 
-static int op_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
-                     const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
-                     void *arg)
+static int create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                  const uint8_t image[HV_HASH_SIZE], bool converts, disks_progress *progress,
+                  hv_done *done, void *arg)
 {
-    struct agent_request q = {
-        .method = AGENT_DISK_CREATE, .disk = *id, .sectors = sectors, .has_image = image != NULL};
+    struct agent_request q = {.method = AGENT_DISK_CREATE,
+                              .disk = *id,
+                              .sectors = sectors,
+                              .has_image = image != NULL,
+                              .converts = converts};
     if (image)
         memcpy(q.hash, image, sizeof q.hash);
     if (!SET_TEXT(q.name, name))
@@ -30,6 +33,20 @@ static int op_create(struct disks *s, const struct vi_id *id, const char *name, 
     return agent_call(client_of(s), &q,
                       &(struct call){R_DONE, .cb.done = done, .arg = arg, .progress = progress},
                       -1);
+}
+
+static int op_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                     const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                     void *arg)
+{
+    return create(s, id, name, sectors, image, false, progress, done, arg);
+}
+
+static int op_convert(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                      const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                      void *arg)
+{
+    return create(s, id, name, sectors, image, true, progress, done, arg);
 }
 
 static int op_adopt(struct disks *s, const struct vi_id *id, const char *name, const char *path,
@@ -216,6 +233,7 @@ static int op_standby_step(struct disks *s, const struct vi_id *standby, const s
 const struct disks_ops agent_disks_ops = {
     .list = op_list,
     .create = op_create,
+    .convert = op_convert,
     .adopt = op_adopt,
     .remove = op_remove,
     .grow = op_grow,

@@ -161,7 +161,8 @@ static const struct method methods[AGENT_COUNT] = {
 
     [AGENT_DISK_LIST] = {"disk.list", 0, NO_PARAMS},
     [AGENT_DISK_CREATE] = {"disk.create", ON_DISK, PARAMS(DISK, NAME, SECTORS,
-        F_OR_NIL(agent_request, has_image, F_BYTES(agent_request, hash)))},
+        F_OR_NIL(agent_request, has_image, F_BYTES(agent_request, hash)),
+        F_OPTIONAL(F_BOOL(agent_request, converts)))},
     [AGENT_DISK_ADOPT] = {"disk.adopt", ON_DISK, PARAMS(DISK, NAME,
         F_NAME(agent_request, path, path_ok))},
     [AGENT_DISK_REMOVE] = {"disk.remove", ON_DISK, PARAMS(DISK)},

@@ -94,7 +94,7 @@ struct agent_request {
     char wish[HOME_WISH];         /* MAKE: another host wrote it */
     char path[DISK_PATH];         /* ADOPT: absolute, without `..` */
     uint64_t sectors, generation; /* never 0 */
-    bool base, hashes, has_image;
+    bool base, hashes, has_image, converts;
     enum disk_step step;
     struct hv_view view;
     struct disk_set set;

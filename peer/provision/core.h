@@ -69,6 +69,13 @@ struct provision_spec {
     uint32_t weight;     /* 1 to 65535 */
     /* An HVM guest, with a device model. Without a kernel it boots from its first disk. */
     bool hvm, no_kernel;
+    bool uefi;
+    /* The first disk is converted from a cloud image, and the last is the guest's seed, whose image
+     * is the template (seed.h). A PVH guest's kernel is GRUB then. */
+    bool cloud;
+    bool disc; /* the last disk is an image in a CD-ROM drive */
+    /* LOOK: nobody has chosen max_kb. Earlier releases gave HVM guests twice their memory then. */
+    bool usual_max;
     bool has_ramdisk;
     uint8_t kernel[HV_HASH_SIZE], ramdisk[HV_HASH_SIZE];
     unsigned n_disks; /* xvda, xvdb, … */
@@ -103,8 +110,8 @@ void provision_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *
 /* NAME-1-xvda and so on. */
 void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAME_MAX]);
 /* A hash of what a guest is made of, to find out whether it differs from a spec. It leaves out the
- * UUID, the present memory, the weight, the content of writable disks, and disks that were attached
- * later. */
+ * UUID, the present memory, the weight, the content of writable disks, disks that were attached
+ * later, a disc, and which GRUB boots a cloud image. */
 uint64_t provision_print(const struct hv_description *d, const struct guest_disks *disks);
 
 /* ---- what the core asks of its owner ---- */

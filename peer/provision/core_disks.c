@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/provision/seed.h"
 
 void provision_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out)
 {
@@ -72,12 +73,17 @@ uint64_t provision_print(const struct hv_description *d, const struct guest_disk
     c.weight = 1;
     c.cap = 0;
     c.n_disks = 0;
-    c.options[0] = '\0'; /* they aren't part of a spec */
+    /* Its other options aren't part of a spec. */
+    snprintf(c.options, sizeof c.options, "%s", strstr(d->options, GUEST_UEFI) ? GUEST_UEFI : "");
+    if (seed_belongs_to(d))
+        memset(c.kernel, 0, sizeof c.kernel);
     for (unsigned i = 0; i < d->n_disks; i++) {
         unsigned p = place_of(&d->uuid, &d->disks[i].id);
         bool movable = d->disks[i].kind == HV_DISK_MOVABLE;
         if (movable && p == GUEST_DISKS)
             continue; /* an operator has attached it later */
+        if (!movable && d->type == HV_HVM)
+            continue; /* a disc */
         c.disks[c.n_disks] = d->disks[i];
         if (movable)
             memset(&c.disks[c.n_disks].id, (int)p + 1, sizeof c.disks[0].id);

@@ -54,6 +54,7 @@ struct provision_question {
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;
     struct guest_disks disks; /* LEASE, MAKE */
+    bool cloud; /* LEASE, MAKE: a release that knows no seeds refuses the question for this */
 };
 
 struct provision_listed {

@@ -324,6 +324,7 @@ static void ask(struct provision *m, vi_time now, struct provision_job *j, struc
         q.description = b;
         q.len = (size_t)n;
         provision_disks_of_spec(&j->spec, &q.disks);
+        q.cloud = j->spec.cloud;
     }
     provision_job_put(m, now, j, t, &q);
 }
@@ -397,6 +398,10 @@ static void answered(struct provision *m, vi_time now, struct provision_job *j,
                      struct provision_item *t, int err, const struct provision_answer *a)
 {
     t->token = 0;
+    if (err == VI_EPROTO && j->phase == JOB_PLACING && j->spec.cloud) {
+        refused(j, t, "its host's Violin is too old for cloud images");
+        return;
+    }
     if (err) {
         unanswered(m, now, j, t);
         return;

@@ -112,11 +112,28 @@ static struct provision_item *item_of(struct provision_job *j, const struct vi_i
     return NULL;
 }
 
-static void take(struct provision_job *j, const struct provision_job_host *h,
-                 const struct provision_listed *l, vi_time now)
+static bool is_made_by(const struct provision_job *j, const struct provision_spec *s,
+                       const struct provision_listed *l)
 {
     struct hv_description d;
     struct guest_disks disks;
+
+    provision_disks_of_spec(s, &disks);
+    return !provision_describe(s, &j->id, &j->env, j->name, l->number, &d) &&
+           provision_print(&d, &disks) == l->print;
+}
+
+static bool differs(const struct provision_job *j, const struct provision_listed *l)
+{
+    struct provision_spec earlier = j->spec;
+
+    earlier.max_kb = 2 * earlier.kb;
+    return !is_made_by(j, &j->spec, l) && !(j->spec.usual_max && is_made_by(j, &earlier, l));
+}
+
+static void take(struct provision_job *j, const struct provision_job_host *h,
+                 const struct provision_listed *l, vi_time now)
+{
     struct provision_item *t;
     if (l->number < j->least || item_of(j, &l->uuid) || j->n == PROVISION_GUESTS + 1)
         return;
@@ -127,10 +144,7 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
     t->host = h->h.id;
     t->placed = true;
     t->state = l->state;
-    provision_disks_of_spec(&j->spec, &disks);
-    t->differs =
-        j->fresh && (provision_describe(&j->spec, &j->id, &j->env, j->name, l->number, &d) ||
-                     provision_print(&d, &disks) != l->print);
+    t->differs = j->fresh && differs(j, l);
     t->again = now;
 }
 

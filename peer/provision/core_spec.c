@@ -2,16 +2,25 @@
  * Pure; see core.h. */
 #include "peer/provision/core.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/provision/seed.h"
 
-#define MEMORY_MIN (16 * 1024) /* KiB */
-#define MEMORY_MAX ((uint64_t)1 << 32)
-#define VCPUS_MAX  128
-#define HEAD_HOST  1  /* the head's address in the guests' network */
-#define FIRST_HOST 10 /* other guests have this plus their number */
+#define MEMORY_MIN  (16 * 1024) /* KiB */
+#define MEMORY_MAX  ((uint64_t)1 << 32)
+#define VCPUS_MAX   128
+#define HEAD_HOST   1  /* the head's address in the guests' network */
+#define FIRST_HOST  10 /* other guests have this plus their number */
+#define SEED_DIGITS 16 /* of the template's hash */
+
+/* Cloud images and installers write to the first serial port. */
+#define SERIAL "serial=pty\n"
+/* The disc is the first disk of a description, so these hold when other disks come or go. The
+ * firmware tries it after the hard disk, and so only until a system is installed. */
+#define DRIVE "disk0.cdrom=1\ndisk0.removable=1\n"
 
 /* No shell sees a command line, so it may have all that a guest's description may have. */
 static bool cmdline_ok(const char *s)
@@ -35,7 +44,7 @@ static bool percents_ok(const char *s)
 /* The device model emulates the first disks, but no hard disk that is read-only. */
 static bool hvm_disks_ok(const struct provision_spec *s)
 {
-    for (unsigned i = 0; s->hvm && i < s->n_disks; i++)
+    for (unsigned i = 0; s->hvm && i + s->disc < s->n_disks; i++)
         if (s->sectors[i] == 0)
             return false;
     return true;
@@ -47,6 +56,20 @@ static bool sizes_ok(const struct provision_spec *s)
         if (s->sectors[i] > DISK_SECTORS_MAX)
             return false;
     return true;
+}
+
+static const char *boot_fault(const struct provision_spec *s)
+{
+    if (!s->hvm && (s->uefi || s->disc))
+        return "only an HVM guest has UEFI or a CD-ROM drive";
+    if (s->cloud && (s->disc || s->has_ramdisk || s->cmdline[0] || s->no_kernel != s->hvm))
+        return "a cloud image boots its own kernel: leave out the kernel, ramdisk, command line "
+               "and disc";
+    if ((s->cloud && s->n_disks < 2) || (s->disc && (!s->n_disks || s->sectors[s->n_disks - 1])))
+        return "its seed or disc is missing";
+    if (strstr(s->cmdline, SEED_WORD))
+        return "the command line can't have " SEED_WORD ", which is Violin's own";
+    return NULL;
 }
 
 int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
@@ -74,6 +97,8 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
         bad = "the command line has a % that begins none of %n, %N, %a and %p: write it as %%";
     else if (s->net && (s->prefix < 8 || s->prefix > 25 || s->net4[0] == 0 || s->net4[0] >= 224))
         bad = "network must be an IPv4 network with a prefix from 8 to 25";
+    else
+        bad = boot_fault(s);
     if (!bad)
         return 0;
     snprintf(why, cap, "%s", bad);
@@ -151,15 +176,35 @@ static int cmdline(const struct provision_spec *s, const char *name, unsigned nu
         add(&t, " ");
     add(&t, "violin.name=");
     add(&t, name);
-    if (s->n_disks && s->sectors[0] == 0)
+    if (!s->hvm && s->n_disks && s->sectors[0] == 0)
         add(&t, " violin.root=tmpfs"); /* the first disk is read-only, so changes stay in memory */
     if (s->net) {
-        add(&t, " violin.address=");
+        add(&t, " " SEED_WORD_ADDRESS);
         add(&t, a);
         add(&t, "/");
         add(&t, p);
     }
+    if (s->cloud) {
+        char digits[SEED_DIGITS + 1];
+        add(&t, " " SEED_WORD);
+        add(&t, sodium_bin2hex(digits, sizeof digits, s->disk[s->n_disks - 1], SEED_DIGITS / 2));
+    }
     return t.at < t.cap ? 0 : VI_EFULL;
+}
+
+static void describe_pc(const struct provision_spec *s, struct hv_description *d)
+{
+    if (s->uefi)
+        (void)hv_options_add(d->options, GUEST_UEFI);
+    if (s->cloud || s->disc)
+        (void)hv_options_add(d->options, SERIAL);
+    if (!s->disc)
+        return;
+
+    struct hv_disk disc = d->disks[d->n_disks - 1];
+    memmove(d->disks + 1, d->disks, (d->n_disks - 1) * sizeof disc);
+    d->disks[0] = disc;
+    (void)hv_options_add(d->options, DRIVE);
 }
 
 int provision_describe(const struct provision_spec *s, const struct vi_id *job,
@@ -183,7 +228,7 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
     d->has_ramdisk = s->has_ramdisk;
     if (s->has_ramdisk)
         memcpy(d->ramdisk, s->ramdisk, HV_HASH_SIZE);
-    if (!s->no_kernel && cmdline(s, d->name, number, d->cmdline, sizeof d->cmdline))
+    if ((!s->no_kernel || s->cloud) && cmdline(s, d->name, number, d->cmdline, sizeof d->cmdline))
         return VI_EFULL;
     provision_mac(env, number, d->vifs[0].mac);
     d->vifs[0].environment = *env;
@@ -206,6 +251,8 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
         k->readonly = true;
         memcpy(k->hash, s->disk[i], HV_HASH_SIZE);
     }
+    if (s->hvm)
+        describe_pc(s, d);
     d->on_poweroff = s->on_poweroff;
     d->on_reboot = s->on_reboot;
     d->on_crash = s->on_crash;

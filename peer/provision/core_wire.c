@@ -1,6 +1,6 @@
 /* Encodes and decodes the core's questions, answers and records. The optional fields are only there
- * for guests with writable disks and for HVM guests, so that an older release understands all else,
- * and refuses what it can't do. */
+ * for guests with writable disks, for HVM guests and for cloud images, so that an older release
+ * understands all else, and refuses what it can't do. */
 #include "peer/provision/core_internal.h"
 
 #include <string.h>
@@ -30,7 +30,8 @@ static const struct codec question_codec = CODEC(provision_question, PROVISION_Q
         F_BOOL(provision_question, committed),
         F_UINT(provision_question, want, WANT_REMOVE),
         F_VIEW(provision_question, description, len, PROVISION_DESCRIPTION),
-        F_OPTIONAL(F_CUSTOM(provision_question, disks, guest_disks_write, guest_disks_read))));
+        F_OPTIONAL(F_CUSTOM(provision_question, disks, guest_disks_write, guest_disks_read),
+            F_OPTIONAL(F_BOOL(provision_question, cloud)))));
 
 static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
     F_CONST(KIND_ANSWER),
@@ -74,7 +75,10 @@ static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_
         F_UINT(stored_job, is.item[0].number, PROVISION_GUESTS),
         F_BOOL(stored_job, is.item[0].head),
         F_BYTES(stored_job, is.item[0].host))),
-    F_OPTIONAL(F_BOOL(stored_job, is.spec.crash_ends))));
+    F_OPTIONAL(F_BOOL(stored_job, is.spec.crash_ends), F_OPTIONAL(
+        F_BOOL(stored_job, is.spec.uefi),
+        F_BOOL(stored_job, is.spec.cloud),
+        F_BOOL(stored_job, is.spec.disc)))));
 /* clang-format on */
 
 int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap)

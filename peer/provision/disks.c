@@ -30,6 +30,8 @@ struct envdisks {
 
 static void end(struct envdisks *t, int err, const char *why)
 {
+    if (t->task == MAKE || t->task == WIPE)
+        provision_seed_drop(t->d, &t->desc);
     host_disks_changed(t->d);
     t->done(t->arg, err, why);
     free(t);
@@ -82,10 +84,38 @@ static void name_of(const struct envdisks *t, unsigned place, const struct vi_id
         snprintf(name + len, HV_NAME_MAX - len, "-%02x%02x", id->b[0], id->b[1]);
 }
 
-static void make(struct envdisks *t, const struct disk_info *all, unsigned n)
+static bool is_seed(const struct envdisks *t, unsigned place)
+{
+    for (unsigned i = place + 1; i < GUEST_DISKS; i++)
+        if (t->disks.sectors[i])
+            return false;
+    return seed_belongs_to(&t->desc);
+}
+
+static int create(struct envdisks *t, unsigned place, const struct vi_id *id, const char *name,
+                  char why[PROVISION_WHY])
 {
     static const uint8_t none[HV_HASH_SIZE];
-    const struct disks_ops *ops = host_disks(t->d)->ops->ops;
+    struct disks *k = host_disks(t->d)->ops;
+    bool converts = place == 0 && seed_belongs_to(&t->desc);
+    uint8_t image[HV_HASH_SIZE];
+
+    memcpy(image, t->disks.image[place], sizeof image);
+    int err = is_seed(t, place) ? provision_seed_put(t->d, &t->desc, image) : 0;
+    if (err) {
+        snprintf(why, PROVISION_WHY, "its seed can't be written to `image-cache`: %s",
+                 vi_strerror(err));
+        return err;
+    }
+
+    snprintf(why, PROVISION_WHY, "disk management is not available on the host");
+    return (converts ? k->ops->convert : k->ops->create)(
+        k, id, name, t->disks.sectors[place], memcmp(image, none, sizeof none) ? image : NULL,
+        on_progress, on_step, t);
+}
+
+static void make(struct envdisks *t, const struct disk_info *all, unsigned n)
+{
     char name[HV_NAME_MAX], why[PROVISION_WHY];
     for (unsigned i = 0; i < GUEST_DISKS; i++) {
         const struct disk_info *k;
@@ -104,14 +134,7 @@ static void make(struct envdisks *t, const struct disk_info *all, unsigned n)
                  k && k->record.kind == DISK_OLD       ? "an old copy"
                  : k && k->record.kind == DISK_STANDBY ? "a standby copy"
                                                        : "one that is arriving");
-        err = k ? VI_ESTATE : 0;
-        if (!err) {
-            const uint8_t *image =
-                memcmp(t->disks.image[i], none, HV_HASH_SIZE) ? t->disks.image[i] : NULL;
-            snprintf(why, sizeof why, "disk management is not available on the host");
-            err = ops->create(host_disks(t->d)->ops, &id, name, t->disks.sectors[i], image,
-                              on_progress, on_step, t);
-        }
+        err = k ? VI_ESTATE : create(t, i, &id, name, why);
         if (err)
             end(t, err, why);
         return;

@@ -3,6 +3,7 @@
 #define PEER_PROVISION_INTERNAL_H
 
 #include "peer/provision/provision.h"
+#include "peer/provision/seed.h"
 #include "xen/disks/store.h"
 
 /* The last step of removing an environment: its guests are gone, and its definition is removed as
@@ -63,6 +64,20 @@ void provision_disk_as_images(struct hv_description *desc, const struct guest_di
  * environment is gone. */
 void provision_disk_load(struct daemon *d);
 void provision_disk_turn(struct daemon *d, vi_time now);
+
+/* cloud.c */
+/* Reads the template from an order with a checked spec. False: the call is answered. */
+bool provision_cloud_read(struct rpc_call *call, struct vi_reader params,
+                          const struct provision_spec *s, struct seed_template *t);
+/* Checks the cloud image, which the order calls `image`, and fills in the first disk's size, GRUB
+ * and the template's hash. keep: these two become images. */
+int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,
+                             const struct seed_template *t, bool keep, char *why, size_t cap);
+/* Writes a guest's seed where the agent can fill a disk from it, until it is dropped. hash is the
+ * template's before, and the seed's afterwards. */
+int provision_seed_put(struct daemon *d, const struct hv_description *desc,
+                       uint8_t hash[HV_HASH_SIZE]);
+void provision_seed_drop(struct daemon *d, const struct hv_description *desc);
 
 /* provision.c: may e have guests on a host that no job can ask? Then why says which, and what to
  * do. */

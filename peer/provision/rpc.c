@@ -29,6 +29,7 @@ struct making {
     /* Disk i is a writable copy of file[2 + i]. If its size is 0, it is as large as the image. */
     bool copy[GUEST_DISKS];
     unsigned at; /* the file that is being looked up */
+    struct seed_template seed;
 };
 
 /* ---- parameters ---- */
@@ -60,15 +61,19 @@ static bool split_images(struct making *m, char *text)
     return true;
 }
 
-/* Reads one disk: "image=NAME", "copy=NAME", "copy=NAME:MIB" or "disk=MIB". */
+/* Reads one disk: "image=NAME", "copy=NAME", "copy=NAME:MIB" or "disk=MIB". The first may be
+ * "cloud=" instead of "copy=", and the last "cdrom=" instead of "image=". */
 static bool read_disk(struct making *m, unsigned i, char *word)
 {
     char *value = strchr(word, '='), *number, *end;
     unsigned long long mib = 0;
-    if (!value)
+    if (!value || m->spec.disc)
         return false;
     *value++ = '\0';
-    m->copy[i] = !strcmp(word, "copy");
+    bool cloud = i == 0 && !strcmp(word, "cloud");
+    m->spec.cloud |= cloud;
+    m->spec.disc = !strcmp(word, "cdrom");
+    m->copy[i] = cloud || !strcmp(word, "copy");
     number = m->copy[i] ? strrchr(value, ':') : !strcmp(word, "disk") ? value : NULL;
     if (number) {
         const char *digits = number == value ? value : number + 1;
@@ -77,7 +82,7 @@ static bool read_disk(struct making *m, unsigned i, char *word)
             mib > DISK_SECTORS_MAX / SECTORS_MIB)
             return false;
         *number = '\0';
-    } else if (!m->copy[i] && strcmp(word, "image"))
+    } else if (!m->copy[i] && !m->spec.disc && strcmp(word, "image"))
         return false;
     m->spec.sectors[i] = mib * SECTORS_MIB;
     if (strlen(value) >= FILE_TEXT || (!value[0] && (m->copy[i] || !mib)))
@@ -94,6 +99,10 @@ static bool read_disks(struct making *m, char *text)
     for (char *w = strtok_r(text, ",", &save); w; w = strtok_r(NULL, ",", &save))
         if (n == GUEST_DISKS || !read_disk(m, n++, w))
             return false;
+    if (m->spec.cloud && n == GUEST_DISKS)
+        return false;
+    if (m->spec.cloud)
+        m->spec.sectors[n++] = FAT_SECTORS;
     m->spec.n_disks = n;
     return true;
 }
@@ -158,31 +167,54 @@ static bool read_sizes(struct rpc_call *call, struct vi_reader *p, struct provis
         !rpc_param_uint(call, *p, "weight", 65535, &weight))
         return false;
     s->kb = memory * 1024;
-    s->max_kb = (most ? most : 2 * memory) * 1024;
+    /* An HVM guest without a balloon driver crashes when it uses more than its memory. */
+    s->max_kb = (most ? most : s->hvm ? memory : 2 * memory) * 1024;
+    s->usual_max = !most;
     s->vcpus = (uint32_t)vcpus;
     s->weight = (uint32_t)weight;
     return true;
 }
 
-static bool read_files(struct rpc_call *call, struct vi_reader *p, struct making *m)
+/* The disks are read already. */
+static bool read_boot(struct rpc_call *call, struct vi_reader *p, struct making *m)
 {
-    char images[GUEST_DISKS * FILE_TEXT], disks[GUEST_DISKS * (FILE_TEXT + 16)], net[40], type[8];
-    if (!rpc_param_text(call, *p, "type", false, type, sizeof type))
+    struct provision_spec *s = &m->spec;
+    char type[8], firmware[8];
+    if (!rpc_param_text(call, *p, "type", false, type, sizeof type) ||
+        !rpc_param_text(call, *p, "firmware", false, firmware, sizeof firmware))
         return false;
-    m->spec.hvm = !strcmp(type, "hvm");
-    if (type[0] && !m->spec.hvm && strcmp(type, "pvh") != 0) {
+
+    s->uefi = !strcmp(firmware, "uefi");
+    if (firmware[0] && !s->uefi && strcmp(firmware, "bios") != 0) {
+        rpc_error(call, VI_EINVAL, "`%s` is not a firmware: use `bios` or `uefi`", firmware);
+        return false;
+    }
+    s->hvm = type[0] ? !strcmp(type, "hvm") : s->cloud || s->disc || firmware[0];
+    if (type[0] && !s->hvm && strcmp(type, "pvh") != 0) {
         rpc_error(call, VI_EINVAL, "`%s` is not a type of guests: use `pvh` or `hvm`", type);
         return false;
     }
-    if (!rpc_param_text(call, *p, "kernel", !m->spec.hvm, m->file[0], FILE_TEXT) ||
+
+    if (!rpc_param_text(call, *p, "kernel", !s->hvm && !s->cloud, m->file[0], FILE_TEXT) ||
         !rpc_param_text(call, *p, "ramdisk", false, m->file[1], FILE_TEXT) ||
-        !rpc_param_text(call, *p, "images", false, images, sizeof images) ||
+        !rpc_param_text(call, *p, "cmdline", false, s->cmdline, sizeof s->cmdline))
+        return false;
+    if (s->cloud && m->file[0][0]) {
+        rpc_error(call, VI_EINVAL, "a cloud image boots its own kernel: leave out `kernel`");
+        return false;
+    }
+    s->no_kernel = s->cloud ? s->hvm : m->file[0][0] == '\0';
+    s->has_ramdisk = m->file[1][0] != '\0';
+    return true;
+}
+
+static bool read_files(struct rpc_call *call, struct vi_reader *p, struct making *m)
+{
+    char images[GUEST_DISKS * FILE_TEXT], disks[GUEST_DISKS * (FILE_TEXT + 16)], net[40];
+    if (!rpc_param_text(call, *p, "images", false, images, sizeof images) ||
         !rpc_param_text(call, *p, "disks", false, disks, sizeof disks) ||
-        !rpc_param_text(call, *p, "cmdline", false, m->spec.cmdline, sizeof m->spec.cmdline) ||
         !rpc_param_text(call, *p, "network", false, net, sizeof net))
         return false;
-    m->spec.no_kernel = m->file[0][0] == '\0';
-    m->spec.has_ramdisk = m->file[1][0] != '\0';
     if (!split_images(m, images)) {
         rpc_error(call, VI_EINVAL,
                   "`images` must be at most %d names or hashes of images, separated by commas",
@@ -192,7 +224,8 @@ static bool read_files(struct rpc_call *call, struct vi_reader *p, struct making
     if (disks[0] && (images[0] || !read_disks(m, disks))) {
         rpc_error(call, VI_EINVAL,
                   "`disks` must be at most %d of image=NAME, copy=NAME, copy=NAME:MIB and "
-                  "disk=MIB, separated by commas, and can't be used together with `images`",
+                  "disk=MIB, separated by commas, and can't be used together with `images`; the "
+                  "first may be cloud=NAME:MIB, which counts twice, and the last cdrom=NAME",
                   GUEST_DISKS);
         return false;
     }
@@ -221,6 +254,16 @@ static bool find_head_host(struct making *m, const char *name)
     return false;
 }
 
+/* A copy without a size gets one only when its image is found. */
+static int check_spec(const struct making *m, char *why, size_t cap)
+{
+    struct provision_spec sized = m->spec;
+    for (unsigned i = 0; i < sized.n_disks; i++)
+        if (m->copy[i] && !sized.sectors[i])
+            sized.sectors[i] = 1;
+    return provision_spec_check(&sized, why, cap);
+}
+
 static bool read_params(struct making *m, struct vi_reader *p)
 {
     struct rpc_call *call = m->call;
@@ -238,7 +281,7 @@ static bool read_params(struct making *m, struct vi_reader *p)
         !rpc_param_uint(call, *p, "strict", 1, &strict) ||
         !rpc_param_uint(call, *p, "spread", 1, &spread) ||
         !rpc_param_uint(call, *p, "priority", ENV_PRIORITY_MAX, &priority) ||
-        !read_sizes(call, p, &m->spec) || !read_files(call, p, m) ||
+        !read_files(call, p, m) || !read_boot(call, p, m) || !read_sizes(call, p, &m->spec) ||
         !read_actions(call, p, &m->spec) || !find_head_host(m, head_host))
         return false;
     if (!env_name_valid(name)) {
@@ -258,11 +301,11 @@ static bool read_params(struct making *m, struct vi_reader *p)
     m->strict = strict == 1;
     m->spread = spread == 1;
     m->priority = (unsigned)priority;
-    if (provision_spec_check(&m->spec, why, sizeof why)) {
+    if (check_spec(m, why, sizeof why)) {
         rpc_error(call, VI_EINVAL, "%s", why);
         return false;
     }
-    return true;
+    return provision_cloud_read(call, *p, &m->spec, &m->seed);
 }
 
 /* ---- beginning ---- */
@@ -497,7 +540,7 @@ static bool in_cache(struct making *m)
  * error. */
 static bool size_copies(struct making *m)
 {
-    for (unsigned i = 0; i < m->spec.n_disks; i++) {
+    for (unsigned i = m->spec.cloud; i < m->spec.n_disks; i++) {
         const struct image_file *f = m->copy[i] ? image_here(m->d, m->spec.disk[i]) : NULL;
         if (m->copy[i] && !f && !m->spec.sectors[i]) {
             rpc_error(m->call, VI_EINVAL,
@@ -518,6 +561,16 @@ static bool size_copies(struct making *m)
     return true;
 }
 
+static bool complete_cloud(struct making *m)
+{
+    char why[300] = "the seed's template is too long";
+    int err = provision_cloud_complete(m->d, &m->spec, m->file[2], &m->seed, !m->look && !m->check,
+                                       why, sizeof why);
+    if (err)
+        rpc_error(m->call, err, "%s", why);
+    return !err;
+}
+
 /* Finds the hash of each image that the guests are made from, and then begins to make them. */
 static void next_file(struct making *m)
 {
@@ -526,7 +579,7 @@ static void next_file(struct making *m)
            (!m->file[m->at][0] || read_hash(m->file[m->at], hash_of(m, m->at)) || in_cache(m)))
         m->at++;
     if (m->at == FILES) {
-        if (size_copies(m))
+        if (size_copies(m) && (!m->spec.cloud || complete_cloud(m)))
             head_or_go(m);
         else
             free(m);

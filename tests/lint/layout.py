@@ -27,7 +27,7 @@ PUBLIC = {
     "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/bulk": set(),
     "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
-    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"disk.h", "disks.h", "store.h", "host.h"}, "xen/stream": {"check.h"},
+    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "disk.h", "disks.h", "store.h", "host.h"}, "xen/stream": {"check.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/keys": {"keys.h"}, "peer/config": {"config.h"}, "peer/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/supervisor": {"supervisor.h", "notify.h"}, "peer/agent": {"agent.h"}, "peer/setup": {"setup.h"},

@@ -13,7 +13,7 @@ from lab import ROOT, Lab, run, wait_for
 
 PAGES = [os.path.join(ROOT, "README.md"), *sorted(glob.glob(os.path.join(ROOT, "deploy/doc/*.md")))]
 VALUES = {"COMMAND": "status", "MIB": "50", "ID": "0123abcd", "GUEST": "web-1", "HOST": "host2", "PEER": "host2",
-          "ENV": "web", "NAME": "web", "SIZE": "1G"}
+          "ENV": "web", "NAME": "web", "SIZE": "1G", "~/.ssh/id_ed25519.pub": "id_ed25519.pub"}
 # These change nothing, so a running peer can judge their arguments, too.
 SHOW = "history events members explain plan guests status todo reachability domains cert".split()
 # A sentence may name a command or an option without what it needs.
@@ -70,6 +70,8 @@ def lines_are_understood():
         assert misunderstood(words, True), words
     with open(os.path.join(lab.dir, "web.env"), "w") as f:
         f.write("name = web\nguests = 1\nkernel = vmlinuz\n")
+    with open(os.path.join(lab.dir, "id_ed25519.pub"), "w") as f:
+        f.write("ssh-ed25519 AAAA\n")
     found = commands()
     assert len(found) > 150, len(found)
     wrong = [f"{where}\n    {why}" for words, (whole, where) in found.items() if (why := misunderstood(words, whole))]
@@ -116,8 +118,8 @@ def on_one_machine():
 
 
 LIMITS = """
-HV_VIFS_MAX HV_DISKS_MAX HV_MOVABLE_MAX GUEST_DISKS HV_FILE_MAX ENV_WITNESSES_MAX
-CONSOLE_KEPT>>10 SCREEN_VIEWERS_MOST DISK_SECTORS_MAX>>31
+HV_VIFS_MAX HV_DISKS_MAX HV_MOVABLE_MAX GUEST_DISKS HV_FILE_MAX SEED_KEYS SEED_USER_DATA SEED_DNS
+ENV_WITNESSES_MAX CONSOLE_KEPT>>10 SCREEN_VIEWERS_MOST DISK_SECTORS_MAX>>31
 IMAGE_CHUNKS_MAX>>10 HV_GUESTS_MAX KEEPER_MADE DISKS_MAX DISK_STANDBYS_MAX DISK_MAKINGS
 (BULK_STREAMS_MAX-STREAMS_ELSE)//2 DISK_SETS_MAX HANDOVERS_MAX SURVIVE_REPLICAS SURVIVE_REGISTERS IMAGE_FILES_MAX
 TUNNELS_MOST INVITES_MAX

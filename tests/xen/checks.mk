@@ -65,6 +65,12 @@ check-xen-as-is: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 21600 xen-as-is "$(PYTHON) tests/xen/check_as_is.py $(BUILD)/violin"
 
+# An image with Debian's cloud kernel, GRUB and cloud-init boots in plain QEMU, with the disks that Violin has made of it.
+.PHONY: check-cloud
+check-cloud: need-cloud
+	$(Q)$(MAKE) all
+	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 cloud "$(PYTHON) tests/xen/check_cloud.py"
+
 # Hosts shut down and start beside Debian's xendomains: each guest runs once, with its newest disks.
 .PHONY: check-shutdown
 check-shutdown: need-xen

@@ -92,6 +92,11 @@ struct disks_ops {
     int (*create)(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
                   const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
                   void *arg);
+    /* The same with the disk that is in a cloud image (cloud_image.h). VI_EINVAL: that is refused.
+     */
+    int (*convert)(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                   const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                   void *arg);
     /* Takes over an existing block device or raw file, with its contents, as a disk that migrates.
      * VI_EREFUSED: it isn't below a folder of the setting `disk-adopt`, which the detail names.
      * VI_ESTATE: it is mounted, used as swap or opened by a guest. */

@@ -131,21 +131,25 @@ int home_measure(enum home_kind kind, const char *path, uint64_t *sectors, uint6
     return 0;
 }
 
-const char *home_other_format(int fd)
+const char *home_format_of(const uint8_t head[HOME_FORMAT_HEAD])
 {
     static const struct {
         const char *name, *magic;
         size_t at;
     } formats[] = {{"qcow2", QCOW2_MAGIC, 0}, {"vmdk", "KDMV", 0}, {"vhdx", "vhdxfile", 0},
                    {"vpc", "conectix", 0},    {"qed", "QED", 0},   {"vdi", "\x7f\x10\xda\xbe", 64}};
-    char head[DISK_SECTOR / 4];
 
-    if (!file_read_all_at(fd, head, sizeof head, 0))
-        return NULL;
     for (size_t i = 0; i < ARRAY_SIZE(formats); i++)
         if (!memcmp(head + formats[i].at, formats[i].magic, strlen(formats[i].magic)))
             return formats[i].name;
     return NULL;
+}
+
+const char *home_other_format(int fd)
+{
+    uint8_t head[HOME_FORMAT_HEAD];
+
+    return file_read_all_at(fd, head, sizeof head, 0) ? home_format_of(head) : NULL;
 }
 
 bool home_exists(enum home_kind kind, const char *path)

@@ -73,6 +73,9 @@ int home_allowed(const struct disk_home *h, const struct home_entries *entries);
 int home_measure(enum home_kind kind, const char *path, uint64_t *sectors, uint64_t *used);
 /* Do its first bytes say that a file isn't raw? Returns the format's name, or NULL. */
 const char *home_other_format(int fd);
+/* The same for a file that begins with these bytes. */
+#define HOME_FORMAT_HEAD 128
+const char *home_format_of(const uint8_t head[HOME_FORMAT_HEAD]);
 
 /* Finds the place for a disk that comes. HOME_NONE: it becomes a file of the disks' folder. */
 int home_choose(struct disk_home *h, const struct home_wish *wish, uint64_t sectors,

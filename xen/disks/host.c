@@ -629,6 +629,7 @@ static void op_close(struct disks *s)
 static const struct disks_ops ops = {
     .list = op_list,
     .create = disk_make_create,
+    .convert = disk_make_convert,
     .adopt = disk_make_adopt,
     .remove = op_remove,
     .grow = disk_make_grow,

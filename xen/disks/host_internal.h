@@ -31,7 +31,7 @@ struct disk_job {
     struct vi_id id, handover;
     char name[DISK_NAME], path[DISK_PATH];
     uint64_t sectors, generation;
-    bool base, has_image;
+    bool base, has_image, converts;
     char wish[HOME_WISH];
     enum disk_step step;
     uint8_t hash[HV_HASH_SIZE];
@@ -228,6 +228,9 @@ bool disk_in_set(struct disk_host *h, const struct vi_id *id, bool restored);
 void disk_backup_give_way(struct disk_host *h, const struct vi_id *id);
 
 /* ---- host_make.c */
+int disk_make_convert(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                      const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                      void *arg);
 int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
                      const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
                      void *arg);

@@ -25,6 +25,8 @@
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
+#include "xen/disks/cloud_image.h"
+#include "xen/disks/convert.h"
 #include "xen/disks/host_internal.h"
 #include "xen/disks/internal.h"
 
@@ -119,6 +121,36 @@ static int copy_bytes(struct disk_job *j, int from, int to, uint64_t size)
     return err;
 }
 
+static bool converted(void *arg, unsigned percent)
+{
+    struct disk_job *j = arg;
+    return go_on(j, j->sectors * 512 / 100 * percent, j->sectors * 512);
+}
+
+/* The daemon's word doesn't count: what the image is, is judged here again. */
+static int check_image(struct disk_job *j, int fd, uint64_t size, struct cloud_image *image)
+{
+    const char *refusal = j->converts ? cloud_image_read(fd, size, image) : NULL;
+
+    if (refusal)
+        return said(j, VI_EINVAL, refusal);
+    if (image->bytes > j->sectors * 512)
+        return said(j, VI_EINVAL, "the image is larger than the disk");
+    return j->converts ? 0 : check_raw(j, fd);
+}
+
+static int convert(struct disk_job *j, int from, int to)
+{
+    struct stat before, after;
+    int err = fstat(from, &before) ? said(j, VI_EIO, "the image can't be read")
+                                   : convert_qcow2(from, to, converted, j, j->why, sizeof j->why);
+
+    if (!err && (fstat(from, &after) || after.st_mtim.tv_sec != before.st_mtim.tv_sec ||
+                 after.st_mtim.tv_nsec != before.st_mtim.tv_nsec))
+        return said(j, VI_ENOTFOUND, "the image was changed while it was converted");
+    return err;
+}
+
 static void fill_work(struct disk_job *j)
 {
     char path[DISK_PATH * 2];
@@ -128,15 +160,17 @@ static void fill_work(struct disk_job *j)
         j->err = from;
         return;
     }
-    j->err = size > j->sectors * 512 ? said(j, VI_EINVAL, "the image is larger than the disk")
-                                     : check_raw(j, from);
+    struct cloud_image image = {.bytes = size};
+    j->err = check_image(j, from, size, &image);
     if (j->err) {
         close(from);
         return;
     }
     disk_store_bytes(j->host->store, &j->record, path); /* uses only fields that never change */
     to = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
-    j->err = to < 0 ? said(j, VI_EIO, strerror(errno)) : copy_bytes(j, from, to, size);
+    j->err = to < 0        ? said(j, VI_EIO, strerror(errno))
+             : image.qcow2 ? convert(j, from, to)
+                           : copy_bytes(j, from, to, size);
     if (to >= 0)
         close(to);
     close(from);
@@ -213,9 +247,9 @@ static struct disk_job *new_job(struct disks *s, const struct vi_id *id, const c
     return j;
 }
 
-int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
-                     const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
-                     void *arg)
+static int create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                  const uint8_t image[HV_HASH_SIZE], bool converts, disks_progress *progress,
+                  hv_done *done, void *arg)
 {
     struct disk_host *h = (struct disk_host *)s;
     int err;
@@ -231,10 +265,25 @@ int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, 
     j->next_making = h->making;
     h->making = j;
     j->has_image = image != NULL;
+    j->converts = converts;
     if (image)
         memcpy(j->hash, image, sizeof j->hash);
     disk_job_submit(j, image ? begin_work : create_work, image ? begun : made);
     return 0;
+}
+
+int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                     const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                     void *arg)
+{
+    return create(s, id, name, sectors, image, false, progress, done, arg);
+}
+
+int disk_make_convert(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                      const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                      void *arg)
+{
+    return create(s, id, name, sectors, image, true, progress, done, arg);
 }
 
 void disk_makings_look(struct disk_host *h)

@@ -22,10 +22,10 @@
 static const char *const folders[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                       "/usr/bin",        "/sbin",          "/bin"};
 
-static bool find(const char *name, char *path, size_t cap)
+bool tool_find(const char *name, char path[TOOL_PATH])
 {
     for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
-        snprintf(path, cap, "%s/%s", folders[i], name);
+        snprintf(path, TOOL_PATH, "%s/%s", folders[i], name);
         if (access(path, X_OK) == 0)
             return true;
     }
@@ -84,7 +84,7 @@ static void read_text(int fd, char *out, size_t size)
 }
 
 /* Warnings come first, so the last line has the cause. */
-static void complain(const char *name, int errors, char *why, size_t cap)
+void tool_complaint(const char *name, int errors, char *why, size_t cap)
 {
     char text[1024];
 
@@ -98,11 +98,11 @@ static void complain(const char *name, int errors, char *why, size_t cap)
 
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap)
 {
-    char path[96];
+    char path[TOOL_PATH];
     pid_t pid;
     int err = VI_EIO;
 
-    if (!find(words[0], path, sizeof path)) {
+    if (!tool_find(words[0], path)) {
         snprintf(why, cap, "%s isn't installed on this host", words[0]);
         return VI_EUNSUPPORTED;
     }
@@ -113,7 +113,7 @@ int tool_run(const char *const words[], char *out, size_t size, char *why, size_
     else if ((err = await(pid)) == VI_ETIMEDOUT)
         snprintf(why, cap, "%s didn't end within a minute", words[0]);
     else if (err)
-        complain(words[0], errors, why, cap);
+        tool_complaint(words[0], errors, why, cap);
     else if (out)
         read_text(printed, out, size);
 

@@ -2,12 +2,18 @@
 #ifndef XEN_DISK_TOOL_H
 #define XEN_DISK_TOOL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Runs words[0] from the system's folders, without a shell, and waits at most a minute for it. out
  * gets what it printed, and may be NULL. Returns 0, VI_EUNSUPPORTED if it isn't installed, or
  * VI_EIO with its complaint in why. */
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap);
+
+/* For those who start a program otherwise: where it is, and what its errors say of a failure. */
+#define TOOL_PATH 96
+bool tool_find(const char *name, char path[TOOL_PATH]);
+void tool_complaint(const char *name, int errors, char *why, size_t cap);
 
 #define TOOL_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 

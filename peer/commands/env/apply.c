@@ -166,7 +166,8 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
     if (n->differ)
         printf("%s: these guests differ from the file, and stay as they are: %s\n"
                "  one of these was different when they were made: type, kernel, ramdisk, command "
-               "line, maximum memory, CPUs, disks, or what follows a power-off, reboot or crash\n",
+               "line, maximum memory, CPUs, disks, firmware, a cloud image's keys, user data or "
+               "network, or what follows a power-off, reboot or crash\n",
                f->name, n->differing);
     if (!changes(n))
         printf("%s: everything is as the file says\n", f->name);
@@ -391,7 +392,7 @@ static int read_file(const char *path, struct envfile *f)
     if (in && in != stdin)
         fclose(in);
     free(text);
-    return why[0] ? cli_usage("%s", why) : 0;
+    return why[0] ? cli_usage("%s", why) : cli_env_read_seed(f, path);
 }
 
 static int do_apply(struct cli_client *c, struct args *a)
@@ -421,10 +422,11 @@ const struct cli_command cli_env_apply_commands[] = {
          "blanks. `#` begins a comment. `image`, `copy` and `disk` may be lists, like `{\"a\", "
          "\"b\"}`; their order counts.\n"
          "The keys are `name`, `guests`, `head` (yes, no or a host), `type`, `kernel`, `ramdisk`, "
-         "`image`, `copy`, `disk`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, "
+         "`image`, `copy`, `disk`, `cloud`, `ssh-key`, `user-data`, `gateway`, `dns`, `cdrom`, "
+         "`firmware`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, "
          "`network`, `on-poweroff`, `on-reboot`, `on-crash`, `shares`, `priority`, `strict` and "
          "`spread` (yes or no). They mean what the options of `violin env create` mean; "
-         "`command-line` is `--append`.\n"
+         "`command-line` is `--append`. Paths begin in the file's folder.\n"
          "`protect` (no, yes or disks) and `witnesses` (3 or 5) do what `violin env protect` and "
          "`env unprotect` do. Without them the protection stays as it is. So it is with "
          "`max-pause`, "

@@ -50,13 +50,29 @@ static int from_options(struct envfile *f, const struct args *a)
 {
     const struct {
         const char *key, *value;
-    } given[] = {
-        {"guests", a->guests},     {"memory", a->memory},           {"max-memory", a->max_memory},
-        {"vcpus", a->vcpus},       {"weight", a->weight},           {"type", a->type},
-        {"kernel", a->kernel},     {"ramdisk", a->ramdisk},         {"command-line", a->append},
-        {"network", a->network},   {"on-poweroff", a->on_poweroff}, {"on-reboot", a->on_reboot},
-        {"on-crash", a->on_crash}, {"shares", a->shares},           {"priority", a->priority},
-        {"name", a->arg[0]}};
+    } given[] = {{"guests", a->guests},
+                 {"memory", a->memory},
+                 {"max-memory", a->max_memory},
+                 {"vcpus", a->vcpus},
+                 {"weight", a->weight},
+                 {"type", a->type},
+                 {"kernel", a->kernel},
+                 {"ramdisk", a->ramdisk},
+                 {"command-line", a->append},
+                 {"network", a->network},
+                 {"on-poweroff", a->on_poweroff},
+                 {"on-reboot", a->on_reboot},
+                 {"on-crash", a->on_crash},
+                 {"shares", a->shares},
+                 {"priority", a->priority},
+                 {"cloud", a->cloud},
+                 {"ssh-key", a->ssh_key},
+                 {"user-data", a->user_data},
+                 {"gateway", a->gateway},
+                 {"dns", a->dns},
+                 {"cdrom", a->cdrom},
+                 {"firmware", a->firmware},
+                 {"name", a->arg[0]}};
     char why[200];
     envfile_defaults(f);
     for (unsigned i = 0; i < ARRAY_SIZE(given); i++)
@@ -69,7 +85,7 @@ static int from_options(struct envfile *f, const struct args *a)
     f->spread = a->spread;
     if (a->head && envfile_set(f, "head", a->head, why, sizeof why))
         return cli_usage("%s", why);
-    return envfile_check(f, why, sizeof why) ? cli_usage("%s", why) : CLI_OK;
+    return envfile_check(f, why, sizeof why) ? cli_usage("%s", why) : cli_env_read_seed(f, NULL);
 }
 
 /* Writes "image=a,copy=b:4096,disk=512" with sizes in MiB, and returns true. If all are images,
@@ -79,8 +95,12 @@ static bool write_disks(const struct envfile *f, char *out, size_t cap)
 {
     static const char *const words[] = {
         [ENVFILE_IMAGE] = "image=", [ENVFILE_COPY] = "copy=", [ENVFILE_EMPTY] = "disk="};
-    bool writable = false;
+    bool writable = f->cloud.image[0] || f->cdrom[0];
     out[0] = '\0';
+    if (f->cloud.image[0])
+        vi_text_add(out, cap, "cloud=%s", f->cloud.image);
+    if (f->cloud.mib)
+        vi_text_add(out, cap, ":%llu", (unsigned long long)f->cloud.mib);
     for (unsigned i = 0; i < f->n_disks; i++)
         writable |= f->disk[i].kind != ENVFILE_IMAGE;
     for (unsigned i = 0; i < f->n_disks; i++) {
@@ -90,7 +110,25 @@ static bool write_disks(const struct envfile *f, char *out, size_t cap)
             vi_text_add(out, cap, "%s%llu", d->kind == ENVFILE_COPY ? ":" : "",
                         (unsigned long long)d->mib);
     }
+    if (f->cdrom[0])
+        vi_text_item(out, cap, ",", "cdrom=%s", f->cdrom);
     return writable;
+}
+
+/* A peer of an earlier release knows none of these. */
+static void write_given(struct cli_params *p, const struct envfile *f)
+{
+    const struct {
+        const char *key, *text;
+    } all[] = {{"firmware", f->firmware},
+               {"ssh_keys", f->keys_text},
+               {"user_data", f->user_data_text},
+               {"gateway", f->gateway},
+               {"dns", f->dns}};
+
+    for (unsigned i = 0; i < ARRAY_SIZE(all); i++)
+        if (all[i].text[0])
+            cli_put(p, all[i].key, all[i].text);
 }
 
 void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool head,
@@ -115,7 +153,7 @@ void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool
     cli_put_number(p, "add", add);
     cli_put_number(p, "shares", f->shares);
     cli_put_number(p, "strict", f->strict);
-    cli_put_number(p, "memory_mib", f->memory);
+    cli_put_number(p, "memory_mib", envfile_memory(f));
     cli_put_number(p, "max_mib", f->max_memory);
     cli_put_number(p, "vcpus", f->vcpus);
     cli_put_number(p, "weight", f->weight);
@@ -127,6 +165,7 @@ void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool
     cli_put(p, "on_poweroff", f->on_poweroff);
     cli_put(p, "on_reboot", f->on_reboot);
     cli_put(p, "on_crash", f->on_crash);
+    write_given(p, f);
 }
 
 /* An environment without guests, for those that `xl create` makes. */
@@ -160,7 +199,8 @@ static int do_create(struct cli_client *c, struct args *a)
         return cli_usage("`--bridge` needs the name of a bridge, like xenbr0");
     if (!a->guests && !a->head && !a->type && !a->kernel && !a->ramdisk && !a->n_disks &&
         !a->memory && !a->max_memory && !a->vcpus && !a->weight && !a->append && !a->network &&
-        !a->on_poweroff && !a->on_reboot && !a->on_crash && !a->spread)
+        !a->on_poweroff && !a->on_reboot && !a->on_crash && !a->spread && !a->cloud &&
+        !a->ssh_key && !a->user_data && !a->gateway && !a->dns && !a->cdrom && !a->firmware)
         return create_empty(c, a);
     if (a->bridge)
         return cli_usage("`--bridge` takes guests that exist: leave out the options for new ones");
@@ -259,10 +299,19 @@ static const struct cli_option create_options[] = {
               "Take the guests on this existing bridge, like xenbr0; `none` takes those without a "
               "network card."),
     CLI_VALUE("guests", 'G', "N", guests, "Make this many guests from images, at most 64."),
+    CLI_VALUE("cloud", 0, "IMAGE[:SIZE]", cloud,
+              "Boot a stock cloud image, qcow2 or raw. Each guest gets a copy of SIZE, like 20G."),
+    CLI_VALUE("ssh-key", 0, "FILE", ssh_key,
+              "Let the public keys in this file log in as the cloud image's default user."),
+    CLI_VALUE("user-data", 0, "FILE", user_data, "Give this file to cloud-init in each guest."),
     CLI_CHOICE("type", 0, "TYPE", type,
-               "pvh or hvm; the default is pvh. An hvm guest has an emulated PC around it, and can "
-               "boot from a disk.",
+               "pvh or hvm. An hvm guest has an emulated PC around it; that is the default only "
+               "with `--cloud`, `--cdrom` or `--firmware`.",
                "pvh hvm"),
+    CLI_CHOICE("firmware", 0, "KIND", firmware,
+               "What boots an hvm guest: bios or uefi; the default is bios.", "bios uefi"),
+    CLI_VALUE("cdrom", 0, "IMAGE", cdrom,
+              "Give all guests this disc. They boot it until their first disk has a system."),
     CLI_VALUE("kernel", 0, "IMAGE", kernel,
               "The kernel that the guests boot; needed for all but hvm guests with a disk."),
     CLI_VALUE("ramdisk", 0, "IMAGE", ramdisk, "The ramdisk that the guests boot."),
@@ -274,14 +323,19 @@ static const struct cli_option create_options[] = {
         "head", 0, "[HOST]", head,
         "Make one more guest, the head, with a second network card outside; use --head=HOST."),
     CLI_VALUE("memory", 'M', "MIB", memory,
-              "Memory of each guest, in MiB or like 512M or 2G; the default is 256."),
+              "Memory of each guest, in MiB or like 512M or 2G; the default is 256, and 1024 with "
+              "`--cloud` or `--cdrom`."),
     CLI_VALUE("max-memory", 0, "MIB", max_memory,
-              "Memory to which a guest can grow; the default is twice its memory."),
+              "Memory to which a guest can grow; the default is twice its memory for pvh, and its "
+              "memory for hvm."),
     CLI_VALUE("vcpus", 0, "N", vcpus, "CPUs of each guest; the default is 1."),
     CLI_VALUE("weight", 0, "N", weight, "Scheduler weight of each guest; the default is 256."),
     CLI_VALUE("append", 0, "TEXT", append, "The kernel's command line."),
     CLI_VALUE("network", 0, "NET", network,
               "An IPv4 network like 10.9.0.0/24, from which violin gives each guest an address."),
+    CLI_VALUE("gateway", 0, "ADDRESS", gateway,
+              "The router in NET, for guests from a cloud image."),
+    CLI_VALUE("dns", 0, "ADDRESSES", dns, "Up to 3 name servers for them, with commas between."),
     CLI_CHOICE("on-poweroff", 0, "ACTION", on_poweroff,
                "What happens when a guest powers off: destroy, restart or preserve; the default is "
                "destroy.",
@@ -327,6 +381,9 @@ const struct cli_command cli_env_create_commands[] = {
          "can't be written to: the image's own init keeps changes in memory (tmpfs). Writable "
          "disks migrate with their guest and are removed with it (see `violin disk`); its host "
          "starts it, even after a reboot, only from the true copy.\n"
+         "Cloud images\tThe image becomes xvda. The last disk is the guest's own seed, from which "
+         "cloud-init takes its name, address, keys, user data and the reporter. These are two of "
+         "the 4 disks. The hosts need `qemu-img`. See violin-cloud(7).\n"
          "Head\tA guest called NAME-head. Its second network card is in the bridge that "
          "`outside-bridge` names in its host's configuration, and it stays on that host. If no "
          "host has such a bridge, nothing is made.\n"

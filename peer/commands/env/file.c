@@ -23,8 +23,12 @@ enum kind {
     ACTION,
     TYPE,
     PROTECT,
-    WITNESSES
+    WITNESSES,
+    CLOUD,
+    FIRMWARE
 };
+
+#define SYSTEM_MEMORY 1024 /* MiB */
 
 /* `at` is where the value is in struct envfile; for a DISK it is its enum envfile_kind. */
 
@@ -44,6 +48,13 @@ static const struct key {
     {"image", DISK, ENVFILE_IMAGE, 0, 0},
     {"copy", DISK, ENVFILE_COPY, 0, 0},
     {"disk", DISK, ENVFILE_EMPTY, 0, 0},
+    {"cloud", CLOUD, 0, 0, 0},
+    {"ssh-key", TEXT, AT(ssh_key), 0, 0},
+    {"user-data", TEXT, AT(user_data), 0, 0},
+    {"gateway", TEXT, AT(gateway), 0, 0},
+    {"dns", TEXT, AT(dns), 0, 0},
+    {"cdrom", TEXT, AT(cdrom), 0, 0},
+    {"firmware", FIRMWARE, AT(firmware), 0, 0},
     {"memory", MEMORY, AT(memory), 16, 1048576},
     {"max-memory", MEMORY, AT(max_memory), 16, 1048576},
     {"vcpus", WHOLE, AT(vcpus), 1, 128},
@@ -73,6 +84,11 @@ void envfile_defaults(struct envfile *f)
     f->weight = 256;
     f->shares = 100;
     f->priority = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
+}
+
+uint64_t envfile_memory(const struct envfile *f)
+{
+    return !f->memory_said && (f->cloud.image[0] || f->cdrom[0]) ? SYSTEM_MEMORY : f->memory;
 }
 
 /* In MiB if the key has memory. */
@@ -196,7 +212,9 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     static const char *const types[] = {"pvh", "hvm", NULL};
     static const char *const protections[] = {"no", "yes", "disks", NULL};
     static const char *const witnesses[] = {"3", "5", NULL};
+    static const char *const firmwares[] = {"bios", "uefi", NULL};
     char *at = (char *)f + k->at;
+    f->memory_said |= k->at == AT(memory);
     switch (k->kind) {
     case TEXT: break;
     case WHOLE:
@@ -219,6 +237,8 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
         return choice(config_yes(value) < 0 ? value : protections[config_yes(value)], protections,
                       at);
     case WITNESSES: return choice(value, witnesses, at);
+    case FIRMWARE: return choice(value, firmwares, at);
+    case CLOUD: return envfile_copy(&f->cloud, value) ? 0 : VI_EINVAL;
     case DISK: return VI_EINVAL;
     }
     snprintf(at, ENVFILE_TEXT, "%s", value);
@@ -234,7 +254,10 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
                                           [ACTION] = "destroy, restart or preserve",
                                           [TYPE] = "pvh or hvm",
                                           [PROTECT] = "no, yes or disks",
-                                          [WITNESSES] = "3 or 5"};
+                                          [WITNESSES] = "3 or 5",
+                                          [CLOUD] =
+                                              "an image, or an image and a size like debian:20G",
+                                          [FIRMWARE] = "bios or uefi"};
     const struct key *k = find_key(key, why, cap);
     char range[80];
     if (!k)
@@ -268,7 +291,33 @@ static bool has_writable_disk(const struct envfile *f)
     for (unsigned i = 0; i < f->n_disks; i++)
         if (f->disk[i].kind != ENVFILE_IMAGE)
             return true;
-    return false;
+    return f->cloud.image[0] != '\0';
+}
+
+static const char *boot_fault(const struct envfile *f)
+{
+    bool cloud = f->cloud.image[0], pc = f->cdrom[0] || f->firmware[0];
+
+    if (pc && !strcmp(f->type, "pvh"))
+        return "`cdrom` and `firmware` are for the type `hvm`";
+    if (cloud && (f->kernel[0] || f->ramdisk[0] || f->cmdline[0] || f->cdrom[0]))
+        return "a `cloud` image boots its own kernel: leave out `kernel`, `ramdisk`, `cdrom` and "
+               "the command line";
+    if (!cloud && (f->ssh_key[0] || f->user_data[0] || f->gateway[0] || f->dns[0]))
+        return "`ssh-key`, `user-data`, `gateway` and `dns` are for a cloud image: set `cloud`, "
+               "too";
+    if (f->cdrom[0] && !image_ok(f->cdrom))
+        return "`cdrom` is not an image: use its name or its hash";
+    if (f->n_disks + (cloud ? 2 : f->cdrom[0] != '\0') > ENVFILE_DISKS)
+        return "a guest has at most 4 disks, of which `cloud` takes two and `cdrom` one";
+
+    if (cloud || f->kernel[0])
+        return NULL;
+    if (!pc && strcmp(f->type, "hvm") != 0)
+        return "the guests have no kernel: set `kernel` to an image, or to a file in `image-dirs`";
+    if (!f->n_disks && !f->cdrom[0])
+        return "the guests have nothing to boot from: set `kernel`, or `copy` to a disk's image";
+    return NULL;
 }
 
 int envfile_check(const struct envfile *f, char *why, size_t cap)
@@ -276,13 +325,11 @@ int envfile_check(const struct envfile *f, char *why, size_t cap)
     const char *bad = NULL;
     if (!f->name[0])
         bad = "the environment has no name: set `name`";
-    else if (!f->kernel[0] && strcmp(f->type, "hvm") != 0)
-        bad = "the guests have no kernel: set `kernel` to an image, or to a file in `image-dirs`";
-    else if (!f->kernel[0] && !f->n_disks)
-        bad = "the guests have nothing to boot from: set `kernel`, or `copy` to a disk's image";
+    else if (boot_fault(f))
+        bad = boot_fault(f);
     else if (f->guests == 0 && !f->head)
         bad = "there is nothing to make: set `guests` to more than 0, or ask for a `head`";
-    else if (f->max_memory && f->max_memory < f->memory)
+    else if (f->max_memory && f->max_memory < envfile_memory(f))
         bad = "`max-memory` must not be less than `memory`";
     else if (f->spread && f->guests > ENVFILE_SPREAD)
         bad = "`spread` is for at most 16 guests";
@@ -341,7 +388,8 @@ static int take_scalar(struct reading *r, const struct config_value *v, char *wh
 /* Numbers may have a unit behind a blank. */
 static bool needs_quotes(const struct key *k)
 {
-    return k->kind == TEXT || k->kind == HEAD || (k->kind == DISK && k->at != ENVFILE_EMPTY);
+    return k->kind == TEXT || k->kind == HEAD || k->kind == CLOUD ||
+           (k->kind == DISK && k->at != ENVFILE_EMPTY);
 }
 
 static int take_value(void *arg, const struct config_value *v, char *why, size_t cap)

@@ -12,8 +12,12 @@
  *   copy = "root.img:4G"       a writable copy of an image for each guest; without a size as large
  *                              as the image
  *   disk = 10G                 an empty writable disk for each guest
+ *   cloud = "debian:20G"       a cloud image, which becomes each guest's first disk
+ *   ssh-key = "admins.pub"     for a cloud image; so are user-data, gateway and dns
+ *   cdrom = "install.iso"      a disc, from which guests boot while their first disk is empty
+ *   firmware = bios            bios or uefi
  *   memory = 512               MiB, or 512M, 2G
- *   max-memory = 1024          the same; twice the memory if it is left out
+ *   max-memory = 1024          the same; if it is left out, twice the memory for pvh
  *   vcpus = 1
  *   weight = 256
  *   command-line = "root=/dev/xvda ro"
@@ -38,12 +42,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define ENVFILE_TEXT    200        /* bytes of a value, with NUL */
-#define ENVFILE_UNSAID  UINT64_MAX /* the file doesn't say it */
-#define ENVFILE_SPREAD  16         /* guests, with spread */
-#define ENVFILE_DISKS   4
-#define ENVFILE_MIB_MAX ((uint64_t)2 << 20) /* of a disk: 2 TiB */
-#define ENVFILE_MAX     65536               /* bytes of a file */
+#define ENVFILE_TEXT      200        /* bytes of a value, with NUL */
+#define ENVFILE_UNSAID    UINT64_MAX /* the file doesn't say it */
+#define ENVFILE_SPREAD    16         /* guests, with spread */
+#define ENVFILE_DISKS     4
+#define ENVFILE_MIB_MAX   ((uint64_t)2 << 20) /* of a disk: 2 TiB */
+#define ENVFILE_MAX       65536               /* bytes of a file */
+#define ENVFILE_KEYS      16384               /* bytes of the file that `ssh-key` names */
+#define ENVFILE_USER_DATA 32768
 
 enum envfile_kind { ENVFILE_IMAGE, ENVFILE_COPY, ENVFILE_EMPTY };
 
@@ -55,21 +61,28 @@ struct envfile_disk {
 
 struct envfile {
     char name[ENVFILE_TEXT];
-    uint64_t guests, memory, max_memory, vcpus, weight, shares; /* max_memory 0: twice memory */
+    uint64_t guests, memory, max_memory, vcpus, weight, shares; /* max_memory 0: the default */
     uint64_t priority;                                          /* or ENVFILE_UNSAID */
     uint64_t max_pause_ms, packing, sharing;                    /* the same */
-    bool head, strict, spread;
+    bool head, strict, spread, memory_said;
     char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
     char head_host[ENVFILE_TEXT];
     char type[ENVFILE_TEXT], kernel[ENVFILE_TEXT], ramdisk[ENVFILE_TEXT];
     unsigned n_disks;
     struct envfile_disk disk[ENVFILE_DISKS];
+    struct envfile_disk cloud; /* without an image: there is none */
+    char cdrom[ENVFILE_TEXT], firmware[ENVFILE_TEXT], gateway[ENVFILE_TEXT], dns[ENVFILE_TEXT];
+    char ssh_key[ENVFILE_TEXT], user_data[ENVFILE_TEXT]; /* paths */
+    /* What is in these files, once they are read. */
+    char keys_text[ENVFILE_KEYS + 1], user_data_text[ENVFILE_USER_DATA + 1];
     char cmdline[ENVFILE_TEXT], network[ENVFILE_TEXT];
     char on_poweroff[ENVFILE_TEXT], on_reboot[ENVFILE_TEXT],
         on_crash[ENVFILE_TEXT]; /* "": the default */
 };
 
 void envfile_defaults(struct envfile *f);
+/* In MiB. A whole system from a cloud image or a disc gets more by default. */
+uint64_t envfile_memory(const struct envfile *f);
 /* "512M", "10G" or "2T": mebibytes, 1 to ENVFILE_MIB_MAX. */
 bool envfile_size(const char *text, uint64_t *mib);
 /* What --copy, and copy in the file, say: IMAGE[:SIZE]. */

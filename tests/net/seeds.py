@@ -1,0 +1,21 @@
+"""seeds.py: the disks and the seed of a guest that Violin has made on simulated hosts."""
+import glob
+import json
+
+from lab import run
+
+
+def disk_file(lab, name):
+    """The file of a disk's true copy."""
+    (host, disk), = [(h, d) for h in lab.hosts for d in h.json("disk", "list")["disks"]
+                     if d["name"] == name and d["kind"] == "true"]
+    return next(f for f in glob.glob(f"{host.dir}/**/{disk['id']}*", recursive=True) if f.endswith(".img"))
+
+
+def read_seed(file):
+    """Its files by their names; those in JSON as their values."""
+    run("fsck.fat", "-n", file)
+    assert run("blkid", "-p", "-o", "value", "-s", "LABEL", file).stdout == "CIDATA\n"
+    names = [line.removeprefix("::/") for line in run("mdir", "-b", "-i", file).stdout.splitlines()]
+    texts = {name: run("mtype", "-i", file, "::" + name).stdout for name in names}
+    return {name: json.loads(text) if text.startswith("{") else text for name, text in texts.items()}

@@ -1,0 +1,184 @@
+"""operate_cloud.py: guests that `env create` makes from a cloud image or a disc, on real Xen. See check_operate.py.
+
+The image is a small qcow2 file with its own kernel and boot loaders. In place of cloud-init, for which an emulated
+guest would need an hour, its init reads the seed. check_cloud.py has the real cloud-init."""
+import json
+import os
+import re
+import shutil
+
+from facts import booted, fact, follows, found, running, wait_for
+from images import CMDLINE
+from images_debian import Debian, sh
+from xenlab import JUMBO, OBSERVE, XenLab
+
+PACKAGES = "genisoimage grub-xen-host ovmf qemu-utils".split()
+FILES = "/usr/lib/grub-xen/grub-i386-xen_pvh.bin /usr/share/ovmf/OVMF.fd".split()
+MODULES = "xen-blkfront vfat nls_cp437 nls_ascii".split()
+KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPlaceholder operator@lab"
+IMAGE_MIB = 14
+INIT = r"""#!/bin/sh
+export PATH=/bin
+mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev
+for m in @MODULES@; do modprobe $m; done
+seed() {
+    until device=$(findfs LABEL=CIDATA); do sleep 1; done
+    mount -t vfat -o ro $device /mnt
+    echo "SEED $(cat /mnt/meta-data | tr -d '\n') $(cat /mnt/network-config | tr -d '\n') END"
+    sh -e /mnt/vendor-data
+    umount /mnt
+}
+exec </dev/hvc0 >/dev/hvc0 2>&1
+echo "BOOTED $(grep -o 'loader=[a-z]*' /proc/cmdline) $(cat /sys/block/xvda/size) END"
+seed
+/usr/local/share/violin/guest/violin-report 60 &
+while read -r line; do eval "$line"; done
+""".replace("@MODULES@", " ".join(MODULES))
+# What a BIOS runs of the disc: it writes Ds to the first serial port for ever.
+#   mov dx, 0x3f8; mov al, 'D'; again: out dx, al; sti; hlt; jmp again
+DISC_CODE = bytes.fromhex("baf803" "b044" "ee" "fb" "f4" "ebfb").ljust(2048, b"\0")
+lab: XenLab
+
+
+def make_lab(program):
+    global lab
+    lab = XenLab(program, 2, "cloud", calm=True, mtu=JUMBO)
+    Extras(lab.images).build()
+    return lab
+
+
+class Extras(Debian):
+    """The image, the disc, and what dom0 needs for them: all in /mnt/cloud there."""
+
+    def __init__(self, images):
+        super().__init__(images.path("cloud"), 12, PACKAGES)
+        self.share = os.path.join(images.share, "cloud")
+
+    def tool(self, program, *words):
+        libs = self.pkgs + "/usr/lib/x86_64-linux-gnu"
+        return sh(libs + "/ld-linux-x86-64.so.2", "--library-path", libs, self.pkgs + program, *words)
+
+    def build(self):
+        self.download()
+        shutil.rmtree(self.share, ignore_errors=True)
+        os.makedirs(self.share)
+        self.image()
+
+        root = self.path("b-disc")
+        os.makedirs(root, exist_ok=True)
+        with open(root + "/code", "wb") as f:
+            f.write(DISC_CODE)
+        self.tool("/usr/bin/genisoimage", "-quiet", "-b", "code", "-no-emul-boot", "-o", self.share + "/disc.iso", root)
+
+        root = self.fresh("b-dom0")
+        self.copy_binary(root, self.pkgs + "/usr/bin/qemu-img")
+        sh("cp", "-L", "--parents", *(f.lstrip("/") for f in FILES), root, cwd=self.pkgs)
+        sh("tar", "-cf", self.share + "/dom0.tar", "-C", root, "usr")
+
+    def image(self):
+        root = self.fresh("b-initrd")
+        self.busybox(root)
+        self.copy_modules(root, MODULES)
+        self.script(root, "init", INIT)
+        self.pack(root, self.path("initrd"))
+
+        root, raw = self.path("b-image"), self.path("image.raw")
+        shutil.rmtree(root, ignore_errors=True)
+        os.makedirs(root + "/boot/grub")
+        shutil.copy(f"{self.pkgs}/boot/vmlinuz-{self.kv}", root + "/vmlinuz")
+        shutil.copy(self.path("initrd"), root)
+        self.script(root, "boot/grub/grub.cfg", f"linux /vmlinuz {CMDLINE} loader=grub\ninitrd /initrd\nboot\n")
+        self.script(root, "syslinux.cfg", f"DEFAULT vmlinuz initrd=initrd {CMDLINE} loader=syslinux\n")
+
+        tools = {"PATH": f"{self.pkgs}/usr/bin:{self.pkgs}/usr/sbin:/usr/bin:/bin"}
+        sh("rm", "-f", raw)
+        sh("mkfs.fat", "-C", raw, IMAGE_MIB << 10, env=tools)
+        sh("mcopy", "-s", "-i", raw, *os.listdir(root), "::", env=tools, cwd=root)
+        sh("syslinux", "--install", raw, env=tools)
+        self.tool("/usr/bin/qemu-img", "convert", "-f", "raw", "-O", "qcow2", raw, self.share + "/small.qcow2")
+
+
+def host_of(name):
+    return next(h for h in lab.hosts if h.domid(name))
+
+
+def seeds(host, name):
+    """Each meta-data and network-config that the guest has printed there."""
+    return [(json.loads(meta), json.loads(network))
+            for meta, network in re.findall(r"SEED (\{.*?\}) (\{.*\}) END", host.guest_log(name))]
+
+
+def boots(env, loader, options=""):
+    """Makes a guest from the image. Returns its host and its seed."""
+    name = env + "-1"
+    lab.hosts[0].violin(f"env create {env} --guests 1 --cloud small:16M --ssh-key /root/key.pub --network 10.9.0.0/24 "
+                        f"--memory 128 {options}")
+    host = host_of(name)
+    (meta, network), = wait_for(f"{name} finds its seed", lambda: seeds(host, name), 900, every=5)
+    assert f"BOOTED loader={loader} {16 << 11} END" in host.guest_log(name), host.guest_log(name)
+
+    config = json.loads(host.sh(f"xl list -l {name}"))[0]["config"]
+    card, = network["config"]
+    assert meta["local-hostname"] == name and meta["public-keys"] == [KEY], meta
+    assert meta["instance-id"] == config["c_info"]["uuid"], meta
+    assert card["mac_address"] == config["nics"][0]["mac"] and card["subnets"][0]["address"] == "10.9.0.11/24", card
+    booted(host, name)
+    return host, (meta, network)
+
+
+def serial(host, name):
+    """What the guest writes to its serial port in a few seconds."""
+    port = f"$(xenstore-read /local/domain/{host.domid(name)}/serial/0/tty)"
+    return host.sh(f"stty -F {port} raw -echo; timeout 10 cat {port}", check=False)
+
+
+@fact
+@follows(None)
+def cloud_hosts():
+    """Two hosts have qemu-img, GRUB for Xen and UEFI firmware, and one of them has a cloud image and a disc"""
+    lab.boot(lab.hosts)
+    for h in lab.hosts:
+        h.sh("mkdir /tmp/new && cd /tmp/new && tar -xf /mnt/cloud/dom0.tar && cp -a -n usr / && rm -r /tmp/new")
+        h.configure(images=[], **OBSERVE)
+    found(*lab.hosts)
+    lab.hosts[0].sh(f"echo '{KEY}' >/root/key.pub; violin image add /mnt/cloud/small.qcow2 --name small && "
+                    "violin image add /mnt/cloud/disc.iso")
+
+
+@fact
+@follows(cloud_hosts)
+def cloud_guest_finds_its_seed():
+    """A guest made with --cloud boots its own kernel by the BIOS, finds its seed, and runs the reporter from there"""
+    host, (meta, _) = boots("web", "syslinux")
+    assert json.loads(host.sh("xl list -l web-1"))[0]["config"]["c_info"]["type"] == "hvm"
+    return {"instance_id": meta["instance-id"]}
+
+
+@fact
+@follows(cloud_hosts)
+def cloud_seed_migrates():
+    """As PVH it boots its own kernel by GRUB, and has the same seed on the other host"""
+    source, seed = boots("app", "grub", "--type pvh --max-memory 128")
+    target = next(h for h in lab.hosts if h is not source)
+    target.violin("image fetch " + next(i["hash"] for i in source.json("image list") if i.get("used_by") == "app-1"))
+    source.violin(f"migrate app-1 {target.name}")
+    wait_for("it runs there", lambda: running(lab.hosts, "app-1") == [target.name], 900)
+
+    target.type("app-1", "seed")
+    assert wait_for("it reads its seed there", lambda: seeds(target, "app-1")) == [seed]
+
+
+@fact
+@follows(cloud_hosts)
+def disc_boots():
+    """A guest whose disk is empty boots its disc"""
+    lab.hosts[0].violin("env create new --guests 1 --cdrom disc.iso --disk 4M --memory 64")
+    wait_for("the disc's program runs", lambda: "DDD" in serial(host_of("new-1"), "new-1"), 600)
+
+
+@fact
+@follows(cloud_hosts)
+def uefi_starts():
+    """A guest with --firmware uefi runs OVMF, which looks for a system on its disk"""
+    lab.hosts[0].violin("env create efi --guests 1 --firmware uefi --disk 4M --memory 160")
+    wait_for("OVMF speaks", lambda: re.search("BdsDxe|UEFI|PXE", serial(host_of("efi-1"), "efi-1")), 900, every=0.1)
