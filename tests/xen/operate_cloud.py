@@ -138,7 +138,7 @@ def cloud_hosts():
     """Two hosts have qemu-img, GRUB for Xen and UEFI firmware, and one of them has a cloud image and a disc"""
     lab.boot(lab.hosts)
     for h in lab.hosts:
-        h.sh("mkdir /tmp/new && cd /tmp/new && tar -xf /mnt/cloud/dom0.tar && cp -a -n usr / && rm -r /tmp/new")
+        h.sh("tar -xf /mnt/cloud/dom0.tar -C /")
         h.configure(images=[], **OBSERVE)
     found(*lab.hosts)
     lab.hosts[0].sh(f"echo '{KEY}' >/root/key.pub; violin image add /mnt/cloud/small.qcow2 --name small && "
