@@ -170,7 +170,16 @@ int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const c
     return err;
 }
 
-/* ---- a guest's seed ---- */
+/* ---- at a guest's host ---- */
+
+const char *provision_cloud_lacks(struct daemon *d, const struct hv_description *desc,
+                                  const struct guest_disks *disks)
+{
+    const struct image_file *f = seed_belongs_to(desc) ? image_here(d, disks->image[0]) : NULL;
+    struct cloud_image image = {0};
+
+    return f && !image_fault(f, &image) ? cloud_image_lacks(&image) : NULL;
+}
 
 /* The agent fills disks only from its image folders. Since this name is no hash, the file is no
  * image for the peer, and no other host gets it. */

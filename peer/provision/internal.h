@@ -73,6 +73,10 @@ bool provision_cloud_read(struct rpc_call *call, struct vi_reader params,
  * and the template's hash. keep: these two become images. */
 int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,
                              const struct seed_template *t, bool keep, char *why, size_t cap);
+/* Returns NULL, or why this host can't make the guest's disk from its cloud image, which is here.
+ */
+const char *provision_cloud_lacks(struct daemon *d, const struct hv_description *desc,
+                                  const struct guest_disks *disks);
 /* Writes a guest's seed where the agent can fill a disk from it, until it is dropped. hash is the
  * template's before, and the seed's afterwards. */
 int provision_seed_put(struct daemon *d, const struct hv_description *desc,

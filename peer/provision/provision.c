@@ -336,8 +336,10 @@ static void on_done(void *arg, int err, const char *detail)
 static void on_checked(void *arg, int err, const char *detail)
 {
     struct operation *o = arg;
+    const char *lacks = err ? NULL : provision_cloud_lacks(o->d, &o->desc, &o->disks);
     char why[PROVISION_WHY];
-    snprintf(why, sizeof why, "%s", detail);
+    snprintf(why, sizeof why, "%s", lacks ? lacks : detail);
+    err = lacks ? VI_EUNSUPPORTED : err;
     if (err == VI_ENOTFOUND && images_come(o, why, sizeof why))
         err = VI_EAGAIN;
     if (err || !guest_has_disks(&o->disks))

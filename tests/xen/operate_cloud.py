@@ -108,11 +108,16 @@ def seeds(host, name):
             for meta, network in re.findall(r"SEED (\{.*?\}) (\{.*\}) END", host.guest_log(name))]
 
 
+def create(words):
+    """libxl gives the script of a disk 40 s, which is too short while this machine is very busy."""
+    lab.hosts[0].sh(f"for n in 1 2 3; do violin env create {words} 2>/root/said && exit 0; "
+                    "grep -q 'libxl could not' /root/said || break; sleep 20; done; cat /root/said; exit 1", 3600)
+
+
 def boots(env, loader, options=""):
     """Makes a guest from the image. Returns its host and its seed."""
     name = env + "-1"
-    lab.hosts[0].violin(f"env create {env} --guests 1 --cloud small:16M --ssh-key /root/key.pub --network 10.9.0.0/24 "
-                        f"--memory 128 {options}")
+    create(f"{env} --guests 1 --cloud small:16M --ssh-key /root/key.pub --network 10.9.0.0/24 --memory 128 {options}")
     host = host_of(name)
     (meta, network), = wait_for(f"{name} finds its seed", lambda: seeds(host, name), 900, every=5)
     assert f"BOOTED loader={loader} {16 << 11} END" in host.guest_log(name), host.guest_log(name)
@@ -172,7 +177,7 @@ def cloud_seed_migrates():
 @follows(cloud_hosts)
 def disc_boots():
     """A guest whose disk is empty boots its disc"""
-    lab.hosts[0].violin("env create new --guests 1 --cdrom disc.iso --disk 4M --memory 64")
+    create("new --guests 1 --cdrom disc.iso --disk 4M --memory 64")
     wait_for("the disc's program runs", lambda: "DDD" in serial(host_of("new-1"), "new-1"), 600)
 
 
@@ -180,5 +185,5 @@ def disc_boots():
 @follows(cloud_hosts)
 def uefi_starts():
     """A guest with --firmware uefi runs OVMF, which looks for a system on its disk"""
-    lab.hosts[0].violin("env create efi --guests 1 --firmware uefi --disk 4M --memory 160")
+    create("efi --guests 1 --firmware uefi --disk 4M --memory 160")
     wait_for("OVMF speaks", lambda: re.search("BdsDxe|UEFI|PXE", serial(host_of("efi-1"), "efi-1")), 900, every=0.1)

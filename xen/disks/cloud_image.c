@@ -5,8 +5,10 @@
 
 #include "peer/base/array.h"
 #include "peer/base/file.h"
+#include "xen/disks/convert.h"
 #include "xen/disks/disk.h"
 #include "xen/disks/home.h"
+#include "xen/disks/tool.h"
 
 enum { VERSION_AT = 4, BACKING_AT = 8, SIZE_AT = 24, CRYPT_AT = 32, INCOMPATIBLE_AT = 72 };
 #define HAS_DATA_FILE 4 /* a bit of the incompatible features, which version 3 has */
@@ -75,4 +77,10 @@ const char *cloud_image_read(int fd, uint64_t size, struct cloud_image *out)
     if (!file_read_all_at(fd, head, size < sizeof head ? (size_t)size : sizeof head, 0))
         return "it can't be read";
     return cloud_image_judge(head, size, out);
+}
+
+const char *cloud_image_lacks(const struct cloud_image *image)
+{
+    char path[TOOL_PATH];
+    return image->qcow2 && !tool_find(CONVERTER, path) ? NO_CONVERTER : NULL;
 }

@@ -23,4 +23,7 @@ const char *cloud_image_judge(const uint8_t head[CLOUD_IMAGE_HEAD], uint64_t siz
 /* The same for an open file. */
 const char *cloud_image_read(int fd, uint64_t size, struct cloud_image *out);
 
+/* Returns NULL, or what this host lacks to write the image's disk. */
+const char *cloud_image_lacks(const struct cloud_image *image);
+
 #endif

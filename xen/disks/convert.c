@@ -34,7 +34,7 @@
 enum { INPUT, PRINTED, ERRORS, IMAGE, DISK, FILES };
 
 static const char *const words[] = {
-    "qemu-img",
+    CONVERTER,
     "convert",
     "-p",
     "-n",
@@ -161,7 +161,7 @@ int convert_qcow2(int from, int to, convert_progress *progress, void *arg, char 
     char path[TOOL_PATH];
 
     if (!tool_find(words[0], path)) {
-        snprintf(why, cap, "this host has no qemu-img to convert the image: install qemu-utils");
+        snprintf(why, cap, NO_CONVERTER);
         return VI_EUNSUPPORTED;
     }
 

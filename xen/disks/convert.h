@@ -5,6 +5,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#define CONVERTER    "qemu-img"
+#define NO_CONVERTER "this host has no qemu-img to convert the image: install qemu-utils"
+
 /* Is told how far it is. False ends the conversion. */
 typedef bool convert_progress(void *arg, unsigned percent);
 
