@@ -7,6 +7,7 @@ $(filter-out bench-migrate,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
+bench-disk: need-xen $(BUILD)/tests/copy_cost
 bench-sleep: $(BUILD)/tests/nights
 bench-overlay: $(BUILD)/tests/overlay_probe
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """check_faults.py BUILD [WORDS]: two agents copy a disk over real device mapper, loop and nbd while their storage ails.
 
-fault_probe plays each fault in each phase, and damage_probe what else may be wrong. Then faults that Violin once had
-are put back, and the cases must find each. With WORDS, only the cases that have them in their name are played, and
-all that they say is shown. SEED=1 chooses what the guests do."""
+fault_probe plays each fault in each phase, and damage_probe what else may be wrong. Then faults are put into the
+program, most of which it once had, and the cases must find each. With WORDS, only the cases that have them in their
+name are played, and all that they say is shown. SEED=1 chooses what the guests do."""
 import concurrent.futures
 import json
 import os
@@ -17,7 +17,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 SEED = int(os.environ.get("SEED", "1"))
 KERNELS = 4  # at once; they often wait
 SECONDS = 1500  # for one of them; a case that hangs ends it much sooner
-CASES = 470
+CASES = 540
 NOT_MET = "fault not met"
 ENDS = ("the probe has ended", "the probe gives up", '{"failed"')
 
@@ -34,6 +34,10 @@ OLD_FAULTS = [
      "xen/disks/routes.c", "to[ROUTE_WRITES], to[ROUTE_FLUSHES],", "to[ROUTE_WRITES], to[ROUTE_WRITES],"),
     ("a failed write is hidden from the guest", "migration, in sync: lasting write error at the source, volume",
      "xen/disks/routes.c", MIRROR, MIRROR.replace("1 handle_errors", "2 handle_errors keep_log")),
+    ("writes that didn't wait for the line are forgotten", "outrun by its guest: passing stall at the source",
+     "xen/disks/relay.c", "each(arg, region);", "(void)each, (void)arg;"),
+    ("the destination leaves zeros out", "return trip, in sync: passing stall at the source",
+     "xen/disks/serve.c", "zeros_write(s->disk, s->to->thin, q->offset, q->length, s->scratch)", "true"),
 ]
 
 # Debian's udev with its own rules.

@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const uint64_t disk = 1 << 20;
+    const uint64_t disk = 1 << 30;
     struct disk_mirror_status s;
     struct disk_request q;
     char text[256] = "";
@@ -21,7 +21,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)disk_reply_decode(data, &handle);
     if (size >= DISK_REQUEST_SIZE && !disk_request_decode(&q, data, disk) && q.length &&
         q.command != DISK_SECTOR_SIZE &&
-        (q.offset >= disk || q.length > DISK_IO_MAX || q.offset + q.length > disk))
+        (q.offset >= disk || disk_request_brings(&q) > DISK_IO_MAX || q.length > DISK_ZEROS_MAX ||
+         q.offset + q.length > disk))
         abort();
     memcpy(text, data, size < sizeof text - 1 ? size : sizeof text - 1);
     if (!disk_mirror_status_parse(&s, text) && s.own_write_failed && !s.own_failed)

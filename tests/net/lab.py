@@ -4,7 +4,7 @@ A Lab makes one namespace for the hosts' network (a bridge) and one per host; gu
 simulated hypervisor are namespaces too. Everything has the lab's own prefix, nothing outside is
 touched, and close() ends every process and removes every namespace and file, also after a failure
 and on Ctrl-C."""
-import atexit, json, os, re, shutil, signal, socket, subprocess, sys, tempfile, time, uuid
+import atexit, glob, json, os, re, shutil, signal, socket, subprocess, sys, tempfile, time, uuid
 
 import msgpack
 
@@ -190,6 +190,14 @@ class Host:
             words = dict(w.split("=", 1) for w in one.split())
             if words.get("name") == name:
                 return words
+
+    def create_full_disk(self, name, mib):
+        """A disk of random bytes, all of which a migration has to send."""
+        self.violin("disk", "create", name, f"{mib}M")
+        disk = next(d for d in self.json("disk", "list")["disks"] if d["name"] == name)
+        with open(glob.glob(f"{self.dir}/**/{disk['id']}.img", recursive=True)[0], "r+b") as f:
+            for _ in range(mib):
+                f.write(os.urandom(1 << 20))
 
     def link(self, up):
         run("ip", "-n", self.lab.under, "link", "set", f"p{self.n}", "up" if up else "down")

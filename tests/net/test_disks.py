@@ -105,7 +105,7 @@ def begins():
     lab.form()
     bridge = h1.json("env", "create", "e")["bridge"]
     wait_for("host2 knows it", lambda: h2.json("env", "list"), 30)
-    h1.violin("disk", "create", "root", f"{MIB}M")
+    h1.create_full_disk("root", MIB)
     lab.guest(h1, "g", bridge=bridge, disk="root", writes=40, memory=32, maxmem=32, used=16)
     wait_for("it writes", lambda: verify(h1)[0] > 20, 30)
 

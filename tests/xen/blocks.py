@@ -1,7 +1,25 @@
 """blocks.py: a guest's own view of its disk, as blocks.c tells it at the guest's console."""
-import re, time
+import os, re, struct, time
 
 from facts import wait_for
+
+
+def full_disk(folder, mib):
+    """Returns the name of a file in the folder in which each block holds write 1. A disk of zeros wouldn't be sent."""
+    def mixed(x, ones=2**64 - 1):
+        x &= ones
+        x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9 & ones
+        x = (x ^ x >> 27) * 0x94d049bb133111eb & ones
+        return x ^ x >> 31
+
+    path = f"{folder}/blocks-{mib}.img"
+    if not os.path.exists(path):
+        with open(path + ".new", "wb") as f:
+            for block in range(mib * 256):
+                rest = (mixed(block * 0x9e3779b97f4a7c15 + 1 + i * 0x100000001) for i in range(3, 512))
+                f.write(struct.pack("<512Q", 0x76696f6c696e0001, block, 1, *rest))
+        os.rename(path + ".new", path)
+    return os.path.basename(path)
 
 
 def inside(host, name, script, pattern, seconds=300):

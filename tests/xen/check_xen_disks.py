@@ -10,7 +10,7 @@ import os, re, shlex, sys, time
 
 sys.dont_write_bytecode = True
 import facts
-from blocks import begun, goes_on, goes_on_writing, inside, rests, verified, writes
+from blocks import begun, full_disk, goes_on, goes_on_writing, inside, rests, verified, writes
 from facts import fact, guest, know_each_other, report, reported, state_of, wait_for
 from xenlab import XenLab
 
@@ -167,6 +167,7 @@ def starts():
     know_each_other(both(), 240)
     wait_for("bridges", lambda: all("bridge" in e for h in both() for e in h.json("env list")), 60)
     h1.violin(f"disk create {DISK} {MIB}M")
+    h1.sh(f"dd if=/mnt/{full_disk(lab.images.share, MIB)} of={disk(h1)['device']} bs=1M conv=fsync", timeout=600)
     h1.sh("modprobe veth; ip link add lab0 type veth peer name lab1; ip link set lab0 up; ip link set lab1 up; "
           f"ip addr add {SERVER}/24 dev lab0")
     h1.violin("env attach web lab1")
@@ -177,7 +178,7 @@ def starts():
         h1.create(name, bridge(), f"00:16:3e:09:00:1{n}", MEMORY, MEMORY, words, disks=[disk(h1)["device"]] if name == "writer" else ())
     wait_for("they talk", lambda: all(messages(n) > 20 for n in PORTS), 600)
     wait_for("it writes", lambda: len(writes(h1)) > 5, 300)
-    assert begun(h1, "writer")[:2] == (0, 0), begun(h1, "writer")
+    assert begun(h1, "writer")[:2] == (MIB * 256, 0), begun(h1, "writer")
     for name in ADDRESSES:
         g = wait_for(f"{name} reports", lambda name=name: reported(h1, name))
         assert g["movable"], g

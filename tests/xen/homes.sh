@@ -66,7 +66,8 @@ a_raw_file_arrives_as_a_file() {
     local loop
     truncate -s 12M "/tmp/one/my disk.img" && fill "/tmp/one/my disk.img" &&
         loop=$(losetup -f --show "/tmp/one/my disk.img") && moves /tmp/one /tmp/two "/tmp/one/my disk.img" "device=$loop" &&
-        [ ! -e "/tmp/one/my disk.img" ] && cmp /tmp/one/violin.*."my disk.img.copy" "/tmp/two/my disk.img"
+        [ ! -e "/tmp/one/my disk.img" ] && cmp /tmp/one/violin.*."my disk.img.copy" "/tmp/two/my disk.img" &&
+        [ "$(stat -c %b "/tmp/two/my disk.img")" -lt 14000 ]
 }
 
 a_partition_arrives_in_the_folder() {
@@ -106,6 +107,12 @@ an_emulated_disk_is_copied_by_its_qemu() {
     truncate -s 12M /tmp/one/hvm.img && qemu raw /tmp/one/hvm.img emulated &&
         moves /tmp/one /tmp/two /tmp/one/hvm.img qemu=/tmp/qmp device=/dev/null && quit &&
         cmp "$(aside /tmp/one hvm.img)" /tmp/two/hvm.img
+}
+
+qemu_copies_onto_an_old_copy() {
+    fill /tmp/two/hvm.img && qemu raw /tmp/two/hvm.img emulated &&
+        moves /tmp/two /tmp/one /tmp/two/hvm.img qemu=/tmp/qmp device=/dev/null && quit &&
+        cmp "$(aside /tmp/two hvm.img)" /tmp/one/hvm.img
 }
 
 an_emulated_disk_on_a_volume_is_heard() {

@@ -1,6 +1,10 @@
 /* Sends a disk's marked regions. See copier.h.
  *
- * A region's mark is cleared before its bytes are read, so a later write marks it again. */
+ * A region's mark is cleared before its bytes are read, so a later write marks it again.
+ *
+ * Where the other host has former contents, most blocks of a marked region may be equal. So it is
+ * asked first, and the region waits among the `taken` ones for the answer. They are sent in the
+ * order in which they were taken, because the relay's window is dear to move. */
 #include "xen/disks/copier.h"
 
 #include <errno.h>
@@ -8,6 +12,7 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <pthread.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,26 +23,51 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/marks.h"
+#include "xen/disks/zeros.h"
 
-#define RUN_REGIONS 16 /* read and sent at once */
-#define STEP_RUNS   16
-#define TELL_EVERY  (VI_SEC / 4)
+#define RUN_REGIONS   16 /* read and sent at once */
+#define RUN_SECTORS   ((uint64_t)RUN_REGIONS * DISK_REGION)
+#define HOLE_REGIONS  (DISK_ZEROS_MAX / DISK_REGION_BYTES) /* the same in a hole */
+#define BLOCK_SECTORS (DISK_BLOCK / DISK_SECTOR)
+#define TAKEN_MOST    2048
+#define STEP_TURNS    32
+#define TELL_EVERY    (VI_SEC / 4)
+/* No more writes are deferred after a pass that leaves only this many regions. */
+#define FEW_DEFERRED 32
+/* A copy in passes leaves this part of its progress to the passes after the first. */
+#define LATER_PASSES 100
+
+struct taken {
+    struct disk_range run;
+    uint64_t ticket; /* of the question; 0: none was asked */
+    uint32_t equal;  /* its answer */
+};
 
 struct copier {
     const struct disk_source *from;
     struct sender *sender;
     struct relay *relay;
     uint64_t regions, differed;
-    uint64_t next; /* the region at which the search for marks goes on */
     int disk;
     int file;      /* only asked for errors; -1: there is none */
+    int holes;     /* see zeros_open_holes() */
     uint64_t unit; /* sectors that fail together */
     uint8_t *data;
+
+    bool asks;     /* which blocks are equal */
+    uint64_t pass; /* regions in the pass under way; 0: the relay defers no writes */
+    struct taken taken[TAKEN_MOST]; /* a ring */
+    unsigned oldest, n_taken;
+    uint64_t in_hand; /* sectors that are no longer marked, and not yet sent */
+
+    bool comparing;
+    uint64_t compared; /* regions */
+    double lacking;    /* sectors that the progress doesn't count as in sync */
     vi_time told_at;
 
     pthread_mutex_t lock; /* protects what follows */
-    uint8_t *marks;
-    uint64_t marked;
+    struct marks marks;
     bool unanswered; /* for regions whose marks are cleared */
 };
 
@@ -49,11 +79,10 @@ struct copier *copier_new(const struct disk_source *from)
     pthread_mutex_init(&c->lock, NULL);
     c->from = from;
     c->regions = disk_regions(from->sectors);
-    c->disk = c->file = -1;
-    c->marks = calloc(1, (size_t)(c->regions + 7) / 8);
+    c->disk = c->file = c->holes = -1;
     c->data = aligned_alloc(DISK_SECTOR_MAX, RUN_REGIONS * DISK_REGION_BYTES);
 
-    if (c->marks && c->data)
+    if (marks_init(&c->marks, from->sectors) && c->data && sodium_init() >= 0)
         return c;
     copier_free(c);
     return NULL;
@@ -67,69 +96,61 @@ void copier_free(struct copier *c)
         close(c->disk);
     if (c->file >= 0)
         close(c->file);
+    if (c->holes >= 0)
+        close(c->holes);
     pthread_mutex_destroy(&c->lock);
-    free(c->marks);
+    marks_free(&c->marks);
     free(c->data);
     free(c);
 }
 
 /* ---- marks */
 
-static bool is_marked(const struct copier *c, uint64_t region)
-{
-    return c->marks[region / 8] >> (region % 8) & 1;
-}
-
-static void mark(struct copier *c, uint64_t region, bool on)
-{
-    uint8_t bit = (uint8_t)(1U << (region % 8));
-    if (is_marked(c, region) == on)
-        return;
-    c->marks[region / 8] ^= bit;
-    c->marked = on ? c->marked + 1 : c->marked - 1;
-}
-
-static void mark_all(struct copier *c, uint64_t first, uint64_t last)
-{
-    pthread_mutex_lock(&c->lock);
-    for (uint64_t r = first; r <= last; r++)
-        mark(c, r, true);
-    pthread_mutex_unlock(&c->lock);
-}
-
 void copier_wrote(struct copier *c, uint64_t at, size_t len)
 {
     uint64_t size = c->from->sectors * DISK_SECTOR;
-    if (len && at < size && len <= size - at)
-        mark_all(c, at / DISK_REGION_BYTES, (at + len - 1) / DISK_REGION_BYTES);
-}
-
-/* Finds the next adjacent marked regions, and clears their marks. No sectors: nothing is marked. */
-static struct disk_range take(struct copier *c)
-{
-    struct disk_range run;
-    uint64_t n = 0;
+    if (!len || at >= size || len > size - at)
+        return;
 
     pthread_mutex_lock(&c->lock);
-    while (c->marked && (c->next == c->regions || !is_marked(c, c->next)))
-        c->next = c->next == c->regions ? 0 : c->next + 1;
-    run.first = c->next * DISK_REGION;
-    for (; n < RUN_REGIONS && c->next < c->regions && is_marked(c, c->next); n++)
-        mark(c, c->next++, false);
-    c->unanswered |= n > 0;
+    marks_add(&c->marks, at, len);
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void mark(void *copier, uint64_t region)
+{
+    copier_wrote(copier, region * DISK_REGION_BYTES, 1);
+}
+
+static uint64_t in_disk(const struct copier *c, uint64_t sectors)
+{
+    return sectors < c->from->sectors ? sectors : c->from->sectors;
+}
+
+/* Finds the next adjacent marked regions, and clears their marks. Something must be marked. */
+static struct disk_range take(struct copier *c)
+{
+    pthread_mutex_lock(&c->lock);
+    uint64_t first = marks_next(&c->marks);
     pthread_mutex_unlock(&c->lock);
 
-    run.sectors = n * DISK_REGION;
-    if (n && run.sectors > c->from->sectors - run.first)
-        run.sectors = c->from->sectors - run.first;
-    return run;
+    uint64_t most = zeros_hole_at(c->holes, first * DISK_REGION_BYTES) / DISK_REGION_BYTES;
+    most = most < RUN_REGIONS ? RUN_REGIONS : most < HOLE_REGIONS ? most : HOLE_REGIONS;
+
+    pthread_mutex_lock(&c->lock);
+    uint64_t n = marks_take(&c->marks, most, &first);
+    c->unanswered = true;
+    pthread_mutex_unlock(&c->lock);
+
+    first *= DISK_REGION;
+    return (struct disk_range){first, in_disk(c, first + n * DISK_REGION) - first};
 }
 
 static uint64_t marked_now(struct copier *c)
 {
     uint64_t n;
     pthread_mutex_lock(&c->lock);
-    n = c->marked;
+    n = c->marks.n;
     pthread_mutex_unlock(&c->lock);
     return n;
 }
@@ -138,17 +159,12 @@ bool copier_answered(struct copier *c)
 {
     bool all;
     pthread_mutex_lock(&c->lock);
-    all = !c->marked && !c->unanswered;
+    all = !c->marks.n && !c->unanswered;
     pthread_mutex_unlock(&c->lock);
     return all;
 }
 
 /* ---- progress */
-
-static uint64_t in_disk(const struct copier *c, uint64_t sectors)
-{
-    return sectors < c->from->sectors ? sectors : c->from->sectors;
-}
 
 static bool is_time_to_tell(struct copier *c)
 {
@@ -159,16 +175,29 @@ static bool is_time_to_tell(struct copier *c)
     return true;
 }
 
-static void tell(const struct copier *c, uint64_t in_sync)
+static void tell(const struct copier *c)
 {
+    uint64_t in_sync = c->comparing ? (c->compared - c->differed) * DISK_REGION
+                                    : c->from->sectors - (uint64_t)(c->lacking + 0.5);
     if (c->from->told)
         c->from->told(c->from->arg, in_disk(c, in_sync), in_disk(c, c->differed * DISK_REGION));
 }
 
-/* in_hand: sectors that are no longer marked, and not yet sent. */
-static void tell_sent(struct copier *c, uint64_t in_hand)
+static uint64_t sectors_left(struct copier *c)
 {
-    tell(c, c->from->sectors - in_disk(c, marked_now(c) * DISK_REGION + in_hand));
+    uint64_t regions = marked_now(c) + (c->pass ? relay_deferred(c->relay) : 0);
+    return regions * DISK_REGION + c->in_hand +
+           (c->from->user ? c->from->sectors / LATER_PASSES : 0);
+}
+
+/* A copy whose progress doesn't grow is given up, and a guest may write faster than it is copied.
+ * So what was sent counts as its share of all that is left. */
+static void count_sent(struct copier *c, uint64_t sectors)
+{
+    c->in_hand -= sectors;
+
+    double left = (double)sectors_left(c);
+    c->lacking *= left / (left + (double)sectors);
 }
 
 /* ---- a disk that ails */
@@ -201,7 +230,8 @@ static int read_in_pieces(struct copier *c, struct disk_range run, char *why, si
         uint8_t *to = c->data + done * DISK_SECTOR;
         if (sender_error(c->sender, why, cap))
             return VI_EIO;
-        tell_sent(c, run.sectors - done);
+        count_sent(c, n);
+        tell(c);
         errno = 0;
         if (read_into(c, to, first, n))
             continue;
@@ -258,6 +288,7 @@ int copier_open(struct copier *c, char *why, size_t cap)
         return VI_ENOTFOUND;
     }
     c->unit = failing_unit(c);
+    c->holes = zeros_open_holes(from->below, from->file);
 
     d->writes_lost = from->file && loop_has_untold_loss(from->below);
     if (!from->salvage && d->writes_lost)
@@ -269,19 +300,173 @@ int copier_open(struct copier *c, char *why, size_t cap)
     return check_write_back(c, why, cap);
 }
 
-/* ---- copying */
+/* ---- sending */
 
+/* data is NULL for a hole. */
+static void send_read(struct copier *c, uint64_t first, uint64_t sectors, const uint8_t *data)
+{
+    if (c->relay)
+        (void)relay_send_read(c->relay, first, sectors, data);
+    else
+        (void)sender_write(c->sender, SENDER_COPIER, first * DISK_SECTOR, data,
+                           (size_t)sectors * DISK_SECTOR);
+}
+
+/* Sends the blocks of a region that has been read, except the equal ones. */
+static void send_blocks(struct copier *c, uint64_t first, uint32_t equal)
+{
+    for (size_t from = 0, to; from < DISK_REGION_BLOCKS; from = to + 1) {
+        for (to = from; to < DISK_REGION_BLOCKS && !(equal >> to & 1);)
+            to++;
+        if (to > from)
+            send_read(c, first + from * BLOCK_SECTORS, (to - from) * BLOCK_SECTORS,
+                      c->data + from * DISK_BLOCK);
+    }
+}
+
+/* Sends the beginning of what was taken, and leaves the rest there. An earlier release needs its
+ * zeros as bytes, so it gets a hole in small pieces, too. */
+static int send_some(struct copier *c, struct taken *t, char *why, size_t cap)
+{
+    struct disk_range run = t->run;
+    int err = c->relay ? relay_before_read(c->relay, run.first, run.sectors, why, cap) : 0;
+    if (err)
+        return err;
+
+    bool hole = zeros_hole_at(c->holes, run.first * DISK_SECTOR) >= run.sectors * DISK_SECTOR;
+    if (run.sectors > RUN_SECTORS && !(hole && sender_knows_blocks(c->sender)))
+        run.sectors = RUN_SECTORS;
+    if (hole || read_into(c, c->data, run.first, run.sectors))
+        count_sent(c, run.sectors);
+    else
+        err = read_in_pieces(c, run, why, cap);
+    if (err || (err = check_write_back(c, why, cap)))
+        return err;
+
+    if (t->equal && !hole)
+        send_blocks(c, run.first, t->equal);
+    else
+        send_read(c, run.first, run.sectors, hole ? NULL : c->data);
+    t->run.first += run.sectors;
+    t->run.sectors -= run.sectors;
+    return 0;
+}
+
+static int send_oldest(struct copier *c, char *why, size_t cap)
+{
+    struct taken *t = &c->taken[c->oldest];
+
+    if (sender_await(c->sender, t->ticket))
+        return sender_error(c->sender, why, cap);
+    int err = send_some(c, t, why, cap);
+    if (!t->run.sectors) {
+        c->oldest = (c->oldest + 1) % TAKEN_MOST;
+        c->n_taken--;
+    }
+    return err;
+}
+
+static struct taken *add_taken(struct copier *c, uint64_t first, uint64_t sectors)
+{
+    struct taken *t = &c->taken[(c->oldest + c->n_taken++) % TAKEN_MOST];
+
+    *t = (struct taken){.run = {first, sectors}};
+    c->in_hand += sectors;
+    return t;
+}
+
+/* A long run was probably written as a whole, so it isn't worth a question. A region is read again
+ * when its answer has come: only then is it certain that no write of the guest is on its way. */
+static void take_more(struct copier *c)
+{
+    struct disk_range run = take(c);
+
+    if (!c->asks || run.sectors >= RUN_SECTORS || run.sectors % DISK_REGION ||
+        !read_into(c, c->data, run.first, run.sectors)) {
+        (void)add_taken(c, run.first, run.sectors);
+        return;
+    }
+    for (uint64_t done = 0; done < run.sectors; done += DISK_REGION) {
+        struct taken *t = add_taken(c, run.first + done, DISK_REGION);
+        t->ticket = sender_compare(c->sender, t->run.first * DISK_SECTOR,
+                                   c->data + done * DISK_SECTOR, &t->equal);
+    }
+}
+
+static bool can_send(struct copier *c)
+{
+    return c->n_taken && sender_has_answer(c->sender, c->taken[c->oldest].ticket);
+}
+
+static bool can_take(struct copier *c)
+{
+    return c->n_taken + RUN_REGIONS <= TAKEN_MOST && marked_now(c);
+}
+
+static bool has_work(struct copier *c)
+{
+    return c->n_taken || marked_now(c);
+}
+
+static int turn(struct copier *c, char *why, size_t cap)
+{
+    int err = 0;
+
+    if (sender_room(c->sender, SENDER_COPIER))
+        return sender_error(c->sender, why, cap);
+    if (!can_send(c) && can_take(c))
+        take_more(c);
+    else
+        err = send_oldest(c, why, cap);
+
+    if (is_time_to_tell(c))
+        tell(c);
+    return err ? err : sender_error(c->sender, why, cap);
+}
+
+/* ---- the beginning */
+
+struct comparison {
+    struct copier *copier;
+    int err;
+    char *why;
+    size_t cap;
+};
+
+/* The line carries the first differences meanwhile. The comparison never waits for it, because the
+ * hashes' stream would be cut if it stood still. */
 static bool on_compared(void *arg, uint64_t region, bool equal)
 {
-    struct copier *c = arg;
+    struct comparison *k = arg;
+    struct copier *c = k->copier;
+
+    c->compared = region + 1;
     if (!equal) {
         c->differed++;
-        mark_all(c, region, region);
+        mark(c, region);
     }
-    if (!is_time_to_tell(c))
+    if (c->compared % RUN_REGIONS)
         return true;
-    tell(c, (region + 1 - c->differed) * DISK_REGION);
-    return !sender_error(c->sender, NULL, 0);
+
+    while (!k->err && (can_send(c) || can_take(c)) && sender_has_room(c->sender, SENDER_COPIER))
+        k->err = turn(c, k->why, k->cap);
+    if (is_time_to_tell(c))
+        tell(c);
+    return !k->err && !sender_error(c->sender, NULL, 0);
+}
+
+static int compare(struct copier *c, int hashes, char *why, size_t cap)
+{
+    struct comparison k = {.copier = c, .why = why, .cap = cap};
+
+    c->asks = sender_knows_blocks(c->sender);
+    c->comparing = true;
+    int err = disk_compare(c->from, hashes, on_compared, &k);
+    c->comparing = false;
+
+    if (err && !k.err && !sender_error(c->sender, why, cap))
+        snprintf(why, cap, "the other host's copy can't be compared with this one");
+    return k.err ? k.err : err;
 }
 
 int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, int hashes,
@@ -290,63 +475,56 @@ int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, i
     int err = 0;
     c->sender = sender;
     c->relay = relay;
+    c->pass = relay ? c->regions : 0;
+
     if (hashes >= 0) {
-        err = disk_compare(c->from->below, c->from->sectors, hashes, on_compared, c);
+        err = compare(c, hashes, why, cap);
     } else {
         c->differed = c->regions;
-        mark_all(c, 0, c->regions - 1);
+        copier_wrote(c, 0, c->from->sectors * DISK_SECTOR);
     }
-    if (err && !sender_error(sender, why, cap))
-        snprintf(why, cap, "the other host's copy can't be compared with this one");
+    c->lacking = (double)in_disk(c, sectors_left(c));
     return err ? err : check_write_back(c, why, cap);
 }
 
-static int send_run(struct copier *c, struct disk_range run, char *why, size_t cap)
-{
-    int err = 0;
-    if (sender_room(c->sender, SENDER_COPIER))
-        return sender_error(c->sender, why, cap);
-    if (c->relay)
-        err = relay_before_read(c->relay, run.first, run.sectors, why, cap);
-    if (!err && !read_into(c, c->data, run.first, run.sectors))
-        err = read_in_pieces(c, run, why, cap);
-    if (!err)
-        err = check_write_back(c, why, cap);
-    if (err)
-        return err;
+/* ---- passes */
 
-    if (c->relay)
-        (void)relay_send_read(c->relay, run.first, run.sectors, c->data);
-    else
-        (void)sender_write(c->sender, SENDER_COPIER, run.first * DISK_SECTOR, c->data,
-                           (size_t)run.sectors * DISK_SECTOR);
-    if (is_time_to_tell(c))
-        tell_sent(c, 0);
-    return sender_error(c->sender, why, cap);
+/* The next pass sends the writes that were deferred. Unless the passes shrink by half, the guest
+ * writes faster than the line carries, and has to wait for it from now on. */
+static int next_pass(struct copier *c, char *why, size_t cap)
+{
+    uint64_t deferred = relay_deferred(c->relay);
+    bool last = deferred <= FEW_DEFERRED || deferred > c->pass / 2;
+
+    c->pass = last ? 0 : deferred;
+    c->asks = sender_knows_blocks(c->sender);
+    return relay_take_deferred(c->relay, last, mark, c, why, cap);
 }
 
 int copier_step(struct copier *c, enum disk_copy_state *state, char *why, size_t cap)
 {
+    int err = 0;
+
     *state = DISK_COPY_BUSY;
-    for (unsigned i = 0; i < STEP_RUNS; i++) {
-        struct disk_range run = take(c);
-        int err = run.sectors ? send_run(c, run, why, cap) : 0;
-        if (err)
-            return err;
-        if (!run.sectors || !marked_now(c)) {
-            *state = DISK_COPY_WHOLE;
-            break;
-        }
-    }
-    if (*state == DISK_COPY_BUSY)
-        return 0;
+    for (unsigned i = 0; i < STEP_TURNS && !err && has_work(c); i++)
+        err = turn(c, why, cap);
+    if (err || has_work(c))
+        return err;
 
     /* Only this thread changes `unanswered`. */
     if (c->unanswered ? sender_drain(c->sender) : sender_error(c->sender, NULL, 0))
         return sender_error(c->sender, why, cap);
+    if (c->pass && ((err = next_pass(c, why, cap)) || has_work(c)))
+        return err;
+
     pthread_mutex_lock(&c->lock);
     c->unanswered = false;
     pthread_mutex_unlock(&c->lock);
-    tell(c, c->from->sectors);
+
+    /* From now on a question would lengthen the guest's pause. */
+    c->asks = false;
+    c->lacking = c->from->user ? c->lacking : 0;
+    tell(c);
+    *state = DISK_COPY_WHOLE;
     return 0;
 }

@@ -1,7 +1,7 @@
 /* The source's side of a disk's copy. See disk.h.
  *
  * 1. The guest's writes are routed through a mirror, whose second leg leads to the relay. From then
- *    on each of them is sent to the other host.
+ *    on each of them is sent to the other host, or left to the copier.
  * 2. The copier finds what that host lacks, and sends it.
  * 3. The guest's device is suspended, and the other host answers for all that was sent. Then it is
  *    told that its copy is complete, or the device holds.
@@ -223,6 +223,11 @@ static int tell_sector_size(struct disk_copy *c, char *why, size_t cap)
     return VI_EIO;
 }
 
+static int greet(struct disk_copy *c, char *why, size_t cap)
+{
+    return sender_greet(c->sender) ? sender_error(c->sender, why, cap) : 0;
+}
+
 int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 {
     int err = c->from.user ? jobs_of(c)->open(&c->qemu, &c->from, why, cap) : 0;
@@ -232,7 +237,7 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
         snprintf(why, cap, "the agent has no memory, thread or descriptor left");
         err = VI_ENOMEM;
     }
-    if (!err && c->qemu)
+    if (!err && c->qemu && !(err = greet(c, why, cap)))
         return jobs_of(c)->begin(c->qemu, c->sender, hashes, why, cap);
 
     if (!err)
@@ -241,6 +246,8 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
         err = passes_begin(&c->passes, &c->from, c->copier, why, cap);
     if (!err && c->from.device)
         err = route_writes(c, why, cap);
+    if (!err)
+        err = greet(c, why, cap);
     return err ? err : copier_begin(c->copier, c->sender, c->relay, hashes, why, cap);
 }
 

@@ -12,13 +12,15 @@
 #include <stdint.h>
 
 /* Sizes and places count in sectors of 512 bytes, whatever sector size the guest sees. */
-#define DISK_SECTOR      512
-#define DISK_SECTOR_MAX  4096                /* bytes in the largest sector that a guest may see */
-#define DISK_REGION      64                  /* sectors that are compared as one: 32 KiB */
-#define DISK_SECTORS_MAX ((uint64_t)1 << 32) /* 2 TiB: 2^26 regions, 1 GiB of hashes */
-#define DISK_HASH        16                  /* BLAKE2b-128 */
-#define DISK_NAME        64                  /* a device's name, with its NUL */
-#define DISK_PATH        128
+#define DISK_SECTOR        512
+#define DISK_SECTOR_MAX    4096 /* bytes in the largest sector that a guest may see */
+#define DISK_BLOCK         4096 /* bytes that are sent, or left out, as one */
+#define DISK_REGION        64   /* sectors that are compared as one: 32 KiB */
+#define DISK_SECTORS_MAX   ((uint64_t)1 << 32) /* 2 TiB: 2^26 regions, 1 GiB of hashes */
+#define DISK_HASH          16                  /* BLAKE2b-128 */
+#define DISK_REGION_BLOCKS (DISK_REGION * DISK_SECTOR / DISK_BLOCK)
+#define DISK_NAME          64 /* a device's name, with its NUL */
+#define DISK_PATH          128
 
 /* ---- pure: xen/disks/wire.c ------------------------------------------------------------------ */
 
@@ -26,7 +28,8 @@
  * with root reads it, so everything in it is checked. */
 #define DISK_REQUEST_SIZE 28
 #define DISK_REPLY_SIZE   16
-#define DISK_IO_MAX       (4 << 20) /* bytes of one request */
+#define DISK_IO_MAX       (4 << 20)  /* bytes of one request */
+#define DISK_ZEROS_MAX    (32 << 20) /* the same for zeros, which a slow disk may have to write */
 
 enum disk_command {
     DISK_READ,
@@ -36,12 +39,21 @@ enum disk_command {
     /* Violin's own. It is the first request if the disk's sectors don't have 512 bytes, and
      * `length` is their size. A host that can't keep the size doesn't know it, and ends the copy.
      */
-    DISK_SECTOR_SIZE = 0x5601
+    DISK_SECTOR_SIZE = 0x5601,
+    /* These two are only for a host that has DISK_KNOWS_BLOCKS. The first makes a range zeros. The
+     * second names a region, and is followed by the hashes of its blocks. Its answer has a bit for
+     * each block that is equal there, the lowest for the first. */
+    DISK_ZEROS,
+    DISK_COMPARE
 };
 
 #define DISK_FLAG_FUA 0x0001
 /* Violin's own, on a flush: the copy has everything, so it may be read from now on. */
 #define DISK_FLAG_WHOLE 0x8000
+/* Violin's own, on a flush: it asks what the other host knows, instead. An earlier release flushes,
+ * and so answers 0. */
+#define DISK_FLAG_HELLO   0x4000
+#define DISK_KNOWS_BLOCKS 0x1
 
 struct disk_request {
     enum disk_command command;
@@ -55,11 +67,17 @@ struct disk_request {
  * is invalid, and the stream can't be used any more. */
 int disk_request_decode(struct disk_request *q, const uint8_t *data, uint64_t size);
 void disk_reply_encode(uint8_t out[DISK_REPLY_SIZE], uint64_t handle, uint32_t error);
+/* The reply to a question. */
+void disk_answer_encode(uint8_t out[DISK_REPLY_SIZE], uint64_t handle, uint32_t answer);
+/* How many bytes follow the request. */
+size_t disk_request_brings(const struct disk_request *q);
 
 /* The client's side. data has DISK_REPLY_SIZE bytes. VI_EPROTO: it isn't a reply. VI_EIO: the
  * request failed. */
 void disk_request_encode(uint8_t out[DISK_REQUEST_SIZE], const struct disk_request *q);
 int disk_reply_decode(const uint8_t *data, uint64_t *handle);
+/* What a reply that was decoded answers to a question; 0 if it is a plain one. */
+uint32_t disk_reply_answer(const uint8_t *data);
 
 /* Can a disk of so many sectors be given to a guest with this sector size, in bytes? */
 bool disk_sector_size_ok(uint64_t size, uint64_t sectors);
@@ -143,7 +161,7 @@ unsigned disk_sector_size(const char *path);
 
 struct disk_target {
     const char *path; /* the file or the adopted device */
-    bool thin;        /* zeros that it has already aren't written, and so take no room */
+    bool thin;        /* zeros take no room there */
     /* Called before the first write, with the size of the disk's sectors at the source. An error
      * ends the copy. NULL: only 512 bytes are accepted. */
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);

@@ -125,7 +125,9 @@ int home_measure(enum home_kind kind, const char *path, uint64_t *sectors, uint6
     if (err)
         return err;
 
-    if (kind != HOME_QCOW2 && !(kind == HOME_THIN && thin_used(st.st_rdev, used)))
+    if (kind == HOME_FILE)
+        *used = (uint64_t)st.st_blocks;
+    else if (kind != HOME_QCOW2 && !(kind == HOME_THIN && thin_used(st.st_rdev, used)))
         *used = *sectors;
     *used = *used < *sectors ? *used : *sectors;
     return 0;
@@ -233,7 +235,7 @@ static int try_place(struct disk_home *h, uint64_t sectors, uint64_t used,
         return VI_ENOTFOUND;
     used += used / THIN_SLACK;
     if (is_in_file(h->kind))
-        return file_fits(h->path, h->kind == HOME_QCOW2 ? used : sectors);
+        return file_fits(h->path, h->kind == HOME_QCOW2 || used < sectors ? used : sectors);
     return volume_fits(h, sectors, used);
 }
 
@@ -314,13 +316,16 @@ static bool make_folders(const char *path)
 }
 
 /* ZFS can't allocate room in advance. */
-static bool allocate(int fd, uint64_t sectors)
+static bool allocate(int fd, uint64_t sectors, bool sparse)
 {
     off_t size = (off_t)(sectors * DISK_SECTOR);
-    return !fallocate(fd, 0, 0, size) || (errno == EOPNOTSUPP && !ftruncate(fd, size));
+    if (!sparse && !fallocate(fd, 0, 0, size))
+        return true;
+    return (sparse || errno == EOPNOTSUPP) && !ftruncate(fd, size);
 }
 
-static int make_file(enum home_kind kind, const char *path, uint64_t sectors, char *why, size_t cap)
+static int make_file(enum home_kind kind, const char *path, uint64_t sectors, bool sparse,
+                     char *why, size_t cap)
 {
     char size[32];
     int fd = make_folders(path) ? open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
@@ -332,7 +337,7 @@ static int make_file(enum home_kind kind, const char *path, uint64_t sectors, ch
     if (kind == HOME_QCOW2)
         err = tool_run(TOOL_WORDS("qemu-img", "create", "-q", "-f", "qcow2", path, size), NULL, 0,
                        why, cap);
-    else if (!allocate(fd, sectors))
+    else if (!allocate(fd, sectors, sparse))
         err = failed(path, why, cap);
     if (!err && (fsync(fd) || !sync_folder_of(path)))
         err = failed(path, why, cap);
@@ -343,9 +348,11 @@ static int make_file(enum home_kind kind, const char *path, uint64_t sectors, ch
     return err;
 }
 
-int home_make(enum home_kind kind, const char *path, uint64_t sectors, char *why, size_t cap)
+int home_make(enum home_kind kind, const char *path, uint64_t sectors, bool sparse, char *why,
+              size_t cap)
 {
-    return (is_in_file(kind) ? make_file : volume_make)(kind, path, sectors, why, cap);
+    return is_in_file(kind) ? make_file(kind, path, sectors, sparse, why, cap)
+                            : volume_make(kind, path, sectors, why, cap);
 }
 
 /* Not every file system can refuse to replace a file, but only root writes to this folder. */

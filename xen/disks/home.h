@@ -81,7 +81,9 @@ const char *home_format_of(const uint8_t head[HOME_FORMAT_HEAD]);
 int home_choose(struct disk_home *h, const struct home_wish *wish, uint64_t sectors,
                 const struct home_entries *entries, char *why, size_t cap);
 bool home_exists(enum home_kind kind, const char *path);
-int home_make(enum home_kind kind, const char *path, uint64_t sectors, char *why, size_t cap);
+/* sparse: a raw file takes no room in advance. */
+int home_make(enum home_kind kind, const char *path, uint64_t sectors, bool sparse, char *why,
+              size_t cap);
 /* Never replaces anything. */
 int home_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap);
 int home_remove(enum home_kind kind, const char *path, char *why, size_t cap);

@@ -258,7 +258,8 @@ static void wish_for(struct disk_info *d)
 
     if (r->kind != DISK_TRUE)
         return;
-    if (r->below[0] && (r->home.kind == HOME_THIN || r->home.kind == HOME_QCOW2))
+    if (r->below[0] &&
+        (r->home.kind == HOME_THIN || r->home.kind == HOME_QCOW2 || r->home.kind == HOME_FILE))
         (void)home_measure(r->home.kind, r->below, &sectors, &wish.used);
     home_wish_encode(&wish, d->wish);
 }

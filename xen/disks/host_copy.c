@@ -22,6 +22,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
+#include "xen/disks/zeros.h"
 
 #define COMPLETE_MS 30000
 #define WAYS_MAX    (DISK_COPIES_MAX + 2 * DISK_STANDBYS_MAX)
@@ -317,7 +318,8 @@ static void look_up(struct disk_job *j)
         memcpy(w->name, r->name, sizeof w->name);
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);
-        w->thin = disk_is_at_home(r) && r->home.kind == HOME_THIN;
+        w->thin =
+            r->below[0] && (r->home.kind == HOME_THIN || (w->in_file && zeros_is_sparse(r->below)));
         w->sector_size = disk_store_sector_size(j->host->store, r);
     }
     if (!r) {

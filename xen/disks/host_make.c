@@ -29,6 +29,7 @@
 #include "xen/disks/convert.h"
 #include "xen/disks/host_internal.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/zeros.h"
 
 #define CHUNK (1 << 20)
 
@@ -72,7 +73,7 @@ static int open_image(struct disk_job *j, uint64_t *size)
 /* Skips zeros, since the file is full of them. */
 static bool put(int to, const uint8_t *data, size_t len, uint64_t at)
 {
-    return backup_is_zero(data, len) || file_write_all_at(to, data, len, at);
+    return zeros_are(data, len) || file_write_all_at(to, data, len, at);
 }
 
 /* Reports the progress. False: the host's disks are being closed. */

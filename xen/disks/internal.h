@@ -70,6 +70,8 @@ bool dm_caches(const char *path);
 /* Makes a loop device on the file, which goes when nobody has it open any more. The caller closes
  * *held. */
 int loop_open_held(const char *file, int *held, char path[DISK_PATH], char *why, size_t cap);
+/* Is it a loop device that shows this file from its first byte on? */
+bool loop_shows(const char *loop, const struct stat *file);
 /* Gives a loop device the size that its file has now. Any other device stays as it is. */
 void loop_follow_file(const char *loop);
 /* A loop device answers a write from its file's cache. If the storage loses it later, the device's
@@ -121,10 +123,14 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
 
 /* ---- compare.c */
 
+/* The hash of a region or a block. */
+void disk_hash(uint8_t out[DISK_HASH], const uint8_t *data, size_t len);
+/* The bytes that follow a DISK_COMPARE of a region with these contents. */
+void disk_hash_blocks(uint8_t out[DISK_REGION_BLOCKS * DISK_HASH], const uint8_t *region);
 /* Reads the other side's hashes of all regions from `hashes`, and calls `compared` for each region
  * in turn, until that returns false. A region that can't be read here isn't equal. VI_EIO: the
  * comparison has ended early. */
-int disk_compare(const char *path, uint64_t sectors, int hashes,
+int disk_compare(const struct disk_source *from, int hashes,
                  bool (*compared)(void *arg, uint64_t region, bool equal), void *arg);
 
 /* ---- io.c */

@@ -18,22 +18,29 @@
 /* Numbers in a device's `stat` before that of its flushes: Linux's Documentation/block/stat.rst. */
 #define STAT_BEFORE_FLUSHES 15
 
+static bool is_loop_on(const char *device, const struct stat *file, struct loop_info64 *loop)
+{
+    int fd = open(device, O_RDONLY | O_CLOEXEC);
+    bool is = fd >= 0 && !ioctl(fd, LOOP_GET_STATUS64, loop) && loop->lo_inode == file->st_ino &&
+              loop->lo_device == file->st_dev;
+    if (fd >= 0)
+        close(fd);
+    return is;
+}
+
 bool disk_lies_on(const char *device, const char *path)
 {
     struct stat dev, it;
     struct loop_info64 loop;
-    int fd;
-    bool does;
     if (stat(path, &it) || stat(device, &dev) || !S_ISBLK(dev.st_mode))
         return false;
-    if (S_ISBLK(it.st_mode))
-        return it.st_rdev == dev.st_rdev;
-    fd = open(device, O_RDONLY | O_CLOEXEC);
-    does = fd >= 0 && !ioctl(fd, LOOP_GET_STATUS64, &loop) && loop.lo_inode == it.st_ino &&
-           loop.lo_device == it.st_dev;
-    if (fd >= 0)
-        close(fd);
-    return does;
+    return S_ISBLK(it.st_mode) ? it.st_rdev == dev.st_rdev : is_loop_on(device, &it, &loop);
+}
+
+bool loop_shows(const char *loop, const struct stat *file)
+{
+    struct loop_info64 info;
+    return is_loop_on(loop, file, &info) && info.lo_offset == 0;
 }
 
 static int loop_on(int control_fd, int file, unsigned sector_size, int *held, char path[DISK_PATH])

@@ -1,12 +1,10 @@
 /* See qemu_job.h.
  *
- * QEMU mirrors the disk to an nbd server: a thread of ours, which queues each write for the other
- * host. In the mode `write-blocking` no write of the guest is done before it has come here. If the
- * server ends, as with the agent, the job fails and the guest goes on. */
+ * QEMU mirrors the disk to a server of ours (qemu_server.h). In the mode `write-blocking` no write
+ * of the guest is done before it has come there. If the server ends, as with the agent, the job
+ * fails and the guest goes on. */
 #include "xen/disks/qemu_job.h"
 
-#include <endian.h>
-#include <linux/nbd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,15 +14,13 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
-#include "peer/base/file.h"
-#include "peer/base/thread.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/qemu_server.h"
 #include "xen/disks/qmp.h"
 #include "xen/disks/user.h"
 
 #define WHY           160
 #define NODE          64
-#define PIECE         (256 << 10)
 #define LOOK_US       100000
 #define ASK_EVERY     VI_SEC
 #define ENDS_LOOKS    100
@@ -37,80 +33,11 @@ struct qemu_job {
     struct sender *sender;
     char node[NODE]; /* what the guest reads and writes */
     char name[NODE]; /* of the job, its target and its descriptor in QEMU */
-    bool emulated, ready, threaded;
+    bool emulated, ready;
     int pair[2];
-    pthread_t thread;
+    struct qemu_server *server;
     vi_time asked_at;
-    atomic_uint_least64_t sent; /* bytes */
-    uint8_t data[PIECE];
 };
-
-/* ---- the server */
-
-/* nbd's old greeting needs no answer. With TRIM, what the guest discards becomes zeros: QEMU takes
- * those sectors for copied, and the other host may have anything there. */
-static bool greet(const struct qemu_job *j)
-{
-    struct {
-        char magic[8];
-        uint64_t old_style, bytes;
-        uint32_t flags;
-        uint8_t zeros[124];
-    } greeting = {.old_style = htobe64(0x420281861253),
-                  .bytes = htobe64(j->from->sectors * DISK_SECTOR),
-                  .flags = htobe32(NBD_FLAG_HAS_FLAGS | NBD_FLAG_SEND_TRIM)};
-
-    memcpy(greeting.magic, "NBDMAGIC", sizeof greeting.magic);
-    return file_send_all(j->pair[OUR_END], &greeting, sizeof greeting);
-}
-
-static bool pass_on(struct qemu_job *j, uint64_t at, uint64_t len, bool zeros)
-{
-    uint64_t size = j->from->sectors * DISK_SECTOR;
-
-    if (at > size || len > size - at || (at | len) % DISK_SECTOR)
-        return false;
-    if (zeros)
-        memset(j->data, 0, sizeof j->data);
-
-    for (size_t n; len; at += n, len -= n) {
-        n = len < PIECE ? (size_t)len : PIECE;
-        if ((!zeros && !file_read_all(j->pair[OUR_END], j->data, n)) ||
-            sender_room(j->sender, SENDER_COPIER) ||
-            sender_write(j->sender, SENDER_COPIER, at, j->data, n))
-            return false;
-        atomic_fetch_add(&j->sent, n);
-    }
-    return true;
-}
-
-static bool serve_one(struct qemu_job *j)
-{
-    struct nbd_request q;
-    struct nbd_reply reply = {.magic = htobe32(NBD_REPLY_MAGIC)};
-
-    if (!file_read_all(j->pair[OUR_END], &q, sizeof q) || be32toh(q.magic) != NBD_REQUEST_MAGIC)
-        return false;
-    uint16_t command = (uint16_t)be32toh(q.type);
-    memcpy(reply.handle, q.handle, sizeof reply.handle);
-
-    return (command == NBD_CMD_WRITE || command == NBD_CMD_TRIM) &&
-           pass_on(j, be64toh(q.from), be32toh(q.len), command == NBD_CMD_TRIM) &&
-           file_send_all(j->pair[OUR_END], &reply, sizeof reply);
-}
-
-static void *serve(void *job)
-{
-    struct qemu_job *j = job;
-
-    for (bool on = greet(j); on;)
-        on = serve_one(j);
-    sender_fail(j->sender, "the guest's QEMU has ended the copy");
-    shutdown(j->pair[OUR_END], SHUT_RDWR);
-    return NULL;
-}
-
-/* ---- QEMU */
 
 static int order(struct qmp *q, const char *command, json_t *arguments, int fd, char *why,
                  size_t cap)
@@ -247,9 +174,10 @@ static int start_held(void *start, char *why, size_t cap)
     struct qmp *q = ((struct start *)start)->monitor;
     vi_time until = vi_clock_boottime() + BEGINS_WITHIN;
     int err = order(q, "blockdev-mirror",
-                    json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:b}", "job-id", j->name, "device",
-                              j->node, "target", j->name, "sync", "full", "copy-mode",
-                              "write-blocking", "buf-size", 4 * PIECE, "auto-dismiss", false),
+                    json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:b}", "job-id", j->name,
+                              "device", j->node, "target", j->name, "sync", "full", "copy-mode",
+                              "write-blocking", "buf-size", QEMU_JOB_BUFFER, "granularity",
+                              QEMU_JOB_GRAIN, "auto-dismiss", false),
                     -1, why, cap);
 
     while (!err && !has_begun(j, q)) {
@@ -275,29 +203,13 @@ static int start_mirror(struct qemu_job *j, struct qmp *q, char *why, size_t cap
     return err ? err : user->of->hold(user, start_held, &(struct start){j, q}, why, cap);
 }
 
-/* The other host sends them all before it lets go of its stream. */
-static void skip_hashes(struct qemu_job *j, int hashes)
-{
-    uint64_t left = hashes < 0 ? 0 : disk_regions(j->from->sectors) * DISK_HASH;
-
-    for (size_t n; left; left -= n) {
-        n = left < DISK_SECTOR ? (size_t)left : DISK_SECTOR;
-        if (!file_read_all(hashes, j->data, n))
-            return;
-        if (j->from->told)
-            j->from->told(j->from->arg, 0, j->from->sectors - left / DISK_HASH);
-    }
-}
-
 static int begin_job(struct qemu_job *j, struct sender *sender, int hashes, char *why, size_t cap)
 {
     j->sender = sender;
-    skip_hashes(j, hashes);
 
     snprintf(why, cap, "the agent has no memory, thread or descriptor left");
-    j->threaded = !socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, j->pair) &&
-                  !vi_thread_start(&j->thread, serve, j);
-    if (!j->threaded)
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, j->pair) ||
+        !(j->server = qemu_server_start(j->pair[OUR_END], j->from, sender, hashes)))
         return VI_ENOMEM;
 
     struct qmp *q = qmp_open(j->from->user->monitor, why, cap);
@@ -341,7 +253,7 @@ static int ask_job(struct qemu_job *j, bool *level, char *why, size_t cap)
 
 static int step_job(struct qemu_job *j, enum disk_copy_state *state, char *why, size_t cap)
 {
-    uint64_t all = j->from->sectors, sent = atomic_load(&j->sent) / DISK_SECTOR;
+    uint64_t all = j->from->sectors, sent = qemu_server_taken(j->server) / DISK_SECTOR;
     int err = sender_error(j->sender, why, cap);
 
     if (!err && !j->ready && (sent >= all || vi_clock_boottime() - j->asked_at >= ASK_EVERY))
@@ -376,9 +288,8 @@ static void end_job(struct qemu_job *j)
 {
     char why[WHY];
 
-    if (j->threaded) {
-        shutdown(j->pair[OUR_END], SHUT_RDWR);
-        pthread_join(j->thread, NULL);
+    if (j->server) {
+        qemu_server_end(j->server);
         struct qmp *q = qmp_open(j->from->user->monitor, why, sizeof why);
         if (q) {
             clear(j, q);

@@ -5,7 +5,8 @@
  * writes, and the copier's bytes for these aren't sent. A write that comes later is sent later.
  *
  * To bound the memory, only the window in which the copier works is noted. When the window moves, a
- * barrier makes sure that the copier reads all that was written before. */
+ * barrier makes sure that the copier reads all that was written before. It begins anew
+ * when deferred writes are taken, because a sector that it has noted may be among them. */
 #include "xen/disks/relay.h"
 
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 #include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/marks.h"
 
 struct relay {
     struct relay_config cfg;
@@ -26,6 +28,8 @@ struct relay {
     pthread_mutex_t lock; /* protects what follows, and the order in which writes are queued */
     uint64_t first, end;  /* the window; only the copier's thread changes it */
     uint8_t *written;     /* a bit for each sector of it */
+    bool defers;
+    struct marks deferred;
 };
 
 static size_t bitmap_bytes(const struct relay *r)
@@ -47,17 +51,36 @@ static void note_written(struct relay *r, uint64_t first, uint64_t end)
         r->written[(s - r->first) / 8] |= (uint8_t)(1U << ((s - r->first) % 8));
 }
 
-/* The sender remembers an error, and the copy ends with it. */
+/* These two need the lock. The sender remembers an error, and the copy ends with it. */
+static void queue(struct relay *r, enum sender_lane lane, const struct disk_request *q)
+{
+    note_written(r, q->offset / DISK_SECTOR, (q->offset + q->length) / DISK_SECTOR);
+    (void)sender_write(r->cfg.sender, lane, q->offset, r->data, q->length);
+}
+
+static void queue_or_defer(struct relay *r, const struct disk_request *q)
+{
+    if (sender_has_room(r->cfg.sender, SENDER_EARLY))
+        queue(r, SENDER_EARLY, q);
+    else
+        marks_add(&r->deferred, q->offset, q->length);
+}
+
 static void pass_on(struct relay *r, const struct disk_request *q)
 {
     if (q->flags & DISK_FLAG_FUA)
         atomic_store(&r->saw_fua, true);
-    if (sender_room(r->cfg.sender, SENDER_GUEST))
+
+    pthread_mutex_lock(&r->lock);
+    bool early = r->defers;
+    if (early)
+        queue_or_defer(r, q);
+    pthread_mutex_unlock(&r->lock);
+    if (early || sender_room(r->cfg.sender, SENDER_GUEST))
         return;
 
     pthread_mutex_lock(&r->lock);
-    note_written(r, q->offset / DISK_SECTOR, (q->offset + q->length) / DISK_SECTOR);
-    (void)sender_write(r->cfg.sender, SENDER_GUEST, q->offset, r->data, q->length);
+    queue(r, SENDER_GUEST, q);
     pthread_mutex_unlock(&r->lock);
 }
 
@@ -98,6 +121,7 @@ static void *run(void *arg)
 static void destroy(struct relay *r)
 {
     pthread_mutex_destroy(&r->lock);
+    marks_free(&r->deferred);
     free(r->written);
     free(r->data);
     free(r);
@@ -109,11 +133,13 @@ struct relay *relay_start(const struct relay_config *cfg)
     if (!r)
         return NULL;
     r->cfg = *cfg;
+    r->defers = true;
     r->data = malloc(DISK_IO_MAX);
     r->written = malloc(bitmap_bytes(r));
     pthread_mutex_init(&r->lock, NULL);
 
-    if (r->data && r->written && !vi_thread_start(&r->thread, run, r))
+    if (r->data && r->written && marks_init(&r->deferred, cfg->sectors) &&
+        !vi_thread_start(&r->thread, run, r))
         return r;
     destroy(r);
     return NULL;
@@ -150,10 +176,33 @@ int relay_send_read(struct relay *r, uint64_t first, uint64_t sectors, const uin
             to++;
         if (to > from)
             err = sender_write(r->cfg.sender, SENDER_COPIER, (first + from) * DISK_SECTOR,
-                               data + from * DISK_SECTOR, (size_t)(to - from) * DISK_SECTOR);
+                               data ? data + from * DISK_SECTOR : NULL,
+                               (size_t)(to - from) * DISK_SECTOR);
     }
     pthread_mutex_unlock(&r->lock);
     return err;
+}
+
+uint64_t relay_deferred(struct relay *r)
+{
+    pthread_mutex_lock(&r->lock);
+    uint64_t n = r->deferred.n;
+    pthread_mutex_unlock(&r->lock);
+    return n;
+}
+
+int relay_take_deferred(struct relay *r, bool last, void (*each)(void *arg, uint64_t region),
+                        void *arg, char *why, size_t cap)
+{
+    pthread_mutex_lock(&r->lock);
+    bool any = r->deferred.n > 0;
+    r->defers &= !last;
+    r->end = r->first;
+    for (uint64_t region; marks_take(&r->deferred, 1, &region);)
+        each(arg, region);
+    pthread_mutex_unlock(&r->lock);
+
+    return any ? r->cfg.barrier(r->cfg.arg, why, cap) : 0;
 }
 
 bool relay_saw_fua(struct relay *r)

@@ -15,10 +15,17 @@
 #include "peer/base/err.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/window.h"
+#include "xen/disks/zeros.h"
 
-/* Bytes of each lane that may be without an answer. The copier's keep a long line full. The guest's
- * are fewer, because they have to get through while the guest is suspended. */
-static const size_t lane_room[SENDER_LANES] = {[SENDER_GUEST] = 1 << 20, [SENDER_COPIER] = 4 << 20};
+/* Bytes of each lane that may be without an answer, unless the window allows more. Those of
+ * SENDER_GUEST are few, because they have to get through while the guest is suspended. */
+static const size_t least_room[SENDER_LANES] = {
+    [SENDER_GUEST] = 1 << 20, [SENDER_EARLY] = 4 << 20, [SENDER_COPIER] = 4 << 20};
+
+/* The copier's zeros take no room on the line, but a slow disk may have to write them. */
+#define ZEROS_ROOM   (8 * (uint64_t)DISK_ZEROS_MAX)
+#define SENT_AT_ONCE 64 /* requests */
 
 /* The other host's cache is flushed at least this often, so that the last flush is short. */
 #define FLUSH_EVERY (10 * VI_SEC)
@@ -30,6 +37,10 @@ struct item {
     enum sender_lane lane;
     enum disk_command command;
     uint64_t handle;
+    uint32_t *answer; /* NULL: it isn't a question */
+    vi_time queued_at;
+    uint64_t carried_before;
+    size_t room, zeros; /* what it takes of its lane, and of ZEROS_ROOM */
     size_t len, sent;
     uint8_t bytes[]; /* the request, and what a write brings */
 };
@@ -50,6 +61,10 @@ struct sender {
     struct item *unsent;       /* the first one that isn't sent whole, or NULL */
     uint64_t queued, answered; /* handles, which count from 1 */
     size_t lane_bytes[SENDER_LANES];
+    uint64_t zeros;
+    uint64_t carried; /* bytes of all requests that were answered */
+    struct window window;
+    uint32_t known; /* the answer to DISK_FLAG_HELLO */
     bool retired, failed;
     char why[WHY];
 };
@@ -78,27 +93,47 @@ int sender_error(struct sender *s, char *why, size_t cap)
     return failed ? VI_EIO : 0;
 }
 
+static struct item *new_item(enum sender_lane lane, const struct disk_request *q, const void *data)
+{
+    size_t brings = disk_request_brings(q), len = DISK_REQUEST_SIZE + brings;
+    struct item *it = malloc(sizeof *it + len);
+    if (!it)
+        return NULL;
+
+    *it = (struct item){.lane = lane, .command = q->command, .room = len, .len = len};
+    if (q->command == DISK_ZEROS && lane == SENDER_COPIER)
+        it->zeros = q->length;
+    else if (q->command == DISK_ZEROS)
+        it->room = q->length;
+
+    if (data)
+        memcpy(it->bytes + DISK_REQUEST_SIZE, data, brings);
+    else
+        memset(it->bytes + DISK_REQUEST_SIZE, 0, brings);
+    return it;
+}
+
 /* Returns the request's handle, or 0 if nothing is sent any more. */
 static uint64_t enqueue(struct sender *s, enum sender_lane lane, struct disk_request q,
-                        const void *data)
+                        const void *data, uint32_t *answer)
 {
-    size_t len = DISK_REQUEST_SIZE + (data ? q.length : 0);
-    struct item *it = malloc(sizeof *it + len);
+    struct item *it = new_item(lane, &q, data);
     bool idle = false;
     if (!it) {
         sender_fail(s, "out of memory");
         return 0;
     }
-    *it = (struct item){.lane = lane, .command = q.command, .len = len};
-    if (data)
-        memcpy(it->bytes + DISK_REQUEST_SIZE, data, q.length);
+    it->answer = answer;
+    it->queued_at = vi_clock_boottime();
 
     pthread_mutex_lock(&s->lock);
     q.handle = it->handle = s->failed || s->retired ? 0 : ++s->queued;
     if (q.handle) {
         disk_request_encode(it->bytes, &q);
         STAILQ_INSERT_TAIL(&s->queue, it, link);
-        s->lane_bytes[lane] += len;
+        s->lane_bytes[lane] += it->room;
+        s->zeros += it->zeros;
+        it->carried_before = s->carried;
         s->retired = q.command == DISK_DISCONNECT;
         idle = !s->unsent;
         if (idle)
@@ -118,7 +153,8 @@ static void answered(struct sender *s)
 {
     struct item *it = STAILQ_FIRST(&s->queue);
     STAILQ_REMOVE_HEAD(&s->queue, link);
-    s->lane_bytes[it->lane] -= it->len;
+    s->lane_bytes[it->lane] -= it->room;
+    s->zeros -= it->zeros;
     s->answered = it->handle;
     free(it);
     pthread_cond_broadcast(&s->changed);
@@ -134,19 +170,40 @@ static void settle_disconnect(struct sender *s)
         answered(s);
 }
 
-/* These two return NULL, or why the stream is of no use any more. */
-static const char *send_some(struct sender *s, struct item *it, vi_time now)
+/* With the lock. */
+static void take_reply(struct sender *s, const struct item *it, const uint8_t *reply, vi_time now)
 {
-    ssize_t n = send(s->fd, it->bytes + it->sent, it->len - it->sent, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (it->answer)
+        *it->answer = disk_reply_answer(reply);
+    s->carried += it->len;
+    window_answered(&s->window, s->carried - it->carried_before, now - it->queued_at);
+    answered(s);
+}
+
+/* These two return NULL, or why the stream is of no use any more. */
+static const char *send_some(struct sender *s, vi_time now)
+{
+    struct iovec parts[SENT_AT_ONCE];
+    struct msghdr all = {.msg_iov = parts};
+
+    pthread_mutex_lock(&s->lock);
+    for (struct item *it = s->unsent; it && all.msg_iovlen < SENT_AT_ONCE;
+         it = STAILQ_NEXT(it, link))
+        parts[all.msg_iovlen++] = (struct iovec){it->bytes + it->sent, it->len - it->sent};
+    pthread_mutex_unlock(&s->lock);
+
+    ssize_t n = sendmsg(s->fd, &all, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (n < 0)
         return errno == EAGAIN || errno == EINTR ? NULL : DISK_LOST_TEXT;
     s->moved_at = now;
-    it->sent += (size_t)n;
-    if (it->sent < it->len)
-        return NULL;
 
     pthread_mutex_lock(&s->lock);
-    s->unsent = STAILQ_NEXT(it, link);
+    s->unsent->sent += (size_t)n;
+    while (s->unsent && s->unsent->sent >= s->unsent->len) {
+        size_t beyond = s->unsent->sent - s->unsent->len;
+        if ((s->unsent = STAILQ_NEXT(s->unsent, link)))
+            s->unsent->sent = beyond;
+    }
     settle_disconnect(s);
     pthread_mutex_unlock(&s->lock);
     return NULL;
@@ -168,12 +225,13 @@ static const char *take_replies(struct sender *s, vi_time now)
         const struct item *first = STAILQ_FIRST(&s->queue);
         uint64_t handle;
         int err = disk_reply_decode(s->replies + at, &handle);
-        if (err == VI_EPROTO || !first || first == s->unsent || handle != first->handle)
+        if (err == VI_EPROTO || !first || first == s->unsent || handle != first->handle ||
+            (!err && !first->answer && disk_reply_answer(s->replies + at)))
             trouble = "the disk's stream has an invalid reply";
         else if (err)
             trouble = "the storage of the receiving host has failed";
         else
-            answered(s);
+            take_reply(s, first, s->replies + at, now);
         settle_disconnect(s);
     }
     pthread_mutex_unlock(&s->lock);
@@ -190,7 +248,7 @@ static void flush_now_and_then(struct sender *s, bool idle, vi_time now)
     if (now - s->flushed_at < FLUSH_EVERY && !(idle && now - quiet_since >= DISK_QUIET_S * VI_SEC))
         return;
     s->flushed_at = now;
-    (void)enqueue(s, SENDER_COPIER, (struct disk_request){.command = DISK_FLUSH}, NULL);
+    (void)enqueue(s, SENDER_COPIER, (struct disk_request){.command = DISK_FLUSH}, NULL, NULL);
 }
 
 /* Returns false when the thread's work is over. */
@@ -198,13 +256,12 @@ static bool turn(struct sender *s)
 {
     struct pollfd p[2] = {{.fd = s->fd, .events = POLLIN}, {.fd = s->wake, .events = POLLIN}};
     const char *trouble = NULL;
-    struct item *unsent;
-    bool idle, over;
+    bool unsent, idle, over;
     eventfd_t count;
     vi_time now;
 
     pthread_mutex_lock(&s->lock);
-    unsent = s->unsent;
+    unsent = s->unsent != NULL;
     idle = STAILQ_EMPTY(&s->queue);
     over = s->failed || (s->retired && idle);
     pthread_mutex_unlock(&s->lock);
@@ -222,7 +279,7 @@ static bool turn(struct sender *s)
     if (p[0].revents & ~POLLOUT)
         trouble = take_replies(s, now);
     if (!trouble && unsent && p[0].revents & POLLOUT)
-        trouble = send_some(s, unsent, now);
+        trouble = send_some(s, now);
     if (!trouble && now - s->moved_at > s->patience)
         trouble = "the other host doesn't answer, or its storage stands still";
 
@@ -281,51 +338,111 @@ void sender_free(struct sender *s)
     destroy(s);
 }
 
+/* With the lock. */
+static bool is_full(const struct sender *s, enum sender_lane lane)
+{
+    size_t bytes = s->lane_bytes[lane];
+    return !s->failed && ((bytes >= least_room[lane] && bytes >= s->window.bytes) ||
+                          (lane == SENDER_COPIER && s->zeros >= ZEROS_ROOM));
+}
+
 int sender_room(struct sender *s, enum sender_lane lane)
 {
     bool failed;
     pthread_mutex_lock(&s->lock);
-    while (!s->failed && s->lane_bytes[lane] >= lane_room[lane])
+    while (is_full(s, lane))
         pthread_cond_wait(&s->changed, &s->lock);
     failed = s->failed;
     pthread_mutex_unlock(&s->lock);
     return failed ? VI_EIO : 0;
 }
 
-int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const void *data, size_t len)
+bool sender_has_room(struct sender *s, enum sender_lane lane)
 {
-    struct disk_request q = {.command = DISK_WRITE, .offset = at, .length = (uint32_t)len};
-    if (enqueue(s, lane, q, data))
-        return 0;
-    sender_fail(s, "the guest wrote after its copy had ended");
-    return VI_EIO;
+    pthread_mutex_lock(&s->lock);
+    bool has = !is_full(s, lane);
+    pthread_mutex_unlock(&s->lock);
+    return has;
 }
 
-/* With the lock. */
-static int await(struct sender *s, uint64_t handle)
+int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const void *data, size_t len)
 {
-    while (!s->failed && s->answered < handle)
+    bool names_zeros = sender_knows_blocks(s);
+
+    for (size_t done = 0, n; done < len; done += n) {
+        const uint8_t *bytes = data ? (const uint8_t *)data + done : NULL;
+        bool zeros = names_zeros && !data;
+        size_t most = zeros ? DISK_ZEROS_MAX : DISK_IO_MAX;
+
+        n = len - done < most ? len - done : most;
+        if (names_zeros && data)
+            n = zeros_stretch(bytes, n, at + done, &zeros);
+
+        struct disk_request q = {
+            .command = zeros ? DISK_ZEROS : DISK_WRITE, .offset = at + done, .length = (uint32_t)n};
+        if (!enqueue(s, lane, q, bytes, NULL)) {
+            sender_fail(s, "the guest wrote after its copy had ended");
+            return VI_EIO;
+        }
+    }
+    return 0;
+}
+
+uint64_t sender_compare(struct sender *s, uint64_t at, const uint8_t *region, uint32_t *equal)
+{
+    const struct disk_request q = {
+        .command = DISK_COMPARE, .offset = at, .length = DISK_REGION_BYTES};
+    uint8_t hashes[DISK_REGION_BLOCKS * DISK_HASH];
+
+    disk_hash_blocks(hashes, region);
+    return enqueue(s, SENDER_COPIER, q, hashes, equal);
+}
+
+bool sender_has_answer(struct sender *s, uint64_t ticket)
+{
+    pthread_mutex_lock(&s->lock);
+    bool has = s->answered >= ticket;
+    pthread_mutex_unlock(&s->lock);
+    return has;
+}
+
+int sender_await(struct sender *s, uint64_t ticket)
+{
+    pthread_mutex_lock(&s->lock);
+    while (!s->failed && s->answered < ticket)
         pthread_cond_wait(&s->changed, &s->lock);
-    return s->failed ? VI_EIO : 0;
+    bool failed = s->failed;
+    pthread_mutex_unlock(&s->lock);
+    return failed ? VI_EIO : 0;
 }
 
 int sender_drain(struct sender *s)
 {
-    int err;
     pthread_mutex_lock(&s->lock);
-    err = await(s, s->queued);
+    uint64_t last = s->queued;
     pthread_mutex_unlock(&s->lock);
-    return err;
+    return sender_await(s, last);
 }
 
 int sender_ask(struct sender *s, struct disk_request q)
 {
-    uint64_t handle = enqueue(s, SENDER_COPIER, q, NULL);
-    int err;
+    uint64_t handle = enqueue(s, SENDER_COPIER, q, NULL, NULL);
+    return handle ? sender_await(s, handle) : VI_EIO;
+}
+
+int sender_greet(struct sender *s)
+{
+    const struct disk_request hello = {.command = DISK_FLUSH, .flags = DISK_FLAG_HELLO};
+    uint64_t handle = enqueue(s, SENDER_COPIER, hello, NULL, &s->known);
+    return handle ? sender_await(s, handle) : VI_EIO;
+}
+
+bool sender_knows_blocks(struct sender *s)
+{
     pthread_mutex_lock(&s->lock);
-    err = handle ? await(s, handle) : VI_EIO;
+    bool knows = s->known & DISK_KNOWS_BLOCKS;
     pthread_mutex_unlock(&s->lock);
-    return err;
+    return knows;
 }
 
 int sender_retire(struct sender *s)

@@ -8,8 +8,9 @@
 
 #include "xen/disks/disk.h"
 
-/* Each has its own room in the queue, so that neither starves the other. */
-enum sender_lane { SENDER_GUEST, SENDER_COPIER, SENDER_LANES };
+/* Each has its own room in the queue, so that none starves another. A guest's writes take
+ * SENDER_EARLY while the handover is far, and then SENDER_GUEST, which has less room. */
+enum sender_lane { SENDER_GUEST, SENDER_EARLY, SENDER_COPIER, SENDER_LANES };
 
 struct sender;
 
@@ -20,11 +21,23 @@ struct sender *sender_start(int fd, unsigned patience_s);
  * may be NULL. */
 void sender_free(struct sender *s);
 
-/* Waits until the lane has room. */
+/* Asks the other host what it knows. Until then it is taken for an earlier release. */
+int sender_greet(struct sender *s);
+bool sender_knows_blocks(struct sender *s);
+
+/* Waits until the lane has room. That grows with the line's rate and round trip. */
 int sender_room(struct sender *s, enum sender_lane lane);
-/* Queues a copy of the bytes. It never waits, so call sender_room() first. */
+/* Would sender_room() return at once? */
+bool sender_has_room(struct sender *s, enum sender_lane lane);
+/* Queues a copy of the bytes, or zeros if data is NULL. Blocks of zeros are only named, if the
+ * other host allows. It never waits, so call sender_room() first. */
 int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const void *data,
                  size_t len);
+/* Queues a DISK_COMPARE, and returns a ticket for it, or 0 after an error. *equal is set when it is
+ * answered, and must last as long as the sender. */
+uint64_t sender_compare(struct sender *s, uint64_t at, const uint8_t *region, uint32_t *equal);
+bool sender_has_answer(struct sender *s, uint64_t ticket);
+int sender_await(struct sender *s, uint64_t ticket);
 /* Waits until all that is queued has been answered. */
 int sender_drain(struct sender *s);
 /* Queues a request without bytes, and waits for its answer. A DISK_DISCONNECT only has to be sent,

@@ -3,6 +3,7 @@
  * the first error of the disk ends the copy. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/zeros.h"
 
 /* Bytes that may wait to be written to the disk. With more, a slow disk could not answer a flush in
  * time. */
@@ -20,10 +22,10 @@ struct server {
     int fd, disk;
     const struct disk_target *to;
     uint64_t size, behind;
-    bool begun;  /* the first request has come */
-    bool whole;  /* the source has said that the copy has everything */
-    int failure; /* errno of the disk's first error; the copy isn't complete then */
-    uint8_t *data;
+    bool begun;              /* the first request has come */
+    bool whole;              /* the source has said that the copy has everything */
+    int failure;             /* errno of the disk's first error; the copy isn't complete then */
+    uint8_t *data, *scratch; /* of DISK_IO_MAX bytes each */
     struct nbd_watch *watch; /* NULL: a migration */
     /* Small requests that come together take one read, and their replies one write. */
     uint8_t in[64 << 10], out[16 * DISK_REPLY_SIZE];
@@ -70,6 +72,13 @@ static bool reply(struct server *s, const struct disk_request *q, bool well)
            (!well || q->command != DISK_READ || file_send_all(s->fd, s->data, q->length));
 }
 
+static bool answer(struct server *s, const struct disk_request *q, uint32_t value)
+{
+    disk_answer_encode(s->out + s->out_len, q->handle, value);
+    s->out_len += DISK_REPLY_SIZE;
+    return s->out_len < sizeof s->out || send_replies(s);
+}
+
 /* Writes to the disk continuously, so that a flush has little left to do. */
 static bool go_behind(struct server *s, uint32_t length)
 {
@@ -107,29 +116,35 @@ static bool may_read(const struct server *s, const struct disk_request *q)
     return s->whole || (s->watch && q->offset == 0 && q->length == DISK_SECTOR);
 }
 
-static bool is_zeros(const uint8_t *data, size_t len)
-{
-    return len && !data[0] && !memcmp(data, data + 1, len - 1);
-}
-
-/* Piece by piece, since a thin volume takes room in pieces. */
+/* An earlier release sends its zeros like any other bytes. */
 static bool write_thinly(struct server *s, const struct disk_request *q)
 {
-    for (size_t at = 0, n; at < q->length; at += n) {
-        uint8_t *piece = s->data + at;
-        n = q->length - at < DISK_REGION_BYTES ? q->length - at : DISK_REGION_BYTES;
-        if (is_zeros(piece, n)) {
-            if (file_read_all_at(s->disk, piece, n, q->offset + at) && is_zeros(piece, n))
-                continue;
-            memset(piece, 0, n);
-        }
-        if (!file_write_all_at(s->disk, piece, n, q->offset + at))
-            return false;
+    bool well = true, zeros;
+
+    for (size_t at = 0, n; well && at < q->length; at += n) {
+        n = zeros_stretch(s->data + at, q->length - at, q->offset + at, &zeros);
+        well = zeros ? zeros_write(s->disk, true, q->offset + at, n, s->scratch)
+                     : file_write_all_at(s->disk, s->data + at, n, q->offset + at);
     }
-    return true;
+    return well;
 }
 
-static bool carry_out(struct server *s, const struct disk_request *q)
+/* What can't be read isn't equal, so it is written anew. */
+static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
+{
+    uint8_t ours[DISK_REGION_BLOCKS * DISK_HASH];
+    uint32_t equal = 0;
+
+    if (!file_read_all_at(s->disk, s->scratch, q->length, q->offset))
+        return 0;
+    disk_hash_blocks(ours, s->scratch);
+    for (size_t i = 0; i < DISK_REGION_BLOCKS; i++)
+        if (!memcmp(ours + i * DISK_HASH, s->data + i * DISK_HASH, DISK_HASH))
+            equal |= 1U << i;
+    return equal;
+}
+
+static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *equal)
 {
     switch (q->command) {
     case DISK_FLUSH: s->whole |= (q->flags & DISK_FLAG_WHOLE) != 0; return fdatasync(s->disk) == 0;
@@ -137,6 +152,10 @@ static bool carry_out(struct server *s, const struct disk_request *q)
         return (s->to->thin ? write_thinly(s, q)
                             : file_write_all_at(s->disk, s->data, q->length, q->offset)) &&
                go_behind(s, q->length);
+    case DISK_ZEROS:
+        return zeros_write(s->disk, s->to->thin, q->offset, q->length, s->scratch) &&
+               go_behind(s, q->length);
+    case DISK_COMPARE: *equal = equal_blocks(s, q); return true;
     case DISK_READ: return file_read_all_at(s->disk, s->data, q->length, q->offset);
     default: return true;
     }
@@ -147,6 +166,7 @@ static int serve_one(struct server *s, char *why, size_t cap)
 {
     uint8_t head[DISK_REQUEST_SIZE];
     struct disk_request q;
+    uint32_t equal = 0;
     bool well;
     int err;
 
@@ -158,19 +178,23 @@ static int serve_one(struct server *s, char *why, size_t cap)
     }
     if ((err = take_sector_size(s, &q, why, cap)) != 0)
         return err;
-    if (q.command == DISK_WRITE ? !receive(s, s->data, q.length) : !send_replies(s))
+    if (disk_request_brings(&q) ? !receive(s, s->data, disk_request_brings(&q)) : !send_replies(s))
         return VI_EIO;
     if (q.command == DISK_DISCONNECT)
         return 0;
     if (q.command == DISK_READ && !may_read(s, &q))
         return reply(s, &q, false) ? 1 : VI_EIO;
+    if (q.command == DISK_FLUSH && q.flags & DISK_FLAG_HELLO)
+        return answer(s, &q, DISK_KNOWS_BLOCKS) ? 1 : VI_EIO;
 
     step(s);
     errno = 0;
-    well = carry_out(s, &q);
+    well = carry_out(s, &q, &equal);
     if (!well)
         s->failure = errno ? errno : EIO;
     step(s);
+    if (q.command == DISK_COMPARE)
+        return answer(s, &q, equal) ? 1 : VI_EIO;
     return reply(s, &q, well) && well ? 1 : VI_EIO;
 }
 
@@ -181,10 +205,11 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
                        .disk = open(to->path, O_RDWR | O_CLOEXEC | sync),
                        .to = to,
                        .watch = watch,
-                       .data = malloc(DISK_IO_MAX)};
+                       .data = malloc(DISK_IO_MAX),
+                       .scratch = malloc(DISK_IO_MAX)};
     uint64_t sectors = 0;
     int err = s.disk < 0 || disk_sectors(to->path, &sectors) ? VI_ENOTFOUND
-              : s.data                                       ? 1
+              : s.data && s.scratch && sodium_init() >= 0    ? 1
                                                              : VI_ENOMEM;
 
     s.size = sectors * DISK_SECTOR;
@@ -211,6 +236,7 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
     if (s.disk >= 0)
         close(s.disk);
     free(s.data);
+    free(s.scratch);
     return err;
 }
 

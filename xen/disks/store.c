@@ -482,12 +482,12 @@ static int check_there(struct disk_store *s, const struct disk_record *there,
 }
 
 /* Gives a copy whose record is saved its bytes. Those that it builds on may be too few. */
-static int make_bytes(struct disk_store *s, const struct disk_record *r, bool base, char *why,
-                      size_t cap)
+static int make_bytes(struct disk_store *s, const struct disk_record *r, bool base,
+                      const struct disk_placing *placing, char *why, size_t cap)
 {
     if (!base && !r->below[0])
         return allocate(s, r, why, cap);
-    int err = disk_is_at_home(r) ? store_home_make(r, why, cap) : 0;
+    int err = disk_is_at_home(r) ? store_home_make(r, placing, why, cap) : 0;
     return err || !disk_store_in_file(s, r) ? err : store_enlarge_file(s, r, why, cap);
 }
 
@@ -509,7 +509,7 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
 
     struct disk_record r = there ? *there : as;
     if (again && r.below[0])
-        return make_bytes(s, &r, true, why, cap);
+        return make_bytes(s, &r, true, placing, why, cap);
     if (again && is_made(s, &f, as.sectors))
         return 0;
 
@@ -529,7 +529,7 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
         base = false;
     if (!err)
         err = store_put_record(s, &r, why, cap);
-    return err ? err : make_bytes(s, &r, base, why, cap);
+    return err ? err : make_bytes(s, &r, base, placing, why, cap);
 }
 
 int disk_store_place(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,

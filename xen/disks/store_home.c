@@ -161,13 +161,15 @@ bool store_home_reuse(struct disk_record *r)
     return false;
 }
 
-int store_home_make(const struct disk_record *r, char *why, size_t cap)
+int store_home_make(const struct disk_record *r, const struct disk_placing *p, char *why,
+                    size_t cap)
 {
     char problem[WHY];
 
     if (home_exists(r->home.kind, r->below))
         return 0;
-    int err = home_make(r->home.kind, r->below, r->sectors, problem, sizeof problem);
+    int err = home_make(r->home.kind, r->below, r->sectors, p && p->wish.used < r->sectors, problem,
+                        sizeof problem);
     return err ? store_said(why, cap, err, r, problem) : 0;
 }
 

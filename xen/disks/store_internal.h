@@ -71,7 +71,8 @@ bool store_home_is_taken(const struct disk_record *r);
 /* Can the old copy at a home be built on? If not, the record gives it up. */
 bool store_home_reuse(struct disk_record *r);
 /* Makes the volume or file if it is missing. */
-int store_home_make(const struct disk_record *r, char *why, size_t cap);
+int store_home_make(const struct disk_record *r, const struct disk_placing *p, char *why,
+                    size_t cap);
 /* Removes what Violin has made. Anything else becomes an old copy again. */
 int store_home_discard(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 

@@ -13,6 +13,9 @@
 
 #define REQUEST_MAGIC 0x25609513
 #define REPLY_MAGIC   0x67446698
+#define ANSWER_MAGIC  0x5669416e /* Violin's own: the place of the error has an answer */
+
+#define REGION_BYTES (DISK_REGION * DISK_SECTOR)
 
 static uint32_t be32(const uint8_t *p)
 {
@@ -38,7 +41,8 @@ int disk_request_decode(struct disk_request *q, const uint8_t *data, uint64_t si
 {
     uint32_t type = be32(data + 4) & 0xffff;
     memset(q, 0, sizeof *q);
-    if (be32(data) != REQUEST_MAGIC || (type > DISK_FLUSH && type != DISK_SECTOR_SIZE))
+    if (be32(data) != REQUEST_MAGIC || (type > DISK_FLUSH && type < DISK_SECTOR_SIZE) ||
+        type > DISK_COMPARE)
         return VI_EPROTO;
     q->command = (enum disk_command)type;
     q->flags = (uint16_t)(be32(data + 4) >> 16);
@@ -51,17 +55,34 @@ int disk_request_decode(struct disk_request *q, const uint8_t *data, uint64_t si
     }
     q->offset = be64(data + 16);
     q->length = be32(data + 24);
-    if (q->length == 0 || q->length > DISK_IO_MAX || q->offset > size ||
-        q->length > size - q->offset)
+    if (q->length == 0 || q->length > (type == DISK_ZEROS ? DISK_ZEROS_MAX : DISK_IO_MAX) ||
+        q->offset > size || q->length > size - q->offset)
         return VI_EPROTO;
-    return 0;
+    return type == DISK_COMPARE && q->length != REGION_BYTES ? VI_EPROTO : 0;
+}
+
+size_t disk_request_brings(const struct disk_request *q)
+{
+    if (q->command == DISK_COMPARE)
+        return (size_t)DISK_REGION_BLOCKS * DISK_HASH;
+    return q->command == DISK_WRITE ? q->length : 0;
+}
+
+static void put_reply(uint8_t out[DISK_REPLY_SIZE], uint32_t magic, uint64_t handle, uint32_t value)
+{
+    uint32_t head[2] = {htobe32(magic), htobe32(value)};
+    memcpy(out, head, sizeof head);
+    memcpy(out + 8, &handle, sizeof handle); /* in the byte order in which it arrived */
 }
 
 void disk_reply_encode(uint8_t out[DISK_REPLY_SIZE], uint64_t handle, uint32_t error)
 {
-    uint32_t head[2] = {htobe32(REPLY_MAGIC), htobe32(error)};
-    memcpy(out, head, sizeof head);
-    memcpy(out + 8, &handle, sizeof handle); /* in the byte order in which it arrived */
+    put_reply(out, REPLY_MAGIC, handle, error);
+}
+
+void disk_answer_encode(uint8_t out[DISK_REPLY_SIZE], uint64_t handle, uint32_t answer)
+{
+    put_reply(out, ANSWER_MAGIC, handle, answer);
 }
 
 void disk_request_encode(uint8_t out[DISK_REQUEST_SIZE], const struct disk_request *q)
@@ -78,7 +99,14 @@ void disk_request_encode(uint8_t out[DISK_REQUEST_SIZE], const struct disk_reque
 int disk_reply_decode(const uint8_t *data, uint64_t *handle)
 {
     memcpy(handle, data + 8, sizeof *handle);
+    if (be32(data) == ANSWER_MAGIC)
+        return 0;
     return be32(data) != REPLY_MAGIC ? VI_EPROTO : be32(data + 4) ? VI_EIO : 0;
+}
+
+uint32_t disk_reply_answer(const uint8_t *data)
+{
+    return be32(data + 4);
 }
 
 /* For example "2 254:1 43:0 3072/3072 1 AA 1 core". Each leg has a letter: A if it works, R if only

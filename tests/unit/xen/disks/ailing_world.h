@@ -118,14 +118,15 @@ static inline void begin_ailing_world(void)
 
 /* ---- a case */
 
-/* An old copy differs in every other stripe. */
+/* An old copy differs in half of the stripes, and has bytes where the disk has zeros. */
 static inline void write_copy(int host, bool old)
 {
     uint8_t *all = aligned_alloc(BLOCK, (size_t)BLOCKS * BLOCK);
     int fd = open(bytes_of(host).is, O_RDWR | O_DIRECT | O_CLOEXEC);
     for (unsigned b = 0; b < BLOCKS; b++)
         stamp_block(all + (size_t)b * BLOCK, b,
-                    IS_SPARE(b) ? 0 : FIRST_VERSION - (old && b / STRIPE % 4 < 2 ? 1U : 0U));
+                    IS_SPARE(b) ? old && b / STRIPE % 4 == 2
+                                : FIRST_VERSION - (old && b / STRIPE % 4 < 2 ? 1U : 0U));
     DO(!file_write_all_at(fd, all, (size_t)BLOCKS * BLOCK, 0) || fsync(fd) || close(fd));
     free(all);
 }

@@ -64,6 +64,19 @@ static inline void fill(uint64_t *data, unsigned block, uint64_t number)
         data[i] = number ? number * 1000003 + block * 31 + i : 0;
 }
 
+/* Zeros aren't sent, so a copy of a new disk would have no midway. */
+static inline void write_every_block(const char *path)
+{
+    _Alignas(BLOCK) uint64_t data[BLOCK / 8];
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+
+    for (unsigned block = 0; block < writer.blocks; block++) {
+        fill(data, block, writer.table[block] = ++writer.number);
+        must(pwrite(fd, data, BLOCK, (off_t)block * BLOCK) != BLOCK, "write", path);
+    }
+    must(fsync(fd) || close(fd), "flush", path);
+}
+
 static inline void *write_on(void *arg)
 {
     void *data;

@@ -184,6 +184,32 @@ static void only_real_sector_sizes_are_taken(void **state)
     assert_int_equal(disk_request_decode(&q, b, (1 << 20) + 512), VI_EPROTO);
 }
 
+static void zeros_and_questions_stay_inside_of_the_disk(void **state)
+{
+    const uint64_t seed = 32, size = 3 * (uint64_t)DISK_ZEROS_MAX;
+    const uint32_t region = DISK_REGION * DISK_SECTOR;
+    struct vi_rng rng;
+    (void)state;
+    print_message("seed %llu\n", (unsigned long long)seed);
+    vi_rng_seed(&rng, seed);
+
+    for (int i = 0; i < 4000; i++) {
+        uint32_t type = DISK_ZEROS + vi_rng_below(&rng, 3),
+                 len = i % 2 ? region : vi_rng_below(&rng, 2 * DISK_ZEROS_MAX);
+        uint64_t at =
+            i % 3 ? vi_rng_below(&rng, (uint32_t)size) : size - vi_rng_below(&rng, 2 * region);
+        bool valid =
+            at + len <= size && (type == DISK_ZEROS ? len && len <= DISK_ZEROS_MAX
+                                                    : type == DISK_COMPARE && len == region);
+        uint8_t b[DISK_REQUEST_SIZE];
+        struct disk_request q;
+
+        request(b, type, at, len);
+        assert_int_equal(disk_request_decode(&q, b, size), valid ? 0 : VI_EPROTO);
+        assert_true(!valid || disk_request_brings(&q) == (type == DISK_ZEROS ? 0 : 8 * DISK_HASH));
+    }
+}
+
 /* ---- damage */
 
 static void damage_is_what_was_added(void **state)
@@ -330,6 +356,7 @@ int main(void)
         cmocka_unit_test(the_device_below_is_not_the_log),
         cmocka_unit_test(any_table_gives_its_first_leg),
         cmocka_unit_test(only_real_sector_sizes_are_taken),
+        cmocka_unit_test(zeros_and_questions_stay_inside_of_the_disk),
         cmocka_unit_test(damage_is_what_was_added),
         cmocka_unit_test(damage_has_limits),
         cmocka_unit_test(an_incomplete_copy_is_not_read),

@@ -172,6 +172,33 @@ static bool meet(const char *folder, bool qcow2, struct vi_id *id)
     return moves;
 }
 
+static void a_file_arrives_as_sparse_as_it_is(void **state)
+{
+    char path[DISK_PATH], wish[HOME_WISH];
+    struct result r;
+    struct vi_id id;
+    struct stat st;
+    (void)state;
+    snprintf(path, sizeof path, "%s/a.img", adopt_dir);
+
+    for (int sparse = 1; sparse >= 0; sparse--) {
+        assert_true(meet(adopt_dir, false, &id));
+        for (uint64_t at = 0; !sparse && at < SECTORS * 512; at += 4096)
+            write_at(path, at, 1);
+        assert_int_equal(ASK(r, hosts[0]->ops->list(hosts[0], on_list, &r)), 0);
+        memcpy(wish, r.disks[0].wish, sizeof wish);
+        assert_int_equal(unlink(path), 0); /* both hosts have this folder */
+
+        assert_int_equal(ASK(r, hosts[1]->ops->place(hosts[1], &out, &id, "a", SECTORS, false, wish,
+                                                     on_done, &r)),
+                         0);
+        assert_int_equal(stat(record_at(1).below, &st), 0);
+        assert_int_equal(st.st_size, SECTORS * 512);
+        assert_true(sparse ? st.st_blocks < SECTORS / 8 : st.st_blocks >= SECTORS);
+        assert_int_equal(ASK(r, hosts[1]->ops->discard(hosts[1], &out, &id, on_done, &r)), 0);
+    }
+}
+
 static void a_disk_that_is_only_met_leaves_no_trace(void **state)
 {
     struct vi_id id, again;
@@ -209,6 +236,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_wish_leads_nowhere_that_root_has_not_allowed, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_renaming_is_finished_after_a_crash, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_file_arrives_as_sparse_as_it_is, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_disk_that_is_only_met_leaves_no_trace, set_up,
                                         tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);

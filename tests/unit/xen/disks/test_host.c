@@ -128,10 +128,14 @@ static void a_stream_that_is_cut(void **state)
     struct disks *a = hosts[0], *b = hosts[1];
     struct result mirror = {0}, serve = {0}, r;
     int up[2], down[2];
+    char path[160];
     static struct carried there, answers;
     (void)state;
     there.n = there.passed = answers.n = answers.passed = 0;
     create(0, &disk, "web");
+    file_of(0, &disk, path);
+    for (uint64_t at = 0; at < SECTORS * 512; at += 4096) /* zeros wouldn't be sent */
+        write_at(path, at, 1);
     pair(up);
     pair(down);
     assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "web", SECTORS, false, on_done, &r)), 0);

@@ -150,11 +150,12 @@ static void the_copier_never_undoes_a_write(void **state)
     }
 }
 
-/* More is written than the queue holds. */
+/* More is written than the queue holds, when no write is deferred any more. */
 static void a_silent_host_is_given_up_and_the_guest_goes_on(void **state)
 {
     (void)state;
     begin(1);
+    assert_int_equal(relay_take_deferred(w.relay, true, NULL, NULL, why, sizeof why), 0);
     for (unsigned i = 0; i < 3000; i++)
         guest_writes(i % SECTORS, 1, DISK_FLAG_FUA);
     assert_int_equal(sender_error(w.sender, why, sizeof why), VI_EIO);

@@ -63,7 +63,10 @@ static void in_sync(struct pairing *p, int from, const struct vi_id *copy)
 
 static void whole(struct pairing *p)
 {
+    char path[160];
     create(&disk, SECTORS);
+    file_of(0, &disk, path);
+    write_at(path, SECTORS * 512 - 4096, 1); /* a copy of nothing but holes isn't compared */
     in_sync(p, 0, &first);
     assert_int_equal(step(0, &first, DISK_STEP_HOLD), 0);
 }

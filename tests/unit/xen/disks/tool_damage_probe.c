@@ -35,6 +35,53 @@ static void restart_agent(int host)
     host_open(host);
 }
 
+/* ---- zeros */
+
+/* Enough of them that the destination's kernel makes them. In a file they are a hole, and WRITTEN
+ * is one of its blocks that only the cache has. */
+static void zeros_replace_bytes(enum storage on, bool standby)
+{
+    enum { FIRST = 100, MANY = 300, WRITTEN = 200 };
+    _Alignas(BLOCK) uint8_t block[BLOCK];
+
+    begin_case(on, true, 1);
+    int fd = open(bytes_of(SOURCE).is, O_RDWR | O_CLOEXEC);
+    medium_of(SOURCE)->has_true_copy = false;
+    DO(fallocate(fd, FALLOC_FL_ZERO_RANGE, FIRST * BLOCK, MANY * BLOCK) || fsync(fd) || close(fd));
+    medium_of(SOURCE)->has_true_copy = true;
+    for (unsigned b = FIRST; b < FIRST + MANY; b++)
+        guest.acked[b] = guest.begun[b] = 0;
+
+    fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
+    guest_writes(fd, block, WRITTEN, false);
+    close(fd);
+
+    demand(copied(standby, true, false), "it isn't copied: %s", copy.mirror.why);
+    demand(copy.data.bytes < (BLOCKS - MANY) * BLOCK, "%llu bytes were sent", copy.data.bytes + 0);
+    if (standby) {
+        DO(step(SOURCE, &by, &disk, DISK_STEP_HOLD));
+        take_over();
+    } else {
+        finish();
+        hand_over();
+    }
+}
+
+static void zeros_in_file(void)
+{
+    zeros_replace_bytes(IN_FILE, false);
+}
+
+static void zeros_on_volume(void)
+{
+    zeros_replace_bytes(ON_VOLUME, false);
+}
+
+static void zeros_on_standby(void)
+{
+    zeros_replace_bytes(ON_VOLUME, true);
+}
+
 /* ---- bad sectors */
 
 static void refused_with(const char *words, bool standby, bool base)
@@ -517,6 +564,9 @@ static const struct {
     const char *name;
     void (*play)(void);
 } scenarios[] = {
+    {"zeros: a hole isn't sent, and replaces the bytes of an old file", zeros_in_file},
+    {"zeros: they aren't sent, and replace the bytes of an old volume", zeros_on_volume},
+    {"zeros: the same for a standby copy", zeros_on_standby},
     {"a file with bad sectors leaves only by order, and they are named", salvaged_file},
     {"a volume with bad sectors leaves only by order, and they are named", salvaged_volume},
     {"bad sectors become zeros, and not what an old copy has", salvaged_onto_old_copy},

@@ -235,9 +235,12 @@ static void adopted(void)
 
 int main(int argc, char **argv)
 {
+    char path[DISK_PATH];
     begin_world(argc, argv);
     kill_agents(agents_apart(let_a_mirror_stand));
     the_next_agent();
+    device(0, false, path);
+    write_every_block(path);
     given_up("agents: stream cut midway", sectors * 512 / 3, false);
     given_up("agents: taken down midway", 0, true);
     quiet();

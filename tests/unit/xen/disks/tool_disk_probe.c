@@ -361,6 +361,7 @@ int main(int argc, char **argv)
     host_open(&small, "/small", "web-c", sectors); /* a file system without room for it */
     must(disk_store_create(a.store, &disk, a.name, sectors, why, sizeof why), "create", why);
     device(&a);
+    write_every_block(a.path);
     round_trip(&a, &b, 20, 0);
     round_trip(&a, &b, 5, 0.002);
     fails_while_compared(&a, &b);

@@ -6,7 +6,7 @@
  * only what its disk did. A copy that a fault has ended must work at the next try. */
 #include "tests/unit/xen/disks/ailing_world.h"
 
-enum phase { COMPARING, COPYING, IN_SYNC, CONCLUDING, HELD };
+enum phase { COMPARING, COPYING, OUTRUN, IN_SYNC, CONCLUDING, HELD };
 
 static const struct play {
     const char *name;
@@ -14,6 +14,7 @@ static const struct play {
     enum phase phase;
 } plays[] = {
     {"migration, copying", false, false, COPYING},
+    {"migration, outrun by its guest", false, false, OUTRUN},
     {"migration, in sync", false, false, IN_SYNC},
     {"migration, finishing", false, false, CONCLUDING},
     {"return trip, comparing", false, true, COMPARING},
@@ -24,6 +25,7 @@ static const struct play {
     {"first standby copy, beginning to hold", true, false, CONCLUDING},
     {"catch-up, comparing", true, true, COMPARING},
     {"catch-up, copying", true, true, COPYING},
+    {"catch-up, outrun by its guest", true, true, OUTRUN},
     {"catch-up, beginning to hold", true, true, CONCLUDING},
     {"standby copy, while it holds", true, true, HELD},
 };
@@ -39,6 +41,7 @@ static struct {
 } the;
 
 #define OPS          48 /* of the guest, in a phase */
+#define REWRITES     3  /* of the whole disk: more than the queue holds */
 #define HASHES_BYTES (BLOCKS * BLOCK / DISK_REGION_BYTES * DISK_HASH)
 
 static bool is_met(void)
@@ -74,10 +77,29 @@ static void work_with_fault(void)
         end_fault(the.host);
 }
 
+/* The line stands still, and these writes must not wait for it. The guest's later ones are deferred
+ * like the last of them. */
+static void outrun_line(void)
+{
+    const size_t size = (size_t)BLOCKS * BLOCK;
+    uint8_t *all = aligned_alloc(BLOCK, size);
+    int fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
+
+    guest_stop();
+    DO(!file_read_all_at(fd, all, size, 0));
+    for (int i = 0; i < REWRITES; i++)
+        DO(!file_write_all_at(fd, all, size, 0));
+    demand(has_table("delay"), "the guest has waited until the copy was given up");
+    DO(fdatasync(fd) || close(fd));
+    free(all);
+    guest_start();
+}
+
 /* Both hosts read ahead of the line, so an error of reading has to be there before they begin. */
 static void fault_while_copying(void)
 {
-    bool comparing = the.play->phase == COMPARING, at_once = the.fault == READ_ERROR;
+    bool comparing = the.play->phase == COMPARING, outrun = the.play->phase == OUTRUN,
+         at_once = the.fault == READ_ERROR && !outrun;
     struct line *gated = comparing ? &copy.signs : &copy.data;
     gated->gate = comparing ? HASHES_BYTES / 4 : 4 * BLOCK;
     if (at_once && !comparing && copy.base) {
@@ -93,6 +115,8 @@ static void fault_while_copying(void)
     }
 
     UNTIL((gated->bytes >= gated->gate && has_table("delay")) || has_failed());
+    if (outrun)
+        outrun_line();
     if (!at_once)
         ail();
     work_with_fault();
@@ -273,7 +297,7 @@ static void play_case(enum storage on, uint64_t seed)
     guest.fua = seed % 3 == 0;
     guest_start();
     prepare_copy(the.play->standby, the.play->base);
-    if (the.play->phase <= COPYING)
+    if (the.play->phase <= OUTRUN)
         fault_while_copying();
     else
         begin_copy(false);

@@ -2,11 +2,8 @@
  * one with it, and on two devices of DRBD, for tests/bench/bench_standby.py. The standby copy has
  * both agents' code and the peers' encrypted streams, over loopback. Prints a line of JSON for each
  * run. */
-#include "tests/unit/xen/disks/agents_world.h"
+#include "tests/unit/xen/disks/real_streams.h"
 
-#include "tests/unit/overlay/bulk/two_members.h"
-
-#define PORT    7411
 #define WRITERS 16
 #define WRITES  480
 #define SYSTEMS 4
@@ -19,50 +16,6 @@ static const struct load {
              {"4 KiB and a flush", 4096, 1, WRITES, true},
              {"4 KiB, 16 at once", 4096, WRITERS, WRITES, false},
              {"1 MiB", 1 << 20, 1, 16, false}};
-
-/* ---- the streams */
-
-static struct vi_rng rng;
-
-static void on_ended(void *arg, int err, const char *why, uint64_t bytes)
-{
-    (void)arg;
-    (void)err;
-    (void)why;
-    (void)bytes;
-}
-
-/* The purpose is the descriptor that the stream is for. */
-static int on_accept(void *arg, const struct vi_id *peer, const uint8_t *purpose, size_t len,
-                     bulk_done **done, void **done_arg)
-{
-    (void)peer;
-    *done = on_ended;
-    *done_arg = arg;
-    return len == 1 ? dup(purpose[0]) : -1;
-}
-
-static void carry(int from, int to)
-{
-    const struct mesh_addr at = {.family = 4, .ip = {127, 0, 0, 1}, .port = PORT};
-    uint8_t purpose = (uint8_t)to;
-    must(!bulk_send(&loop, &cfg[0], &rng, &at, 0, x[1], &id[1], &purpose, 1, dup(from), 0, on_ended,
-                    NULL),
-         "stream", "");
-}
-
-static void connect_ends(int ends[2], bool both_ways)
-{
-    int a[2], b[2];
-    must(bulk_pair(a) | bulk_pair(b), "pairs", "");
-    carry(b[1], a[1]);
-    if (both_ways)
-        carry(a[1], b[1]);
-    ends[0] = a[0];
-    ends[1] = b[0];
-}
-
-/* ---- measuring */
 
 struct share {
     const struct load *load;
@@ -84,11 +37,6 @@ static void *write_share(void *arg)
         s->took[i] = now() - began;
     }
     return NULL;
-}
-
-static int by_value(const void *a, const void *b)
-{
-    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
 }
 
 static void measure(const char *system, int fd, const struct load *l, void *data)
@@ -131,12 +79,7 @@ int main(int argc, char **argv)
     int data[2], signs[2], fd[SYSTEMS];
     begin_world(argc == 6 && bytes && sodium_init() >= 0 ? argc : 0, argv);
     randombytes_buf(bytes, 1 << 20);
-    make_hosts();
-    vi_rng_seed(&rng, 1);
-    open_hosts();
-    must(
-        !bulk_listen(&loop, "127.0.0.1", PORT, &cfg[1], &rng, on_accept, NULL, r.why, sizeof r.why),
-        "listen", r.why);
+    open_connected_hosts();
     must(ASK(r, hosts[0]->ops->create(hosts[0], &alone, "alone", sectors, NULL, NULL, on_done, &r)),
          "create", r.why);
     must(ASK(r, hosts[0]->ops->create(hosts[0], &disk, "both", sectors, NULL, NULL, on_done, &r)),
