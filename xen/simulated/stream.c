@@ -7,7 +7,7 @@
  *           4 what the guest has written to one of its disks: index (1 byte), numbers (disk.c)
  *
  * The sender begins with all used memory, limited by `stream` in host.conf. Then it sends in rounds
- * what the guest has dirtied meanwhile, until little is left or ROUNDS_MAX is reached. A
+ * what the guest has dirtied meanwhile, until little is left or OWN_ROUNDS is reached. A
  * steered copy waits after each round instead, and is told whether there is another one. Now the
  * guest is suspended and its network cut. The last dirty memory follows, and then type 4 for each
  * disk, 2 and 3. After a failure the guest is still running if it wasn't suspended yet, and
@@ -34,7 +34,7 @@
 #define MAGIC_SIZE 8
 #define HEAD       5
 #define CHUNK      (64 * 1024)
-#define ROUNDS_MAX 5
+#define OWN_ROUNDS 5
 #define LITTLE     (256 * 1024) /* bytes; if no more than this is left, the guest is suspended */
 #define PAGES_MAX  ((uint64_t)64 << 30)
 #define TURNS      32 /* chunks in a row before the loop gets to its other work */
@@ -231,7 +231,7 @@ static void round_ended(struct sim_stream *t, struct sim_guest *g)
     }
 
     next_round(t, g);
-    if (t->round >= ROUNDS_MAX || t->left <= LITTLE)
+    if (t->round >= OWN_ROUNDS || t->left <= LITTLE)
         stop_guest(t, g);
 }
 
