@@ -115,7 +115,8 @@ def the_policy_gives_up():
     h1.violin("mode", "auto")
     wait_for("it is slowed", lambda: h1.sim_guest("wild")["slowed"] != "0", 90, every=0.1)
     assert [g["cap"] for g in h1.json("guests") if g["name"] == "wild"] == [0]
-    wait_for("it is given up", lambda: any("changes its memory too fast" in h.get("why", "") for h in h1.json("handover", "list")), 90)
+    wait_for("it is given up",
+             lambda: any("changes its memory too fast" in h.get("why", "") for h in h1.json("handover", "list")), 90)
     unharmed_on(h1, "wild")
     assert any("stood still for too long" in why for why in h1.json("explain", "wild", "--on", "host2")["here"])
     h1.violin("mode", "observe")
@@ -142,7 +143,8 @@ def defaults():
     h2.sim("destroy wild")
     guest("calm", CALM)
     h1.violin("mode", "auto")
-    h, = wait_for("it has left", lambda: [h for h in h1.json("handover", "list") if h["guest"] == "calm" and h["state"] == "done"], 90)
+    h, = wait_for("it has left", lambda: [h for h in h1.json("handover", "list")
+                                          if h["guest"] == "calm" and h["state"] == "done"], 90)
     assert h["max_pause_s"] == 5 and "slowed_pct" not in h, h
 
 
