@@ -220,6 +220,13 @@ bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
  * previous release refuses such a guest, because it would connect only the first interface. */
 #define HV_OPTION_ENVIRONMENTS "vif=several"
 
+/* What an operator changes about a running guest. */
+enum hv_setting {
+    HV_SET_MEMORY, /* KiB: its balloon target, and what it gets after a reboot */
+    HV_SET_VCPUS,  /* how many are switched on */
+    HV_SET_CRASH   /* an hv_action */
+};
+
 enum hv_event_kind {
     HV_EV_APPEARED, /* a new guest, from `xl create` or a restore */
     HV_EV_GONE,     /* the guest was destroyed, by Violin or by somebody else */
@@ -301,6 +308,10 @@ struct hypervisor_ops {
                       hv_done *done, void *arg);
     int (*set_sched)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      uint32_t weight, uint32_t cap, hv_done *done, void *arg);
+    /* The change also holds after a reboot and a migration. VI_EUNSUPPORTED: only a new start can
+     * bring it about. May be NULL. */
+    int (*change)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                  enum hv_setting what, uint64_t value, hv_done *done, void *arg);
     /* Migrates the running guest into fd; one that `pauses` is suspended first. done(0) means that
      * the guest is suspended, the stream complete, and its shared disks flushed. The guest's
      * balloon is brought to rest before the copy begins; if its memory changes nevertheless, the

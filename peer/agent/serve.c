@@ -283,12 +283,23 @@ static int take_stream(struct agent_job *j, int *fd)
     return VI_EFULL;
 }
 
+static bool can_have(const struct agent_guest *g, enum hv_setting what, uint64_t value)
+{
+    if (what == HV_SET_MEMORY)
+        return value >= TARGET_MIN && value <= g->max_kb;
+    return what == HV_SET_VCPUS ? value >= 1 && value <= g->vcpus : value <= HV_ACT_PRESERVE;
+}
+
 static int check_bounds(struct agent_job *j, const char **why)
 {
     const struct agent_request *q = &j->q;
     const struct agent_guest *g = known(j->a, q->domid, &q->uuid);
     if (q->method == AGENT_SET_MEMORY && (q->kb < TARGET_MIN || (g->max_kb && q->kb > g->max_kb))) {
         *why = "this is less than 16 MiB, or more than the guest's maximum";
+        return VI_EINVAL;
+    }
+    if (q->method == AGENT_CHANGE && !can_have(g, q->setting, q->value)) {
+        *why = "that is beyond what it was started with";
         return VI_EINVAL;
     }
     if (q->method == AGENT_SET_SCHED && q->cap > 100 * g->vcpus) {
@@ -314,6 +325,10 @@ static int run_on_guest(struct agent_job *j, const char **why)
     case AGENT_SET_MEMORY: return h->ops->set_memory(h, q->domid, &q->uuid, q->kb, on_done, j);
     case AGENT_SET_SCHED:
         return h->ops->set_sched(h, q->domid, &q->uuid, q->weight, q->cap, on_done, j);
+    case AGENT_CHANGE:
+        return h->ops->change
+                   ? h->ops->change(h, q->domid, &q->uuid, q->setting, q->value, on_done, j)
+                   : VI_EUNSUPPORTED;
     case AGENT_SUSPEND:
         err = take_stream(j, &fd);
         return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, on_done, j);

@@ -50,9 +50,8 @@ static int do_file(struct cli_client *c, struct args *a)
     return CLI_OK;
 }
 
-/* A guest that has only just ended is waited for. */
-static int order(struct cli_client *c, const char *method, const struct cli_params *p,
-                 msgpack_object *r)
+int cli_order_guest(struct cli_client *c, const char *method, const struct cli_params *p,
+                    msgpack_object *r)
 {
     for (unsigned i = 0; i < ENDED_POLLS; i++) {
         int err;
@@ -101,7 +100,7 @@ static int do_start(struct cli_client *c, struct args *a)
         cli_put_number(&p, "yes", 1);
     if (!a->here)
         cli_put_number(&p, "anywhere", 1);
-    err = order(c, "guest.start", &p, &r);
+    err = cli_order_guest(c, "guest.start", &p, &r);
     if (!err && cli_get(&r, "handover"))
         err = follow_to_host(c, a, &r);
     cli_one_param(&p, "guest", a->arg[0]);
@@ -274,7 +273,7 @@ static int do_forget(struct cli_client *c, struct args *a)
     int err;
 
     cli_one_param(&p, "guest", a->arg[0]);
-    if ((err = order(c, "guest.forget", &p, &r)))
+    if ((err = cli_order_guest(c, "guest.forget", &p, &r)))
         return err;
     if (a->json)
         cli_json(&r, true);
@@ -356,6 +355,25 @@ const struct cli_command cli_guest_commands[] = {
          "`on_reboot` is `destroy` ends.",
      .fails = "it hasn't rebooted after three minutes, or doesn't come back",
      .ask = do_reboot},
+    {.name = "guest set",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Change a guest's memory, CPUs or action after a crash.",
+     .text = "The command says of each change whether it holds at once, or from the guest's next "
+             "start. That is `violin guest start`; a reboot isn't enough. The settings go with the "
+             "guest to other hosts.\n"
+             "A guest that `xl` has made is Violin's from now on, as after a migration. Its file "
+             "isn't changed.",
+     .options = cli_guest_set_options,
+     .ask = cli_guest_set},
+    {.name = "guest remove",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Remove a guest that is off, and its disks.",
+     .text = "The disks that Violin has made with the guest are removed. Its other disks stay, and "
+             "are named. If a disk is to be removed, the command needs `--yes`.",
+     .options = cli_guest_remove_options,
+     .ask = cli_guest_remove},
     {.name = "guest forget",
      .finds = "guest",
      .args = "GUEST",

@@ -12,8 +12,11 @@ static bool is_restarted(struct daemon *d, const struct kept_guest *g)
 {
     const struct env *e = envs_by_id(d, &g->is.env);
     struct hv_description desc;
-    return e && e->protection.on && !d->guests->host_shuts_down && guest_described(&g->is, &desc) &&
-           desc.on_crash == HV_ACT_DESTROY && !strstr(desc.options, "on_crash");
+    if (!e || d->guests->host_shuts_down || !guest_described(&g->is, &desc))
+        return false;
+    if (desc.on_crash == HV_ACT_RESTART)
+        return g->watch.ends_at_crash;
+    return e->protection.on && desc.on_crash == HV_ACT_DESTROY && !strstr(desc.options, "on_crash");
 }
 
 void guests_shut_down(struct daemon *d, const struct hv_event *ev)

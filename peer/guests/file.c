@@ -142,7 +142,7 @@ static void on_read(void *arg, int err, const char *detail, const char *text)
         store(j->d, &j->guest, text, true);
 }
 
-static void read_here(struct daemon *d, const struct vi_id *guest)
+void guests_file_read(struct daemon *d, const struct vi_id *guest)
 {
     const struct hv_guest *g = host_guest(d, guest);
     struct hypervisor *h = host_hypervisor(d);
@@ -180,7 +180,7 @@ int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t
         return VI_EREFUSED;
 
     if (!job_of(d, &q.guest, &the_agent))
-        read_here(d, &q.guest);
+        guests_file_read(d, &q.guest);
     if ((j = job_of(d, &q.guest, &the_agent)) && j->asking)
         return VI_EAGAIN;
     if (!guests_file_stored(d, &q.guest, text))
@@ -266,7 +266,7 @@ static void follow_handovers(struct daemon *d)
 
         *seen = v.id;
         if (source)
-            read_here(d, &v.guest->uuid);
+            guests_file_read(d, &v.guest->uuid);
         else
             guests_file_fetch(d, &v.guest->uuid, &v.peer);
     }

@@ -26,7 +26,7 @@ void guests_host_shuts_down(struct daemon *d);
 
 /* ---- moves.c: a guest's record goes with it ---- */
 
-/* Completes a guest's description for its next host, if Violin made it. */
+/* Completes a guest's description for its next host: by what was set, and what it was made from. */
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
 /* It has come by a migration, or a takeover. */
 void guests_arrived(struct daemon *d, const struct handover_guest *offered);
@@ -79,6 +79,11 @@ void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params
 /* Keeps a guest whose disks have come from a backup. It is off. After an error it isn't kept. */
 int guests_restored(struct daemon *d, const struct hv_description *desc,
                     const struct handover_disk *disks, unsigned n);
+
+/* ---- set.c, remove.c ---- */
+
+void guests_do_set(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
 
 /* ---- whose.c ---- */
 

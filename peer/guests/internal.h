@@ -68,11 +68,32 @@ bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g);
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n);
 
+/* rpc.c. If one of these returns false, the call has its error. */
+/* A guest of this host: in the hypervisor's list, kept, or both. */
+struct meant {
+    const struct hv_guest *listed;
+    struct kept_guest *kept;
+    const char *name;
+};
+
+bool guests_find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m);
+/* Of a guest that isn't in the list. */
+bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m);
+/* Of a guest in the list. */
+bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         const char *xl_command);
+bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
+
+/* set.c */
+extern const char *const guests_action_names[HV_ACT_PRESERVE + 1];
+
 /* crashes.c */
 void guests_warn_of_crashes(struct daemon *d, vi_time now);
 
 /* file.c */
 bool guests_file_stored(struct daemon *d, const struct vi_id *guest, char text[XL_FILE_SIZE]);
+/* Has the agent read the file of a guest that is here, and stores it. */
+void guests_file_read(struct daemon *d, const struct vi_id *guest);
 void guests_file_forget(struct daemon *d, const struct vi_id *guest);
 void guests_file_turn(struct daemon *d, vi_time now);
 vi_time guests_file_deadline(const struct daemon *d);

@@ -23,13 +23,13 @@ static const struct vi_id no_environment = {.b[VI_ID_SIZE - 1] = 1};
 
 /* ---- what a guest is started from ---- */
 
-/* A hash of what an operator may change about a guest while it runs. */
+/* A hash of its domain, and of what an operator may change about that. */
 static uint64_t devices_of(const struct hv_guest *g)
 {
     struct vi_id all;
     vi_id_hash(&all, g->name, g->disks, g->n_disks * sizeof *g->disks, g->vifs,
                g->n_vifs * sizeof *g->vifs);
-    return vi_bucket(&all, sizeof all);
+    return vi_bucket(&all, sizeof all) + g->domid;
 }
 
 struct describing {
@@ -44,6 +44,7 @@ static int take(struct daemon *d, struct kept_guest *g, const struct hv_descript
     struct hv_description full = *desc;
     uint8_t b[HV_DESCRIPTION_MAX];
     int n;
+    g->watch.ends_at_crash = desc->on_crash == HV_ACT_DESTROY;
     /* Its present memory may be too little to boot with. */
     if (desc->boot_kb)
         full.target_kb = desc->boot_kb;

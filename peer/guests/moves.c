@@ -27,9 +27,13 @@ struct guest_record guests_made_record(const struct hv_description *desc,
 
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
 {
-    const struct kept_guest *g = keeper_kept(d->keeper, guest, ORIGIN_MADE);
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
     struct hv_description made;
-    if (!g || !guest_described(&g->is, &made))
+    if (!g || g->is.want == WANT_NOTHING || !guest_described(&g->is, &made))
+        return;
+
+    guest_settings_copy(out->options, made.options);
+    if (g->is.origin != ORIGIN_MADE)
         return;
 
     if (!out->kept && strstr(made.options, GUEST_CRASH_ENDS))
@@ -38,7 +42,7 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
         (void)hv_options_add(out->options, GUEST_UEFI);
     out->kept = true;
     if (!out->boot_kb)
-        out->boot_kb = made.target_kb;
+        out->boot_kb = made.target_kb < out->max_kb ? made.target_kb : out->max_kb;
     /* These are taken from the record, since the simulated hypervisor forgets some of them. */
     out->has_kernel = made.has_kernel;
     out->has_ramdisk = made.has_ramdisk;
@@ -70,6 +74,7 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
     int err;
     if (strstr(offered->options, GUEST_CRASH_ENDS))
         (void)hv_options_add(full.options, GUEST_CRASH_ENDS);
+    guest_settings_copy(full.options, offered->options);
     err = guest_describe(&r, &full);
     r.env = offered->env;
     if (!err)
@@ -94,6 +99,7 @@ static void keep_migrated(struct daemon *d, const struct handover_guest *offered
     (void)hv_options_add(desc->options, offered->options);
     if (guest_describe(&r, desc)) { /* it shall rather start without these than not at all */
         hv_options_split(desc->options, NULL, 0);
+        guest_settings_copy(desc->options, offered->options);
         (void)guest_describe(&r, desc);
     }
     (void)take_in(d, offered, &r, came);

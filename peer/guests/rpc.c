@@ -24,13 +24,6 @@ static bool is_named(const struct kept_guest *g, const char *name_or_uuid)
                                           : vi_id_equal(&id, &g->is.uuid);
 }
 
-/* A guest of this host: in the hypervisor's list, kept, or both. */
-struct meant {
-    const struct hv_guest *listed;
-    struct kept_guest *kept;
-    const char *name;
-};
-
 /* False: the call has its error. */
 static bool find_named(struct daemon *d, struct rpc_call *call, const char *name, struct meant *m)
 {
@@ -67,7 +60,7 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
     return n == 1;
 }
 
-static bool find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m)
+bool guests_find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m)
 {
     char name[DAEMON_NAME];
     return rpc_param_text(call, params, "guest", true, name, sizeof name) &&
@@ -114,6 +107,8 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     if (g && guest_described(&g->is, &desc)) {
         put_uint(w, "vcpus", desc.vcpus);
         put_number(w, "max_mib", MIB(desc.max_kb));
+        put_number(w, "boot_mib", MIB(desc.target_kb));
+        put_text(w, "on_crash", guests_action_names[desc.on_crash]);
     }
     if (g && g->starting && keeper_means_to_run(d->keeper, g))
         put_bool(w, "starting", true);
@@ -141,11 +136,10 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct meant *
     rpc_end(call);
 }
 
-/* Of a guest that isn't in the list. False: the call has its error. */
-static bool takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m)
+bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     if (!is_migrated(m->kept))
-        rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin env shrink` or `env remove`",
+        rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin guest remove %s`", m->name,
                   m->name);
     else if (host_is_moving(d, &m->kept->is.uuid))
         rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
@@ -159,7 +153,7 @@ static bool takes_orders(struct daemon *d, struct rpc_call *call, const struct m
 void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct meant m;
-    if (find(arg, call, *params, &m))
+    if (guests_find(arg, call, *params, &m))
         answer(arg, call, &m);
 }
 
@@ -229,8 +223,7 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
         on_stopped(s, err, "");
 }
 
-/* Of a guest in the list. False: the call has its error. */
-static bool may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
+bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          const char *xl_command)
 {
     if (!is_made(m) && !envs_of_guest(d, m->listed))
@@ -249,14 +242,14 @@ void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params)
     struct daemon *d = arg;
     uint64_t force = 0;
     struct meant m;
-    if (!rpc_param_uint(call, *params, "force", 1, &force) || !find(d, call, *params, &m))
+    if (!rpc_param_uint(call, *params, "force", 1, &force) || !guests_find(d, call, *params, &m))
         return;
 
     if (is_made(&m))
         want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
     else if (!m.listed)
         answer(d, call, &m);
-    else if (may_be_asked(d, call, &m, "shutdown"))
+    else if (guests_may_be_asked(d, call, &m, "shutdown"))
         stop_listed(d, call, &m, force);
 }
 
@@ -285,13 +278,13 @@ void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params
     struct hypervisor *h = host_hypervisor(d);
     struct rebooting *r;
     struct meant m;
-    if (!find(d, call, *params, &m))
+    if (!guests_find(d, call, *params, &m))
         return;
     if (!m.listed) {
         rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
         return;
     }
-    if (!may_be_asked(d, call, &m, "reboot"))
+    if (!guests_may_be_asked(d, call, &m, "reboot"))
         return;
     if (!(r = malloc(sizeof *r))) {
         rpc_error(call, VI_ENOMEM, "out of memory");
@@ -311,7 +304,7 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
         want_of_made(d, call, m, WANT_RUN);
         return;
     }
-    if (!m->listed && !takes_orders(d, call, m))
+    if (!m->listed && !guests_takes_orders(d, call, m))
         return;
 
     if (!m->listed && guests_is_let_go(d, m->kept)) {
@@ -335,7 +328,7 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
 void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct meant m;
-    if (find(arg, call, *params, &m))
+    if (guests_find(arg, call, *params, &m))
         start(arg, call, &m);
 }
 
@@ -347,29 +340,35 @@ void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *g
         start(d, call, &m);
 }
 
+bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g)
+{
+    struct vi_id uuid = g->is.uuid;
+    char name[HV_NAME_MAX];
+    memcpy(name, g->is.name, sizeof name);
+    if (keeper_forget(d->keeper, g)) {
+        rpc_error(call, VI_EIO, "%s", store_error(d->store));
+        return false;
+    }
+
+    guests_file_forget(d, &uuid);
+    guests_tell(d);
+    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, name, "%s is forgotten by an order", name));
+    return true;
+}
+
 void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params)
 {
     struct daemon *d = arg;
-    char name[HV_NAME_MAX];
-    struct vi_id uuid;
     struct meant m;
-    if (!find(d, call, *params, &m) || (!m.listed && !takes_orders(d, call, &m)))
+    if (!guests_find(d, call, *params, &m) || (!m.listed && !guests_takes_orders(d, call, &m)))
         return;
     if (!m.kept || m.kept->busy || (m.listed && !guests_is_let_go(d, m.kept))) {
         rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);
         return;
     }
 
-    uuid = m.kept->is.uuid;
-    memcpy(name, m.kept->is.name, sizeof name);
-    if (keeper_forget(d->keeper, m.kept)) {
-        rpc_error(call, VI_EIO, "%s", store_error(d->store));
-        return;
-    }
-    guests_file_forget(d, &uuid);
-    guests_tell(d);
-    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, name, "%s is forgotten by an order", name));
-    rpc_answer_nothing(call);
+    if (guests_forget(d, call, m.kept))
+        rpc_answer_nothing(call);
 }
 
 /* ---- a guest's file ---- */
@@ -473,7 +472,7 @@ void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params)
     struct showing *s;
     struct meant m;
     uint64_t here = 0;
-    if (!rpc_param_uint(call, *params, "here", 1, &here) || !find(d, call, *params, &m))
+    if (!rpc_param_uint(call, *params, "here", 1, &here) || !guests_find(d, call, *params, &m))
         return;
     if (!(s = calloc(1, sizeof *s))) {
         rpc_error(call, VI_ENOMEM, "out of memory");

@@ -8,6 +8,7 @@
 
 #include "peer/keeper/may_run.h"
 #include "peer/keeper/record.h"
+#include "peer/keeper/settings.h"
 
 /* Records. Beyond that, the guest that went to another host longest ago is forgotten. */
 #define KEEPER_GUESTS 1664
@@ -91,6 +92,7 @@ struct kept_guest {
         vi_time describe_again;
         vi_time missing;    /* since when it is not in the hypervisor's list; 0: it is */
         uint32_t shut_down; /* its latest domain that has ended by itself */
+        bool ends_at_crash; /* its domain is destroyed then, whatever was set since */
         bool moves_off;     /* its latest migration was one without a domain */
         uint64_t devices;   /* a hash of them when it was last described */
     } watch;

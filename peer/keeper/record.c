@@ -5,6 +5,7 @@
 
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/keeper/settings.h"
 #include "xen/disks/disk.h"
 
 #define MADE_TAG         3 /* among the messages of peer/provision/core_wire.c */
@@ -127,7 +128,9 @@ static bool has_environment(const struct hv_description *d)
 int guest_describe(struct guest_record *g, const struct hv_description *d)
 {
     uint8_t b[HV_DESCRIPTION_MAX];
-    int n = hv_description_encode(d, b, sizeof b);
+    struct hv_description starts = *d;
+    guest_settings_apply(&starts);
+    int n = hv_description_encode(&starts, b, sizeof b);
     if (n < 0)
         return VI_EFULL;
 

@@ -90,8 +90,8 @@ int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *
 int guest_row_decode(enum guest_row row, const struct vi_id *key, struct guest_record *g,
                      const uint8_t *data, size_t len);
 
-/* Sets the description, and from it the name and the environment. After VI_EFULL nothing has
- * changed. */
+/* Sets the description with its settings.h applied, and from it the name and the environment. After
+ * VI_EFULL nothing has changed. */
 int guest_describe(struct guest_record *g, const struct hv_description *d);
 /* False: it has none from which it could be started. */
 bool guest_described(const struct guest_record *g, struct hv_description *out);

@@ -99,6 +99,14 @@ static int op_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
     return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                     enum hv_setting what, uint64_t value, hv_done *done, void *arg)
+{
+    struct agent_request q = {
+        .method = AGENT_CHANGE, .domid = domid, .uuid = *uuid, .setting = what, .value = value};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
 static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
                       hv_done *done, void *arg)
 {
@@ -185,6 +193,7 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .can_receive = op_can_receive,
     .set_memory = op_set_memory,
     .set_sched = op_set_sched,
+    .change = op_change,
     .suspend = op_suspend,
     .steer = op_steer,
     .restore = op_restore,

@@ -40,6 +40,7 @@ enum agent_method {
     AGENT_CAN_CREATE,
     AGENT_SHUTDOWN,
     AGENT_REBOOT,
+    AGENT_CHANGE,
     AGENT_IMAGE,
     AGENT_FILE,
     AGENT_VIEW,
@@ -80,6 +81,8 @@ struct agent_request {
     uint64_t kb;
     uint32_t weight, cap;
     enum hv_step round_step;
+    enum hv_setting setting;
+    uint64_t value;
     unsigned mtu, queues;
     bool remove_bridge;
     struct agent_bridge bridge;

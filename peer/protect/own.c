@@ -71,13 +71,24 @@ bool protect_impossible(struct daemon *d, const struct hv_guest *g, bool disks,
 
 /* ---- their recipes ---- */
 
+/* False: nothing was set. */
+static bool settings_of(const struct daemon *d, const struct vi_id *guest, struct guest_settings *s)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, guest);
+    struct hv_description desc;
+    return kept && guest_described(&kept->is, &desc) && guest_settings_read(s, desc.options);
+}
+
 /* A hash of what may change about a guest while it runs, or when it comes to another host. */
 static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
 {
     uint8_t bytes[1280];
+    struct guest_settings set;
     struct vi_writer w;
     vi_writer_init(&w, bytes, sizeof bytes);
     vi_write_str(&w, g->name);
+    if (settings_of(d, &g->uuid, &set))
+        vi_write_bin(&w, &set, sizeof set);
     for (unsigned i = 0; i < g->n_vifs; i++) {
         vi_write_bin(&w, g->vifs[i].mac, sizeof g->vifs[i].mac);
         vi_write_str(&w, g->vifs[i].bridge);
@@ -103,6 +114,7 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
     if (desc->boot_kb) /* its present memory may be too little to boot with */
         desc->target_kb = desc->boot_kb;
     desc->boot_kb = desc->wanted_kb = 0;
+    guest_settings_apply(desc);
     memset(desc->cpu_features, 0, sizeof desc->cpu_features); /* only a migration needs them */
     r->kb = desc->target_kb + g->extra_kb;
     r->made_of = made_of(d, g);
@@ -206,13 +218,18 @@ static void follow_growth(struct protected_guest *pg)
     (void)take_recipe(pg, &r); /* if it fails, the next look tries again */
 }
 
-/* A guest that has come while it is off can't be described, but its disks have new generations. */
+/* A guest that is off can't be described, but it may have migrated or got other settings. */
 static void follow_record(struct protected_guest *pg)
 {
     if (!pg || !pg->hash || host_guest(pg->d, &pg->guest) || host_is_moving(pg->d, &pg->guest))
         return;
 
     struct recipe r = pg->recipe;
+    struct guest_settings set;
+    if (settings_of(pg->d, &pg->guest, &set) && guest_settings_write(&set, r.description.options))
+        guest_settings_apply(&r.description);
+    r.kb = r.kb - pg->recipe.description.target_kb + r.description.target_kb;
+
     for (unsigned i = 0; i < r.n_disks; i++) {
         const struct disk_info *disk = host_disk(pg->d, &r.disk[i].id);
         if (disk && disk->record.kind == DISK_TRUE)

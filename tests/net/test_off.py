@@ -198,6 +198,9 @@ faults("source", False, ("mirroring.journalled", False), ("suspended.journalled"
 faults("source", True, ("synced.sent", False), ("go.sent", True))
 
 
+part("silence", begin)
+
+
 @test
 def its_destination_dies():
     """the guest can be started without that host's word"""

@@ -131,6 +131,17 @@ static int do_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
     return 0;
 }
 
+static int do_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                     enum hv_setting what, uint64_t value, hv_done *done, void *arg)
+{
+    struct backend_op *op = guest_op(h, backend_step_change, domid, uuid, done, arg);
+    if (!op)
+        return VI_EFULL;
+    op->setting = what;
+    op->value = value;
+    return 0;
+}
+
 static int do_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, int fd,
                       hv_done *done, void *arg)
 {
@@ -249,6 +260,7 @@ static const struct hypervisor_ops libxl_ops = {
     .can_receive = do_can_receive,
     .set_memory = do_set_memory,
     .set_sched = do_set_sched,
+    .change = do_change,
     .suspend = do_suspend,
     .steer = do_steer,
     .restore = do_restore,

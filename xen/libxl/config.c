@@ -215,7 +215,7 @@ static int build_disks(struct backend_op *op, enum backend_purpose purpose, char
     return 0;
 }
 
-static libxl_action_on_shutdown to_libxl(enum hv_action a)
+libxl_action_on_shutdown backend_libxl_action(enum hv_action a)
 {
     return a == HV_ACT_RESTART    ? LIBXL_ACTION_ON_SHUTDOWN_RESTART
            : a == HV_ACT_PRESERVE ? LIBXL_ACTION_ON_SHUTDOWN_PRESERVE
@@ -241,13 +241,13 @@ static void build_actions(const struct hv_description *d, libxl_domain_config *c
     char value[24];
 
     if (!options_value(d->options, "on_poweroff", value, sizeof value))
-        c->on_poweroff = to_libxl(d->on_poweroff);
+        c->on_poweroff = backend_libxl_action(d->on_poweroff);
     if (!options_value(d->options, "on_reboot", value, sizeof value))
-        c->on_reboot = to_libxl(d->on_reboot);
+        c->on_reboot = backend_libxl_action(d->on_reboot);
     if (!options_value(d->options, "on_crash", value, sizeof value))
-        c->on_crash = to_libxl(d->on_crash);
+        c->on_crash = backend_libxl_action(d->on_crash);
     if (!options_value(d->options, "on_watchdog", value, sizeof value))
-        c->on_watchdog = to_libxl(d->on_crash);
+        c->on_watchdog = backend_libxl_action(d->on_crash);
     if (!options_value(d->options, "on_soft_reset", value, sizeof value))
         c->on_soft_reset = LIBXL_ACTION_ON_SHUTDOWN_SOFT_RESET;
 }

@@ -129,6 +129,8 @@ struct backend_op {
     struct vi_id uuid;
     uint64_t kb;
     uint32_t weight, cap;
+    enum hv_setting setting;
+    uint64_t value;
     int fd;                   /* suspend, restore; -1 if none */
     struct hv_description *d; /* can_receive, restore, describe */
 
@@ -305,6 +307,7 @@ int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_con
 int backend_build_config(struct backend_op *op, enum backend_purpose purpose, char *why,
                          size_t cap);
 enum hv_action backend_action(libxl_action_on_shutdown a);
+libxl_action_on_shutdown backend_libxl_action(enum hv_action a);
 
 /* ---- nic.c: network cards */
 /* Does its script put the card into no bridge, whichever its configuration names? */
@@ -516,6 +519,8 @@ bool backend_guest_state(struct backend_op *op, enum hv_guest_state *state, libx
 /* True if no other exclusive operation uses the guest. Otherwise this ends the operation. */
 bool backend_alone(struct backend_op *op);
 void backend_step_set_sched(struct backend_op *op);
+/* change.c */
+void backend_step_change(struct backend_op *op);
 void backend_step_unpause(struct backend_op *op);
 void backend_step_pause(struct backend_op *op);
 void backend_step_resume(struct backend_op *op);
@@ -565,6 +570,8 @@ void backend_memory_sweep(struct backend *lx);
 void backend_rest_then(struct backend_op *op, backend_step *then);
 /* Call it after the copy with the guest's memory. True if the guest got no memory and no other
  * target meanwhile. */
+/* Sets the balloon target to op->kb. False: the operation has ended. */
+bool backend_set_memory(struct backend_op *op);
 bool backend_rested(struct backend_op *op, uint64_t kb);
 void backend_unwatch_target(struct backend_op *op);
 void backend_target_touched(struct backend *lx, const char *path);

@@ -245,7 +245,7 @@ static int set_target(struct backend *lx, uint32_t domid, uint64_t kb)
 
 /* ---- the target */
 
-void backend_step_set_memory(struct backend_op *op)
+bool backend_set_memory(struct backend_op *op)
 {
     struct backend *lx = op->lx;
     struct backend_dom *dom = backend_find(lx, op->domid);
@@ -253,28 +253,28 @@ void backend_step_set_memory(struct backend_op *op)
     libxl_dominfo info;
 
     if (!backend_guest_state(op, &state, &info))
-        return;
+        return false;
     uint64_t now_kb = info.current_memkb, free_kb = backend_free_kb(lx);
     libxl_dominfo_dispose(&info);
     if (op->kb < KB_LEAST) {
         backend_finish(op, VI_EINVAL, "a guest needs at least %d KiB", KB_LEAST);
-        return;
+        return false;
     }
     if (state == HV_SHUTDOWN || state == HV_SUSPENDED) {
         backend_finish(op, VI_ESTATE, "the guest is %s", hv_state_name(state));
-        return;
+        return false;
     }
     if (backend_busy(lx, op->domid, op)) {
         backend_finish(
             op, VI_EAGAIN,
             "the guest is being sent to another host, or another operation runs: its memory stays "
             "as it is meanwhile");
-        return;
+        return false;
     }
     if (op->kb > now_kb && op->kb - now_kb > free_kb) {
         backend_finish(op, VI_EFULL, "the host has only %llu KiB free",
                        (unsigned long long)free_kb);
-        return;
+        return false;
     }
     if (dom)
         note_boot(lx, dom);
@@ -282,7 +282,12 @@ void backend_step_set_memory(struct backend_op *op)
     if (rc)
         backend_finish(op, VI_EINVAL,
                        "libxl refused this memory (error %d): is it more than maxmem?", rc);
-    else
+    return rc == 0;
+}
+
+void backend_step_set_memory(struct backend_op *op)
+{
+    if (backend_set_memory(op))
         backend_finish(op, 0, "%s", "");
 }
 

@@ -610,6 +610,23 @@ int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weigh
     return 0;
 }
 
+int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what, uint64_t value)
+{
+    if (g->state != HV_RUNNING || g->sending)
+        return VI_ESTATE;
+    if (what == HV_SET_MEMORY && value > g->current_kb + free_kb(m))
+        return VI_EFULL;
+
+    switch (what) {
+    case HV_SET_MEMORY: g->target_kb = g->cfg.memory_kb = value; break;
+    case HV_SET_VCPUS: g->cfg.vcpus = (uint32_t)value; break;
+    case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;
+    }
+    if (g->cfg.cap > 100 * g->cfg.vcpus)
+        g->cfg.cap = 100 * g->cfg.vcpus;
+    return 0;
+}
+
 static void stop_cpu(struct sim_guest *g)
 {
     g->granted = 0;

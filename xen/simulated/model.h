@@ -156,6 +156,9 @@ int sim_model_set_memory(struct sim_model *m, struct sim_guest *g,
 void sim_model_send(struct sim_guest *g);
 void sim_model_sent(struct sim_guest *g);
 int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weight, uint32_t cap);
+/* Unlike Xen, it can't give back vCPUs that it has taken from a running guest. */
+int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what,
+                     uint64_t value);
 int sim_model_suspend(struct sim_model *m, struct sim_guest *g); /* VI_ESTATE unless it runs */
 int sim_model_resume(struct sim_model *m, struct sim_guest *g);  /* VI_ESTATE unless suspended */
 int sim_model_pause(struct sim_model *m, struct sim_guest *g);

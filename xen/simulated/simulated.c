@@ -243,6 +243,22 @@ static int op_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
         j, err, err ? "the weight must be 1 to 65535, and the cap at most 100 per vcpu" : "");
 }
 
+static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                     enum hv_setting what, uint64_t value, hv_done *done, void *arg)
+{
+    struct sim_guest *g;
+    struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
+    if (!j || !g)
+        return j ? 0 : VI_ENOMEM;
+    int err = sim_model_change(j->sim->model, g, what, value);
+    if (!err)
+        sim_save(j->sim, g);
+    return sim_job_finish(j, err,
+                          err == VI_EFULL ? "the host has too little free memory"
+                          : err           ? "it doesn't run"
+                                          : "");
+}
+
 static void suspended(void *arg, int err, const char *detail, uint32_t domid)
 {
     struct sim_job *j = arg;
@@ -554,6 +570,7 @@ static const struct hypervisor_ops ops = {
     .can_receive = op_can_receive,
     .set_memory = op_set_memory,
     .set_sched = op_set_sched,
+    .change = op_change,
     .suspend = op_suspend,
     .steer = op_steer,
     .restore = op_restore,

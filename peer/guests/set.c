@@ -1,0 +1,253 @@
+/* `violin guest set`. The record is changed first, so that the next start has the new settings in
+ * any case. Then the hypervisor is asked for each of them, one after the other. */
+#include "peer/guests/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/err.h"
+
+const char *const guests_action_names[] = {
+    [HV_ACT_DESTROY] = "destroy", [HV_ACT_RESTART] = "restart", [HV_ACT_PRESERVE] = "preserve"};
+
+struct change {
+    const char *name; /* the parameter */
+    uint32_t value;   /* as in struct guest_settings */
+    enum hv_setting what;
+    bool at_once;
+    char why[GUEST_WHY]; /* it waits for the next start; "": the hypervisor is asked */
+};
+
+struct setting {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id guest;
+    uint32_t domid; /* 0: it is off */
+    bool made;
+    char name[HV_NAME_MAX];
+    unsigned n, next;
+    struct change change[4];
+};
+
+/* ---- the running guest ---- */
+
+static void answer(struct setting *s)
+{
+    struct vi_writer *w = rpc_begin(s->call, 2048);
+    if (!w)
+        return;
+
+    vi_open_map(w);
+    put_text(w, "name", s->name);
+    put_bool(w, "made", s->made);
+    put_bool(w, "off", !s->domid);
+    vi_write_str(w, "changes");
+    vi_write_array(w, s->n);
+    for (const struct change *c = s->change; c < s->change + s->n; c++) {
+        vi_open_map(w);
+        put_text(w, "setting", c->name);
+        if (c->what == HV_SET_CRASH)
+            put_text(w, "value", guests_action_names[c->value - 1]);
+        else
+            put_uint(w, "value", c->value);
+        put_bool(w, "at_once", c->at_once);
+        if (c->why[0])
+            put_text(w, "why", c->why);
+        vi_close(w);
+    }
+    rpc_end(s->call);
+}
+
+static void go_on(struct setting *s);
+
+static void on_changed(void *arg, int err, const char *detail)
+{
+    struct setting *s = arg;
+    struct change *c = &s->change[s->next++];
+    struct kept_guest *g = keeper_find(s->d->keeper, &s->guest);
+    c->at_once = !err;
+    if (err)
+        snprintf(c->why, sizeof c->why, "%s", detail[0] ? detail : vi_strerror(err));
+    if (g && !err && c->what == HV_SET_CRASH)
+        g->watch.ends_at_crash = c->value - 1 == HV_ACT_DESTROY;
+    go_on(s);
+}
+
+static void go_on(struct setting *s)
+{
+    struct hypervisor *h = host_hypervisor(s->d);
+    while (s->next < s->n && (!s->domid || s->change[s->next].why[0] || s->change[s->next].at_once))
+        s->next++;
+    if (s->next == s->n) {
+        host_look_again(s->d);
+        answer(s);
+        free(s);
+        return;
+    }
+
+    const struct change *c = &s->change[s->next];
+    uint64_t value = c->what == HV_SET_MEMORY  ? (uint64_t)c->value * 1024
+                     : c->what == HV_SET_CRASH ? c->value - 1
+                                               : c->value;
+    int err = h->ops->change ? h->ops->change(h, s->domid, &s->guest, c->what, value, on_changed, s)
+                             : VI_EUNSUPPORTED;
+    if (err)
+        on_changed(s, err, "");
+}
+
+static struct change *add(struct setting *s, const char *name, enum hv_setting what, uint32_t value)
+{
+    s->change[s->n] = (struct change){.name = name, .value = value, .what = what};
+    return &s->change[s->n++];
+}
+
+/* g is NULL if the guest is off. */
+static void plan(struct setting *s, const struct guest_settings *to, const struct hv_guest *g)
+{
+    struct change *c;
+    if (to->mib) {
+        c = add(s, "memory_mib", HV_SET_MEMORY, to->mib);
+        if (g && to->mib > g->max_kb / 1024)
+            snprintf(c->why, sizeof c->why, "it was started with a maximum of %llu MiB",
+                     (unsigned long long)g->max_kb / 1024);
+    }
+    if (to->max_mib) {
+        c = add(s, "max_mib", HV_SET_MEMORY, to->max_mib);
+        c->at_once = g && to->max_mib == g->max_kb / 1024;
+        if (g && !c->at_once)
+            snprintf(c->why, sizeof c->why, "a running guest's maximum can't change");
+    }
+    if (to->vcpus) {
+        c = add(s, "vcpus", HV_SET_VCPUS, to->vcpus);
+        if (g && to->vcpus > g->vcpus)
+            snprintf(c->why, sizeof c->why, "it can't have more than %u while it runs", g->vcpus);
+    }
+    if (to->on_crash)
+        (void)add(s, "on_crash", HV_SET_CRASH, to->on_crash);
+}
+
+/* ---- the record ---- */
+
+/* False: the call has its error. The same holds for the next functions. */
+static bool read_number(struct rpc_call *call, struct vi_reader params, const char *key,
+                        uint32_t least, uint32_t most, uint32_t *out)
+{
+    uint64_t n = UINT64_MAX;
+    if (!rpc_param_uint(call, params, key, most, &n))
+        return false;
+    if (n < least)
+        rpc_error(call, VI_EINVAL, "`%s` must be at least %u", key, least);
+    *out = n == UINT64_MAX ? 0 : (uint32_t)n;
+    return n >= least;
+}
+
+static bool read_settings(struct rpc_call *call, struct vi_reader params, struct guest_settings *to)
+{
+    char action[16];
+    if (!read_number(call, params, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
+        !read_number(call, params, "max_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->max_mib) ||
+        !read_number(call, params, "vcpus", 1, GUEST_VCPUS_MAX, &to->vcpus) ||
+        !rpc_param_text(call, params, "on_crash", false, action, sizeof action))
+        return false;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(guests_action_names); i++)
+        if (!strcmp(action, guests_action_names[i]))
+            to->on_crash = i + 1;
+    if (action[0] && !to->on_crash)
+        rpc_error(call, VI_EINVAL, "`%s` is not an action: use `destroy`, `restart` or `preserve`",
+                  action);
+    else if (!to->mib && !to->max_mib && !to->vcpus && !to->on_crash)
+        rpc_error(call, VI_EINVAL, "set what? Give `memory_mib`, `max_mib`, `vcpus` or `on_crash`");
+    else
+        return true;
+    return false;
+}
+
+/* A guest that `xl` has made becomes Violin's, as by a migration. migrated.c then describes it. */
+static void take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    const struct hv_guest *g = m->listed;
+    if (!g || !host_owns(d, &g->uuid) || g->state != HV_RUNNING || !g->movable) {
+        rpc_error(call, VI_ESTATE,
+                  "Violin can't start %s, so change it with `xl` and in its file: %s", m->name,
+                  g && !g->movable ? g->why_not : "it doesn't know what it is made of");
+        return;
+    }
+
+    if (!host_owner_find(d, &g->uuid))
+        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid));
+    guests_file_read(d, &g->uuid);
+    rpc_error(call, VI_EAGAIN, "%s is just being described: try again in a moment", m->name);
+}
+
+/* An HVM guest without a balloon driver crashes if its maximum is more than its memory. */
+static bool fit_maximum(struct rpc_call *call, const struct hv_description *desc,
+                        struct guest_settings *to)
+{
+    uint64_t kb = to->mib ? (uint64_t)to->mib * 1024 : desc->target_kb;
+    bool follows = desc->type == HV_HVM && desc->target_kb == desc->max_kb;
+    if (!to->max_mib && to->mib && (kb > desc->max_kb || follows))
+        to->max_mib = to->mib;
+    if (!to->max_mib || kb <= (uint64_t)to->max_mib * 1024)
+        return true;
+
+    rpc_error(call, VI_EINVAL, "a maximum of %u MiB is less than its memory of %llu MiB",
+              to->max_mib, (unsigned long long)kb / 1024);
+    return false;
+}
+
+static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
+                  struct hv_description *desc, const struct guest_settings *to)
+{
+    struct guest_settings all;
+    (void)guest_settings_read(&all, desc->options);
+    all = (struct guest_settings){.mib = to->mib ? to->mib : all.mib,
+                                  .max_mib = to->max_mib ? to->max_mib : all.max_mib,
+                                  .vcpus = to->vcpus ? to->vcpus : all.vcpus,
+                                  .on_crash = to->on_crash ? to->on_crash : all.on_crash};
+
+    int err =
+        guest_settings_write(&all, desc->options) ? keeper_describe(d->keeper, g, desc) : VI_EFULL;
+    if (err)
+        rpc_error(call, err, "%s stays as it is: %s", g->is.name,
+                  err == VI_EFULL ? "its description would be too large" : store_error(d->store));
+    else
+        daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name,
+                                       "an operator has changed the settings of %s", g->is.name));
+    return !err;
+}
+
+void guests_do_set(void *arg, struct rpc_call *call, struct vi_reader *params)
+{
+    struct daemon *d = arg;
+    struct guest_settings to = {0};
+    struct hv_description desc;
+    struct meant m;
+    if (!read_settings(call, *params, &to) || !guests_find(d, call, *params, &m) ||
+        (m.listed && !guests_may_be_asked(d, call, &m, "mem-set")))
+        return;
+    if (!m.kept || !guest_described(&m.kept->is, &desc)) {
+        take_in(d, call, &m);
+        return;
+    }
+    if (host_is_moving(d, &desc.uuid)) {
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m.name);
+        return;
+    }
+
+    struct setting *s = malloc(sizeof *s);
+    if (!s)
+        rpc_error(call, VI_ENOMEM, "out of memory");
+    if (!s || !fit_maximum(call, &desc, &to) || !store(d, call, m.kept, &desc, &to)) {
+        free(s);
+        return;
+    }
+
+    *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
+                          .made = m.kept->is.origin == ORIGIN_MADE};
+    snprintf(s->name, sizeof s->name, "%s", m.name);
+    plan(s, &to, m.listed);
+    go_on(s);
+}

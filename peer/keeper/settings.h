@@ -1,0 +1,30 @@
+/* What `violin guest set` has changed about a guest. Pure.
+ *
+ * A running guest may have to keep its old size, and its description says that size. So the
+ * settings are a line among the options, which goes wherever the description goes. Hypervisors and
+ * older releases ignore it. */
+#ifndef PEER_KEEPER_SETTINGS_H
+#define PEER_KEEPER_SETTINGS_H
+
+#include "xen/hypervisor.h"
+
+#define GUEST_MIB_MIN   16
+#define GUEST_MIB_MAX   (16 << 20)
+#define GUEST_VCPUS_MAX 128
+
+/* 0: it wasn't set. */
+struct guest_settings {
+    uint32_t mib, max_mib, vcpus;
+    uint32_t on_crash; /* an hv_action, plus 1 */
+};
+
+/* False: `options` has no such line, or a bad one. *s is all zeros then. */
+bool guest_settings_read(struct guest_settings *s, const char *options);
+/* Replaces the line. False: there is no room, and `options` is as before. */
+bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTIONS_MAX]);
+/* Gives `to` the line of `from`, if that has one. */
+void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from);
+/* Makes it the description that the guest starts from, by its own line. */
+void guest_settings_apply(struct hv_description *d);
+
+#endif

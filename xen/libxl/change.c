@@ -1,0 +1,86 @@
+/* What an operator changes about a running guest: its memory, its vCPUs and `on_crash`. Each is put
+ * where a reboot and a description find it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "xen/libxl/internal.h"
+
+static void change_memory(struct backend_op *op)
+{
+    op->kb = op->value;
+    if (!backend_set_memory(op))
+        return;
+
+    backend_memory_keep(op->lx, &op->uuid, op->domid, op->kb);
+    backend_finish(op, 0, "%s", "");
+}
+
+static void vcpus_changed(struct backend_op *op)
+{
+    if (op->rc)
+        backend_finish(op, VI_EIO, "libxl can't switch its CPUs (error %d)", op->rc);
+    else
+        backend_finish(op, 0, "%s", "");
+}
+
+/* libxl reads the map until the operation ends, so it is kept in the operation's configuration. */
+static void change_vcpus(struct backend_op *op)
+{
+    libxl_ctx *ctx = op->lx->ctx;
+    libxl_bitmap *on = &op->config.b_info.avail_vcpus;
+    if (libxl_cpu_bitmap_alloc(ctx, on, (int)op->value)) {
+        backend_finish(op, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    for (int i = 0; i < (int)op->value; i++)
+        libxl_bitmap_set(on, i);
+    backend_started(op, libxl_set_vcpuonline(ctx, op->domid, on, backend_how(op, vcpus_changed)),
+                    "switching its CPUs");
+}
+
+/* libxl has no call for this, but the agent reads the stored configuration when a guest ends. */
+static void change_crash(struct backend_op *op)
+{
+    struct backend *lx = op->lx;
+    const struct backend_dom *dom = backend_find(lx, op->domid);
+    libxl_domain_config *c = &op->config;
+    char *json = NULL;
+    if (!dom || dom->mark != BACKEND_MARK_OWNED) {
+        backend_finish(op, VI_EUNSUPPORTED, "`xl` has started it, and goes by its file");
+        return;
+    }
+
+    if (backend_stored(lx, op->domid, c)) {
+        libxl_action_on_shutdown action = backend_libxl_action((enum hv_action)op->value);
+        if (c->on_watchdog == c->on_crash)
+            c->on_watchdog = action;
+        c->on_crash = action;
+        json = libxl_domain_config_to_json(lx->ctx, c);
+    }
+    if (json && libxl_userdata_store(lx->ctx, op->domid, "libxl-json", (const uint8_t *)json,
+                                     (int)strlen(json) + 1) == 0)
+        backend_finish(op, 0, "%s", "");
+    else
+        backend_finish(op, VI_EIO, "libxl can't store its configuration");
+    free(json);
+}
+
+void backend_step_change(struct backend_op *op)
+{
+    enum hv_guest_state state;
+    if (!backend_guest_state(op, &state, NULL) || !backend_alone(op))
+        return;
+    if (state != HV_RUNNING) {
+        backend_finish(op, VI_ESTATE, "it is %s", hv_state_name(state));
+        return;
+    }
+
+    libxl_domain_config_init(&op->config);
+    op->config_set = true;
+    switch (op->setting) {
+    case HV_SET_MEMORY: change_memory(op); break;
+    case HV_SET_VCPUS: change_vcpus(op); break;
+    case HV_SET_CRASH: change_crash(op); break;
+    }
+}
