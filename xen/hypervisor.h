@@ -25,7 +25,7 @@
 #include "xen/cpu.h"
 #include "xen/obstacles.h"
 
-#define HV_GUESTS_MAX  256 /* Guests on one host. Further ones are counted, but not listed. */
+#define HV_GUESTS_MAX  1024 /* Guests on one host. Further ones are counted, but not listed. */
 #define HV_VIFS_MAX    8
 #define HV_DISKS_MAX   24
 #define HV_MOVABLE_MAX 16 /* how many of them may be HV_DISK_MOVABLE: a handover takes no more */

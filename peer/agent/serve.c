@@ -17,8 +17,9 @@
 #include "peer/base/log.h"
 #include "peer/link/wire.h"
 
-#define PAGE_FULL  (LINK_MESSAGE_MAX - 16384) /* the rest is room for one more guest */
-#define TARGET_MIN (16 * 1024)                /* KiB */
+#define PAGE_FULL   (LINK_MESSAGE_MAX - 16384) /* the rest is room for one more guest */
+#define PAGE_GUESTS 48                         /* the link also bounds the values of a message */
+#define TARGET_MIN  (16 * 1024)                /* KiB */
 
 /* ---- answering ------------------------------------------------------------------------------- */
 
@@ -208,7 +209,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     for (unsigned i = 0; i < n; i++) {
         codec_write(&page, &link_guest, &guests[i]);
         in_page++;
-        if (page.len > PAGE_FULL || i + 1 == n) {
+        if (page.len > PAGE_FULL || in_page == PAGE_GUESTS || i + 1 == n) {
             send_page(j, &page, in_page);
             vi_writer_init(&page, j->a->page, sizeof j->a->page);
             in_page = 0;

@@ -13,7 +13,7 @@
 #include "peer/base/id.h"
 
 #define STORE_VERSION     1
-#define STORE_RECORD_MAX  16384 /* size of a record in bytes */
+#define STORE_RECORD_MAX  32768 /* size of a record in bytes */
 #define STORE_HISTORY_MAX 20000 /* rows; the oldest are deleted */
 /* Rows older than this are deleted, too, but the newest STORE_HISTORY_LEAST rows stay. */
 #define STORE_HISTORY_AGE   ((vi_time)90 * 24 * VI_HOUR)

@@ -3,6 +3,8 @@
  * not make a copy look old. */
 #include "peer/host/internal.h"
 
+_Static_assert(AGES_RECORD_MAX <= STORE_RECORD_MAX, "the store takes the ages of a full host");
+
 static const struct vi_id only_key;
 
 uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid)

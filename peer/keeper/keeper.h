@@ -12,7 +12,7 @@
 
 /* Records. Beyond that, the guest that went to another host longest ago is forgotten. */
 #define KEEPER_GUESTS 1664
-#define KEEPER_MADE   128 /* guests that Violin made, on one host */
+#define KEEPER_MADE   1024 /* guests that Violin made, on one host */
 
 /* A guest in the hypervisor's list. */
 struct guest_view {

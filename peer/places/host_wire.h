@@ -9,10 +9,12 @@
 
 #include "peer/base/id.h"
 
-#define HOSTVIEW_GUESTS 256 /* guests of one host */
-#define HOSTVIEW_NAME   64
-#define HOSTVIEW_WHY    60
-#define HOSTVIEW_PAGE   16 /* guests on one page */
+#define HOSTVIEW_GUESTS 1024 /* guests of one host */
+/* Release 0.2 refuses a page of a host that has more. */
+#define HOSTVIEW_OLDER_GUESTS 256
+#define HOSTVIEW_NAME         64
+#define HOSTVIEW_WHY          60
+#define HOSTVIEW_PAGE         16 /* guests on one page */
 
 struct hostview_guest {
     struct vi_id uuid, env;

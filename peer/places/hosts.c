@@ -63,8 +63,28 @@ static void unmanaged_guest(struct daemon *d, struct hostview_guest *out, const 
     (void)envs_unmanaged_cpu(d, g, &out->pct);
 }
 
-static void places_host_own(struct daemon *d, struct hostview *h,
-                            struct hostview_guest guests[HOSTVIEW_GUESTS], bool unmanaged)
+/* Counts all guests, but describes only n of them from `first` on, since that takes a while. Only
+ * an older release doesn't ask for unmanaged ones. */
+static void own_guests(struct daemon *d, struct hostview *h, struct hostview_guest *guests,
+                       const struct hostview_question *q, unsigned n)
+{
+    unsigned most = q->unmanaged ? HOSTVIEW_GUESTS : HOSTVIEW_OLDER_GUESTS;
+    const struct hv_guest *g, *all = host_guests(d)->guest, *end = all + host_guests(d)->n;
+    for (g = all; g < end && h->guests < most; g++) {
+        const struct env *e = envs_of_guest(d, g);
+        if (!e || g->incoming || g->state == HV_SHUTDOWN)
+            continue;
+        if (h->guests >= q->first && h->guests < q->first + n)
+            own_guest(d, &guests[h->guests], g, e);
+        h->guests++;
+    }
+
+    for (g = all; q->unmanaged && g < end && h->guests < most; g++)
+        if (envs_is_unmanaged(d, g))
+            unmanaged_guest(d, &guests[h->guests++], g);
+}
+
+static void own_host(struct daemon *d, struct hostview *h)
 {
     const struct policy_load *l = policy_own_load(d->policy);
     uint64_t promised_kb, newly_kb;
@@ -85,16 +105,6 @@ static void places_host_own(struct daemon *d, struct hostview *h,
     h->arrivals_most = (unsigned)d->cfg.arrivals_max;
     h->range_low = d->cfg.range_low;
     h->range_high = d->cfg.range_high;
-    for (unsigned i = 0; i < host_guests(d)->n && h->guests < HOSTVIEW_GUESTS; i++) {
-        const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
-        if (e && !host_guests(d)->guest[i].incoming &&
-            host_guests(d)->guest[i].state != HV_SHUTDOWN)
-            own_guest(d, &guests[h->guests++], &host_guests(d)->guest[i], e);
-    }
-
-    for (unsigned i = 0; unmanaged && i < host_guests(d)->n && h->guests < HOSTVIEW_GUESTS; i++)
-        if (envs_is_unmanaged(d, &host_guests(d)->guest[i]))
-            unmanaged_guest(d, &guests[h->guests++], &host_guests(d)->guest[i]);
 }
 
 int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
@@ -106,7 +116,8 @@ int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_
         return VI_EPROTO;
     if (!host_hypervisor_there(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
-    places_host_own(d, &h, guests, q.unmanaged);
+    own_host(d, &h);
+    own_guests(d, &h, guests, &q, HOSTVIEW_PAGE);
     return hostview_encode(&h, guests, q.first, out, CALL_BODY_MAX);
 }
 
@@ -153,7 +164,9 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
 
     x->known = host_hypervisor_there(v->d) && host_recovered(v->d);
     if (x->known) {
-        places_host_own(v->d, &x->host, x->guest, true);
+        own_host(v->d, &x->host);
+        own_guests(v->d, &x->host, x->guest, &(struct hostview_question){.unmanaged = true},
+                   HOSTVIEW_GUESTS);
         x->n = x->host.guests;
     }
     return GATHER_SKIP;

@@ -28,6 +28,11 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
             snprintf(why, HANDOVER_WHY, "the environment of its interface %u isn't known here", i);
             return VI_ENOTFOUND;
         }
+        if (g->off != HANDOVER_STAYS_OFF && e->local_guests >= SWITCH_LOCAL_MACS) {
+            snprintf(why, HANDOVER_WHY, "this host has %d guests of %.40s, which is the most",
+                     SWITCH_LOCAL_MACS, e->def.name);
+            return VI_EFULL;
+        }
         if (!e->open) {
             snprintf(why, HANDOVER_WHY,
                      "its environment isn't ready here yet; try again in a few seconds");
@@ -68,6 +73,8 @@ static bool foreign_may(struct daemon *d, const struct handover_guest *g, const 
            quotas_disks_fit(d, e->def.home, sectors, why, HANDOVER_WHY);
 }
 
+_Static_assert(HV_GUESTS_MAX == 1024, "against_off() names it");
+
 /* NULL: nothing speaks against a guest that is off, but perhaps the room that it needs to run. */
 static const char *against_off(struct daemon *d, const struct handover_guest *g,
                                const struct vi_id *from, const struct hv_description *desc)
@@ -88,7 +95,7 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
             return "this host keeps a guest with the same name or UUID";
         kept++;
     }
-    return kept >= HV_GUESTS_MAX ? "this host keeps as many guests as it can" : NULL;
+    return kept >= HV_GUESTS_MAX ? "this host keeps 1024 guests, which is the most" : NULL;
 }
 
 int policy_admit(struct daemon *d, const struct handover_guest *g, const struct vi_id *from,
@@ -147,6 +154,11 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         return VI_EREFUSED;
     if (g->off == HANDOVER_STAYS_OFF)
         return 0;
+    /* The policy's count is some seconds old, and lacks the guests that Violin doesn't manage. */
+    if (host_guests(d)->n + host_arrivals(d) >= HV_GUESTS_MAX) {
+        snprintf(why, HANDOVER_WHY, "this host has %d guests, which is the most", HV_GUESTS_MAX);
+        return VI_EFULL;
+    }
     err = policy_can_take(d->policy, &needs, kb, pct, leased ? 0 : host_arrivals(d), why,
                           HANDOVER_WHY);
     /* The policy's figures are some seconds old. An operator may have made room since. */

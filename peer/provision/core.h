@@ -33,11 +33,9 @@
 
 /* Guests of one environment have the numbers 1 to 64. It may also have a head, with the number 0: a
  * guest with a second network card that is outside of the environment. */
-#define PROVISION_GUESTS 64
-#define PROVISION_JOBS   8 /* at one host, with those that have just ended; then VI_EFULL */
-#define PROVISION_HERE                                                                             \
-    KEEPER_MADE               /* guests kept, made or promised on one host; more are refused       \
-                               */
+#define PROVISION_GUESTS  64
+#define PROVISION_JOBS    8   /* at one host, with those that have just ended; then VI_EFULL */
+#define PROVISION_HERE    128 /* guests that are being made or promised on one host at a time */
 #define PROVISION_HOSTS   64  /* that one job looks at: those with the most room */
 #define PROVISION_CMDLINE 192 /* with NUL, before %n, %N, %a and %p are replaced */
 #define PROVISION_NAME    32  /* of an environment, with NUL */

@@ -44,7 +44,7 @@ struct provision_guest *provision_guest_place(struct provision *m)
             taken++;
     }
 
-    if (!old || taken >= PROVISION_HERE)
+    if (!old || taken >= KEEPER_MADE)
         return NULL;
     memset(old, 0, sizeof *old);
     return old;
@@ -313,7 +313,8 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
     } else if (q->ask == PROVISION_ASK_LEASE) {
         a->state = GUEST_REFUSED;
         snprintf(a->why, sizeof a->why,
-                 "this host has %d guests that Violin made, which is the most", PROVISION_HERE);
+                 "a host has at most %d guests that Violin made, and makes %d at a time",
+                 KEEPER_MADE, PROVISION_HERE);
     }
 }
 

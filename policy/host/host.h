@@ -14,7 +14,7 @@
 #include "peer/base/rng.h"
 #include "policy/host/rules.h"
 
-#define POLICY_GUESTS  256
+#define POLICY_GUESTS  1024
 #define POLICY_PEERS   1024 /* summaries that are looked at at a time */
 #define POLICY_ENVS    256  /* with guests here */
 #define POLICY_RULES   2048 /* 32 for each environment; further ones are ignored */

@@ -191,8 +191,6 @@ struct policy {
     struct host_io io;
     uint64_t snapshot_reserved_kb;
     uint32_t cpus;
-    unsigned top; /* only places below this are in use, so the others take up no memory */
-    struct guest_state guests[POLICY_GUESTS];
     unsigned n_envs;
     struct policy_env envs[POLICY_ENVS];
     /* looked: how many hosts were requested in this step; 0: none yet */
@@ -225,6 +223,8 @@ struct policy {
     /* pointers to the same places, sorted by guest */
     const struct policy_place *by_guest[POLICY_PLACES + POLICY_GUESTS];
     VI_QUEUE(struct policy_effect, EFFECTS) effects;
+    unsigned top; /* only places below this are initialised, so the others take up no memory */
+    struct guest_state guests[POLICY_GUESTS];
 };
 
 struct guest_state *policy_guest_find(const struct policy *p, const struct vi_id *uuid);

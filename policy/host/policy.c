@@ -62,9 +62,10 @@ struct policy *policy_new(const struct policy_config *c, struct vi_rng *rng, vi_
     struct policy *p;
     if (!is_good(c))
         return NULL;
-    p = calloc(1, sizeof *p);
+    p = malloc(sizeof *p);
     if (!p)
         return NULL;
+    memset(p, 0, offsetof(struct policy, guests));
     p->cfg = *c;
     p->rng = rng;
     p->next = now + c->period;
@@ -239,7 +240,7 @@ static struct guest_state *place_for(struct policy *p, const struct vi_id *uuid)
         if (!p->guests[i].used)
             g = &p->guests[i];
     if (!g && p->top < POLICY_GUESTS)
-        g = &p->guests[p->top++];
+        g = memset(&p->guests[p->top++], 0, sizeof *g);
     return g;
 }
 

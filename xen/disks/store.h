@@ -14,7 +14,7 @@
 #include "xen/disks/home.h"
 #include "xen/disks/user.h"
 
-#define DISKS_MAX       256 /* copies of disks on one host */
+#define DISKS_MAX       1024 /* copies of disks on one host */
 #define DISK_RECORD_MAX 1024
 
 enum disk_kind {

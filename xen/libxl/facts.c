@@ -319,15 +319,17 @@ static bool is_local(void *arg, const struct hv_guest *g, unsigned device)
 void backend_step_list(struct backend_op *op)
 {
     struct backend *lx = op->lx;
-    struct hv_guest *guests = calloc(HV_GUESTS_MAX, sizeof *guests);
     unsigned n = 0, more = 0;
     int n_info = 0;
+    libxl_dominfo *info = backend_scan_list(lx, false, &n_info);
+    struct hv_guest *guests = calloc(info ? (size_t)n_info + 1 : 1, sizeof *guests);
 
     if (!guests) {
+        if (info)
+            libxl_dominfo_list_free(info, n_info);
         backend_finish(op, VI_ENOMEM, "out of memory");
         return;
     }
-    libxl_dominfo *info = backend_scan_list(lx, false, &n_info);
     for (int i = 0; info && i < n_info; i++) {
         if (info[i].domid == 0 || info[i].dying)
             continue;

@@ -6,7 +6,8 @@
 
 static void answer_list(struct sim_job *j)
 {
-    struct hv_guest *list = calloc(HV_GUESTS_MAX, sizeof *list);
+    unsigned most = sim_model_count(j->sim->model);
+    struct hv_guest *list = calloc(most + 1, sizeof *list);
     unsigned n = 0;
     if (!list) {
         j->cb.list(j->arg, VI_ENOMEM, NULL, 0);
@@ -14,7 +15,7 @@ static void answer_list(struct sim_job *j)
     }
     if (!j->err) {
         sim_now(j->sim);
-        n = sim_model_list(j->sim->model, list, HV_GUESTS_MAX);
+        n = sim_model_list(j->sim->model, list, most);
         for (unsigned i = 0; i < n; i++) {
             struct sim_guest *g = sim_model_at(j->sim->model, i);
             if (g->cfg.netns[0] && !j->sim->net.limbo[0])

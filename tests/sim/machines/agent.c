@@ -65,8 +65,10 @@ static void answer_host(const struct job *j)
 
 static void answer_list(const struct job *j)
 {
-    struct hv_guest guests[HV_GUESTS_MAX];
-    j->done.list(j->arg, j->err, guests, sim_model_list(model_now(j->m), guests, HV_GUESTS_MAX));
+    struct sim_model *model = model_now(j->m);
+    unsigned n = sim_model_count(model);
+    struct hv_guest guests[n + 1];
+    j->done.list(j->arg, j->err, guests, sim_model_list(model, guests, n));
 }
 
 static void answer_env(const struct job *j)

@@ -347,7 +347,7 @@ static void test_full_host_takes_no_guest(void **unused)
 
     assert_int_equal(policy_can_take(h.p, &needs, 0, 0, 0, why, sizeof why), 0);
     assert_int_equal(policy_can_take(h.p, &needs, 0, 0, 1, why, sizeof why), VI_EFULL);
-    assert_string_equal(why, "this host has 256 guests, which is the most");
+    assert_string_equal(why, "this host has 1024 guests, which is the most");
 }
 
 /* What a guest is about to need is kept from arrivals before it is above its range; who stays where

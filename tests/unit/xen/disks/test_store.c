@@ -125,7 +125,7 @@ static void full_of_disks(void **state)
 {
     (void)state;
     for (unsigned i = 0; i < DISKS_MAX; i++) {
-        struct vi_id id = {.b = {0xe0, (uint8_t)i, 1}};
+        struct vi_id id = {.b = {0xe0, (uint8_t)i, 1, (uint8_t)(i >> 8)}};
         char name[16];
         snprintf(name, sizeof name, "d%u", i);
         assert_int_equal(disk_store_create(s, &id, name, 8, why, sizeof why), 0);

@@ -1,0 +1,49 @@
+#!/usr/bin/env python3
+"""A host with 1,024 guests."""
+from harness import main, test
+from lab import Lab, call, wait_for
+
+MOST, EACH = 1024, 256
+
+lab = Lab(hosts=2, cpus=64, memory=65536, settings={"settle-time": 0})
+full, other = lab.hosts
+SMALL = {"memory": 16, "maxmem": 16, "used": 8, "cpu": 0}
+
+
+def refused(*words):
+    r = other.violin(*words, check=False, timeout=180)
+    assert r.returncode == 1, r
+    return r.stderr
+
+
+@test
+def all_are_known():
+    """here, and to another host; also after a restart"""
+    global bridges
+    lab.form()
+    bridges = [full.json("env", "create", f"e{n}")["bridge"] for n in range(MOST // EACH + 1)]
+    for n in range(MOST - 1):
+        lab.guest(full, f"g{n}", bridge=bridges[n // EACH], **SMALL)
+    full.stop()
+    full.start()
+
+    wait_for("it lists them", lambda: len(full.json("guests")) == MOST - 1, 180)
+    wait_for("the other host does", lambda: len(other.json("guests", "--all")["guests"]) == MOST - 1, 180)
+    wait_for("the page has them", lambda: sum(len(h["guests"]) for h in call(other.socket, "domain.guests", {})["hosts"]) == MOST - 1, 180)
+    assert not [w for w in full.status()["warnings"] if "store" in w or "record" in w], full.status()["warnings"]
+
+
+@test
+def the_last_one_comes_and_leaves():
+    """each limit is named with its value"""
+    for name, bridge in ("crowded", bridges[0]), ("last", bridges[-1]), ("surplus", bridges[-1]):
+        lab.guest(other, name, bridge=bridge, **SMALL)
+    wait_for("its environment is full there", lambda: f"{EACH} guests of e0" in refused("migrate", "crowded", full.name), 180)
+    wait_for("the last one has come", lambda: other.violin("migrate", "last", full.name, timeout=180), 180)
+    wait_for("the host is full", lambda: f"{MOST} guests" in refused("migrate", "surplus", full.name), 180)
+    assert lab.where("last") == [full]
+    wait_for("it has left", lambda: full.violin("migrate", "last", other.name, timeout=180), 180)
+
+
+with lab:
+    main()
