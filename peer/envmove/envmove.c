@@ -190,6 +190,9 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
     uint64_t promised_kb;
     double promised_pct;
     unsigned n = 0;
+    /* A host that only observes offers its free room, but doesn't make more for another domain. */
+    bool keeps_guests = vi_id_is_zero(env_id) && !vi_id_is_zero(home) &&
+                        strcmp(d->cfg.mode, "auto") != 0 && !federation_represents(d);
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &promised_kb, &promised_pct);
     for (unsigned i = 0; i < host_guests(d)->n && n < POLICY_GUESTS; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
@@ -200,7 +203,8 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .env = e->def.id,
                                           .current_kb = g->current_kb,
                                           .target_kb = g->target_kb,
-                                          .movable = g->movable && !host_pinned(d, g->name) &&
+                                          .movable = g->movable && !keeps_guests &&
+                                                     !host_pinned(d, g->name) &&
                                                      !e->protection.on && !envs_joined_by(d, g) &&
                                                      !places_rules_pinned(d, e, &g->uuid),
                                           .by_order = envs_stands_too_long(d, g),

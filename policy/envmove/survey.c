@@ -7,16 +7,18 @@
 
 #include "peer/base/err.h"
 
+#define OBSERVERS_LAST 1000 /* more than any part of a host that is free or lacking */
+
 /* ---- hosts, domains ---- */
 
 /* Returns the free part of CPU or memory, whichever is smaller. Hosts with guests of other domains
- * come before all others. */
+ * come before all others, and those that only observe after them. */
 static double room_of(const struct survey_host *h)
 {
     const struct policy_load *l = &h->load;
     double m = l->total_kb ? (double)l->free_kb / (double)l->total_kb : 0;
     double c = l->capacity_pct > 0 ? (l->capacity_pct - l->demand_pct) / l->capacity_pct : 0;
-    return h->foreign ? INFINITY : fmin(m, c);
+    return h->foreign ? INFINITY : fmin(m, c) - (l->observes ? OBSERVERS_LAST : 0);
 }
 
 static int by_room(const void *a, const void *b)
@@ -30,7 +32,7 @@ unsigned survey_hosts(struct survey_host *all, unsigned n, struct vi_id *out, un
 {
     unsigned kept = 0;
     for (unsigned i = 0; i < n; i++)
-        if ((!all[i].load.observes && !policy_saturated(&all[i].load)) || all[i].foreign)
+        if (!policy_saturated(&all[i].load) || all[i].foreign)
             all[kept++] = all[i];
     if (kept > 0)
         qsort(all, kept, sizeof all[0], by_room);

@@ -18,8 +18,9 @@ struct survey_host { /* another living host of the domain */
 };
 /* Chooses up to `most` hosts worth looking at. First come those with guests of other domains,
  * because these count against limits. Then the others, sorted by the free part of their CPU or
- * memory, whichever is smaller. Hosts that only observe or are saturated accept nobody, so they are
- * left out unless they have guests of other domains. Sorts `all`, and returns how many it chose. */
+ * memory, whichever is smaller. Those that only observe come last. Saturated hosts accept nobody
+ * and are left out unless they have guests of other domains. Sorts `all`, and returns how many it
+ * chose. */
 unsigned survey_hosts(struct survey_host *all, unsigned n, struct vi_id *out, unsigned most);
 
 struct survey_domain { /* another domain, from its latest summary */

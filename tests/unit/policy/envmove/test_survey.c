@@ -33,9 +33,9 @@ static void test_hosts_by_what_is_scarcer(void **unused)
         host(5, 20, 0, false, false)};
     struct vi_id out[6];
     unsigned n = survey_hosts(all, 6, out, 6);
-    static const unsigned order[] = {4, 2, 1, 0, 5};
+    static const unsigned order[] = {4, 2, 1, 0, 5, 3};
     (void)unused;
-    assert_int_equal(n, 5);
+    assert_int_equal(n, 6);
     for (unsigned i = 0; i < n; i++) {
         struct vi_id id = ph_id('p', order[i]);
         assert_true(vi_id_equal(&out[i], &id));
