@@ -349,11 +349,14 @@ const char *policy_off_stays(const struct daemon *d, const struct kept_guest *g)
 bool policy_off_leave(const struct daemon *d)
 {
     const struct kept_guest *g;
+    struct handover_view v;
     if (!policy_drain_ordered(d))
         return false;
 
-    for (const struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++)
-        if (e->state == ERRAND_OFFERS)
+    /* From GO on, only the journal has the guest, and it may still come back. */
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        if (!v.over && v.guest->off && v.role == HANDOVER_SOURCE &&
+            v.state != HANDOVER_SOURCE_ABORTED)
             return true;
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
         if (guests_is_unlisted(d, g) && !policy_off_stays(d, g))
