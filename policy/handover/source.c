@@ -182,15 +182,21 @@ static void complete_there(struct handovers *s, vi_time now, struct handover *h,
         handover_send(s, h, MSG_ABORT);
 }
 
-/* The guest is the other host's for good. */
-static void clear_away(struct handovers *s, struct handover *h)
+static void domain_gone(struct handovers *s, struct handover *h)
 {
-    if (!h->guest.off)
-        handover_hv(s, h, HANDOVER_OP_DESTROY);
-    else if (h->guest.n_disks)
+    if (h->guest.n_disks)
         handover_hv(s, h, HANDOVER_OP_RETIRE);
     else
         handover_persist(s, h, HANDOVER_SOURCE_DONE);
+}
+
+/* The guest is the other host's for good. */
+static void clear_away(struct handovers *s, struct handover *h)
+{
+    if (h->guest.off)
+        domain_gone(s, h);
+    else
+        handover_hv(s, h, HANDOVER_OP_DESTROY);
 }
 
 void source_let_go(struct handovers *s, vi_time now, struct handover *h, const char *why)
@@ -605,10 +611,7 @@ void source_hv(struct handovers *s, vi_time now, struct handover *h,
             h->wait = WAIT_NONE;
             break;
         }
-        if (h->guest.n_disks)
-            handover_hv(s, h, HANDOVER_OP_RETIRE);
-        else
-            handover_persist(s, h, HANDOVER_SOURCE_DONE);
+        domain_gone(s, h);
         break;
     case HANDOVER_OP_MIRROR:
     case HANDOVER_OP_FINISH:

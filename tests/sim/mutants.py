@@ -30,7 +30,7 @@ HANDOVER = [
      "if (ev->err && (h->op == HANDOVER_OP_MIRROR || h->op == HANDOVER_OP_FINISH)) {", "if (ev->err && h->op == HANDOVER_OP_MIRROR) {",
      "policy/handover/source.c", "    if (ev->err) { /* the tick asks again */", "    if (ev->err && h->op != HANDOVER_OP_FINISH) {"),
     ("the guest is unpaused before its disk is the true one", "policy/handover/dest.c",
-     "handover_hv(s, h, h->guest.n_disks ? HANDOVER_OP_OWN : HANDOVER_OP_UNPAUSE);", "handover_hv(s, h, HANDOVER_OP_UNPAUSE);"),
+     "handover_hv(s, h, h->guest.n_disks ? HANDOVER_OP_OWN : last_step(h));", "handover_hv(s, h, HANDOVER_OP_UNPAUSE);"),
     ("the old copy is not retired", "policy/handover/source.c", "        if (h->guest.n_disks)\n            handover_hv(s, h, HANDOVER_OP_RETIRE);\n        else\n", ""),
     ("what was made is not discarded", "policy/handover/dest.c", "    if (h->guest.n_disks && !h->disks_done)\n        handover_hv(s, h, HANDOVER_OP_DISCARD);\n    else\n", ""),
     ("the mirror is left when it is given up", "policy/handover/source.c",
