@@ -39,15 +39,15 @@ int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result)
 int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
                         msgpack_object *h);
 
-/* guest.c: as cli_call(), but it waits for a guest that has only just ended or appeared. */
+/* guest/guest.c: as cli_call(), but it waits for a guest that has only just ended or appeared. */
 int cli_order_guest(struct cli_client *c, const char *method, const struct cli_params *p,
                     msgpack_object *r);
-/* guest_change.c */
+/* guest/change.c */
 extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];
 int cli_guest_set(struct cli_client *c, struct args *a);
 int cli_guest_remove(struct cli_client *c, struct args *a);
 
-/* guest_notes.c: of an answer of `guests`, why their memory stays as it is, or they are off. */
+/* guest/notes.c: of an answer of `guests`, why their memory stays as it is, or they are off. */
 void cli_print_guest_notes(const msgpack_object *guests);
 
 /* env/env.c: calls a method that answers with an environment, and shows that. */
