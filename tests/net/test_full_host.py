@@ -16,6 +16,10 @@ def refused(*words):
     return r.stderr
 
 
+def on_the_page():
+    return sum(len(h["guests"]) for h in call(other.socket, "domain.guests", {})["hosts"])
+
+
 @test
 def all_are_known():
     """here, and to another host; also after a restart"""
@@ -29,7 +33,7 @@ def all_are_known():
 
     wait_for("it lists them", lambda: len(full.json("guests")) == MOST - 1, 180)
     wait_for("the other host does", lambda: len(other.json("guests", "--all")["guests"]) == MOST - 1, 180)
-    wait_for("the page has them", lambda: sum(len(h["guests"]) for h in call(other.socket, "domain.guests", {})["hosts"]) == MOST - 1, 180)
+    wait_for("the page has them", lambda: on_the_page() == MOST - 1, 180)
     assert not [w for w in full.status()["warnings"] if "store" in w or "record" in w], full.status()["warnings"]
 
 
@@ -38,7 +42,7 @@ def the_last_one_comes_and_leaves():
     """each limit is named with its value"""
     for name, bridge in ("crowded", bridges[0]), ("last", bridges[-1]), ("surplus", bridges[-1]):
         lab.guest(other, name, bridge=bridge, **SMALL)
-    wait_for("its environment is full there", lambda: f"{EACH} guests of e0" in refused("migrate", "crowded", full.name), 180)
+    wait_for("e0 is full there", lambda: f"{EACH} guests of e0" in refused("migrate", "crowded", full.name), 180)
     wait_for("the last one has come", lambda: other.violin("migrate", "last", full.name, timeout=180), 180)
     wait_for("the host is full", lambda: f"{MOST} guests" in refused("migrate", "surplus", full.name), 180)
     assert lab.where("last") == [full]

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""`violin guest set` and `guest remove` from a host that hasn't the guest, and all orders for one guest while it migrates,
-while its host is away, and without the right."""
+"""`violin guest set` and `guest remove` from a host that hasn't the guest, and all orders for one guest while it
+migrates, while its host is away, and without the right."""
 import os
 import pathlib
 import signal
@@ -105,7 +105,8 @@ def one_that_xl_has_made():
     """it is kept from then on, with its settings; it is removed with its disk only if that is confirmed"""
     h3.violin("disk", "create", "data", "4M")
     lab.guest(h3, "web", bridge=bridge, memory=64, maxmem=64, used=16, disk="data")
-    assert "Its file isn't changed" in wait_for("it is found", lambda: order("guest set web --max-memory 128 --vcpus 2"))
+    said = wait_for("it is found", lambda: order("guest set web --max-memory 128 --vcpus 2"))
+    assert "Its file isn't changed" in said
     wait_for("it has migrated", lambda: order("migrate web host2") or True)
     assert "isn't off" in fails(h1, "guest remove web")
     order("guest stop web")

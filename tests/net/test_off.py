@@ -25,7 +25,8 @@ def living():
 
 
 def keepers(name):
-    return [h for h in living() if any(g["name"] == name and g["host"] == h.name for g in h.json("guests", "--all")["guests"])]
+    return [h for h in living()
+            if any(g["name"] == name and g["host"] == h.name for g in h.json("guests", "--all")["guests"])]
 
 
 def true_copies():
@@ -65,7 +66,8 @@ def make():
     with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
         f.write("a kernel")
     h1.violin("image", "add", kernel)
-    h1.violin("env", "create", "shop", "--guests", "1", "--kernel", "vmlinuz", "--memory", "256", "--disk", "4M", timeout=180)
+    h1.violin("env", "create", "shop", "--guests", "1", "--kernel", "vmlinuz", "--memory", "256", "--disk", "4M",
+              timeout=180)
     (owner,) = lab.where("shop-1")
     return owner
 
@@ -113,7 +115,8 @@ def it_starts_where_there_is_room():
     for h in lab.hosts:
         lab.guest(h, "filler", bridge="xenbr0", memory=1700, maxmem=1700)
     roomy.sim("destroy filler")
-    wait_for("the room is known", lambda: [m["name"] for m in home.json("members") if m["memory_free_mib"] > 256] == [roomy.name])
+    wait_for("the room is known",
+             lambda: [m["name"] for m in home.json("members") if m["memory_free_mib"] > 256] == [roomy.name])
     started = h1.violin("guest", "start", "shop-1", timeout=180)
     assert started.stdout == "shop-1 runs\n" and f"is on {roomy.name} now" in started.stderr, started
     assert lab.where("shop-1") == [roomy] and bytes_of(roomy) == content
