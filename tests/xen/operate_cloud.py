@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shutil
+from typing import Any
 
 from facts import booted, fact, follows, found, running, wait_for
 from images import CMDLINE
@@ -37,7 +38,7 @@ while read -r line; do eval "$line"; done
 # What a BIOS runs of the disc: it writes Ds to the first serial port for ever.
 #   mov dx, 0x3f8; mov al, 'D'; again: out dx, al; sti; hlt; jmp again
 DISC_CODE = bytes.fromhex("baf803" "b044" "ee" "fb" "f4" "ebfb").ljust(2048, b"\0")
-lab: XenLab
+lab: Any = None  # the XenLab, once a fact runs
 
 
 def make_lab(program):
