@@ -18,6 +18,7 @@ WITH_LIBRARY = "export LD_LIBRARY_PATH=/mnt/libarchive" + os.path.dirname(LIBARC
 TAR = "/mnt/writer.tar"  # both hosts have that folder
 DISKS = {"random": 4, "first": 6, "second": 4}  # MiB
 GROWN = 8
+MEMORY = 192  # MiB; with 96 a guest of three disks runs out of it
 PLACES = 64  # blocks that the numbers go to in turn
 COUNTS = ("(i=0; while :; do i=$((i+1)); for d in b c; do printf '%09d\\n' $i | "
           f"dd of=/dev/xvd$d bs=4096 seek=$((i % {PLACES})) conv=sync,fsync 2>/dev/null || echo COUNT-$d-FAILED; "
@@ -70,7 +71,8 @@ def disks_hosts():
 
     devices = [h2.json(f"disk create {name} {mib}M")["device"] for name, mib in DISKS.items()]
     h2.sh(f"yes | head -c 4000000 | dd of={devices[1]} bs=1M seek=1 conv=fsync")  # more than a stream's buffers hold
-    h2.create("writer", bridge(h2, "web"), "00:16:3e:0a:00:01", 96, 96, f"{SELDOM} writes=xvda:5", disks=devices)
+    h2.create("writer", bridge(h2, "web"), "00:16:3e:0a:00:01", MEMORY, MEMORY,
+              f"{SELDOM} writes=xvda:5", disks=devices)
     wait_for("it writes", lambda: writes(h2), 900)
 
 
