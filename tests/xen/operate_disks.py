@@ -49,7 +49,7 @@ def images_mib():
 
 
 def snapshots_in_use():
-    return int(h2.sh("cat /sys/block/dm-*/slaves/*/dm/name | grep -c +origin; true"))
+    return int(h2.sh("cat /sys/block/dm-*/slaves/*/dm/name 2>/dev/null | grep -c +origin; true"))
 
 
 def numbers_on(host, device):
