@@ -2,11 +2,37 @@
 #ifndef TESTS_SIM_COMMAND_H
 #define TESTS_SIM_COMMAND_H
 
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "peer/base/clock.h"
+
 int command_run(int argc, char **argv);
 int command_soak(int argc, char **argv);
 int command_adapt(int argc, char **argv);
 int command_scale(int argc, char **argv);
 int command_trace(int argc, char **argv);
+
+/* A table of these ends with one without a name. */
+struct command_option {
+    const char *name;
+    /* One of these says where its value goes. */
+    bool *flag;
+    const char **text;
+    uint64_t *seed;
+    unsigned *whole;
+    double *real;
+    vi_time *seconds;
+    double least, most; /* of the last three */
+    bool *given;        /* may be NULL */
+};
+/* Returns how many of the arguments are files, or -1 if one is wrong. */
+int command_options(int argc, char **argv, const struct command_option *options, const char **files,
+                    int most_files);
+/* Returns up to most + 1 bytes of a file or of "-", to be freed. NULL: it has said why not. */
+char *command_read(const char *path, size_t most, size_t *len);
+/* Closes a file, whose writer has returned err. False: it has said what went wrong. */
+bool command_written(const char *path, FILE *f, int err);
 
 #define COMMAND_RUN_USAGE "violin-sim run FILE [--seed N] [--json OUT] [--svg OUT] [--trace]"
 #define COMMAND_SOAK_USAGE                                                                         \

@@ -1,12 +1,12 @@
 /* violin-sim adapt: experiments played under the systems that are compared. */
 #include "tests/sim/command.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tests/sim/experiments/policy_report.h"
+#include "tests/sim/engine/tools.h"
 
 #define FILES 32
 
@@ -38,87 +38,46 @@ static bool read_systems(struct options *o, const char *list)
     return found;
 }
 
-static bool number(const char *v, uint64_t most, uint64_t *out)
-{
-    char *end;
-
-    *out = strtoull(v, &end, 10);
-    return *v && !*end && *out <= most;
-}
-
 static bool read_options(int argc, char **argv, struct options *o)
 {
-    uint64_t v;
+    const char *systems = NULL;
+    bool aloud = false;
+    const struct command_option options[] = {
+        {"--events", .flag = &o->events},
+        {"--aloud", .flag = &aloud},
+        {"--json", .text = &o->json},
+        {"--html", .text = &o->html},
+        {"--systems", .text = &systems},
+        {"--seed", .seed = &o->first},
+        {"--seeds", .whole = &o->seeds, .least = 1, .most = PR_SEEDS},
+        {0}};
+    int files = command_options(argc, argv, options, o->file, FILES);
 
-    for (int k = 0; k < argc; k++) {
-        const char *a = argv[k], *next = k + 1 < argc ? argv[k + 1] : NULL;
-
-        if (!strcmp(a, "--events")) {
-            o->events = true;
-            continue;
-        }
-        if (!strcmp(a, "--aloud")) {
-            policy_run_aloud(true);
-            continue;
-        }
-        if (a[0] != '-') {
-            if (o->files == FILES)
-                return false;
-            o->file[o->files++] = a;
-            continue;
-        }
-        if (!next)
-            return false;
-        k++;
-        if (!strcmp(a, "--json"))
-            o->json = next;
-        else if (!strcmp(a, "--html"))
-            o->html = next;
-        else if (!strcmp(a, "--systems") && read_systems(o, next))
-            continue;
-        else if (!strcmp(a, "--seed") && number(next, UINT64_MAX / 2, &v))
-            o->first = v;
-        else if (!strcmp(a, "--seeds") && number(next, PR_SEEDS, &v) && v)
-            o->seeds = (unsigned)v;
-        else
-            return false;
-    }
-    return o->files;
+    o->files = (unsigned)files;
+    policy_run_aloud(aloud);
+    return files > 0 && (!systems || read_systems(o, systems));
 }
 
 static bool read_case(const char *path, struct pr_case *c)
 {
-    char *text = malloc(PW_FILE_MAX + 1);
-    FILE *f = fopen(path, "r");
-    struct words_error err;
-    bool ok = false;
     size_t len;
+    char *text = command_read(path, PW_FILE_MAX, &len);
+    struct words_error err;
+    bool ok = text && pw_parse(&c->s, text, len, &err);
 
-    if (!f || !text) {
-        fprintf(stderr, "violin-sim: %s: %s\n", path, strerror(errno));
-    } else {
-        len = fread(text, 1, PW_FILE_MAX + 1, f);
-        ok = pw_parse(&c->s, text, len, &err);
-        if (!ok)
-            fprintf(stderr, "%s:%u: %s\n", path, err.line, err.text);
-    }
-    if (f)
-        fclose(f);
+    if (text && !ok)
+        fprintf(stderr, "%s:%u: %s\n", path, err.line, err.text);
     free(text);
     return ok;
 }
 
-static bool play(const struct options *o, struct pr_case *c)
+static void play(const struct options *o, struct pr_case *c)
 {
     for (unsigned sys = 0; sys < PW_SYSTEMS; sys++) {
         unsigned seeds = sys <= PW_REFERENCE ? 1 : o->seeds; /* no chance in these */
 
         for (unsigned k = 0; o->play[sys] && k < seeds; k++) {
             c->run[sys][k] = policy_run(&c->s, (enum pw_system)sys, o->first + k);
-            if (!c->run[sys][k]) {
-                fprintf(stderr, "violin-sim: no memory\n");
-                return false;
-            }
             c->n[sys]++;
             if (o->events && sys != PW_STATIC) {
                 printf("%s, %s, seed %llu\n", c->s.name, pw_system_names[sys],
@@ -127,20 +86,14 @@ static bool play(const struct options *o, struct pr_case *c)
             }
         }
     }
-    return true;
 }
 
 static bool write_file(const char *path, const struct pr_case *cases, unsigned n,
                        int (*fn)(const struct pr_case *cases, unsigned n, FILE *out))
 {
     FILE *f = fopen(path, "w");
-    int err = f ? fn(cases, n, f) : -1;
 
-    if (f && fclose(f))
-        err = -1;
-    if (err)
-        fprintf(stderr, "violin-sim: %s can't be written: %s\n", path, strerror(errno));
-    return !err;
+    return command_written(path, f, f ? fn(cases, n, f) : -1);
 }
 
 int command_adapt(int argc, char **argv)
@@ -153,13 +106,13 @@ int command_adapt(int argc, char **argv)
         fprintf(stderr, "usage: " COMMAND_ADAPT_USAGE "\n");
         return 2;
     }
-    cases = calloc(o.files, sizeof *cases);
-    for (unsigned k = 0; cases && ok && k < o.files; k++)
-        ok = read_case(o.file[k], &cases[k]) && play(&o, &cases[k]);
-    ok = ok && cases && !pr_text(cases, o.files, stdout) &&
+    cases = zeroed(o.files, sizeof *cases);
+    for (unsigned k = 0; k < o.files && (ok = read_case(o.file[k], &cases[k])); k++)
+        play(&o, &cases[k]);
+    ok = ok && !pr_text(cases, o.files, stdout) &&
          (!o.json || write_file(o.json, cases, o.files, pr_json)) &&
          (!o.html || write_file(o.html, cases, o.files, pr_html));
-    for (unsigned k = 0; cases && k < o.files; k++) {
+    for (unsigned k = 0; k < o.files; k++) {
         for (unsigned sys = 0; sys < PW_SYSTEMS; sys++)
             for (unsigned i = 0; i < cases[k].n[sys]; i++)
                 policy_run_free(cases[k].run[sys][i]);

@@ -2,54 +2,10 @@
 #include "tests/sim/command.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 
 #include "gossip/gossip.h"
 #include "tests/sim/peers/scale.h"
-
-static bool option(struct scale_config *c, const char *name, const char *v)
-{
-    char *end;
-    double x = strtod(v, &end);
-
-    if (!*v || *end || x < 0 || x > 1e9)
-        return false;
-    if (!strcmp(name, "--seed"))
-        c->seed = (uint64_t)x;
-    else if (!strcmp(name, "--domains") && x >= 1 && x <= 100)
-        c->domains = (unsigned)x;
-    else if (!strcmp(name, "--hosts") && x >= 2 && x <= 1000)
-        c->hosts = (unsigned)x;
-    else if (!strcmp(name, "--layers") && x >= 1 && x <= VIOLIN_LAYERS)
-        c->layers = (unsigned)x;
-    else if (!strcmp(name, "--roomy"))
-        c->roomy = (unsigned)x;
-    else if (!strcmp(name, "--guests") && x >= 1 && x <= 40)
-        c->guests = (unsigned)x;
-    else if (!strcmp(name, "--hot"))
-        c->hot = (unsigned)x;
-    else if (!strcmp(name, "--hot-domains"))
-        c->hot_domains = (unsigned)x;
-    else if (!strcmp(name, "--hot-guests"))
-        c->hot_guests = (unsigned)x;
-    else if (!strcmp(name, "--base") && x <= 1)
-        c->base = x;
-    else if (!strcmp(name, "--wants") && x <= 1)
-        c->wants = x;
-    else if (!strcmp(name, "--noise") && x <= 1)
-        c->noise = x;
-    else if (!strcmp(name, "--before") && x >= 1)
-        c->before = (vi_time)(x * 1e6);
-    else if (!strcmp(name, "--after") && x >= 1)
-        c->after = (vi_time)(x * 1e6);
-    else if (!strcmp(name, "--period") && x >= 1)
-        c->period = (vi_time)(x * 1e6);
-    else
-        return false;
-    return true;
-}
 
 static void print(const struct scale_result *r)
 {
@@ -79,18 +35,31 @@ int command_scale(int argc, char **argv)
 {
     struct scale_config c;
     struct scale_result r;
+    const struct command_option options[] = {
+        {"--events", .flag = &c.events},
+        {"--seed", .seed = &c.seed},
+        {"--domains", .whole = &c.domains, .least = 1, .most = 100},
+        {"--hosts", .whole = &c.hosts, .least = 2, .most = 1000},
+        {"--layers", .whole = &c.layers, .least = 1, .most = VIOLIN_LAYERS},
+        {"--roomy", .whole = &c.roomy},
+        {"--guests", .whole = &c.guests, .least = 1, .most = 40},
+        {"--hot", .whole = &c.hot},
+        {"--hot-domains", .whole = &c.hot_domains},
+        {"--hot-guests", .whole = &c.hot_guests},
+        {"--base", .real = &c.base, .most = 1},
+        {"--wants", .real = &c.wants, .most = 1},
+        {"--noise", .real = &c.noise, .most = 1},
+        {"--before", .seconds = &c.before, .least = 1},
+        {"--after", .seconds = &c.after, .least = 1},
+        {"--period", .seconds = &c.period, .least = 1},
+        {0}};
 
     scale_config_init(&c, 1);
     c.measure = true;
-    if (argc && !strcmp(argv[argc - 1], "--events")) {
-        c.events = true;
-        argc--;
+    if (command_options(argc, argv, options, NULL, 0)) {
+        fprintf(stderr, "usage: " COMMAND_SCALE_USAGE "\n");
+        return 2;
     }
-    for (int k = 0; k < argc; k += 2)
-        if (k + 1 >= argc || !option(&c, argv[k], argv[k + 1])) {
-            fprintf(stderr, "usage: " COMMAND_SCALE_USAGE "\n");
-            return 2;
-        }
     if (c.layers > 1 &&
         (c.domains > 1 || c.hosts * c.layers > GOSSIP_MEMBERS_MAX || c.before < VI_MIN)) {
         fprintf(stderr,
@@ -100,7 +69,7 @@ int command_scale(int argc, char **argv)
         return 2;
     }
     if (!scale_run(&c, &r)) {
-        fprintf(stderr, "violin-sim: no memory\n");
+        fprintf(stderr, "violin-sim: a table had no room, or no summary came\n");
         return 2;
     }
     print(&r);

@@ -23,48 +23,12 @@ struct job {
 };
 
 struct options {
-    uint64_t first, seeds; /* seeds: 0: as time allows */
+    uint64_t first;
+    unsigned seeds; /* 0: as time allows */
     double seconds;
     unsigned jobs;
     bool verbose;
 };
-
-static bool value(const char *text, double least, double most, double *out)
-{
-    char *end;
-
-    *out = strtod(text, &end);
-    return *text && !*end && *out >= least && *out <= most;
-}
-
-static bool read_options(int argc, char **argv, struct options *o)
-{
-    double v;
-
-    *o = (struct options){.first = 1, .seconds = 60, .jobs = 1};
-    for (int k = 0; k < argc; k++) {
-        const char *name = argv[k];
-
-        if (!strcmp(name, "--verbose")) {
-            o->verbose = true;
-            continue;
-        }
-        if (++k >= argc)
-            return false;
-        if (!strcmp(name, "--seconds") && value(argv[k], 0, 1e9, &v)) {
-            o->seconds = v;
-        } else if (!strcmp(name, "--seed") && value(argv[k], 0, 1e15, &v)) {
-            o->first = (uint64_t)v;
-        } else if (!strcmp(name, "--seeds") && value(argv[k], 1, 1e15, &v)) {
-            o->seeds = (uint64_t)v;
-        } else if (!strcmp(name, "--jobs") && value(argv[k], 1, JOBS_MAX, &v)) {
-            o->jobs = (unsigned)v;
-        } else {
-            return false;
-        }
-    }
-    return true;
-}
 
 static double now(void)
 {
@@ -130,11 +94,18 @@ int command_soak(int argc, char **argv)
 {
     uint64_t done = 0, wrong = 0;
     pid_t pid[JOBS_MAX];
-    struct options o;
+    struct options o = {.first = 1, .seconds = 60, .jobs = 1};
+    const struct command_option options[] = {
+        {"--verbose", .flag = &o.verbose},
+        {"--seconds", .real = &o.seconds},
+        {"--seed", .seed = &o.first},
+        {"--seeds", .whole = &o.seeds, .least = 1},
+        {"--jobs", .whole = &o.jobs, .least = 1, .most = JOBS_MAX},
+        {0}};
     struct job *job;
     double began = now();
 
-    if (!read_options(argc, argv, &o)) {
+    if (command_options(argc, argv, options, NULL, 0)) {
         fprintf(stderr, "usage: " COMMAND_SOAK_USAGE "\n");
         return 2;
     }

@@ -1,7 +1,6 @@
 /* violin-sim trace: a day of many guests' CPU use under the systems that are compared. */
 #include "tests/sim/command.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,76 +11,43 @@
 
 struct options {
     const char *file, *system, *kind;
-    uint64_t seed, guests, hosts;
+    uint64_t seed;
+    unsigned guests, hosts;
     double mean;
     bool memory;
 };
 
 static bool read_options(int argc, char **argv, struct options *o)
 {
-    char *end = NULL;
+    const struct command_option options[] = {
+        {"--memory", .flag = &o->memory},
+        {"--system", .text = &o->system},
+        {"--case", .text = &o->kind},
+        {"--seed", .seed = &o->seed},
+        {"--guests", .whole = &o->guests, .least = 2, .most = TRACE_GUESTS},
+        {"--hosts", .whole = &o->hosts, .least = 2, .most = 1000},
+        {"--mean", .real = &o->mean},
+        {0}};
 
-    for (int k = 0; k < argc; k++) {
-        const char *a = argv[k], *next = k + 1 < argc ? argv[k + 1] : NULL;
-
-        if (!strcmp(a, "--memory")) {
-            o->memory = true;
-            continue;
-        }
-        if (a[0] != '-' || !strcmp(a, "-")) {
-            if (o->file)
-                return false;
-            o->file = a;
-            continue;
-        }
-        if (!next)
-            return false;
-        k++;
-        if (!strcmp(a, "--system"))
-            o->system = next;
-        else if (!strcmp(a, "--case"))
-            o->kind = next;
-        else if (!strcmp(a, "--seed"))
-            o->seed = strtoull(next, &end, 10);
-        else if (!strcmp(a, "--guests"))
-            o->guests = strtoull(next, &end, 10);
-        else if (!strcmp(a, "--hosts"))
-            o->hosts = strtoull(next, &end, 10);
-        else if (!strcmp(a, "--mean"))
-            o->mean = strtod(next, &end);
-        else
-            return false;
-        if (end && *end)
-            return false;
-    }
-    return (!strcmp(o->kind, "mean") || !strcmp(o->kind, "pack")) && o->mean > 0.05 &&
-           o->mean < 1 && o->guests >= 2 && o->guests <= TRACE_GUESTS && o->hosts >= 2 &&
-           o->hosts <= 1000;
+    return command_options(argc, argv, options, &o->file, 1) >= 0 &&
+           (!strcmp(o->kind, "mean") || !strcmp(o->kind, "pack")) && o->mean > 0.05 && o->mean < 1;
 }
 
 static bool read_trace(const struct options *o, struct trace *t)
 {
     struct trace_error err;
-    FILE *f;
     char *text;
     size_t len;
     bool ok;
 
     if (!o->file)
-        return trace_generate(t, (unsigned)o->guests, o->seed);
-    f = strcmp(o->file, "-") ? fopen(o->file, "r") : stdin;
-    text = malloc(TRACE_BYTES + 1);
-    if (!f || !text) {
-        fprintf(stderr, "violin-sim: %s: %s\n", o->file, strerror(errno));
-        free(text);
+        return trace_generate(t, o->guests, o->seed);
+    text = command_read(o->file, TRACE_BYTES, &len);
+    if (!text)
         return false;
-    }
-    len = fread(text, 1, TRACE_BYTES + 1, f);
     ok = trace_parse(t, text, len, &err);
     if (!ok)
         fprintf(stderr, "%s:%u: %s\n", o->file, err.line, err.text);
-    if (f != stdin)
-        fclose(f);
     free(text);
     return ok;
 }
@@ -132,8 +98,7 @@ int command_trace(int argc, char **argv)
     c.bandwidth_kbps = pack ? CLOUDSIM_KBPS : 0;
     ok = read_trace(&o, &t);
     if (ok) {
-        ok = (pack ? tw_open_pack(&w, &t, (unsigned)o.hosts, o.memory)
-                   : tw_open_mean(&w, &t, o.mean)) &&
+        ok = (pack ? tw_open_pack(&w, &t, o.hosts, o.memory) : tw_open_mean(&w, &t, o.mean)) &&
              s->play(&w, &c);
         if (ok) {
             w.now = (vi_time)TRACE_STEPS * TRACE_STEP_S * VI_SEC;

@@ -14,7 +14,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "gossip/gossip.h"
 #include "overlay/session/mesh.h"
 #include "overlay/bulk/stream.h"
 #include "overlay/switch/switch.h"
@@ -23,6 +22,7 @@
 #include "peer/daemon/events.h"
 #include "policy/handover/handover.h"
 #include "policy/policy.h"
+#include "tests/sim/host/member.h"
 
 void *__real_malloc(size_t n);
 void *__real_calloc(size_t n, size_t size);
@@ -73,17 +73,7 @@ static vi_time now;
 
 static void g_sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_SIG])
 {
-    (void)arg;
-    crypto_generichash(sig, GOSSIP_SIG, data, len, NULL, 0);
-}
-
-static bool g_verify(void *arg, const uint8_t key[GOSSIP_KEY], const uint8_t *data, size_t len,
-                     const uint8_t sig[GOSSIP_SIG])
-{
-    uint8_t want[GOSSIP_SIG];
-    (void)key;
-    g_sign(arg, data, len, want);
-    return memcmp(want, sig, sizeof want) == 0;
+    stub_sign(sig, data, len, ((const struct gossip_config *)arg)->key);
 }
 
 static bool g_admit(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP_KEY],
@@ -111,8 +101,9 @@ static void g_configure(unsigned i)
     c->name[0] = (char)('a' + i);
     c->cert[0] = 'c';
     c->cert_len = 1;
+    c->arg = c;
     c->sign = g_sign;
-    c->verify = g_verify;
+    c->verify = stub_verify;
     c->admit = g_admit;
     c->accept = g_accept;
 }
@@ -246,79 +237,21 @@ static void m_configure(void)
     }
 }
 
-/* How many of the messages came, over one turn of both. */
-static unsigned m_exchange(struct mesh *m[2])
+/* All that waits among n meshes is delivered. Of three, the last two can't reach each other
+ * directly, and only their messages count. Returns how many messages came. */
+static unsigned m_deliver(struct mesh *m[], unsigned n)
 {
     static uint8_t data[2048];
     unsigned came = 0;
-    for (unsigned i = 0, quiet = 0; quiet < 2; i ^= 1) {
+    for (unsigned i = 0, quiet = 0; quiet < n; i = (i + 1) % n) {
         const struct mesh_effect *fx = mesh_effect(m[i]);
         struct mesh_event ev = {.kind = MESH_EV_DATAGRAM,
                                 .datagram = {.from = maddr[i], .data = data}};
+        unsigned to = fx && fx->kind == MESH_FX_DATAGRAM ? fx->addr.ip[3] - 1U : n;
         quiet = fx ? 0 : quiet + 1;
-        came += fx && fx->kind == MESH_FX_DELIVER;
-        if (!fx || fx->kind != MESH_FX_DATAGRAM || fx->len > sizeof data)
-            continue;
-        memcpy(data, fx->data, fx->len);
-        ev.datagram.len = fx->len;
-        (void)mesh_step(m[i ^ 1], now, &ev);
-    }
-    return came;
-}
-
-static bool mesh_case(void)
-{
-    struct mesh *m[2];
-    struct vi_rng rng;
-    unsigned came = 0;
-    bool done = false;
-    m_configure();
-    vi_rng_seed(&rng, 6);
-    now = 50 * VI_SEC;
-    for (unsigned i = 0; i < 2; i++)
-        m[i] = mesh_new(&mc[i], &rng, now);
-    if (!m[0] || !m[1])
-        done = failed_one();
-    for (unsigned turn = 0; m[0] && m[1] && !done && turn < 200; turn++) {
-        now += VI_SEC / 2;
-        for (unsigned i = 0; i < 2; i++) {
-            struct mesh_event tick = {.kind = MESH_EV_TICK};
-            struct mesh_event con = {
-                .kind = MESH_EV_CONNECT,
-                .connect = {.peer = mid[i ^ 1], .x = mx[i ^ 1], .addr = maddr[i ^ 1]}};
-            struct mesh_event say = {
-                .kind = MESH_EV_SEND,
-                .send = {
-                    .peer = mid[i ^ 1], .channel = 1, .data = (const uint8_t *)"hello", .len = 5}};
-            (void)mesh_step(m[i], now, &tick);
-            if (i == 0)
-                (void)mesh_step(m[i], now, &con);
-            (void)mesh_step(m[i], now, &say);
-        }
-        came += m_exchange(m);
-        done = came >= 6;
-    }
-    mesh_free(m[0]);
-    mesh_free(m[1]);
-    return done;
-}
-
-/* ---- two that speak through a third ---------------------------------------------------------- */
-
-/* All that waits is delivered, but for what goes directly between the last two. Messages from one
- * of these. */
-static unsigned m_deliver(struct mesh *m[MESHES])
-{
-    static uint8_t data[2048];
-    unsigned came = 0;
-    for (unsigned i = 0, quiet = 0; quiet < MESHES; i = (i + 1) % MESHES) {
-        const struct mesh_effect *fx = mesh_effect(m[i]);
-        struct mesh_event ev = {.kind = MESH_EV_DATAGRAM,
-                                .datagram = {.from = maddr[i], .data = data}};
-        unsigned to = fx && fx->kind == MESH_FX_DATAGRAM ? fx->addr.ip[3] - 1U : MESHES;
-        quiet = fx ? 0 : quiet + 1;
-        came += fx && fx->kind == MESH_FX_DELIVER && i && !vi_id_equal(&fx->peer, &mid[0]);
-        if (to >= MESHES || fx->len > sizeof data || (i && to))
+        came += fx && fx->kind == MESH_FX_DELIVER &&
+                (n < MESHES || (i && !vi_id_equal(&fx->peer, &mid[0])));
+        if (to >= n || fx->len > sizeof data || (i && to))
             continue;
         memcpy(data, fx->data, fx->len);
         ev.datagram.len = fx->len;
@@ -343,6 +276,36 @@ static void m_do(struct mesh *m, unsigned kind, unsigned to)
     (void)mesh_step(m, now, &ev);
 }
 
+static bool mesh_case(void)
+{
+    struct mesh *m[2];
+    struct vi_rng rng;
+    unsigned came = 0;
+    bool done = false;
+    m_configure();
+    vi_rng_seed(&rng, 6);
+    now = 50 * VI_SEC;
+    for (unsigned i = 0; i < 2; i++)
+        m[i] = mesh_new(&mc[i], &rng, now);
+    if (!m[0] || !m[1])
+        done = failed_one();
+    for (unsigned turn = 0; m[0] && m[1] && !done && turn < 200; turn++) {
+        now += VI_SEC / 2;
+        for (unsigned i = 0; i < 2; i++) {
+            m_do(m[i], MESH_EV_TICK, 0);
+            if (i == 0)
+                m_do(m[i], MESH_EV_CONNECT, 1);
+            m_do(m[i], MESH_EV_SEND, i ^ 1);
+        }
+        came += m_deliver(m, 2);
+        done = came >= 6;
+    }
+    mesh_free(m[0]);
+    mesh_free(m[1]);
+    return done;
+}
+
+/* Two speak through a third. */
 static bool relay_case(void)
 {
     struct mesh *m[MESHES];
@@ -366,7 +329,7 @@ static bool relay_case(void)
             m_do(m[i], MESH_EV_CONNECT, 3 - i);
             m_do(m[i], MESH_EV_SEND, 3 - i);
         }
-        came += m_deliver(m);
+        came += m_deliver(m, MESHES);
         done = came >= 6;
     }
     for (unsigned i = 0; i < MESHES; i++)

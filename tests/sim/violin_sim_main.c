@@ -1,6 +1,5 @@
 /* violin-sim: many peers in one process on virtual time. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <sodium.h>
@@ -29,41 +28,24 @@ static int measure(int argc, char **argv)
     struct measure_config mc = {.seed = 1, .anomalous = 8, .blocked_s = 8, .normal_s = .064};
     static struct measured m;
     const struct measure_case *c = measure_cases;
+    const struct command_option options[] = {{"--swim", .flag = &mc.swim},
+                                             {"--seed", .seed = &mc.seed},
+                                             {"--n", .whole = &mc.n},
+                                             {"--alpha", .real = &mc.alpha},
+                                             {"--beta", .real = &mc.beta},
+                                             {"--anomalous", .whole = &mc.anomalous},
+                                             {"--blocked", .real = &mc.blocked_s},
+                                             {"--normal", .real = &mc.normal_s},
+                                             {"--domains", .whole = &mc.domains},
+                                             {"--duration", .real = &mc.duration_s},
+                                             {0}};
 
     while (argc && c->name && strcmp(c->name, argv[0]) != 0)
         c++;
-    if (!argc || !c->name)
+    if (!argc || !c->name || command_options(argc - 1, argv + 1, options, NULL, 0))
         return usage(stderr, 2);
-    for (int k = 1; k < argc; k++) {
-        const char *o = argv[k], *v = k + 1 < argc ? argv[k + 1] : "";
 
-        if (!strcmp(o, "--swim")) {
-            mc.swim = true;
-            continue;
-        }
-        k++;
-        if (!strcmp(o, "--seed"))
-            mc.seed = strtoull(v, NULL, 10);
-        else if (!strcmp(o, "--n"))
-            mc.n = (unsigned)strtoul(v, NULL, 10);
-        else if (!strcmp(o, "--alpha"))
-            mc.alpha = strtod(v, NULL);
-        else if (!strcmp(o, "--beta"))
-            mc.beta = strtod(v, NULL);
-        else if (!strcmp(o, "--anomalous"))
-            mc.anomalous = (unsigned)strtoul(v, NULL, 10);
-        else if (!strcmp(o, "--blocked"))
-            mc.blocked_s = strtod(v, NULL);
-        else if (!strcmp(o, "--normal"))
-            mc.normal_s = strtod(v, NULL);
-        else if (!strcmp(o, "--domains"))
-            mc.domains = (unsigned)strtoul(v, NULL, 10);
-        else if (!strcmp(o, "--duration"))
-            mc.duration_s = strtod(v, NULL);
-        else
-            return usage(stderr, 2);
-    }
-    if (!c->run(&mc, &m)) {
+    if (!measure_run(c, &mc, &m)) {
         fprintf(stderr, "violin-sim: %s, seed %llu: it came to no end\n", c->name,
                 (unsigned long long)mc.seed);
         return 1;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "tests/sim/balance/policy_cpu.h"
+#include "tests/sim/engine/tools.h"
 
 #define LAST_ROUND_KB  200.0           /* so little left: the last round (libxl: 50 pages) */
 #define PAUSE_OVERHEAD (100 * VI_MSEC) /* suspending, handing over the rest of the state */
@@ -15,34 +16,10 @@ const char *const pw_note_names[] = {
     "created", "refused", "next stage",      "finished",     "out of memory",
     "leaves",  "arrives", "stays after all", "memory grows", "memory shrinks"};
 
-/* ---- lists that grow ---- */
-
-static bool room(struct pw_world *w, void **list, unsigned n, unsigned *cap, size_t size)
-{
-    unsigned more = *cap ? 2 * *cap : 64;
-    void *p;
-
-    if (n < *cap)
-        return true;
-    p = realloc(*list, more * size);
-    if (!p) {
-        w->no_memory = true;
-        return false;
-    }
-    *list = p;
-    *cap = more;
-    return true;
-}
-
 static void note(struct pw_world *w, enum pw_note_kind kind, unsigned env, unsigned guest,
                  unsigned from, unsigned to, uint64_t kb)
 {
-    void *list = w->note;
-
-    if (!room(w, &list, w->n_notes, &w->notes_cap, sizeof *w->note))
-        return;
-    w->note = list;
-    w->note[w->n_notes++] = (struct pw_note){w->now, kind, env, guest, from, to, kb};
+    *APPEND(w->note, w->n_notes) = (struct pw_note){w->now, kind, env, guest, from, to, kb};
 }
 
 static void end_stay(struct pw_world *w, unsigned guest)
@@ -57,13 +34,8 @@ static void end_stay(struct pw_world *w, unsigned guest)
 
 static void begin_stay(struct pw_world *w, unsigned guest)
 {
-    void *list = w->stay;
-
     end_stay(w, guest);
-    if (!room(w, &list, w->n_stays, &w->stays_cap, sizeof *w->stay))
-        return;
-    w->stay = list;
-    w->stay[w->n_stays++] =
+    *APPEND(w->stay, w->n_stays) =
         (struct pw_stay){guest, w->guest[guest].host, w->now, VI_NEVER, w->guest[guest].stalled};
 }
 
@@ -71,23 +43,17 @@ static void begin_stay(struct pw_world *w, unsigned guest)
 
 struct pw_world *pw_new(const struct pw_scenario *s, bool is_static)
 {
-    struct pw_world *w = calloc(1, sizeof *w);
+    struct pw_world *w = zeroed(1, sizeof *w);
 
-    if (!w)
-        return NULL;
     w->s = s;
     w->is_static = is_static;
     w->rates_stale = w->next_stale = true;
-    w->host = calloc(s->n_hosts, sizeof *w->host);
-    w->env = calloc(s->n_envs + 1, sizeof *w->env);
+    w->host = zeroed(s->n_hosts, sizeof *w->host);
+    w->env = zeroed(s->n_envs + 1, sizeof *w->env);
     for (unsigned e = 0; e < s->n_envs; e++)
         w->n_guests += s->env[e].guests;
-    w->guest = calloc(w->n_guests + 1, sizeof *w->guest);
-    w->work = calloc(s->n_hosts + s->n_envs + 2, sizeof *w->work);
-    if (!w->host || !w->env || !w->guest || !w->work) {
-        pw_free(w);
-        return NULL;
-    }
+    w->guest = zeroed(w->n_guests + 1, sizeof *w->guest);
+    w->work = zeroed(s->n_hosts + s->n_envs + 2, sizeof *w->work);
     for (unsigned d = 0; d < s->n_domains; d++)
         for (unsigned h = 0; h < s->domain[d].hosts; h++)
             w->host[s->domain[d].first + h].domain = d;
@@ -108,7 +74,7 @@ void pw_free(struct pw_world *w)
 {
     if (!w)
         return;
-    for (unsigned h = 0; w->host && h < w->s->n_hosts; h++)
+    for (unsigned h = 0; h < w->s->n_hosts; h++)
         free(w->host[h].guest);
     free(w->host);
     free(w->env);
@@ -130,12 +96,8 @@ static void touch(struct pw_world *w, unsigned host)
 static void put(struct pw_world *w, unsigned guest, unsigned host)
 {
     struct pw_host *h = &w->host[host];
-    void *list = h->guest;
 
-    if (!room(w, &list, h->n, &h->cap, sizeof *h->guest))
-        return;
-    h->guest = list;
-    h->guest[h->n++] = guest;
+    *APPEND(h->guest, h->n) = guest;
     w->guest[guest].host = host;
     w->guest[guest].domid++;
     touch(w, host);
@@ -304,13 +266,10 @@ static void unlist(struct pw_world *w, unsigned guest)
 void pw_stream(struct pw_world *w, unsigned guest, unsigned to, vi_time stall, double hold)
 {
     struct pw_guest *g = &w->guest[guest];
-    void *list = w->moving;
 
-    if (g->streaming || g->streamed || g->host == PW_NOWHERE ||
-        !room(w, &list, w->n_moving, &w->moving_cap, sizeof *w->moving))
+    if (g->streaming || g->streamed || g->host == PW_NOWHERE)
         return;
-    w->moving = list;
-    w->moving[w->n_moving++] = guest;
+    *APPEND(w->moving, w->n_moving) = guest;
     note(w, PW_LEAVES, g->env, guest, g->host, to, 0);
     g->streaming = true;
     g->to = to;
@@ -536,7 +495,7 @@ static void create(struct pw_world *w, unsigned env)
     struct pw_env_state *e = &w->env[env];
     unsigned domain = w->is_static ? d->domain_static : d->domain,
              hosts = w->s->domain[domain].hosts, at[PW_GUESTS], n = 0;
-    double *more = calloc(hosts, sizeof *more);
+    double *more = zeroed(hosts, sizeof *more);
 
     for (; more && n < d->guests; n++) {
         at[n] = best_host(w, domain, d->kb, more, d->each_host);

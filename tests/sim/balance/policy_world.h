@@ -136,7 +136,7 @@ struct pw_env_state {
 
 struct pw_host {
     unsigned domain;
-    unsigned *guest, n, cap;
+    unsigned *guest, n;
     uint64_t reserved_kb; /* promised to those that come */
     bool dirty;
     unsigned stamp;
@@ -181,16 +181,15 @@ struct pw_world {
     bool is_static;
     bool rates_stale, next_stale;
     vi_time next;
-    unsigned n_notes, notes_cap, n_stays, stays_cap, n_moving, moving_cap;
+    unsigned n_notes, n_stays, n_moving;
     struct pw_note *note;
     struct pw_stay *stay;
     unsigned *moving; /* guests whose stream is under way */
     unsigned *work;   /* room for the rates' arithmetic: hosts, then environments */
     double sent_kb;
-    bool no_memory;
 };
 
-/* s is borrowed. NULL: no memory. */
+/* s is borrowed. */
 struct pw_world *pw_new(const struct pw_scenario *s, bool is_static);
 void pw_free(struct pw_world *w);
 /* When something happens by itself next (VI_NEVER: nothing). */

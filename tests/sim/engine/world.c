@@ -13,6 +13,7 @@ struct item {
     uint64_t stamp;                 /* TICK: of the node's timer that is meant */
     uint8_t *data;
     void (*fn)(void *arg, struct world *w, uint64_t a);
+    void (*fn_of_data)(void *data); /* a CALL has one of the two */
     void *arg;
     uint64_t a;
 };
@@ -26,7 +27,7 @@ struct entry {
 
 struct waiting {
     struct item *items;
-    size_t n, cap;
+    size_t n;
 };
 
 struct node {
@@ -68,44 +69,32 @@ static uint32_t take_item(struct world *w)
         return i;
     }
     if (w->nitems == w->items_cap) {
-        uint32_t cap = w->items_cap ? 2 * w->items_cap : 256;
-        struct item *p = realloc(w->items, cap * sizeof *p);
-
-        if (!p)
-            return NO_ITEM;
-        w->items = p;
-        w->items_cap = cap;
+        w->items_cap = w->items_cap ? 2 * w->items_cap : 256;
+        w->items = must_have(realloc(w->items, w->items_cap * sizeof *w->items));
     }
     return w->nitems++;
 }
 
-static bool grow_heap(struct world *w)
+static uint8_t *copy_of(const void *data, size_t len)
 {
-    size_t cap = w->cap ? 2 * w->cap : 256;
-    struct entry *p = realloc(w->heap, cap * sizeof *p);
+    uint8_t *copy = must_have(malloc(len ? len : 1));
 
-    if (!p)
-        return false;
-    w->heap = p;
-    w->cap = cap;
-    return true;
+    if (len)
+        memcpy(copy, data, len);
+    return copy;
 }
 
-/* Takes the item's data, also when there is no memory. */
+/* Takes the item's data. */
 static void push(struct world *w, vi_time at, struct item it)
 {
     struct entry e = {.at = at, .seq = w->seq++};
     size_t i;
 
-    if (w->len == w->cap && !grow_heap(w)) {
-        free(it.data);
-        return;
+    if (w->len == w->cap) {
+        w->cap = w->cap ? 2 * w->cap : 256;
+        w->heap = must_have(realloc(w->heap, w->cap * sizeof *w->heap));
     }
     e.item = take_item(w);
-    if (e.item == NO_ITEM) {
-        free(it.data);
-        return;
-    }
     w->items[e.item] = it;
     for (i = w->len++; i > 0 && before(&e, &w->heap[(i - 1) / 4]); i = (i - 1) / 4)
         w->heap[i] = w->heap[(i - 1) / 4];
@@ -143,16 +132,7 @@ static void keep(struct waiting *q, struct item *it, size_t most)
 {
     if (q->n == most)
         return;
-    if (q->n == q->cap) {
-        size_t cap = q->cap ? 2 * q->cap : 16;
-        struct item *p = realloc(q->items, cap * sizeof *p);
-
-        if (!p)
-            return;
-        q->items = p;
-        q->cap = cap;
-    }
-    q->items[q->n++] = *it;
+    *APPEND(q->items, q->n) = *it;
     it->data = NULL;
 }
 
@@ -166,21 +146,15 @@ static void drop_waiting(struct waiting *q)
 
 struct world *world_new(const struct world_config *cfg)
 {
-    struct world *w = calloc(1, sizeof *w);
+    struct world *w = zeroed(1, sizeof *w);
 
-    if (!w)
-        return NULL;
     w->cfg = *cfg;
     w->now = VI_SEC;
     w->items_free = NO_ITEM;
     w->hash = UINT64_C(14695981039346656037);
     vi_rng_seed(&w->net, cfg->seed);
     vi_rng_seed(&w->test, cfg->seed ^ UINT64_C(0x9e3779b97f4a7c15));
-    w->nodes = calloc(cfg->nodes, sizeof *w->nodes);
-    if (!w->nodes) {
-        free(w);
-        return NULL;
-    }
+    w->nodes = zeroed(cfg->nodes, sizeof *w->nodes);
     for (unsigned n = 0; n < cfg->nodes; n++) {
         w->nodes[n].rate = 1;
         w->nodes[n].tick_at = VI_NEVER;
@@ -284,7 +258,7 @@ void world_touch(struct world *w, unsigned at)
 
     if (!n->state || n->paused)
         return;
-    t = world_clock(n, w->cfg.ops.deadline(w->cfg.arg, at, n->state));
+    t = world_clock(n, w->cfg.ops.deadline(n->state));
     if (t == VI_NEVER) {
         n->stamp++;
         n->tick_at = VI_NEVER;
@@ -300,24 +274,22 @@ void world_touch(struct world *w, unsigned at)
 
 /* ---- the network ---------------------------------------------------------------------------- */
 
-static void fly(struct world *w, unsigned from, unsigned to, const uint8_t *data, size_t len)
+static void fly(struct world *w, unsigned from, unsigned to, const uint8_t *data, size_t len,
+                vi_time delay)
 {
     const struct world_net *net = &w->cfg.net;
-    vi_time delay = net->delay_min;
-    uint8_t *copy;
 
+    delay += net->delay_min;
     if (net->delay_max > net->delay_min)
         delay += (vi_time)(vi_rng_unit(&w->net) * (double)(net->delay_max - net->delay_min));
     if (net->reorder > 0 && vi_rng_unit(&w->net) < net->reorder)
         delay += net->reorder_delay;
-    copy = malloc(len ? len : 1);
-    if (!copy)
-        return;
-    if (len)
-        memcpy(copy, data, len);
     push(w, w->now + delay,
-         (struct item){
-             .kind = DATAGRAM, .node = to, .from = from, .data = copy, .len = (uint32_t)len});
+         (struct item){.kind = DATAGRAM,
+                       .node = to,
+                       .from = from,
+                       .data = copy_of(data, len),
+                       .len = (uint32_t)len});
 }
 
 static bool passes(struct world *w, unsigned from, unsigned to)
@@ -340,9 +312,9 @@ static void transmit(struct world *w, unsigned from, unsigned to, const uint8_t 
 
     if (!passes(w, from, to))
         return;
-    fly(w, from, to, data, len);
+    fly(w, from, to, data, len, 0);
     if (net->duplicate > 0 && vi_rng_unit(&w->net) < net->duplicate)
-        fly(w, from, to, data, len);
+        fly(w, from, to, data, len, net->duplicate_delay);
 }
 
 void world_send(struct world *w, unsigned from, unsigned to, const uint8_t *data, size_t len)
@@ -355,10 +327,7 @@ void world_send(struct world *w, unsigned from, unsigned to, const uint8_t *data
         transmit(w, from, to, data, len);
         return;
     }
-    it.data = malloc(len ? len : 1);
-    if (!it.data)
-        return;
-    memcpy(it.data, data, len);
+    it.data = copy_of(data, len);
     keep(&w->nodes[from].out, &it, WAITING_MAX);
     free(it.data);
 }
@@ -366,9 +335,8 @@ void world_send(struct world *w, unsigned from, unsigned to, const uint8_t *data
 void world_cut(struct world *w, unsigned from, unsigned to, bool cut)
 {
     if (!w->cuts)
-        w->cuts = calloc((size_t)w->cfg.nodes * w->cfg.nodes, sizeof *w->cuts);
-    if (w->cuts)
-        w->cuts[(size_t)from * w->cfg.nodes + to] = cut;
+        w->cuts = zeroed((size_t)w->cfg.nodes * w->cfg.nodes, sizeof *w->cuts);
+    w->cuts[(size_t)from * w->cfg.nodes + to] = cut;
 }
 
 void world_partition(struct world *w, const bool *side)
@@ -407,7 +375,7 @@ void world_start(struct world *w, unsigned at)
     n->started = true;
     n->paused = false;
     n->tick_at = VI_NEVER;
-    n->state = w->cfg.ops.start(w->cfg.arg, w, at, n->life, node_clock(n, w->now));
+    n->state = w->cfg.ops.start(w->cfg.arg, at, node_clock(n, w->now));
     world_touch(w, at);
 }
 
@@ -416,7 +384,7 @@ void world_crash(struct world *w, unsigned at)
     struct node *n = &w->nodes[at];
 
     if (n->state)
-        w->cfg.ops.stop(w->cfg.arg, at, n->state);
+        w->cfg.ops.stop(n->state);
     n->state = NULL;
     n->paused = false;
     n->stamp++;
@@ -451,7 +419,7 @@ void world_resume(struct world *w, unsigned at)
     n->paused = false;
     n->tick_at = VI_NEVER;
     if (n->state) {
-        vi_time t = world_clock(n, w->cfg.ops.deadline(w->cfg.arg, at, n->state));
+        vi_time t = world_clock(n, w->cfg.ops.deadline(n->state));
 
         if (t <= w->now) { /* overdue: before what waits in the socket */
             n->tick_at = w->now;
@@ -498,6 +466,13 @@ void world_at(struct world *w, vi_time at, void (*fn)(void *arg, struct world *w
     push(w, at > w->now ? at : w->now, (struct item){.kind = CALL, .fn = fn, .arg = arg, .a = a});
 }
 
+void world_after(struct world *w, vi_time delay, void (*fn)(void *arg), const void *arg,
+                 size_t size)
+{
+    push(w, w->now + delay,
+         (struct item){.kind = CALL, .fn_of_data = fn, .data = copy_of(arg, size)});
+}
+
 /* ---- running -------------------------------------------------------------------------------- */
 
 /* FNV-1a over words of eight bytes: it has to tell runs apart, and is run over every datagram. */
@@ -533,7 +508,10 @@ static void handle(struct world *w, struct item *it)
 
     if (it->kind == CALL) {
         record(w, it);
-        it->fn(it->arg, w, it->a);
+        if (it->fn)
+            it->fn(it->arg, w, it->a);
+        else
+            it->fn_of_data(it->data);
         return;
     }
     if (it->kind == TICK) {
@@ -541,7 +519,7 @@ static void handle(struct world *w, struct item *it)
             return;
         n->tick_at = VI_NEVER;
         record(w, it);
-        ops->tick(w->cfg.arg, it->node, n->state, node_clock(n, w->now));
+        ops->tick(n->state, node_clock(n, w->now));
     } else {
         if (!n->state || n->mute)
             return;
@@ -550,8 +528,7 @@ static void handle(struct world *w, struct item *it)
             return;
         }
         record(w, it);
-        ops->deliver(w->cfg.arg, it->node, n->state, node_clock(n, w->now), it->from, it->data,
-                     it->len);
+        ops->deliver(n->state, node_clock(n, w->now), it->from, it->data, it->len);
     }
     world_touch(w, it->node);
 }
@@ -573,5 +550,20 @@ void world_run(struct world *w, vi_time until)
     while (world_step(w, until))
         ;
     if (until > w->now)
+        w->now = until;
+}
+
+void world_run_for(struct world *w, vi_time duration)
+{
+    world_run(w, w->now + duration);
+}
+
+void world_run_unless(struct world *w, vi_time duration, const char *failure)
+{
+    vi_time until = w->now + duration;
+
+    while (!failure[0] && world_step(w, until))
+        ;
+    if (!failure[0])
         w->now = until;
 }

@@ -11,19 +11,24 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/rng.h"
+#include "tests/sim/engine/tools.h"
 
 struct world;
 
-/* All are called with the node's own clock (see world_clock_rate()); arg is the config's. */
+/* All are called with the node's own clock (see world_clock_rate()). */
 struct world_ops {
-    /* Makes node n, life counts from 0 (1: after the first restart). NULL: it can't; stays down. */
-    void *(*start)(void *arg, struct world *w, unsigned n, unsigned life, vi_time now);
-    void (*stop)(void *arg, unsigned n, void *node); /* crash, or the end of the world */
-    void (*deliver)(void *arg, unsigned n, void *node, vi_time now, unsigned from,
-                    const uint8_t *data, size_t len);
-    void (*tick)(void *arg, unsigned n, void *node, vi_time now); /* its deadline has come */
-    vi_time (*deadline)(void *arg, unsigned n, const void *node);
+    /* Makes node n; arg is the config's. NULL: it can't, and stays down. */
+    void *(*start)(void *arg, unsigned n, vi_time now);
+    void (*stop)(void *node); /* crash, or the end of the world */
+    void (*deliver)(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len);
+    void (*tick)(void *node, vi_time now); /* its deadline has come */
+    vi_time (*deadline)(const void *node);
 };
+
+static inline vi_time sooner(vi_time a, vi_time b)
+{
+    return a < b ? a : b;
+}
 
 /* Chances are 0 … 1. */
 struct world_net {
@@ -31,6 +36,7 @@ struct world_net {
     double loss, duplicate;
     double reorder; /* chance that reorder_delay is added */
     vi_time reorder_delay;
+    vi_time duplicate_delay; /* is added for the second copy */
 };
 
 struct world_config {
@@ -41,7 +47,7 @@ struct world_config {
     void *arg;
 };
 
-/* Nodes are down at first. NULL: no memory. Time starts at 1 s (so that 0 can mean never). */
+/* Nodes are down at first. Time starts at 1 s (so that 0 can mean never). */
 struct world *world_new(const struct world_config *cfg);
 void world_free(struct world *w);
 
@@ -59,6 +65,9 @@ void world_send(struct world *w, unsigned from, unsigned to, const uint8_t *data
 /* fn(arg, w, a) at a time of the world. */
 void world_at(struct world *w, vi_time at, void (*fn)(void *arg, struct world *w, uint64_t a),
               void *arg, uint64_t a);
+/* After a while, fn gets a copy of the `size` bytes at arg. */
+void world_after(struct world *w, vi_time delay, void (*fn)(void *arg), const void *arg,
+                 size_t size);
 
 void world_start(struct world *w, unsigned n); /* also restarts */
 void world_crash(struct world *w, unsigned n); /* datagrams to it under way find nobody */
@@ -88,6 +97,9 @@ void world_touch(struct world *w, unsigned n);
 /* Handles the next thing, if it is not later than `until`. false: there is none. */
 bool world_step(struct world *w, vi_time until);
 void world_run(struct world *w, vi_time until); /* up to and including; then now = until */
+void world_run_for(struct world *w, vi_time duration);
+/* The same, but it stops as soon as `failure` has a text. */
+void world_run_unless(struct world *w, vi_time duration, const char *failure);
 
 uint64_t world_hash(const struct world *w); /* of all that was handled so far */
 /* Memory that the world itself holds: nodes, what is under way. */

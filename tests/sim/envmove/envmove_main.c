@@ -14,7 +14,6 @@
  * left; and an operator's order to move what was left works where there is room.
  *
  * SEEDS=100, SEED=1 (the first); one seed alone, with what happens: SEEDS=1 SEED=n TRACE=1. */
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,21 +26,15 @@ static struct {
         struck[EW_FAULTS];
 } sum;
 
-static unsigned number(const char *name, unsigned otherwise)
-{
-    const char *v = getenv(name);
-    return v ? (unsigned)strtoul(v, NULL, 10) : otherwise;
-}
-
 static void shortage(void)
 {
     for (unsigned i = 0; i < 12; i++) {
         for (unsigned n = 0; n < ew->n_hosts; n++) {
             struct envmove_event ev = {.kind = ENVMOVE_EV_SHORT, .env = ew->env[0].id, .pct = 50};
-            if (ew->host[n].domain == 0 && ew->host[n].moves)
-                envmoves_step(ew->host[n].moves, ew_local(&ew->host[n]), &ev);
+            if (ew->host[n].domain == 0)
+                (void)simhost_tell_moves(ew_host(n), &ev);
         }
-        ew_turn(ew->now + 5 * VI_SEC);
+        site_run(&ew->site, 5 * VI_SEC);
     }
 }
 
@@ -52,8 +45,8 @@ static void look_at_hostile(void)
     for (unsigned n = 0; n < ew->n_hosts; n++) {
         struct envmove_view v;
         unsigned pos = 0, of_host = 0;
-        while (ew->host[n].domain == 1 && ew->host[n].moves &&
-               envmove_next(ew->host[n].moves, &pos, &v)) {
+        while (ew->host[n].domain == 1 && ew_host(n)->moves &&
+               envmove_next(ew_host(n)->moves, &pos, &v)) {
             leases += v.part == ENVMOVE_LEASE;
             of_host += v.part == ENVMOVE_ROOM && !v.over;
         }
@@ -73,8 +66,7 @@ static void hostile(void)
 {
     static struct envmove_msg m;
     for (unsigned i = 0; i < 240; i++) {
-        struct ew_host *to = &ew->host[ew->rep[1]];
-        struct envmove_event ev = {.kind = ENVMOVE_EV_MESSAGE, .peer = ew->host[0].id};
+        struct envmove_event ev = {.kind = ENVMOVE_EV_MESSAGE, .peer = ew_host(0)->who->id};
         uint8_t b[ENVMOVE_MESSAGE_MAX];
         int n;
         if (i % 20 == 0) { /* another one; those before are asked for no more */
@@ -85,7 +77,7 @@ static void hostile(void)
             m.plan.n = 1 + vi_rng_below(&ew->rng, ENVMOVE_GUESTS);
             for (unsigned k = 0; k < m.plan.n; k++) {
                 vi_rng_id(&ew->rng, &m.plan.g[k].uuid);
-                m.plan.g[k].from = ew->host[0].id;
+                m.plan.g[k].from = ew_host(0)->who->id;
                 m.plan.g[k].kb = 1 + vi_rng_below(&ew->rng, 1 << 21);
                 m.plan.g[k].pct = vi_rng_below(&ew->rng, 200);
             }
@@ -94,9 +86,8 @@ static void hostile(void)
         n = envmove_encode(&m, b, sizeof b);
         ev.data = b;
         ev.len = n > 0 ? (size_t)n : 0;
-        if (to->moves)
-            envmoves_step(to->moves, ew_local(to), &ev);
-        ew_turn(ew->now + VI_SEC / 2);
+        (void)simhost_tell_moves(ew_host(ew->rep[1]), &ev);
+        site_run(&ew->site, VI_SEC / 2);
         look_at_hostile();
     }
 }
@@ -104,7 +95,7 @@ static void hostile(void)
 static const char *open_ones(unsigned n)
 {
     static char text[160];
-    struct ew_host *h = &ew->host[n];
+    const struct simhost *h = ew_host(n);
     struct handover_view hv;
     struct envmove_view v;
     unsigned pos = 0;
@@ -132,14 +123,14 @@ static const char *judge(void)
         const char *bad = open_ones(n);
         if (bad)
             return bad;
-        for (unsigned i = 0; i < ew->host[n].n_records; i++)
-            if (!ew->host[n].record[i].gone && !ew->host[n].record[i].of_handover)
+        for (unsigned i = 0; i < ew_host(n)->records.n; i++)
+            if (ew_host(n)->records.all[i].kind == RECORD_MOVE)
                 return "a grant or a lease is left in a journal";
     }
     for (unsigned g = 0; g < ew->n_guests; g++) {
         unsigned runs = ew_running(g, NULL), copies = 0;
         for (unsigned n = 0; n < ew->n_hosts; n++)
-            copies += ew->host[n].copy[g].is != EW_ABSENT;
+            copies += simhost_state(ew_host(n), g) != COPY_ABSENT;
         if (runs != 1 && !(runs == 0 && ew->guest[g].may_be_gone)) {
             snprintf(text, sizeof text, "guest %u: %u copies run", g, runs);
             return text;
@@ -158,12 +149,12 @@ static const char *resolve(unsigned domain)
 {
     if (!ew->roomy)
         return NULL;
-    ew->n_faults = 0;
+    memset(ew->site.fault, 0, sizeof ew->site.fault);
     if (ew_order(0, domain))
         return "an order isn't taken";
-    ew_turn(ew->now + 900 * VI_SEC);
-    if (ew->bad[0])
-        return ew->bad;
+    site_run(&ew->site, 900 * VI_SEC);
+    if (ew->site.failure[0])
+        return ew->site.failure;
     for (unsigned g = 0; g < ew->n_guests; g++) {
         int where = -1;
         if (ew->guest[g].env == 0 && !ew->guest[g].pinned && ew_running(g, &where) == 1 &&
@@ -180,7 +171,7 @@ static const char *play(uint64_t seed, bool trace)
     ew_begin(seed);
     ew->trace = trace;
     to = 1 + vi_rng_below(&ew->rng, ew->n_domains - 1);
-    ew_turn(ew->now + 2 * VI_SEC);
+    site_run(&ew->site, 2 * VI_SEC);
     ew->forbidden = seed % 21 == 10;
     if (seed % 7 == 3)
         hostile();
@@ -192,42 +183,38 @@ static const char *play(uint64_t seed, bool trace)
             (void)ew_order(
                 1, to != ew->env[1].home ? to : 0); /* to the same domain, if that isn't its own */
     }
-    ew_turn(ew->now + 1800 * VI_SEC);
+    site_run(&ew->site, 1800 * VI_SEC);
     sum.undecided += ew_operator_decides();
-    ew_turn(ew->now + 1000 * VI_SEC);
-    bad = ew->bad[0] ? ew->bad : judge();
+    site_run(&ew->site, 1000 * VI_SEC);
+    bad = ew->site.failure[0] ? ew->site.failure : judge();
     return bad ? bad : resolve(to);
 }
 
 static void one(uint64_t seed, bool trace)
 {
-    static char text[240];
     const char *bad = play(seed, trace);
-    if (bad) {
-        sum.failed++;
-        snprintf(text, sizeof text, "%s", bad);
-        if (sum.failed <= 20)
-            printf("SEED=%llu: %s\n", (unsigned long long)seed, text);
-        for (unsigned k = 0; k < ew->n_faults && sum.failed <= 20; k++)
-            printf("    %s at point %u of %u\n", ew_fault_names[ew->what[k]], ew->at[k], ew->point);
-    } else
-        sum.passed++;
-    for (unsigned k = 0; k < ew->n_faults; k++)
-        sum.struck[ew->what[k]] += ew->at[k] < ew->point;
+    bool shown = bad && ++sum.failed <= 20;
+
+    sum.passed += !bad;
+    if (shown)
+        printf("SEED=%llu: %s\n", (unsigned long long)seed, bad);
+    for (const struct site_fault *f = ew->site.fault; f < ew->site.fault + SITE_FAULTS; f++) {
+        if (shown && f->what)
+            printf("    %s at point %u of %u\n", ew_fault_names[f->what], f->at, ew->site.points);
+        sum.struck[f->what] += f->at < ew->site.points;
+    }
     sum.moved += ew->moved;
     sum.splits += ew->splits;
     sum.refused += ew->refused;
     sum.taken_over += ew->taken_over;
     sum.shifts += ew->shifts;
-    ew_end();
+    site_close(&ew->site);
 }
 
 int main(void)
 {
-    unsigned first = number("SEED", 1), n = number("SEEDS", 100);
+    unsigned first = setting("SEED", 1), n = setting("SEEDS", 100);
     bool trace = getenv("TRACE") != NULL;
-    if (sodium_init() < 0)
-        return 1;
     for (unsigned i = 0; i < n; i++)
         one(first + i, trace);
     printf("faults that struck:");

@@ -2,7 +2,6 @@
  * hooks.h. */
 #include "tests/sim/envmove/hooks.h"
 
-#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -25,17 +24,12 @@ static unsigned domain_of(const struct vi_id *id)
 
 static void add_host(unsigned domain)
 {
-    struct ew_host *h = &ew->host[ew->n_hosts++];
-    uint8_t seed[32];
-    vi_rng_id(&ew->rng, &h->id);
-    vi_rng_id(&ew->rng, &h->boot);
-    vi_rng_id(&ew->rng, &h->journal);
-    h->boot.b[15] = 0;
+    unsigned n = ew->n_hosts++;
+    struct ew_host *h = &ew->host[n];
+
+    world_clock_rate(ew->site.w, n, 0.9 + vi_rng_unit(&ew->rng) * 0.2);
+    ew_host(n)->clock_offset = (vi_time)vi_rng_below(&ew->rng, 1000000) * VI_SEC;
     h->domain = domain;
-    vi_rng_bytes(&ew->rng, seed, sizeof seed);
-    crypto_sign_seed_keypair(h->pk, h->sk, seed);
-    h->rate = 0.9 + vi_rng_unit(&ew->rng) * 0.2;
-    h->offset = (vi_time)vi_rng_below(&ew->rng, 1000000) * VI_SEC;
     h->capacity_kb = (ew->roomy ? 32 : ew->tight ? 4 : 8) * GIB;
     h->capacity_pct = ew->roomy ? 1600 : 400;
 }
@@ -45,7 +39,7 @@ static uint64_t used_kb(unsigned n, double *pct)
     uint64_t kb = 0;
     *pct = 0;
     for (unsigned g = 0; g < ew->n_guests; g++)
-        if (ew->host[n].copy[g].is != EW_ABSENT) {
+        if (simhost_copy(ew_host(n), g)) {
             kb += ew->guest[g].kb;
             *pct += ew->guest[g].pct;
         }
@@ -61,14 +55,11 @@ static void add_guest(unsigned env, unsigned domain, bool pinned, uint64_t kb, d
         if (ew->host[n].domain != domain || used_kb(n, &used) + kb > ew->host[n].capacity_kb ||
             used + pct > ew->host[n].capacity_pct)
             continue;
-        vi_rng_id(&ew->rng, &g->uuid);
         g->env = env;
         g->pinned = pinned;
         g->kb = kb;
         g->pct = pct;
-        ew->host[n].copy[ew->n_guests].is = EW_RUNS;
-        ew->host[n].copy[ew->n_guests].domid = ++ew->host[n].next_domid;
-        ew->n_guests++;
+        simhost_create(ew_host(n), ew->n_guests++, COPY_RUNS);
         return;
     }
 }
@@ -87,22 +78,27 @@ static void add_faults(void)
 {
     static const unsigned range[] = {12, 30, 60, 120, 300};
     unsigned n = vi_rng_below(&ew->rng, 10);
-    ew->at_go = vi_rng_below(&ew->rng, 3) == 0;
-    ew->n_faults = n == 0 ? 0 : n < 6 ? 1 : n < 9 ? 2 : 3;
-    for (unsigned k = 0; k < ew->n_faults; k++) {
-        ew->what[k] = (enum ew_fault)(1 + vi_rng_below(&ew->rng, EW_FAULTS - 1));
-        ew->at[k] = vi_rng_below(&ew->rng, ew->at_go ? 12 : range[vi_rng_below(&ew->rng, 5)]);
+    bool at_go = vi_rng_below(&ew->rng, 3) == 0; /* only where GO is said or written */
+    unsigned faults = n == 0 ? 0 : n < 6 ? 1 : n < 9 ? 2 : 3;
+
+    ew->site.only_points = at_go ? "envmove.go" : NULL;
+    for (struct site_fault *f = ew->site.fault; f < ew->site.fault + faults; f++) {
+        f->what = 1 + (int)vi_rng_below(&ew->rng, EW_FAULTS - 1);
+        f->at = vi_rng_below(&ew->rng, at_go ? 12 : range[vi_rng_below(&ew->rng, 5)]);
     }
 }
 
 void ew_populate(void)
 {
+    struct world_net *net = world_net(ew->site.w);
     unsigned first, second;
     ew->roomy = ew->seed % 3 == 0;
     ew->tight = ew->seed % 3 == 1;
     ew->n_domains = 2 + vi_rng_below(&ew->rng, EW_DOMAINS - 1);
-    ew->loss = vi_rng_below(&ew->rng, 3) * 4;
-    ew->delay = (vi_time)(5 + vi_rng_below(&ew->rng, 200)) * VI_MSEC;
+    net->loss = vi_rng_below(&ew->rng, 3) * .04;
+    net->duplicate = 1.0 / 30;
+    net->delay_min = VI_MSEC;
+    net->delay_max = (5 + vi_rng_below(&ew->rng, 200)) * VI_MSEC;
     for (unsigned d = 0; d < ew->n_domains; d++) {
         unsigned n = 3 + vi_rng_below(&ew->rng, 3);
         ew->limits[d] = ew->roomy ? 32 : 2 + vi_rng_below(&ew->rng, 6);
@@ -132,24 +128,15 @@ void ew_populate(void)
 
 /* ---- what the cores ask ---- */
 
-bool ew_key_of(void *arg, const struct vi_id *peer, uint8_t pk[32])
-{
-    unsigned n = ew_host_of(peer);
-    (void)arg;
-    if (n < ew->n_hosts)
-        memcpy(pk, ew->host[n].pk, 32);
-    return n < ew->n_hosts;
-}
-
 static struct ew_host *self(void *arg)
 {
-    return &ew->host[(uintptr_t)arg];
+    return &ew->host[((struct simhost *)arg)->n];
 }
 
 static enum envmove_kin kin(void *arg, const struct vi_id *peer, struct vi_id *domain)
 {
-    unsigned n = ew_host_of(peer);
-    if (n >= ew->n_hosts)
+    unsigned n = directory_find(&ew->site.directory, peer);
+    if (n == NOBODY)
         return ENVMOVE_STRANGER;
     domain_id(domain, ew->host[n].domain);
     return ew->host[n].domain == self(arg)->domain ? ENVMOVE_OWN : ENVMOVE_FOREIGN;
@@ -160,7 +147,7 @@ static bool representative(void *arg, const struct vi_id *domain, struct vi_id *
     unsigned d = domain ? domain_of(domain) : self(arg)->domain;
     if (d >= ew->n_domains)
         return false;
-    *peer = ew->host[ew->rep[d]].id;
+    *peer = ew_host(ew->rep[d])->who->id;
     return true;
 }
 
@@ -191,8 +178,8 @@ static unsigned hosts(void *arg, const struct vi_id *id, const struct vi_id *hom
     (void)id;
     (void)home;
     for (unsigned i = 0; i < ew->n_hosts && n < most; i++)
-        if (ew->host[i].domain == self(arg)->domain && ew->host[i].moves)
-            out[n++] = ew->host[i].id;
+        if (ew->host[i].domain == self(arg)->domain && ew_host(i)->moves)
+            out[n++] = ew_host(i)->who->id;
     return n;
 }
 
@@ -210,9 +197,10 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
 
 static bool arriving(void *arg, const struct vi_id *uuid)
 {
+    const struct simhost *h = arg;
     struct handover_view v;
     unsigned pos = 0;
-    while (handover_next(self(arg)->handovers, &pos, &v))
+    while (handover_next(h->handovers, &pos, &v))
         if (v.role == HANDOVER_DESTINATION && !v.over && v.state != HANDOVER_DEST_ABORTED &&
             v.state != HANDOVER_DEST_LOST && v.state != HANDOVER_DEST_RUNNING &&
             v.state != HANDOVER_DEST_ADMITTING && vi_id_equal(&v.guest->uuid, uuid))
@@ -222,28 +210,27 @@ static bool arriving(void *arg, const struct vi_id *uuid)
 
 static bool guest_here(void *arg, const struct vi_id *uuid, bool *busy)
 {
-    const struct ew_host *h = self(arg);
-    unsigned g = ew_guest_of(uuid);
+    const struct simhost *h = arg;
     *busy = handover_has_guest(h->handovers, uuid);
-    return g < ew->n_guests && h->copy[g].is != EW_ABSENT && !arriving(arg, uuid);
+    return simhost_copy(h, ew_guest_of(uuid)) && !arriving(arg, uuid);
 }
 
 /* What is taken by guests that are here and by those that a handover brings. */
-static uint64_t taken(void *arg, double *pct)
+static uint64_t taken(struct simhost *h, double *pct)
 {
-    const struct ew_host *h = self(arg);
-    uint64_t kb = 0;
-    double promised;
-    *pct = 0;
-    for (unsigned g = 0; g < ew->n_guests; g++)
-        if (h->copy[g].is != EW_ABSENT && !arriving(arg, &ew->guest[g].uuid)) {
-            kb += ew->guest[g].kb;
-            *pct += ew->guest[g].pct;
+    uint64_t kb;
+
+    (void)handover_promised(h->handovers, &kb, pct);
+    for (unsigned k = 0; k < h->n_copies; k++) {
+        const struct ew_guest *g = &ew->guest[h->copy[k].guest];
+        struct vi_id uuid = numbered_id('g', h->copy[k].guest);
+
+        if (!arriving(h, &uuid)) {
+            kb += g->kb;
+            *pct += g->pct;
         }
-    uint64_t more;
-    (void)handover_promised(h->handovers, &more, &promised);
-    *pct += promised;
-    return kb + more;
+    }
+    return kb;
 }
 
 static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
@@ -258,8 +245,8 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
     out->free_pct = h->capacity_pct - pct;
     for (unsigned g = 0; g < ew->n_guests; g++) {
         const struct ew_guest *x = &ew->guest[g];
-        struct vi_id of;
-        if (h->copy[g].is == EW_ABSENT)
+        struct vi_id uuid = numbered_id('g', g), of;
+        if (!simhost_copy(arg, g))
             continue;
         domain_id(&of, ew->env[x->env].home);
         if (vi_id_equal(&of, home)) {
@@ -267,16 +254,17 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
             out->of_home.kb += x->kb;
             out->of_home.pct += x->pct;
         }
-        if (arriving(arg, &x->uuid) ||
-            (!vi_id_is_zero(id) && !vi_id_equal(id, &ew->env[x->env].id)) || out->n >= ENVMOVE_SEEN)
+        if (arriving(arg, &uuid) || (!vi_id_is_zero(id) && !vi_id_equal(id, &ew->env[x->env].id)) ||
+            out->n >= ENVMOVE_SEEN)
             continue;
-        out->guest[out->n++] = (struct envmove_guest){.uuid = x->uuid,
-                                                      .env = ew->env[x->env].id,
-                                                      .kb = x->kb,
-                                                      .size_kb = x->kb,
-                                                      .pct = x->pct,
-                                                      .movable = !x->pinned,
-                                                      .running = h->copy[g].is == EW_RUNS};
+        out->guest[out->n++] =
+            (struct envmove_guest){.uuid = uuid,
+                                   .env = ew->env[x->env].id,
+                                   .kb = x->kb,
+                                   .size_kb = x->kb,
+                                   .pct = x->pct,
+                                   .movable = !x->pinned,
+                                   .running = simhost_state(arg, g) == COPY_RUNS};
     }
 }
 
@@ -299,74 +287,78 @@ static bool allows(void *arg, const struct vi_id *id, const struct vi_id *domain
     return !ew->forbidden;
 }
 
-void ew_hooks(struct envmove_hooks *h, unsigned n)
+void ew_configure(struct simhost *h, struct envmove_config *c)
 {
-    *h = (struct envmove_hooks){.arg = (void *)(uintptr_t)n,
-                                .kin = kin,
-                                .representative = representative,
-                                .env = env,
-                                .allows = allows,
-                                .hosts = hosts,
-                                .domains = domains,
-                                .look = look,
-                                .guest = guest_here,
-                                .arriving = arriving,
-                                .can_take = can_take};
+    c->hooks = (struct envmove_hooks){.arg = h,
+                                      .kin = kin,
+                                      .representative = representative,
+                                      .env = env,
+                                      .allows = allows,
+                                      .hosts = hosts,
+                                      .domains = domains,
+                                      .look = look,
+                                      .guest = guest_here,
+                                      .arriving = arriving,
+                                      .can_take = can_take};
+}
+
+int ew_describe(struct simhost *h, unsigned guest, struct handover_guest *offer)
+{
+    if (simhost_state(h, guest) != COPY_RUNS)
+        return VI_ESTATE;
+    offer->env = ew->env[ew->guest[guest].env].id;
+    offer->domid = simhost_copy(h, guest)->domid;
+    offer->kb = ew->guest[guest].kb;
+    offer->pct = ew->guest[guest].pct;
+    return 0;
 }
 
 /* A guest that comes: its lease keeps its room; one of another domain has no other way in. */
-int ew_admit(unsigned n, const struct vi_id *handover, char *why, size_t cap)
+int ew_admit(struct simhost *h, const struct handover_view *v, struct handover_event *answer,
+             char why[HANDOVER_WHY])
 {
-    struct ew_host *h = &ew->host[n];
-    struct handover_view v;
     uint64_t kb = 0, leased_kb;
     double pct = 0, leased_pct;
-    unsigned from;
-    bool leased;
-    if (!handover_find(h->handovers, handover, &v))
-        return VI_ENOTFOUND;
-    from = ew_host_of(&v.peer);
-    leased = envmove_lease_of(h->moves, ew_local(h), &v.guest->uuid, &v.peer, &kb, &pct);
-    if (!leased && ew->host[from].domain != h->domain) {
-        snprintf(why, cap, "no lease");
+    bool leased = envmove_lease_of(h->moves, simhost_now(h), &v->guest->uuid, &v->peer, &kb, &pct);
+
+    (void)answer;
+    if (!leased && self(site_host(h->site, &v->peer))->domain != self(h)->domain) {
+        snprintf(why, HANDOVER_WHY, "no lease");
         return VI_EREFUSED;
     }
-    if (h->copy[ew_guest_of(&v.guest->uuid)].is != EW_ABSENT)
+    if (simhost_copy(h, ew_guest_of(&v->guest->uuid)))
         return VI_EEXIST;
+
     (void)envmove_leased(h->moves, &leased_kb, &leased_pct);
-    return can_take((void *)(uintptr_t)n, v.guest->kb, v.guest->pct, leased_kb - kb,
-                    leased_pct - pct, why, cap);
+    return can_take(h, v->guest->kb, v->guest->pct, leased_kb - kb, leased_pct - pct, why,
+                    HANDOVER_WHY);
 }
 
 /* ---- what must never be ---- */
 
-static bool has_lease(unsigned n, const struct vi_id *move, const struct vi_id *guest)
+static bool has_lease(const struct vi_id *host, const struct vi_id *move, const struct vi_id *guest)
 {
-    struct ew_host *h = &ew->host[n];
+    struct simhost *h = site_host(&ew->site, host);
     struct envmove_view v;
     unsigned pos = 0;
     struct vi_id key;
-    if (h->boot.b[15] > 0)
+    if (h->reboots)
         return true; /* it was booted since: nobody could know */
     if (!h->moves) {
         envmove_lease_key(&key, move, guest);
-        for (unsigned i = 0; i < h->n_records; i++)
-            if (!h->record[i].gone && !h->record[i].of_handover &&
-                vi_id_equal(&h->record[i].key, &key))
-                return true;
-        return false;
+        return records_find(&h->records, RECORD_MOVE, &key);
     }
-    if (arriving((void *)(uintptr_t)n, guest) || h->copy[ew_guest_of(guest)].is != EW_ABSENT)
+    if (arriving(h, guest) || simhost_copy(h, ew_guest_of(guest)))
         return true; /* it made use of it */
     while (envmove_next(h->moves, &pos, &v))
         if (v.part == ENVMOVE_LEASE && v.phase == LEASE_LEASED && vi_id_equal(&v.id, move) &&
-            vi_id_equal(&v.guest[0].uuid, guest) && ew_local(h) <= v.until)
+            vi_id_equal(&v.guest[0].uuid, guest) && simhost_now(h) <= v.until)
             return true;
     return false;
 }
 
 /* All leases are there when the first of a move's hosts goes. */
-void ew_look_at_record(unsigned n, const uint8_t *data, size_t len)
+static void look_at_record(const struct simhost *h, const uint8_t *data, size_t len)
 {
     static struct envmove_grant g;
     struct envmove_lease e;
@@ -383,19 +375,19 @@ void ew_look_at_record(unsigned n, const uint8_t *data, size_t len)
             return;
     if (ew->n_moves < EW_MOVES)
         ew->move[ew->n_moves++] =
-            (struct ew_move){.id = g.move, .host = n, .boot = ew->host[n].boot.b[15]};
+            (struct ew_move){.id = g.move, .host = h->n, .reboots = h->reboots};
     for (unsigned i = 0; i < g.plan.n; i++)
         if (g.plan.g[i].state == ENVMOVE_WAITS && !vi_id_is_zero(&g.plan.g[i].to) &&
-            !has_lease(ew_host_of(&g.plan.g[i].to), &g.move, &g.plan.g[i].uuid))
+            !has_lease(&g.plan.g[i].to, &g.move, &g.plan.g[i].uuid))
             ew_bad("GO, and guest %u has no lease", ew_guest_of(&g.plan.g[i].uuid));
 }
 
 /* A lease that is trusted is there. */
-void ew_look_at_move(unsigned n, const struct envmove_effect *fx)
+static void look_at_move(struct simhost *h, const struct envmove_effect *fx)
 {
-    if (!has_lease(ew_host_of(&fx->peer), &fx->id, &fx->guest))
-        ew_bad("host %u hands guest %u over, whose lease is gone", n, ew_guest_of(&fx->guest));
-    if (ew->host[ew_host_of(&fx->peer)].domain == ew->host[n].domain)
+    if (!has_lease(&fx->peer, &fx->id, &fx->guest))
+        ew_bad("host %u hands guest %u over, whose lease is gone", h->n, ew_guest_of(&fx->guest));
+    if (self(site_host(h->site, &fx->peer))->domain == self(h)->domain)
         ew_bad("a guest of a move goes to a host of its own domain");
 }
 
@@ -403,43 +395,42 @@ static void look_at_limits(unsigned domain)
 {
     unsigned of[EW_DOMAINS] = {0};
     for (unsigned n = 0; n < ew->n_hosts; n++)
-        for (unsigned g = 0; g < ew->n_guests && ew->host[n].domain == domain; g++)
-            of[ew->env[ew->guest[g].env].home] += ew->host[n].copy[g].is != EW_ABSENT;
+        for (unsigned k = 0; k < ew_host(n)->n_copies && ew->host[n].domain == domain; k++)
+            of[ew->env[ew->guest[ew_host(n)->copy[k].guest].env].home]++;
     for (unsigned d = 0; d < ew->n_domains; d++)
         if (d != domain && of[d] > ew->limits[domain])
             ew_bad("domain %u has %u guests of domain %u and takes in %u", domain, of[d], d,
                    ew->limits[domain]);
 }
 
-void ew_look_at_host(unsigned n)
+void ew_look_at_host(struct simhost *h)
 {
-    struct ew_host *h = &ew->host[n];
+    const struct ew_host *has = self(h);
     uint64_t kb, have;
     double pct, have_pct;
-    for (unsigned g = 0; g < ew->n_guests; g++)
-        if (h->copy[g].is == EW_RUNS && ew_running(g, NULL) > 1)
-            ew_bad("guest %u runs twice", g);
-    look_at_limits(h->domain);
+    for (const struct guest_copy *c = h->copy; c < h->copy + h->n_copies; c++)
+        if (c->is == COPY_RUNS && ew_running(c->guest, NULL) > 1)
+            ew_bad("guest %u runs twice", c->guest);
+    look_at_limits(has->domain);
     if (!h->moves)
         return;
     (void)envmove_leased(h->moves, &kb, &pct);
-    have = taken((void *)(uintptr_t)n, &have_pct);
-    if (kb + have > h->capacity_kb || pct + have_pct > h->capacity_pct + 0.5)
-        ew_bad("host %u is over-committed: %.1f of %.1f GiB, %.0f of %.0f %%", n,
-               (double)(kb + have) / GIB, (double)h->capacity_kb / GIB, pct + have_pct,
-               h->capacity_pct);
+    have = taken(h, &have_pct);
+    if (kb + have > has->capacity_kb || pct + have_pct > has->capacity_pct + 0.5)
+        ew_bad("host %u is over-committed: %.1f of %.1f GiB, %.0f of %.0f %%", h->n,
+               (double)(kb + have) / GIB, (double)has->capacity_kb / GIB, pct + have_pct,
+               has->capacity_pct);
 }
 
 /* Once the host has looked at its times. */
-void ew_look_at_leases(unsigned n)
+void ew_look_at_leases(struct simhost *h)
 {
-    struct ew_host *h = &ew->host[n];
     struct envmove_view v;
     unsigned pos = 0;
     while (h->moves && envmove_next(h->moves, &pos, &v))
-        if (v.part == ENVMOVE_LEASE && !arriving((void *)(uintptr_t)n, &v.guest[0].uuid) &&
-            (v.until - ew_local(h) > 60 * VI_SEC || ew_local(h) > v.until))
-            ew_bad("a lease of host %u outlives its term", n);
+        if (v.part == ENVMOVE_LEASE && !arriving(h, &v.guest[0].uuid) &&
+            (v.until - simhost_now(h) > 60 * VI_SEC || simhost_now(h) > v.until))
+            ew_bad("a lease of host %u outlives its term", h->n);
 }
 
 /* Once a host has GO on its disk, and lives, nothing is given back. */
@@ -447,11 +438,11 @@ static void look_at_giving_back(const struct envmove_effect *fx)
 {
     for (unsigned i = 0; i < ew->n_moves; i++)
         if (vi_id_equal(&ew->move[i].id, &fx->id) &&
-            ew->host[ew->move[i].host].boot.b[15] == ew->move[i].boot)
+            ew_host(ew->move[i].host)->reboots == ew->move[i].reboots)
             ew_bad("a move is given back though host %u has GO", ew->move[i].host);
 }
 
-void ew_note(unsigned n, const struct envmove_effect *fx)
+static void note(unsigned n, const struct envmove_effect *fx)
 {
     const char *given_text = move_phase_words("giving back");
     const char *taken_text = move_phase_words("taking over");
@@ -462,6 +453,20 @@ void ew_note(unsigned n, const struct envmove_effect *fx)
     ew->splits += !strncmp(fx->why, "split", 5);
     ew->refused += !strncmp(fx->why, "refused", 7);
     if (ew->trace)
-        printf("%8.2f host %u.%u env %u: %s\n", (double)ew->now / 1e6, ew->host[n].domain, n,
-               env_of(&fx->env), fx->why);
+        printf("%8.2f host %u.%u env %u: %s\n", (double)site_now(&ew->site) / 1e6,
+               ew->host[n].domain, n, env_of(&fx->env), fx->why);
+}
+
+void ew_look_at_effect(struct simhost *h, const struct envmove_effect *fx)
+{
+    if (fx->kind == ENVMOVE_FX_SEND && (!site_host(h->site, &fx->peer) || !fx->len))
+        ew_bad("a message to nobody, or that can't be encoded");
+    else if (fx->kind == ENVMOVE_FX_PERSIST && site_now(h->site) >= h->disk_fails_until)
+        look_at_record(h, fx->data, fx->len);
+    else if (fx->kind == ENVMOVE_FX_MOVE && fx->shift)
+        ew->shifts++;
+    else if (fx->kind == ENVMOVE_FX_MOVE)
+        look_at_move(h, fx);
+    else if (fx->kind == ENVMOVE_FX_NOTE)
+        note(h->n, fx);
 }

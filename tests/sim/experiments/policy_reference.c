@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "tests/sim/experiments/policy_run.h"
+#include "tests/sim/engine/tools.h"
 
 #define EPS 1e-6
 
@@ -342,21 +343,19 @@ static void evaluate(struct central *c)
     pw_create_due(c->w);
 }
 
-bool policy_reference_play(struct pw_world *w)
+void policy_reference_play(struct pw_world *w)
 {
     const struct pw_scenario *s = w->s;
     struct central c = {.w = w, .waits_for = PW_NOWHERE};
     vi_time next = 0;
-    bool ok;
 
-    c.env = calloc(s->n_envs + 1, sizeof *c.env);
-    c.place = calloc(PW_GUESTS, sizeof *c.place);
-    c.pack = calloc(w->n_guests + 1, sizeof *c.pack);
-    c.planned = calloc(w->n_guests + 1, sizeof *c.planned);
-    c.left = calloc(s->n_hosts, sizeof *c.left);
-    c.left_kb = calloc(s->n_hosts, sizeof *c.left_kb);
-    ok = c.env && c.place && c.pack && c.planned && c.left && c.left_kb;
-    while (ok && w->now < s->length && !pw_over(w)) {
+    c.env = zeroed(s->n_envs + 1, sizeof *c.env);
+    c.place = zeroed(PW_GUESTS, sizeof *c.place);
+    c.pack = zeroed(w->n_guests + 1, sizeof *c.pack);
+    c.planned = zeroed(w->n_guests + 1, sizeof *c.planned);
+    c.left = zeroed(s->n_hosts, sizeof *c.left);
+    c.left_kb = zeroed(s->n_hosts, sizeof *c.left_kb);
+    while (w->now < s->length && !pw_over(w)) {
         vi_time t = pw_next(w),
                 o = c.next_order < s->n_orders ? s->order[c.next_order].at : VI_NEVER;
 
@@ -376,5 +375,4 @@ bool policy_reference_play(struct pw_world *w)
     free(c.planned);
     free(c.left);
     free(c.left_kb);
-    return ok;
 }

@@ -25,43 +25,33 @@ static void play_static(struct pw_world *w)
     }
 }
 
-static bool play_violin(struct pw_run *r)
+static void play_violin(struct pw_run *r)
 {
     struct violin_config c;
     struct violin *v;
-    bool ok;
 
     violin_config_init(&c, r->seed);
     c.stall = r->system == PW_VIOLIN_20S ? PW_STALL : 0;
     c.say = say;
     v = violin_new(&c, r->w);
-    ok = v && violin_play(v);
-    if (v)
-        r->hash = violin_hash(v);
+    violin_play(v);
+    r->hash = violin_hash(v);
     violin_free(v);
-    return ok;
 }
 
 struct pw_run *policy_run(const struct pw_scenario *s, enum pw_system system, uint64_t seed)
 {
-    struct pw_run *r = calloc(1, sizeof *r);
-    bool ok = true;
+    struct pw_run *r = zeroed(1, sizeof *r);
 
-    if (!r)
-        return NULL;
     r->system = system;
     r->seed = seed;
     r->w = pw_new(s, system == PW_STATIC);
-    if (r->w) {
-        if (system == PW_STATIC)
-            play_static(r->w);
-        else
-            ok = system == PW_REFERENCE ? policy_reference_play(r->w) : play_violin(r);
-    }
-    if (!r->w || !ok || r->w->no_memory) {
-        policy_run_free(r);
-        return NULL;
-    }
+    if (system == PW_STATIC)
+        play_static(r->w);
+    else if (system == PW_REFERENCE)
+        policy_reference_play(r->w);
+    else
+        play_violin(r);
     for (unsigned e = 0; e < s->n_envs; e++)
         pw_settle_env(r->w, e);
     return r;

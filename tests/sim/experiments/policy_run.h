@@ -22,7 +22,6 @@ struct pw_run {
     uint64_t hash;      /* of what the peers did: violin_hash(); 0 for the others */
 };
 
-/* NULL: no memory. */
 struct pw_run *policy_run(const struct pw_scenario *s, enum pw_system system, uint64_t seed);
 void policy_run_aloud(bool aloud); /* print what environment moves say as they go */
 void policy_run_free(struct pw_run *r);
@@ -36,6 +35,6 @@ double pw_overall_s(const struct pw_world *w); /* from the first start to the la
 
 /* ---- systems ---- */
 
-bool policy_reference_play(struct pw_world *w); /* false: no memory */
+void policy_reference_play(struct pw_world *w);
 
 #endif

@@ -38,7 +38,6 @@
  * PAIRS=plain those with disks. ONLY=plain, disk, back, stale, stuck or large leaves out the other
  * parts. ALL=1: all pairs on the way back, too, and for the large guest. */
 #include <malloc.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,7 +55,7 @@ static struct open_ones open_ones(void)
     for (int n = 0; n < 2; n++) {
         struct handover_view v;
         unsigned pos = 0;
-        while (hw->h[n].core && handover_next(hw->h[n].core, &pos, &v)) {
+        while (hw_host(n)->handovers && handover_next(hw_host(n)->handovers, &pos, &v)) {
             if (vi_id_equal(&v.id, &hw_older))
                 continue;
             o.undecided += v.undecided;
@@ -66,9 +65,9 @@ static struct open_ones open_ones(void)
     return o;
 }
 
-static bool has(enum hw_fault f)
+static bool has(int f)
 {
-    return hw->what[0] == f || hw->what[1] == f;
+    return hw->site.fault[0].what == f || hw->site.fault[1].what == f;
 }
 
 static bool host_died(void)
@@ -94,18 +93,20 @@ static const char *judge_copies(void)
 static const char *judge_leftovers(void)
 {
     for (int n = 0; n < 2; n++)
-        if (hw->h[n].dom == HW_PAUSED || hw->h[n].dom == HW_SUSPENDED)
+        if (hw_state(n) == COPY_PAUSED || hw_state(n) == COPY_SUSPENDED)
             return n ? "a copy is left at the destination" : "a copy is left at the source";
     return NULL;
 }
 
 static const char *judge_rename(void)
 {
-    bool alone = hw->what[1] == HW_NONE;
-    const char *name = has(HW_XL_RENAME_D) && hw->at[0] < hw->point ? NULL : HW_NAME;
-    if (!alone || (hw->what[0] != HW_XL_RENAME_S && hw->what[0] != HW_XL_RENAME_D))
+    bool alone = hw->site.fault[1].what == HW_NONE;
+    const char *name =
+        has(HW_XL_RENAME_D) && hw->site.fault[0].at < hw->site.points ? NULL : HW_NAME;
+    if (!alone ||
+        (hw->site.fault[0].what != HW_XL_RENAME_S && hw->site.fault[0].what != HW_XL_RENAME_D))
         return NULL;
-    if (!hw->h[0].moved || hw->h[1].dom != HW_RUNS)
+    if (!hw->h[0].moved || hw_state(1) != COPY_RUNS)
         return "a new name kept it from moving";
     if (name && strcmp(hw->h[1].name, name) != 0)
         return "it did not come under the name it was offered by";
@@ -123,8 +124,8 @@ static const char *judge(void)
 {
     struct open_ones o = open_ones();
     const char *bad;
-    if (hw->overflow)
-        return "too much was in flight";
+    if (hw->site.failure[0])
+        return hw->site.failure;
     if (hw->garbled)
         return "a host had another guest in hand than the offered one";
     if (hw->twice)
@@ -152,16 +153,16 @@ static bool for_destination;
  * there); a disk that is given up at the source is kept at the destination. */
 static bool keeps(int n)
 {
-    if (n == 1 && hw_options.stuck && hw->h[1].dom == HW_PAUSED) {
+    if (n == 1 && hw_options.stuck && hw_state(1) == COPY_PAUSED) {
         /* Where the source's copy is gone, only mending the device model helps. */
-        hw->mended = hw->h[0].dom != HW_SUSPENDED;
+        hw->mended = hw_state(0) != COPY_SUSPENDED;
         if (!hw->mended && hw_options.disk)
             hwd_decided_for(0);
         return hw->mended;
     }
     if (n == 1)
         return hw_options.disk && hwd->copy[0].kind != HWD_TRUE;
-    if (hw->h[1].dom == HW_RUNS || for_destination)
+    if (hw_state(1) == COPY_RUNS || for_destination)
         return false;
     hwd_decided_for(0);
     return true;
@@ -176,16 +177,18 @@ static const char *operator_decides(void)
     for (int n = 0; n < 2; n++) {
         struct handover_view v;
         unsigned pos = 0;
-        while (hw->h[n].core && handover_next(hw->h[n].core, &pos, &v)) {
+        while (hw_host(n)->handovers && handover_next(hw_host(n)->handovers, &pos, &v)) {
             struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE, .id = v.id};
             if (!v.undecided || (n == 1 && for_destination)) /* the source tells it */
                 continue;
             ev.keep = keeps(n);
-            hw_step(n, &ev);
+            (void)simhost_tell(hw_host(n), &ev);
         }
     }
-    hw_turn(hw->now + 300 * VI_SEC);
+    site_run(&hw->site, 300 * VI_SEC);
     o = open_ones();
+    if (hw->site.failure[0])
+        return hw->site.failure;
     if (hw->twice)
         return "two copies ran after an operator's decision";
     if (o.open + o.undecided)
@@ -197,20 +200,20 @@ static const char *operator_decides(void)
 
 static bool older;
 
+/* The caller closes hw->site. */
 static const char *play(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb,
                         unsigned *points)
 {
     const char *bad;
     hw_begin(a * 1000003ULL + b * 31ULL + (unsigned)fa * 7ULL + (unsigned)fb, older, a, fa, b, fb);
-    hw_turn(hw->now + 600 * VI_SEC);
-    *points = hw->point;
+    site_run(&hw->site, 600 * VI_SEC);
+    *points = hw->site.points;
     if (hw_options
             .stuck) /* its fault points go on to the end, and the last fault needs time, too */
-        hw_turn(hw->now + 300 * VI_SEC);
+        site_run(&hw->site, 300 * VI_SEC);
     bad = judge();
     if (!bad && !has(HW_CUT_FOR_GOOD))
         bad = operator_decides();
-    hw_end();
     return bad;
 }
 
@@ -220,12 +223,8 @@ static void run_case(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
 {
     unsigned points;
     const char *bad = play(a, fa, b, fb, &points);
-    if (!bad) {
-        passed++;
-        return;
-    }
-    failed++;
-    if (failed <= 20)
+    passed += !bad;
+    if (bad && ++failed <= 20)
         printf("%s%s%sCASE=\"%u %d %u %d\": %s (%s at point %u, %s at point %u); source %d, "
                "destination "
                "%d\n",
@@ -236,7 +235,8 @@ static void run_case(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
                : hw_options.disk  ? "DISK=1 "
                                   : "",
                a, (int)fa, b, (int)fb, bad, hw_fault_names[fa], a, hw_fault_names[fb], b,
-               (int)hw->h[0].dom, (int)hw->h[1].dom);
+               (int)hw_state(0), (int)hw_state(1));
+    site_close(&hw->site);
 }
 
 static int faults(void)
@@ -260,18 +260,33 @@ static bool in_pairs(int f)
     return !hw_options.back || getenv("ALL") || f <= HW_DISK_D || f >= HW_FAULTS_DISKLESS;
 }
 
-static void all_cases(const char *name, bool pairs)
+/* Messages that are repeated pass fault points again, so some seeds meet more than others. */
+#define UNDISTURBED 4
+
+/* Returns how many fault points it has met. */
+static unsigned undisturbed(const char *name, unsigned seed)
 {
-    unsigned points = 0, a, b, n = 0;
-    const char *bad = play(0, HW_NONE, 0, HW_NONE, &points);
+    unsigned points;
+    const char *bad = play(seed, HW_NONE, 0, HW_NONE, &points);
     if (bad || (!hw->h[0].moved && !hw_options.stuck)) {
         printf("%s: an undisturbed handover fails: %s\n", name, bad ? bad : "it does not move");
         failed++;
     } else
         passed++;
+    site_close(&hw->site);
     if (hw_options.back && !hw_options.stale && hwd->copied >= HWD_BLOCKS) {
         printf("%s: more than what changed was copied\n", name);
         failed++;
+    }
+    return points;
+}
+
+static void all_cases(const char *name, bool pairs)
+{
+    unsigned points = 0, a, b, n = 0;
+    for (unsigned seed = 0; seed < UNDISTURBED; seed++) {
+        unsigned met = undisturbed(name, seed);
+        points = met > points ? met : points;
     }
     for (a = 0; a <= points; a++)
         for (int fa = HW_CRASH_S; fa < faults(); fa++)
@@ -312,8 +327,6 @@ int main(void)
     /* each case makes and frees the same large things */
     mallopt(M_MMAP_THRESHOLD, 64 << 20);
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
-    if (sodium_init() < 0)
-        return 1;
     older = getenv("OLDER") != NULL;
     for_destination = getenv("FOR_D") != NULL;
     hw_options.stale = getenv("STALE") != NULL;

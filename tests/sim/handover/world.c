@@ -1,7 +1,6 @@
 /* Two hosts for the handover core. See world.h. */
 #include "tests/sim/handover/world.h"
 
-#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,6 +9,8 @@
 #include "tests/sim/handover/disks.h"
 
 #define INCOMING "--incoming"
+#define GUEST    0 /* its number */
+#define DOMID    7 /* at the source */
 
 const char *const hw_fault_names[HW_FAULTS] = {
     "none",
@@ -41,39 +42,76 @@ struct hw_options hw_options;
 const struct vi_id hw_older = {.b = {0x66}};
 static struct handover_guest offered;
 
-static void put(enum hw_kind kind, int to, vi_time delay, const struct vi_id *id, int err)
+struct simhost *hw_host(int n)
 {
-    struct hw_item *i;
-    if (hw->n >= HW_QUEUE) {
-        hw->overflow = true;
+    return &hw->site.host[n];
+}
+
+enum copy_state hw_state(int n)
+{
+    return simhost_state(hw_host(n), GUEST);
+}
+
+static vi_time now(void)
+{
+    return site_now(&hw->site);
+}
+
+static uint32_t below(uint32_t n)
+{
+    return vi_rng_below(world_rng(hw->site.w), n);
+}
+
+static bool is_cut(const struct simhost *a, const struct simhost *b)
+{
+    (void)a, (void)b;
+    return now() < hw->cut_until;
+}
+
+static void check_one_runs(void)
+{
+    if (hw_running() == 2)
+        hw->twice++;
+    else if (hw_options.disk)
+        hwd_check(hw_runs_at());
+}
+
+/* ---- the guest writes, wherever it runs ---- */
+
+struct write {
+    int host;
+    unsigned block;
+    uint64_t number;
+};
+
+static void write_lands(void *arg)
+{
+    const struct write *w = arg;
+
+    hwd_lands(w->host, w->block, w->number, hw_state(w->host) == COPY_RUNS);
+    check_one_runs();
+}
+
+static void guest_writes(void)
+{
+    int n = hw_runs_at(), block;
+    struct write w;
+
+    if (!hw_options.disk || n < 0 || below(2))
         return;
-    }
-    i = &hw->queue[hw->n++];
-    memset(i, 0, sizeof *i);
-    i->kind = kind;
-    i->to = to;
-    i->at = hw->now + delay;
-    i->seq = hw->seq++;
-    i->generation = hw->h[to].generation;
-    if (id)
-        i->id = *id;
-    i->err = err;
+    block = hwd_guest_writes(n, world_rng(hw->site.w));
+    if (block < 0)
+        return;
+    w = (struct write){n, (unsigned)block, hwd->pending[block]};
+    world_after(hw->site.w, (1 + below(1200)) * VI_MSEC, write_lands, &w, sizeof w);
 }
 
 /* ---- faults ---- */
 
 static void crash(int n)
 {
-    struct hw_host *h = &hw->h[n];
-    handovers_free(h->core);
-    h->core = NULL;
-    h->generation++;
-    h->back_at = hw->now + 3 * VI_SEC;
+    simhost_crash(hw_host(n));
     hwd_cut();
-    /* the agent ends the stream; what was suspended stays so, what came whole is built to its end
-     */
-    if (hw->streaming && (hw->h[0].dom == HW_RUNS || hw->h[0].saving))
-        hw->stream_broken = true;
 }
 
 /* A copy is taken away, or ends. What may come of it depends on who alone could go on: the source
@@ -82,10 +120,11 @@ static void crash(int n)
 static void taken(int n, bool by_hand)
 {
     struct hw_host *h = &hw->h[n];
-    bool ran = h->dom == HW_RUNS || h->rebuilding;
-    const struct hw_host *o = &hw->h[1 - n];
-    bool other = o->rebuilding || (o->dom != HW_ABSENT && o->dom != HW_ENDED);
-    if (h->dom == HW_ABSENT && !h->rebuilding)
+    bool ran = hw_state(n) == COPY_RUNS || h->rebuilding;
+    bool other = hw->h[1 - n].rebuilding ||
+                 (hw_state(1 - n) != COPY_ABSENT && hw_state(1 - n) != COPY_ENDED);
+
+    if (hw_state(n) == COPY_ABSENT && !h->rebuilding)
         return;
     if (!ran && other && !(n == 0 && !h->go) && !(n == 1 && h->owned))
         return;
@@ -95,72 +134,66 @@ static void taken(int n, bool by_hand)
         hw->may_be_gone = true;
 }
 
-static void no_domain(struct hw_host *h)
+static void no_domain(int n)
 {
-    hwd_all_land(h == &hw->h[1]);
-    h->dom = HW_ABSENT;
-    h->request = HW_NOTHING;
-    h->incoming = h->rebuilding = h->saving = false;
+    hwd_all_land(n);
+    simhost_destroy(hw_host(n), GUEST);
+    hw->h[n].request = HW_NOTHING;
+    hw->h[n].rebuilding = false;
 }
 
 static void reboot(int n)
 {
-    struct hw_host *h = &hw->h[n];
     taken(n, false);
-    crash(n);
-    if (n == 1)
-        hw->stream_broken = true;
-    h->boot.b[15]++;
+    simhost_reboot(hw_host(n));
     hwd_host_dies(n);
-    no_domain(h);
-    h->back_at = hw->now + 30 * VI_SEC;
+    no_domain(n);
 }
 
 /* While a guest is being rebooted there is no domain to destroy. */
 static void xl_destroy(int n)
 {
-    if (hw->h[n].dom == HW_ABSENT)
+    if (hw_state(n) == COPY_ABSENT)
         return;
     taken(n, true);
-    no_domain(&hw->h[n]);
+    no_domain(n);
+}
+
+static void rebuilt(const struct simjob *job)
+{
+    if (!hw->h[job->h->n].rebuilding)
+        return; /* its host died meanwhile */
+    hw->h[job->h->n].rebuilding = false;
+    simhost_create(job->h, GUEST, COPY_RUNS);
+    check_one_runs();
 }
 
 /* The guest gets to run: what was asked of it meanwhile it does now. */
 static void take_request(int n)
 {
     struct hw_host *h = &hw->h[n];
-    if (h->dom != HW_RUNS)
+
+    if (hw_state(n) != COPY_RUNS)
         return;
     if (h->request == HW_REBOOT) {
-        no_domain(h);
+        no_domain(n);
         h->rebuilding = true;
-        put(HW_REBUILT, n, (vi_time)(1 + vi_rng_below(&hw->rng, 1500)) * VI_MSEC, NULL, 0);
+        simjob_after((struct simjob){.h = hw_host(n)}, (1 + below(1500)) * VI_MSEC, rebuilt);
     } else if (h->request == HW_SHUTDOWN) {
         taken(n, true);
-        no_domain(h);
+        no_domain(n);
     }
-    h->request = HW_NOTHING;
-}
-
-static void rebuilt(int n)
-{
-    struct hw_host *h = &hw->h[n];
-    if (!h->rebuilding)
-        return; /* its host died meanwhile */
-    h->rebuilding = false;
-    h->dom = HW_RUNS;
-    h->domid = ++h->next_domid;
 }
 
 static void xl_rename(int n)
 {
-    if (hw->h[n].dom != HW_ABSENT)
+    if (hw_state(n) != COPY_ABSENT)
         snprintf(hw->h[n].name, sizeof hw->h[n].name, HW_RENAMED);
 }
 
 static void ask_guest(int n, enum hw_request r)
 {
-    if (hw->h[n].dom == HW_ABSENT || hw->h[n].dom == HW_ENDED)
+    if (hw_state(n) == COPY_ABSENT || hw_state(n) == COPY_ENDED)
         return;
     hw->h[n].request = r;
     take_request(n);
@@ -168,23 +201,25 @@ static void ask_guest(int n, enum hw_request r)
 
 static void panic(int n)
 {
-    if (hw->h[n].dom == HW_RUNS) {
+    if (hw_state(n) == COPY_RUNS) {
         taken(n, true);
-        hw->h[n].dom = HW_ENDED;
+        simhost_copy(hw_host(n), GUEST)->is = COPY_ENDED;
     }
 }
 
-static void strike(enum hw_fault f)
+static void strike(struct simhost *at, int fault)
 {
-    switch (f) {
+    (void)at;
+    guest_writes();
+    switch (fault) {
     case HW_CRASH_S: crash(0); break;
     case HW_CRASH_D: crash(1); break;
     case HW_REBOOT_S: reboot(0); break;
     case HW_REBOOT_D: reboot(1); break;
-    case HW_CUT: hw->cut_until = hw->now + 40 * VI_SEC; break;
+    case HW_CUT: hw->cut_until = now() + 40 * VI_SEC; break;
     case HW_CUT_FOR_GOOD: hw->cut_until = VI_NEVER; break;
-    case HW_DISK_S: hw->h[0].disk_fails_until = hw->now + 20 * VI_SEC; break;
-    case HW_DISK_D: hw->h[1].disk_fails_until = hw->now + 20 * VI_SEC; break;
+    case HW_DISK_S: hw_host(0)->disk_fails_until = now() + 20 * VI_SEC; break;
+    case HW_DISK_D: hw_host(1)->disk_fails_until = now() + 20 * VI_SEC; break;
     case HW_XL_DESTROY_S: xl_destroy(0); break;
     case HW_XL_DESTROY_D: xl_destroy(1); break;
     case HW_XL_REBOOT_S: ask_guest(0, HW_REBOOT); break;
@@ -197,54 +232,12 @@ static void strike(enum hw_fault f)
     case HW_XL_RENAME_D: xl_rename(1); break;
     case HW_DISKS_CUT: hwd_cut(); break;
     case HW_DISKS_STALL: hwd->stalled = true; break;
-    case HW_STORAGE_D: hwd->full_until = hw->now + 20 * VI_SEC; break;
+    case HW_STORAGE_D: hwd->full_until = now() + 20 * VI_SEC; break;
     default: break;
     }
 }
 
-/* Counted in the order met; the fault strikes once the step that met it is over, before its
- * effects. */
-static void on_fault(void *arg, const char *name)
-{
-    (void)arg;
-    (void)name;
-    for (int k = 0; k < 2; k++)
-        if (hw->what[k] != HW_NONE && hw->point == hw->at[k])
-            hw->due[k] = true;
-    hw->point++;
-}
-
-/* ---- a host ---- */
-
-static bool key_of(void *arg, const struct vi_id *peer, uint8_t pk[32])
-{
-    (void)arg;
-    for (int n = 0; n < 2; n++)
-        if (vi_id_equal(peer, &hw->h[n].id)) {
-            memcpy(pk, hw->h[n].pk, 32);
-            return true;
-        }
-    return false;
-}
-
-static void start_peer(int n)
-{
-    struct hw_host *h = &hw->h[n];
-    struct handover_config c = {
-        .self = h->id, .journal = h->journal, .boot = h->boot, .key_of = key_of, .fault = on_fault};
-    struct handover_event end = {.kind = HANDOVER_EV_RECORDS_END};
-    memcpy(c.sign_key, h->sk, 64);
-    h->core = handovers_new(&c, &hw->rng, hw->now);
-    for (unsigned i = 0; i < h->n_records; i++) {
-        struct handover_event ev = {.kind = HANDOVER_EV_RECORD,
-                                    .id = h->records[i].id,
-                                    .data = h->records[i].data,
-                                    .len = h->records[i].len};
-        if (!h->records[i].gone)
-            handovers_step(h->core, hw->now, &ev);
-    }
-    hw_step(n, &end);
-}
+/* ---- effects ---- */
 
 /* Whether the journal's last word is GO, or OWNED and what follows, decides what a fault may do:
  * see taken(). */
@@ -256,81 +249,31 @@ static void note_record(struct hw_host *h, const struct handover_effect *fx)
         h->owned = fx->state == HANDOVER_DEST_CHECKING;
 }
 
-static void finish_query(struct hw_host *h, struct handover_event *ev)
+/* One block more of the disk is at the other side. It goes on though nobody hears of it, until the
+ * next peer takes the mirror down. */
+static void mirror_step(const struct simjob *job)
 {
-    ev->domain.known = true;
-    ev->domain.there = h->dom != HW_ABSENT;
-    ev->domain.domid = h->domid;
-    ev->domain.incoming = h->incoming;
-    ev->domain.running = h->dom == HW_RUNS;
-    ev->domain.paused = h->dom == HW_PAUSED;
-    ev->domain.suspended = h->dom == HW_SUSPENDED;
-}
+    struct handover_event ev = {.kind = HANDOVER_EV_PROGRESS};
 
-static void do_persist(int n, const struct handover_effect *fx)
-{
-    struct hw_host *h = &hw->h[n];
-    bool fails = hw->now < h->disk_fails_until || h->n_records >= HW_RECORDS;
-    if (!fails) {
-        h->records[h->n_records].id = fx->id;
-        h->records[h->n_records].len = fx->len;
-        h->records[h->n_records].gone = false;
-        memcpy(h->records[h->n_records++].data, fx->data, fx->len);
-        note_record(h, fx);
+    ev.err = hwd_mirror_step(now() < hw->cut_until, now(), &ev.done);
+    if (ev.err || ev.done == HWD_SECTORS) {
+        ev.kind = HANDOVER_EV_HV;
+        ev.why = ev.err ? "the disks' stream was cut" : NULL;
+    } else {
+        simjob_after(*job, 700 * VI_MSEC, mirror_step);
     }
-    put(HW_DONE_PERSIST, n, 5 * VI_MSEC, &fx->id, fails ? VI_EIO : 0);
+    simjob_answer(job, &ev);
 }
 
-static void do_send(int n, const struct handover_effect *fx)
+static void begin_mirror(struct simhost *h, const struct handover_effect *fx)
 {
-    struct hw_item *i;
-    if (!vi_id_equal(&fx->peer, &hw->h[1 - n].id))
-        return;
-    if (hw->now < hw->cut_until || hw->n >= HW_QUEUE || vi_rng_below(&hw->rng, 20) == 0)
-        return;
-    put(HW_MESSAGE, 1 - n, (vi_time)(1 + vi_rng_below(&hw->rng, 30)) * VI_MSEC, &fx->id, 0);
-    i = &hw->queue[hw->n - 1];
-    i->len = fx->len;
-    memcpy(i->data, fx->data, fx->len);
-    if (vi_rng_below(&hw->rng, 20) == 0 && hw->n < HW_QUEUE) { /* and once more, later */
-        hw->queue[hw->n] = *i;
-        hw->queue[hw->n].at += 400 * VI_MSEC;
-        hw->queue[hw->n++].seq = hw->seq++;
-    }
-}
+    struct simjob job = simjob_for(h, fx);
 
-static void put_hv(int n, vi_time delay, const struct handover_effect *fx, int err)
-{
-    put(HW_DONE_HV, n, delay, &fx->id, err);
-    hw->queue[hw->n - 1].op = fx->op;
-    hw->queue[hw->n - 1].domid = fx->domid;
-}
-
-static void do_hv(int n, const struct handover_effect *fx)
-{
-    hwd->asked = fx->guest->disks[0];
-    switch (fx->op) {
-    case HANDOVER_OP_MIRROR:
-        if (hwd_op(n, fx->op, &fx->id, hw->now < hw->cut_until, hw->now))
-            put_hv(n, 200 * VI_MSEC, fx, VI_EIO);
-        else
-            put(HW_MIRROR_STEP, n, VI_SEC, &fx->id, 0);
-        break;
-    case HANDOVER_OP_SUSPEND:
-        if (hw->now < hw->cut_until) {
-            put_hv(n, 200 * VI_MSEC, fx, VI_EIO);
-            return;
-        }
-        hw->streaming = true;
-        hw->stream_broken = false;
-        put(HW_STREAM_COMES, 1, 20 * VI_MSEC, &fx->id, 0);
-        put(HW_GUEST_STOPS, n, 700 * VI_MSEC, &fx->id, 0);
-        hw->queue[hw->n - 1].domid = fx->domid;
-        put_hv(n, 900 * VI_MSEC, fx, 0);
-        break;
-    case HANDOVER_OP_RESTORE: put_hv(n, 1000 * VI_MSEC, fx, 0); break;
-    default: put_hv(n, 30 * VI_MSEC, fx, 0); break;
-    }
+    job.err = hwd_op((int)h->n, fx->op, &fx->id, now() < hw->cut_until, now());
+    if (job.err)
+        simjob_after(job, 200 * VI_MSEC, simjob_operated);
+    else
+        simjob_after(job, VI_SEC, mirror_step);
 }
 
 /* Whether it has come in parts or from the journal. */
@@ -345,323 +288,96 @@ static bool is_as_offered(const struct handover_guest *g)
     return same;
 }
 
-static void perform(int n, const struct handover_effect *fx)
+static bool effect(struct simhost *h, const struct handover_effect *fx)
 {
-    struct hw_host *h = &hw->h[n];
-    if (fx->kind == HANDOVER_FX_HV || fx->kind == HANDOVER_FX_ADMIT)
+    if (fx->kind == HANDOVER_FX_HV || fx->kind == HANDOVER_FX_ADMIT) {
         hw->garbled |= !is_as_offered(fx->guest);
-    switch (fx->kind) {
-    case HANDOVER_FX_SEND: do_send(n, fx); break;
-    case HANDOVER_FX_PERSIST: do_persist(n, fx); break;
-    case HANDOVER_FX_HV: do_hv(n, fx); break;
-    case HANDOVER_FX_ADMIT:
         hwd->asked = fx->guest->disks[0];
-        put(HW_DONE_ADMIT, n, 5 * VI_MSEC, &fx->id, hw_options.refuses ? VI_EREFUSED : 0);
-        break;
-    case HANDOVER_FX_END_STREAM:
-        if (hw->streaming)
-            hw->stream_broken = true;
+    }
+    if (fx->kind == HANDOVER_FX_PERSIST && now() >= h->disk_fails_until)
+        note_record(&hw->h[h->n], fx);
+    if (fx->kind == HANDOVER_FX_END_STREAM)
         hwd_cut();
-        break;
-    case HANDOVER_FX_OVER:
-        if (n == 0) {
-            h->moved = fx->err == 0;
-            h->failed = fx->err != 0;
-        }
-        break;
-    case HANDOVER_FX_FORGET:
-        for (unsigned i = 0; i < h->n_records; i++)
-            if (vi_id_equal(&h->records[i].id, &fx->id))
-                h->records[i].gone = true;
-        break;
-    case HANDOVER_FX_STATE:
-        if (hw_options.states)
-            hw_options.states(fx);
-        break;
-    default: break;
-    }
+    if (fx->kind == HANDOVER_FX_OVER)
+        hw->h[h->n].moved = !fx->err;
+    if (fx->kind == HANDOVER_FX_STATE && hw_options.states)
+        hw_options.states(fx);
+
+    if (fx->kind != HANDOVER_FX_HV || fx->op != HANDOVER_OP_MIRROR)
+        return false;
+    begin_mirror(h, fx);
+    return true;
 }
 
-static void check_one_runs(void)
+static void pump(struct simhost *h)
 {
-    if (hw->h[0].dom == HW_RUNS && hw->h[1].dom == HW_RUNS)
-        hw->twice++;
-    else if (hw_options.disk)
-        hwd_check(hw_runs_at());
-}
-
-/* The guest writes, wherever it runs. */
-static void guest_writes(void)
-{
-    int n = hw_runs_at(), block;
-    if (!hw_options.disk || n < 0 || hw->n >= HW_QUEUE || vi_rng_below(&hw->rng, 2))
-        return;
-    block = hwd_guest_writes(n, &hw->rng);
-    if (block < 0)
-        return;
-    put(HW_WRITE_LANDS, n, (vi_time)(1 + vi_rng_below(&hw->rng, 1200)) * VI_MSEC, NULL, 0);
-    hw->queue[hw->n - 1].block = (unsigned)block;
-    hw->queue[hw->n - 1].written = hwd->pending[block];
-}
-
-static void strike_due(void)
-{
-    for (int k = 0; k < 2; k++)
-        if (hw->due[k]) {
-            hw->due[k] = false;
-            strike(hw->what[k]);
-        }
-}
-
-static void drain(int n)
-{
-    const struct handover_effect *fx;
-    static struct handover_effect copy;
-    while (hw->h[n].core && (fx = handovers_effect(hw->h[n].core))) {
-        memcpy(&copy, fx, offsetof(struct handover_effect, data) + fx->len);
-        perform(n, &copy);
-        check_one_runs();
-    }
-}
-
-void hw_step(int n, struct handover_event *ev)
-{
-    if (!hw->h[n].core)
-        return;
     guest_writes();
-    handovers_step(hw->h[n].core, hw->now, ev);
-    if (hw->due[0] || hw->due[1])
-        strike_due(); /* a crash here loses the effects: nothing after this point was done */
-    drain(n);
-}
-
-/* ---- what the hypervisor did meanwhile ---- */
-
-/* As the agent does: a copy loses the mark and its suffix, if nobody renamed it, and runs. */
-static void own_name(struct hw_host *h)
-{
-    if (strcmp(h->name, HW_NAME INCOMING) == 0)
-        snprintf(h->name, sizeof h->name, HW_NAME);
-    h->incoming = false;
-    h->dom = HW_RUNS;
-}
-
-static void hv_done(struct hw_item *i, struct handover_event *ev)
-{
-    struct hw_host *h = &hw->h[i->to];
-    bool other =
-        h->dom == HW_ABSENT || h->domid != i->domid; /* the agent looks for this domain id */
-    switch (i->op) {
-    case HANDOVER_OP_SUSPEND:
-        h->saving = false;
-        if (other || (h->dom != HW_RUNS && h->dom != HW_SUSPENDED))
-            ev->err = VI_ENOTFOUND;
-        else if (hw->stream_broken || hw->now < hw->cut_until) {
-            ev->err = VI_EIO; /* cut; the guest runs on, or stays as it is */
-            hw->stream_broken = true;
-        } else if (h->dom == HW_RUNS)
-            ev->err = VI_ESTATE;
-        break;
-    case HANDOVER_OP_RESTORE:
-        /* whole only if the source's end came through */
-        if (hw->stream_broken || hw->now < hw->cut_until || hw->h[0].dom == HW_RUNS ||
-            hw->h[0].rebuilding || hw->h[0].saving)
-            ev->err = VI_EIO;
-        else {
-            h->dom = HW_PAUSED;
-            h->incoming = true;
-            h->request = HW_NOTHING;
-            snprintf(h->name, sizeof h->name, HW_NAME INCOMING);
-            h->domid = ++h->next_domid;
-            ev->domid = h->domid;
-        }
-        hw->streaming = false;
-        break;
-    case HANDOVER_OP_QUERY: finish_query(h, ev); break;
-    case HANDOVER_OP_RESUME:
-        if (other)
-            ev->err = VI_ENOTFOUND;
-        else if (h->saving)
-            ev->err = VI_EAGAIN;
-        else if (h->dom == HW_SUSPENDED)
-            h->dom = HW_RUNS;
-        else
-            ev->err = VI_ESTATE;
-        break;
-    case HANDOVER_OP_UNPAUSE:
-        if (other)
-            ev->err = VI_ENOTFOUND;
-        else if (h->dom == HW_PAUSED && hw_options.stuck && !hw->mended)
-            ev->err = VI_EIO;
-        else if (h->dom == HW_PAUSED)
-            own_name(h);
-        else if (h->dom != HW_RUNS)
-            ev->err = VI_ESTATE;
-        break;
-    case HANDOVER_OP_DESTROY:
-        if (other)
-            ev->err = VI_ENOTFOUND;
-        else
-            no_domain(h);
-        break;
-    default: ev->err = hwd_op(i->to, i->op, &i->id, hw->now < hw->cut_until, hw->now); break;
-    }
+    simhost_carry_out(h);
     check_one_runs();
-    take_request(i->to);
 }
 
-static void step_again(const struct hw_item *i)
+static int admit(struct simhost *h, const struct handover_view *v, struct handover_event *answer,
+                 char why[HANDOVER_WHY])
 {
-    put(HW_MIRROR_STEP, i->to, 700 * VI_MSEC, &i->id, 0);
-    hw->queue[hw->n - 1].generation = i->generation;
+    (void)h, (void)v, (void)why;
+    if (hwd->copy[1].kind == HWD_OLD)
+        answer->bases[0] = hwd->copy[1].by;
+    return hw_options.refuses ? VI_EREFUSED : 0;
 }
 
-/* One block more of the disk is at the other side. It goes on though nobody hears of it, until the
- * next peer takes the mirror down. */
-static void mirror_step(const struct hw_item *i, bool stale)
+/* As the agent does: a copy has a suffix until it runs, and loses it if nobody renamed it. */
+static int operate_on_guest(const struct simjob *job, struct handover_event *answer)
 {
-    struct handover_event ev = {.kind = HANDOVER_EV_PROGRESS, .id = i->id};
-    ev.err = hwd_mirror_step(hw->now < hw->cut_until, hw->now, &ev.done);
-    if (ev.err || ev.done == HWD_SECTORS) {
-        ev.kind = HANDOVER_EV_HV;
-        ev.why = ev.err ? "the disks' stream was cut" : NULL;
-    } else
-        step_again(i);
-    if (!stale)
-        hw_step(i->to, &ev);
+    int n = (int)job->h->n, err;
+    struct hw_host *h = &hw->h[n];
+
+    if (job->op == HANDOVER_OP_UNPAUSE && hw_state(n) == COPY_PAUSED && hw_options.stuck &&
+        !hw->mended)
+        return VI_EIO;
+    if (job->op == HANDOVER_OP_RESTORE && hw->h[0].rebuilding)
+        return VI_EIO;
+    err = simhost_operate(job, answer);
+    if (err)
+        return err;
+
+    if (job->op == HANDOVER_OP_RESTORE)
+        snprintf(h->name, sizeof h->name, HW_NAME INCOMING);
+    else if (job->op == HANDOVER_OP_UNPAUSE && !strcmp(h->name, HW_NAME INCOMING))
+        snprintf(h->name, sizeof h->name, HW_NAME);
+    else if (job->op == HANDOVER_OP_DESTROY)
+        no_domain(n);
+    return 0;
 }
 
-/* The guest is stopped, and its last pages are on their way. */
-static void guest_stops(const struct hw_item *i)
+static int operate(const struct simjob *job, struct handover_event *answer)
 {
-    struct hw_host *h = &hw->h[i->to];
-    if (h->dom == HW_RUNS && h->domid == i->domid && !hw->stream_broken &&
-        hw->now >= hw->cut_until) {
-        h->dom = HW_SUSPENDED;
-        h->saving = true;
-    }
-}
+    int err = job->op < HANDOVER_OP_MIRROR
+                  ? operate_on_guest(job, answer)
+                  : hwd_op((int)job->h->n, job->op, &job->id, now() < hw->cut_until, now());
 
-static void arrive(struct hw_item *i)
-{
-    struct handover_event ev = {.id = i->id, .err = i->err, .peer = hw->h[1 - i->to].id};
-    /* what was under way for a peer that crashed still happens to the domain, and nobody hears of
-     * it */
-    bool stale = i->generation != hw->h[i->to].generation;
-    switch (i->kind) {
-    case HW_MESSAGE:
-        ev.kind = HANDOVER_EV_MESSAGE;
-        ev.data = i->data;
-        ev.len = i->len;
-        hw_step(i->to, &ev);
-        return;
-    case HW_DONE_PERSIST:
-        ev.kind = HANDOVER_EV_PERSISTED;
-        ev.why = i->err ? "disk full" : NULL;
-        break;
-    case HW_DONE_HV:
-        ev.kind = HANDOVER_EV_HV;
-        if (!i->err)
-            hv_done(i, &ev);
-        break;
-    case HW_DONE_ADMIT:
-        ev.kind = HANDOVER_EV_ADMITTED;
-        if (hwd->copy[1].kind == HWD_OLD)
-            ev.bases[0] = hwd->copy[1].by;
-        break;
-    case HW_MIRROR_STEP: mirror_step(i, stale); return;
-    case HW_WRITE_LANDS:
-        hwd_lands(i->to, i->block, i->written, hw->h[i->to].dom == HW_RUNS);
-        check_one_runs();
-        return;
-    case HW_GUEST_STOPS: guest_stops(i); return;
-    case HW_REBUILT:
-        rebuilt(i->to);
-        check_one_runs();
-        return;
-    case HW_STREAM_COMES:
-        if (stale || hw->stream_broken || !hw->h[1].core ||
-            !handover_expects_stream(hw->h[1].core, &i->id, &hw->h[0].id)) {
-            hw->stream_broken = true;
-            return;
-        }
-        ev.kind = HANDOVER_EV_ARRIVING;
-        break;
-    }
-    if (!stale)
-        hw_step(i->to, &ev);
-}
-
-static int next_item(void)
-{
-    int best = -1;
-    for (unsigned i = 0; i < hw->n; i++)
-        if (best < 0 || hw->queue[i].at < hw->queue[best].at ||
-            (hw->queue[i].at == hw->queue[best].at && hw->queue[i].seq < hw->queue[best].seq))
-            best = (int)i;
-    return best;
-}
-
-void hw_turn(vi_time until)
-{
-    while (hw->now < until) {
-        int at = next_item();
-        vi_time t = until;
-        int tick = -1, boot = -1;
-        if (at >= 0 && hw->queue[at].at < t)
-            t = hw->queue[at].at;
-        for (int n = 0; n < 2; n++) {
-            vi_time dl = hw->h[n].core ? handovers_deadline(hw->h[n].core) : hw->h[n].back_at;
-            if (dl < hw->now)
-                dl = hw->now;
-            if (dl < t) {
-                t = dl;
-                tick = hw->h[n].core ? n : -1;
-                boot = hw->h[n].core ? -1 : n;
-            }
-        }
-        hw->now = t;
-        if (boot >= 0)
-            start_peer(boot);
-        else if (tick >= 0) {
-            struct handover_event ev = {.kind = HANDOVER_EV_TICK};
-            hw_step(tick, &ev);
-        } else if (at >= 0 && hw->queue[at].at == t) {
-            struct hw_item i = hw->queue[at];
-            hw->queue[at] = hw->queue[--hw->n];
-            arrive(&i);
-        } else
-            break;
-    }
+    check_one_runs();
+    take_request((int)job->h->n);
+    return err;
 }
 
 /* ---- beginning and end ---- */
 
-static void make_host(int n)
-{
-    struct hw_host *h = &hw->h[n];
-    crypto_sign_keypair(h->pk, h->sk);
-    memset(h->id.b, n + 1, sizeof h->id.b);
-    memset(h->boot.b, 0x40 + n, sizeof h->boot.b);
-    memset(h->journal.b, 0x50 + n, sizeof h->journal.b);
-    h->back_at = VI_NEVER;
-}
-
 static void older_move(const struct handover_guest *guest)
 {
     static struct handover h;
-    struct hw_host *s = &hw->h[0];
+    uint8_t record[HANDOVER_RECORD_MAX];
+    int len;
+
     memset(&h, 0, sizeof h);
     h.role = HANDOVER_SOURCE;
     memset(h.peer.b, 3, sizeof h.peer.b);
-    h.boot = s->boot;
+    h.boot = hw_host(0)->boot;
     h.domid = guest->domid;
     h.epoch = 2;
     h.guest = *guest;
-    s->records[0].id = hw_older;
-    s->records[0].len = (size_t)handover_record_encode(
-        &h, HANDOVER_SOURCE_ABORTED, s->records[0].data, sizeof s->records[0].data);
-    s->n_records = 1;
+
+    len = handover_record_encode(&h, HANDOVER_SOURCE_ABORTED, record, sizeof record);
+    records_append(&hw_host(0)->records, RECORD_HANDOVER, &hw_older, record, (size_t)len);
 }
 
 /* The core asks for all disks at once, so the first one stands for them in disks.c. */
@@ -681,29 +397,40 @@ static void enlarge(struct handover_guest *g)
     }
 }
 
+static const struct site_config two_hosts = {.world = {.nodes = 2,
+                                                       .net = {.delay_min = VI_MSEC,
+                                                               .delay_max = 30 * VI_MSEC,
+                                                               .loss = .05,
+                                                               .duplicate = .05,
+                                                               .duplicate_delay = 400 * VI_MSEC}},
+                                             .hooks = {.pump = pump,
+                                                       .handover_effect = effect,
+                                                       .admit = admit,
+                                                       .operate = operate,
+                                                       .is_cut = is_cut,
+                                                       .strike = strike},
+                                             .write_min = 5 * VI_MSEC,
+                                             .operation = 30 * VI_MSEC};
+
 void hw_begin(uint64_t seed, bool older, unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
 {
     struct handover_event ev = {.kind = HANDOVER_EV_START, .guest = &offered, .epoch = 1};
-    for (int n = 0; n < 2; n++)
-        memset(&hw->h[n], 0, offsetof(struct hw_host, records));
-    memset(&hw->now, 0, offsetof(struct hw, queue) - offsetof(struct hw, now));
-    vi_rng_seed(&hw->rng, seed);
-    hw->now = VI_SEC;
-    make_host(0);
-    make_host(1);
-    hw->at[0] = a;
-    hw->what[0] = fa;
-    hw->at[1] = b;
-    hw->what[1] = fb;
-    hw->h[0].dom = HW_RUNS;
-    hw->h[0].domid = hw->h[0].next_domid = 7;
-    snprintf(hw->h[0].name, sizeof hw->h[0].name, HW_NAME);
-    memset(&offered, 0, sizeof offered);
-    memset(offered.uuid.b, 9, sizeof offered.uuid.b);
-    snprintf(offered.name, sizeof offered.name, HW_NAME);
-    offered.domid = 7;
-    offered.kb = 65536;
-    offered.n_macs = 1;
+    struct site_config cfg = two_hosts;
+
+    *hw = (struct hw){.h[0].name = HW_NAME};
+    cfg.world.seed = seed;
+    if (hw_options.echoes) {
+        cfg.world.net.duplicate = 1;
+        cfg.world.net.duplicate_delay = 20 * VI_MSEC;
+    }
+    site_open(&hw->site, &cfg);
+    hw->site.fault[0] = (struct site_fault){.what = (int)fa, .at = a};
+    hw->site.fault[1] = (struct site_fault){.what = (int)fb, .at = b};
+
+    hw_host(0)->last_domid = DOMID - 1;
+    simhost_create(hw_host(0), GUEST, COPY_RUNS);
+    offered = (struct handover_guest){
+        .uuid = numbered_id('g', GUEST), .name = HW_NAME, .domid = DOMID, .kb = 65536, .n_macs = 1};
     hwd_begin(hw_options.back, hw_options.stale);
     if (hw_options.disk)
         hwd_describe(&offered);
@@ -711,27 +438,22 @@ void hw_begin(uint64_t seed, bool older, unsigned a, enum hw_fault fa, unsigned 
         enlarge(&offered);
     if (older)
         older_move(&offered);
-    start_peer(0);
-    start_peer(1);
-    if (older)
-        hw_turn(hw->now + VI_SEC);
-    memset(ev.id.b, 0x77, sizeof ev.id.b);
-    ev.peer = hw->h[1].id;
-    hw_step(0, &ev);
-}
 
-void hw_end(void)
-{
-    handovers_free(hw->h[0].core);
-    handovers_free(hw->h[1].core);
+    simhost_start(hw_host(0));
+    simhost_start(hw_host(1));
+    if (older)
+        site_run(&hw->site, VI_SEC);
+    memset(ev.id.b, 0x77, sizeof ev.id.b);
+    ev.peer = hw_host(1)->who->id;
+    (void)simhost_tell(hw_host(0), &ev);
 }
 
 int hw_runs_at(void)
 {
-    return hw->h[0].dom == HW_RUNS ? 0 : hw->h[1].dom == HW_RUNS ? 1 : -1;
+    return hw_state(0) == COPY_RUNS ? 0 : hw_state(1) == COPY_RUNS ? 1 : -1;
 }
 
 unsigned hw_running(void)
 {
-    return (hw->h[0].dom == HW_RUNS ? 1U : 0U) + (hw->h[1].dom == HW_RUNS ? 1U : 0U);
+    return (unsigned)(hw_state(0) == COPY_RUNS) + (hw_state(1) == COPY_RUNS);
 }

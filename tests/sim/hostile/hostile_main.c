@@ -18,12 +18,6 @@
 #define SPAN  (10 * VI_MIN)
 #define LEAST 0.90 /* of its due: what a change of demand costs until weights follow */
 
-static unsigned number(const char *name, unsigned otherwise)
-{
-    const char *v = getenv(name);
-    return v ? (unsigned)strtoul(v, NULL, 10) : otherwise;
-}
-
 static void look_at_cpu(struct hw *w, double *least)
 {
     for (unsigned i = 0; i < w->n_guests; i++) {
@@ -33,8 +27,8 @@ static void look_at_cpu(struct hw *w, double *least)
         if (!g->hostile && whole && part < *least)
             *least = part;
         if (!g->hostile && whole && part < LEAST)
-            hw_bad(w, "%s got %.0f CPU seconds of the %.0f that are its due", g->in.name, g->got_s,
-                   g->fair_s);
+            fail_once(w->failure, "%s got %.0f CPU seconds of the %.0f that are its due",
+                      g->in.name, g->got_s, g->fair_s);
         g->wanted_s = g->fair_s = g->got_s = 0;
     }
 }
@@ -42,22 +36,22 @@ static void look_at_cpu(struct hw *w, double *least)
 int main(void)
 {
     static struct hw w;
-    unsigned seeds = number("SEEDS", 100), first = number("SEED", 1), hours = number("HOURS", 3);
+    unsigned seeds = setting("SEEDS", 100), first = setting("SEED", 1), hours = setting("HOURS", 3);
     unsigned failed = 0, moves = 0, most = 0, refused = 0;
     double least = 1;
     if (sodium_init() < 0)
         return 1;
     for (unsigned s = first; s < first + seeds; s++) {
         hw_open(&w, s);
-        w.trace = number("TRACE", 0) != 0;
-        while (w.now < w.begun + hours * VI_HOUR && !w.failed) {
+        w.trace = setting("TRACE", 0) != 0;
+        while (w.now < w.begun + hours * VI_HOUR && !w.failure[0]) {
             hw_second(&w);
             if ((w.now - w.begun) % SPAN == 0)
                 look_at_cpu(&w, &least);
         }
-        if (w.failed)
-            printf("SEED=%u: after %.0f s: %s\n", s, (double)(w.now - w.begun) / 1e6, w.why);
-        failed += w.failed;
+        if (w.failure[0])
+            printf("SEED=%u: after %.0f s: %s\n", s, (double)(w.now - w.begun) / 1e6, w.failure);
+        failed += w.failure[0] != 0;
         moves += w.n_moves;
         refused += w.refused;
         most = w.most_in_hour > most ? w.most_in_hour : most;

@@ -1,24 +1,12 @@
 /* A domain with a hostile environment. See world.h. */
 #include "tests/sim/hostile/world.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 
 #define FLOW_KBPS (50 * 1024.0)
-
-void hw_bad(struct hw *w, const char *fmt, ...)
-{
-    va_list ap;
-    if (w->failed)
-        return;
-    w->failed = true;
-    va_start(ap, fmt);
-    vsnprintf(w->why, sizeof w->why, fmt, ap);
-    va_end(ap);
-}
 
 static struct vi_id make_id(char kind, unsigned n)
 {
@@ -317,8 +305,8 @@ static void set_memory(struct hw *w, const struct policy_effect *fx)
     struct hw_guest *g = guest_of(w, &fx->guest);
     uint64_t needs = (uint64_t)((double)g->peak_kb / w->cfg.range_high);
     if (!g->hostile && fx->kb < needs && fx->kb < g->in.target_kb)
-        hw_bad(w, "%s, which has used %.0f MiB of late, is shrunk to %.0f MiB", g->in.name,
-               (double)g->peak_kb / 1024, (double)fx->kb / 1024);
+        fail_once(w->failure, "%s, which has used %.0f MiB of late, is shrunk to %.0f MiB",
+                  g->in.name, (double)g->peak_kb / 1024, (double)fx->kb / 1024);
     g->in.target_kb = fx->kb;
 }
 
@@ -464,7 +452,7 @@ static void count_move(struct hw *w, const struct hw_guest *g)
 {
     unsigned n = 0, more = 0;
     if (w->n_moves >= HW_MOVES) {
-        hw_bad(w, "more than %u moves", HW_MOVES);
+        fail_once(w->failure, "more than %u moves", HW_MOVES);
         return;
     }
     w->move[w->n_moves].env = g->env;
@@ -475,7 +463,7 @@ static void count_move(struct hw *w, const struct hw_guest *g)
         more += w->unheard[i].env == g->env && w->now - w->unheard[i].at < VI_HOUR;
     w->most_in_hour = n > w->most_in_hour ? n : w->most_in_hour;
     if (n > w->cfg.moves_per_hour + more)
-        hw_bad(w, "environment %u has moved %u times in an hour", g->env, n);
+        fail_once(w->failure, "environment %u has moved %u times in an hour", g->env, n);
 }
 
 /* What the new host asks the old one; one answer in fifty is lost. */
@@ -490,7 +478,7 @@ static void hear_of_moves(struct hw *w, const struct hw_guest *g)
         return;
     }
     if (n < 0 || policy_moves_heard(w->host[g->host].p, w->now, &g->in.env, a, (size_t)n))
-        hw_bad(w, "the moves of an environment can't be told");
+        fail_once(w->failure, "the moves of an environment can't be told");
 }
 
 static void arrive(struct hw *w, struct hw_guest *g)
@@ -535,7 +523,7 @@ void hw_second(struct hw *w)
             evaluate(w, n);
         }
         if (charged(w, n, true) > w->total_kb)
-            hw_bad(w, "host %u has given %.0f MiB more than it has", n,
-                   (double)(charged(w, n, true) - w->total_kb) / 1024);
+            fail_once(w->failure, "host %u has given %.0f MiB more than it has", n,
+                      (double)(charged(w, n, true) - w->total_kb) / 1024);
     }
 }

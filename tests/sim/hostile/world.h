@@ -6,6 +6,7 @@
 #define TESTS_SIM_HOSTILE_WORLD_H
 
 #include "policy/policy.h"
+#include "tests/sim/engine/tools.h"
 
 #define HW_HOSTS  16
 #define HW_GUESTS 48
@@ -76,15 +77,14 @@ struct hw {
     } move[HW_MOVES],
         unheard[HW_MOVES]; /* unheard: who got a guest was not told what others had seen */
     unsigned n_moves, n_unheard, most_in_hour, refused;
-    bool trace, failed;
-    char why[200];
+    bool trace;
+    char failure[FAILURE_TEXT];
 };
 
 /* A domain drawn from the seed. */
 void hw_open(struct hw *w, uint64_t seed);
 void hw_close(struct hw *w);
-/* One second. What must never be is looked for all the while; w->failed, w->why. */
+/* One second. What must never be is looked for all the while; see w->failure. */
 void hw_second(struct hw *w);
-void hw_bad(struct hw *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -108,13 +108,8 @@ static void configure(const struct machine *m, struct config *c)
 void process_later(vi_time delay, later_fn *fn, void *arg, const void *owner)
 {
     struct process *p = process_here();
-    if (p->laters == p->later_cap) {
-        p->later_cap = p->later_cap ? 2 * p->later_cap : 16;
-        p->later = realloc(p->later, p->later_cap * sizeof *p->later);
-        if (!p->later)
-            abort();
-    }
-    p->later[p->laters++] = (struct later){process_now() + delay, p->order++, fn, arg, owner};
+    *APPEND(p->later, p->laters) =
+        (struct later){process_now() + delay, p->order++, fn, arg, owner};
 }
 
 static unsigned first_of(const struct process *p)
@@ -160,21 +155,19 @@ void process_drop(struct process *p, const void *owner)
 
 /* ---- for the engine ---- */
 
-static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_time now)
+static void *start(void *arg, unsigned n, vi_time now)
 {
     struct machines *all = arg;
     struct machine *m = &all->m[n];
-    struct process *p = calloc(1, sizeof *p);
-    (void)w, (void)life, (void)now;
-    if (!p)
-        abort();
+    struct process *p = zeroed(1, sizeof *p);
+    (void)now;
     p->m = m;
     m->p = p;
     m->started++;
-    p->in = calloc(SOCKET_WAITS, sizeof *p->in);
+    p->in = zeroed(SOCKET_WAITS, sizeof *p->in);
     p->stack = mmap(NULL, STACK, PROT_READ | PROT_WRITE,
                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-    if (!p->in || p->stack == MAP_FAILED)
+    if (p->stack == MAP_FAILED)
         abort();
     configure(m, &p->cfg);
     getcontext(&p->first);
@@ -188,10 +181,9 @@ static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_tim
     return p;
 }
 
-static void stop(void *arg, unsigned n, void *node)
+static void stop(void *node)
 {
     struct process *p = node;
-    (void)arg, (void)n;
     p->dead = true;
     for (unsigned i = 0; i < 1000 && !p->ended; i++)
         resume(p);
@@ -211,17 +203,18 @@ static void again(void *arg, struct world *w, uint64_t n)
     machine_start(&all->m[n]);
 }
 
-static void tick(void *arg, unsigned n, void *node, vi_time now)
+static void tick(void *node, vi_time now)
 {
-    struct machines *all = arg;
     struct process *p = node;
+    struct machine *m = p->m;
+    struct machines *all = m->all;
     (void)now;
     resume(p);
     if (!p->ended)
         return;
-    all->m[n].ended_with = p->status;
-    world_crash(all->w, n);
-    world_at(all->w, world_now(all->w) + AGAIN, again, all, n);
+    m->ended_with = p->status;
+    world_crash(all->w, m->n);
+    world_at(all->w, world_now(all->w) + AGAIN, again, all, m->n);
 }
 
 static void wake_soon(struct machine *m)
@@ -241,12 +234,10 @@ void machine_wake(struct machine *m)
     world_touch(m->all->w, m->n);
 }
 
-static void deliver(void *arg, unsigned n, void *node, vi_time now, unsigned from,
-                    const uint8_t *data, size_t len)
+static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
 {
     struct process *p = node;
     struct datagram *d = &p->in[(p->in_first + p->in_n) % SOCKET_WAITS];
-    struct machines *all = arg;
     (void)now, (void)from;
     if (p->in_n == SOCKET_WAITS || len < sizeof d->from)
         return;
@@ -254,14 +245,13 @@ static void deliver(void *arg, unsigned n, void *node, vi_time now, unsigned fro
     memcpy(&d->from, data, sizeof d->from);
     d->len = (uint16_t)(len - sizeof d->from);
     memcpy(d->data, data + sizeof d->from, d->len);
-    wake_soon(&all->m[n]);
+    wake_soon(p->m);
 }
 
-static vi_time deadline(void *arg, unsigned n, const void *node)
+static vi_time deadline(const void *node)
 {
-    const struct machines *all = arg;
     const struct process *p = node;
-    vi_time at = p->wake == VI_NEVER ? VI_NEVER : p->wake - ahead(&all->m[n]), tick = all->tick;
+    vi_time at = p->wake == VI_NEVER ? VI_NEVER : p->wake - ahead(p->m), tick = p->m->all->tick;
     if (at == VI_NEVER)
         return at;
     if (p->in_n)
@@ -406,8 +396,6 @@ struct machines *machines_new(uint64_t seed, unsigned n, const char *dir)
     all->w = world_new(&c);
     all->n = n;
     all->tick = 190 * VI_MSEC;
-    if (!all->w)
-        abort();
     for (unsigned i = 0; i < n; i++) {
         struct machine *m = &all->m[i];
         m->all = all;

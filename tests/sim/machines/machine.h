@@ -94,7 +94,7 @@ struct process {
     unsigned watches;
     unsigned overdue; /* so many turns in a row were due at once */
     struct later *later;
-    unsigned laters, later_cap;
+    unsigned laters;
     uint64_t order;
     struct datagram *in; /* a ring of SOCKET_WAITS */
     unsigned in_first, in_n;

@@ -7,49 +7,19 @@
  * Invariants: every domain's running members agree in the end and have one representative; the
  * representatives know exactly each other and have fresh summaries; a part that is cut off has a
  * representative of its own, one, while it is; the same seed makes the same run. */
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/sim/membership/federation.h"
 
-#define CHECK(ok, ...)                                                                             \
-    do {                                                                                           \
-        if (!(ok)) {                                                                               \
-            printf("  %s:%d: ", __FILE__, __LINE__);                                               \
-            printf(__VA_ARGS__);                                                                   \
-            printf("\n");                                                                          \
-            return false;                                                                          \
-        }                                                                                          \
-    } while (0)
-
 #define NODES_MAX 64
-
-static void run(struct federation *f, vi_time t)
-{
-    struct world *w = federation_world(f);
-
-    world_run(w, world_now(w) + t);
-}
-
-static bool settle(struct federation *f, vi_time most)
-{
-    vi_time end = world_now(federation_world(f)) + most;
-
-    while (!federation_agreed(f)) {
-        if (world_now(federation_world(f)) >= end)
-            return false;
-        run(f, 250 * VI_MSEC);
-    }
-    return true;
-}
 
 static void start_all(struct federation *f, unsigned n)
 {
     for (unsigned k = 0; k < n; k++) {
         world_resume(federation_world(f), k);
         world_start(federation_world(f), k);
-        run(f, 100 * VI_MSEC);
+        world_run_for(federation_world(f), 100 * VI_MSEC);
     }
 }
 
@@ -76,7 +46,7 @@ static void trouble(struct federation *f, unsigned n, struct vi_rng *r)
             world_resume(w, k);
         break;
     }
-    run(f, (vi_time)vi_rng_below(r, 8000) * VI_MSEC);
+    world_run_for(federation_world(f), (vi_time)vi_rng_below(r, 8000) * VI_MSEC);
 }
 
 /* One domain of the others cut in two: each half that is large enough has one representative. */
@@ -89,7 +59,7 @@ static bool halves(struct federation *f, unsigned members, unsigned n)
     for (unsigned k = 0; k < members / 2; k++)
         side[k] = true;
     world_partition(w, side);
-    run(f, 120 * VI_SEC);
+    world_run_for(federation_world(f), 120 * VI_SEC);
     for (unsigned k = 0; k < members; k++)
         acting[side[k]] += federation_acts(f, k);
     CHECK(acting[0] == 1 && acting[1] == 1, "%u and %u represent the halves of a domain", acting[0],
@@ -117,11 +87,9 @@ static bool one(uint64_t seed, uint64_t *hash)
     struct world *w;
     bool ok;
 
-    if (!f)
-        return false;
     w = federation_world(f);
     start_all(f, n);
-    ok = settle(f, 300 * VI_SEC);
+    ok = federation_settle(f, 300 * VI_SEC);
     if (!ok)
         printf("  they don't find each other\n");
     ok = ok && halves(f, c.members, n);
@@ -129,11 +97,11 @@ static bool one(uint64_t seed, uint64_t *hash)
         trouble(f, n, world_rng(w));
     world_heal(w);
     start_all(f, n);
-    if (ok && !settle(f, 400 * VI_SEC)) {
+    if (ok && !federation_settle(f, 400 * VI_SEC)) {
         printf("  not healed after all was well again\n");
         ok = false;
     }
-    run(f, 60 * VI_SEC);
+    world_run_for(federation_world(f), 60 * VI_SEC);
     if (ok && federation_summaries(f, 60 * VI_SEC) < .999) {
         printf("  only %.0f %% of the summaries are fresh\n",
                100 * federation_summaries(f, 60 * VI_SEC));
@@ -148,15 +116,10 @@ static bool one(uint64_t seed, uint64_t *hash)
 
 int main(void)
 {
-    const char *only = getenv("SEED"), *many = getenv("SEEDS");
-    uint64_t first = only ? strtoull(only, NULL, 10) : 1, n = only   ? 1
-                                                              : many ? strtoull(many, NULL, 10)
-                                                                     : 40;
+    uint64_t first = setting("SEED", 1), n = getenv("SEED") ? 1 : setting("SEEDS", 40);
     unsigned passed = 0, failed = 0;
     uint64_t hash, again;
 
-    if (sodium_init() < 0)
-        return 1;
     for (uint64_t s = first; s < first + n; s++) {
         bool ok = one(s, &hash);
 

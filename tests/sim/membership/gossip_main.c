@@ -14,16 +14,6 @@
 
 #include "tests/sim/membership/gossip_peers.h"
 
-#define CHECK(ok, ...)                                                                             \
-    do {                                                                                           \
-        if (!(ok)) {                                                                               \
-            printf("  %s:%d: ", __FILE__, __LINE__);                                               \
-            printf(__VA_ARGS__);                                                                   \
-            printf("\n");                                                                          \
-            return false;                                                                          \
-        }                                                                                          \
-    } while (0)
-
 static const struct world_net good = {.delay_min = VI_MSEC, .delay_max = 20 * VI_MSEC};
 static const struct world_net rough = {.delay_min = VI_MSEC,
                                        .delay_max = 60 * VI_MSEC,
@@ -34,7 +24,7 @@ static const struct world_net rough = {.delay_min = VI_MSEC,
 
 static void run(struct peers *p, vi_time t)
 {
-    world_run(peers_world(p), world_now(peers_world(p)) + t);
+    world_run_for(peers_world(p), t);
 }
 
 /* Runs until all agree, at most so long; how long it took, or -1. */
@@ -225,22 +215,28 @@ static bool all_off(struct peers *p, unsigned n, struct vi_rng *r)
     return true;
 }
 
+static void say_record(struct peers *p, unsigned k, uint8_t kind, const struct vi_id *key,
+                       uint64_t version, uint8_t *bytes, size_t len)
+{
+    struct gossip_event ev = {.kind = GOSSIP_EV_SET_RECORD,
+                              .record = {.kind = kind,
+                                         .key = *key,
+                                         .origin = *peers_id(p, k),
+                                         .version = version,
+                                         .bytes = bytes,
+                                         .len = len}};
+
+    peers_record(p, k, kind, key, version, bytes, len);
+    peers_event(p, k, &ev);
+}
+
 static void publish(struct peers *p, unsigned k, uint64_t version)
 {
-    uint8_t bytes[200] = {0};
-    struct gossip_event ev = {.kind = GOSSIP_EV_SET_RECORD};
+    uint8_t bytes[200] = {[100] = (uint8_t)k};
+    struct gossip_event ev = {.kind = GOSSIP_EV_SET_SUMMARY,
+                              .summary = {.bytes = bytes, .len = 20}};
 
-    bytes[100] = (uint8_t)k;
-    ev.record.kind = (uint8_t)(1 + k % 3);
-    ev.record.key = ev.record.origin = *peers_id(p, k);
-    ev.record.version = version;
-    peers_record(p, k, ev.record.kind, &ev.record.key, version, bytes, sizeof bytes);
-    ev.record.bytes = bytes;
-    ev.record.len = sizeof bytes;
-    peers_event(p, k, &ev);
-    ev.kind = GOSSIP_EV_SET_SUMMARY;
-    ev.summary.bytes = bytes;
-    ev.summary.len = 20;
+    say_record(p, k, (uint8_t)(1 + k % 3), peers_id(p, k), version, bytes, sizeof bytes);
     peers_event(p, k, &ev);
 }
 
@@ -292,18 +288,12 @@ static bool records(struct peers *p, unsigned n, struct vi_rng *r)
 static void say_many(struct peers *p, unsigned k)
 {
     uint8_t bytes[120];
-    struct gossip_event ev = {.kind = GOSSIP_EV_SET_RECORD};
+    struct vi_id key;
 
     for (unsigned j = 0; j < OF_EACH; j++) {
         memset(bytes, (int)j, sizeof bytes);
-        ev.record.kind = (uint8_t)(1 + j % 3);
-        ev.record.origin = *peers_id(p, k);
-        vi_id_hash(&ev.record.key, "many", &j, sizeof j, ev.record.origin.b, VI_ID_SIZE);
-        ev.record.version = 1;
-        peers_record(p, k, ev.record.kind, &ev.record.key, 1, bytes, sizeof bytes);
-        ev.record.bytes = bytes;
-        ev.record.len = sizeof bytes;
-        peers_event(p, k, &ev);
+        vi_id_hash(&key, "many", &j, sizeof j, peers_id(p, k)->b, VI_ID_SIZE);
+        say_record(p, k, (uint8_t)(1 + j % 3), &key, 1, bytes, sizeof bytes);
     }
 }
 
@@ -393,15 +383,8 @@ static unsigned holders(struct peers *p, unsigned n, uint8_t kind, const struct 
 static void say_mortal(struct peers *p, unsigned k, uint8_t kind, uint64_t version)
 {
     uint8_t bytes[100] = {0};
-    struct gossip_event ev = {.kind = GOSSIP_EV_SET_RECORD};
 
-    ev.record.kind = kind;
-    ev.record.key = ev.record.origin = *peers_id(p, k);
-    ev.record.version = version;
-    peers_record(p, k, kind, &ev.record.key, version, bytes, sizeof bytes);
-    ev.record.bytes = bytes;
-    ev.record.len = sizeof bytes;
-    peers_event(p, k, &ev);
+    say_record(p, k, kind, peers_id(p, k), version, bytes, sizeof bytes);
 }
 
 /* What is said again and again is forgotten everywhere once nobody says it any more, and nobody who
@@ -518,8 +501,6 @@ static bool one(uint64_t seed, size_t c, uint64_t *hash)
     struct peers *p = peers_new(&cfg);
     bool ok;
 
-    if (!p)
-        return false;
     ok = cases[c].fn(p, cfg.n, world_rng(peers_world(p))) && sane(p, cfg.n);
     *hash = world_hash(peers_world(p));
     if (getenv("VERBOSE"))
@@ -537,9 +518,8 @@ static bool one(uint64_t seed, size_t c, uint64_t *hash)
 
 int main(void)
 {
-    const char *only = getenv("SEED"), *which = getenv("CASE"), *many = getenv("SEEDS");
-    uint64_t first = only ? strtoull(only, NULL, 10) : 1;
-    uint64_t n = only ? 1 : many ? strtoull(many, NULL, 10) : 30;
+    const char *only = getenv("SEED"), *which = getenv("CASE");
+    uint64_t first = setting("SEED", 1), n = only ? 1 : setting("SEEDS", 30);
     unsigned passed = 0, failed = 0;
 
     for (uint64_t s = first; s < first + n; s++) {

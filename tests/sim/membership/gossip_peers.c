@@ -2,7 +2,7 @@
 #include "tests/sim/membership/gossip_peers.h"
 
 #include "gossip/codec.h"
-#include "gossip/idmap.h"
+#include "tests/sim/host/member.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -11,19 +11,12 @@
 
 #define TRACKED 512 /* nodes of which every belief of every other is remembered */
 
-struct disk {
-    struct vi_id id;
-    uint8_t pk[32], sk[64];
-    uint64_t persisted, seen; /* seen: greatest incarnation that left the node */
-    struct vi_rng rng;
-};
-
 struct peers {
     struct peers_config cfg;
     struct world *w;
-    struct disk *disk;
+    struct directory directory;
+    uint64_t *seen; /* of each node, the greatest incarnation that has left it */
     struct gossip_pool *pool;
-    struct gossip_idmap by_id;
     uint64_t *believed; /* incarnation of b at a, in a's present life; NULL: too many */
     struct peers_tally tally;
     struct peers_traffic *traffic;
@@ -38,23 +31,15 @@ struct peer {
 /* ---- keys -------------------------------------------------------------------------------------
  */
 
-/* Not a signature, but as long as one, and different for every key and text. */
-void peers_stub(uint8_t sig[GOSSIP_SIG], const uint8_t *data, size_t len, const uint8_t *pk)
-{
-    memcpy(sig, pk, 32);
-    memset(sig + 32, 0, GOSSIP_SIG - 32);
-    crypto_shorthash(sig, data, len, pk);
-}
-
 void peers_sign(struct peers *p, unsigned n, const uint8_t *data, size_t len,
                 uint8_t sig[GOSSIP_SIG])
 {
-    const struct disk *d = &p->disk[n];
+    const struct directory_entry *d = &p->directory.of[n];
 
     if (p->cfg.crypto)
         crypto_sign_detached(sig, NULL, data, len, d->sk);
     else
-        peers_stub(sig, data, len, d->pk);
+        stub_sign(sig, data, len, d->pk);
 }
 
 static void sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_SIG])
@@ -68,12 +53,10 @@ static bool verify(void *arg, const uint8_t key[GOSSIP_KEY], const uint8_t *data
                    const uint8_t sig[GOSSIP_SIG])
 {
     struct peer *me = arg;
-    uint8_t want[GOSSIP_SIG];
 
     if (me->p->cfg.crypto)
         return !crypto_sign_verify_detached(sig, data, len, key);
-    peers_stub(want, data, len, key);
-    return !memcmp(want, sig, sizeof want);
+    return stub_verify(arg, key, data, len, sig);
 }
 
 static bool admit(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP_KEY],
@@ -119,25 +102,8 @@ static bool accept(void *arg, uint8_t kind, const struct vi_id *key, const struc
     if (!gossip_member_find(me->g, origin, &m) || !kind || len < RECORD_HEAD ||
         len > GOSSIP_RECORD_MAX || memcmp(bytes, &version, 8) != 0 || n == me->p->cfg.n)
         return false;
-    return verify(arg, me->p->disk[n].pk, text, record_text(text, kind, key, version, bytes, len),
-                  bytes + 8);
-}
-
-static void make_disk(struct peers *p, unsigned n)
-{
-    struct disk *d = &p->disk[n];
-    uint8_t seed[32] = {0};
-
-    memcpy(seed, &p->cfg.seed, sizeof p->cfg.seed);
-    memcpy(seed + 8, &n, sizeof n);
-    crypto_sign_seed_keypair(d->pk, d->sk, seed);
-    vi_id_hash(&d->id, "violin peer", d->pk, sizeof d->pk, NULL, 0);
-    vi_rng_seed(&d->rng, p->cfg.seed * 1000003 + n);
-}
-
-static const void *id_of(const void *arg, uint32_t n)
-{
-    return ((const struct peers *)arg)->disk[n].id.b;
+    return verify(arg, me->p->directory.of[n].pk, text,
+                  record_text(text, kind, key, version, bytes, len), bytes + 8);
 }
 
 /* What leaves a node, by the second; summaries and records apart. */
@@ -201,15 +167,15 @@ static void carry_out(struct peer *me)
             count(&p->traffic[me->n], world_now(p->w), fx);
             world_send(p->w, me->n, peers_index(p, &fx->id), fx->data, fx->len);
         } else if (fx->kind == GOSSIP_FX_PERSIST)
-            p->disk[me->n].persisted = fx->number;
+            p->directory.of[me->n].incarnation = fx->number;
         else if (fx->kind == GOSSIP_FX_MEMBER)
             notice_member(me, fx);
         p->tally.records += fx->kind == GOSSIP_FX_RECORD;
         p->tally.gone += fx->kind == GOSSIP_FX_GONE;
     }
-    p->tally.back +=
-        gauges.incarnation < p->disk[me->n].seen || gauges.incarnation > p->disk[me->n].persisted;
-    p->disk[me->n].seen = gauges.incarnation;
+    p->tally.back += gauges.incarnation < p->seen[me->n] ||
+                     gauges.incarnation > p->directory.of[me->n].incarnation;
+    p->seen[me->n] = gauges.incarnation;
 }
 
 static void step(struct peer *me, vi_time now, const struct gossip_event *ev)
@@ -220,23 +186,20 @@ static void step(struct peer *me, vi_time now, const struct gossip_event *ev)
 
 static void add_seed(struct peer *me, vi_time now, unsigned to)
 {
-    struct gossip_event ev = {.kind = GOSSIP_EV_SEED, .seed = {.id = me->p->disk[to].id}};
+    struct gossip_event ev = {.kind = GOSSIP_EV_SEED, .seed = {.id = me->p->directory.of[to].id}};
 
     ev.seed.addr.len = 4;
     memcpy(ev.seed.addr.b, &to, 4);
     step(me, now, &ev);
 }
 
-static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_time now)
+static void *start(void *arg, unsigned n, vi_time now)
 {
     struct peers *p = arg;
-    struct disk *d = &p->disk[n];
-    struct peer *me = calloc(1, sizeof *me);
+    struct directory_entry *d = &p->directory.of[n];
+    struct peer *me = zeroed(1, sizeof *me);
     struct gossip_config c;
 
-    (void)w, (void)life;
-    if (!me)
-        return NULL;
     me->p = p;
     me->n = n;
     gossip_config_domain(&c);
@@ -248,7 +211,7 @@ static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_tim
     snprintf(c.name, sizeof c.name, "host-%u", n);
     c.addr.len = 4;
     memcpy(c.addr.b, &n, 4);
-    c.initial_incarnation = d->persisted;
+    c.initial_incarnation = d->incarnation;
     c.pool = p->pool;
     c.arg = me;
     c.sign = sign;
@@ -257,11 +220,7 @@ static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_tim
     c.accept = accept;
     if (p->cfg.tune)
         p->cfg.tune(&c);
-    me->g = gossip_new(&c, &d->rng, now);
-    if (!me->g) {
-        free(me);
-        return NULL;
-    }
+    me->g = must_have(gossip_new(&c, &d->rng, now));
     if (p->believed)
         memset(&p->believed[(size_t)n * p->cfg.n], 0, p->cfg.n * sizeof *p->believed);
     carry_out(me);
@@ -269,38 +228,36 @@ static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_tim
     return me;
 }
 
-static void stop(void *arg, unsigned n, void *node)
+static void stop(void *node)
 {
     struct peer *me = node;
 
-    (void)arg, (void)n;
     gossip_free(me->g);
     free(me);
 }
 
-static void deliver(void *arg, unsigned n, void *node, vi_time now, unsigned from,
-                    const uint8_t *data, size_t len)
+static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
 {
-    struct peers *p = arg;
-    struct gossip_event ev = {.kind = GOSSIP_EV_DATAGRAM,
-                              .datagram = {.from = p->disk[from].id, .data = data, .len = len}};
+    struct peer *me = node;
+    struct peers *p = me->p;
+    struct gossip_event ev = {
+        .kind = GOSSIP_EV_DATAGRAM,
+        .datagram = {.from = p->directory.of[from].id, .data = data, .len = len}};
 
     if (p->cfg.heard)
-        p->cfg.heard(p->cfg.arg, n, data, len);
+        p->cfg.heard(p->cfg.arg, me->n, data, len);
     step(node, now, &ev);
 }
 
-static void tick(void *arg, unsigned n, void *node, vi_time now)
+static void tick(void *node, vi_time now)
 {
     struct gossip_event ev = {.kind = GOSSIP_EV_TICK};
 
-    (void)arg, (void)n;
     step(node, now, &ev);
 }
 
-static vi_time deadline(void *arg, unsigned n, const void *node)
+static vi_time deadline(const void *node)
 {
-    (void)arg, (void)n;
     return gossip_deadline(((const struct peer *)node)->g);
 }
 
@@ -308,37 +265,22 @@ static vi_time deadline(void *arg, unsigned n, const void *node)
 
 struct peers *peers_new(const struct peers_config *cfg)
 {
-    struct peers *p = calloc(1, sizeof *p);
+    struct peers *p = zeroed(1, sizeof *p);
     struct world_config wc = {.seed = cfg->seed,
                               .nodes = cfg->n,
                               .net = cfg->net,
                               .ops = {start, stop, deliver, tick, deadline},
                               .arg = p};
 
-    if (!p || sodium_init() < 0) {
-        free(p);
-        return NULL;
-    }
     p->cfg = *cfg;
-    p->disk = calloc(cfg->n, sizeof *p->disk);
-    p->traffic = calloc(cfg->n, sizeof *p->traffic);
+    p->seen = zeroed(cfg->n, sizeof *p->seen);
+    p->traffic = zeroed(cfg->n, sizeof *p->traffic);
     if (cfg->n <= TRACKED && !cfg->always_pool)
-        p->believed = calloc((size_t)cfg->n * cfg->n, sizeof *p->believed);
-    if (cfg->n > TRACKED || cfg->always_pool)
-        p->pool = gossip_pool_new();
-    gossip_idmap_init(&p->by_id, VI_ID_SIZE, id_of, p);
-    p->w = p->disk && p->traffic && (p->believed || p->pool) ? world_new(&wc) : NULL;
-    if (!p->w) {
-        peers_free(p);
-        return NULL;
-    }
-    for (unsigned n = 0; n < cfg->n; n++) {
-        make_disk(p, n);
-        if (gossip_idmap_add(&p->by_id, n)) {
-            peers_free(p);
-            return NULL;
-        }
-    }
+        p->believed = zeroed((size_t)cfg->n * cfg->n, sizeof *p->believed);
+    else
+        p->pool = must_have(gossip_pool_new());
+    p->w = world_new(&wc);
+    directory_open(&p->directory, cfg->seed, cfg->n, VI_ID_SIZE);
     return p;
 }
 
@@ -348,8 +290,8 @@ void peers_free(struct peers *p)
         return;
     world_free(p->w);
     gossip_pool_free(p->pool);
-    gossip_idmap_free(&p->by_id);
-    free(p->disk);
+    directory_close(&p->directory);
+    free(p->seen);
     free(p->traffic);
     free(p->believed);
     free(p);
@@ -369,14 +311,14 @@ struct gossip *peers_core(struct peers *p, unsigned n)
 
 const struct vi_id *peers_id(const struct peers *p, unsigned n)
 {
-    return &p->disk[n].id;
+    return &p->directory.of[n].id;
 }
 
 unsigned peers_index(const struct peers *p, const struct vi_id *id)
 {
-    uint32_t n = gossip_idmap_find(&p->by_id, id->b);
+    unsigned n = directory_find(&p->directory, id);
 
-    return n == GOSSIP_NONE ? p->cfg.n : n;
+    return n == NOBODY ? p->cfg.n : n;
 }
 
 int peers_event(struct peers *p, unsigned n, const struct gossip_event *ev)
@@ -391,7 +333,7 @@ int peers_event(struct peers *p, unsigned n, const struct gossip_event *ev)
 
 void peers_lose_disk(struct peers *p, unsigned n)
 {
-    p->disk[n].persisted = p->disk[n].seen = 0;
+    p->directory.of[n].incarnation = p->seen[n] = 0;
 }
 
 struct peers_tally *peers_tally(struct peers *p)
@@ -404,7 +346,7 @@ bool peers_knows(struct peers *p, unsigned a, unsigned b)
     struct gossip *g = peers_core(p, a);
     struct gossip_member m;
 
-    return g && gossip_member_find(g, &p->disk[b].id, &m) && m.state == GOSSIP_ALIVE;
+    return g && gossip_member_find(g, &p->directory.of[b].id, &m) && m.state == GOSSIP_ALIVE;
 }
 
 unsigned peers_thought_down(struct peers *p, unsigned n)
@@ -415,7 +357,7 @@ unsigned peers_thought_down(struct peers *p, unsigned n)
         struct gossip *g = peers_core(p, a);
         struct gossip_member m;
 
-        by += g && a != n && gossip_member_find(g, &p->disk[n].id, &m) &&
+        by += g && a != n && gossip_member_find(g, &p->directory.of[n].id, &m) &&
               (m.state == GOSSIP_DEAD || m.state == GOSSIP_LEFT);
     }
     return by;
@@ -428,23 +370,11 @@ struct peers_traffic *peers_traffic(struct peers *p, unsigned n)
 
 bool peers_same(struct peers *p)
 {
-    struct gossip_gauges first = {0}, g;
-    uint32_t up = 0, alive = 0;
+    struct agreement all = {0};
 
-    for (unsigned n = 0; n < p->cfg.n; n++) {
-        struct gossip *core = peers_core(p, n);
-
-        if (!core)
-            continue;
-        gossip_gauges(core, &g);
-        if (!up++) {
-            first = g;
-            alive = gossip_alive(core);
-        }
-        if (g.suspects || !vi_id_equal(&g.digest, &first.digest))
-            return false;
-    }
-    return up == alive;
+    for (unsigned n = 0; n < p->cfg.n; n++)
+        agreement_add(&all, peers_core(p, n));
+    return agreement_holds(&all);
 }
 
 bool peers_agreed(struct peers *p)
@@ -460,7 +390,7 @@ bool peers_agreed(struct peers *p)
         for (unsigned a = 0; a < p->cfg.n; a++) {
             struct gossip *ga = peers_core(p, a);
             struct gossip_member m;
-            bool there = ga && gossip_member_find(ga, &p->disk[b].id, &m);
+            bool there = ga && gossip_member_find(ga, &p->directory.of[b].id, &m);
 
             if (!ga)
                 continue;
@@ -484,7 +414,7 @@ void peers_print(struct peers *p)
         for (unsigned b = 0; g && b < p->cfg.n; b++) {
             struct gossip_member m;
 
-            putchar(gossip_member_find(g, &p->disk[b].id, &m) ? " AsDL"[m.state] : '-');
+            putchar(gossip_member_find(g, &p->directory.of[b].id, &m) ? " AsDL"[m.state] : '-');
         }
         if (g) {
             gossip_gauges(g, &gauges);

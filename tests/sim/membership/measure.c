@@ -58,6 +58,8 @@ struct run {
     vi_time *first_of; /* first detection of each faulty one by a healthy one */
     vi_time *last_of;
     unsigned *known_by;
+    unsigned *chosen;
+    double began, heap_before; /* by the machine, before the world was made */
 };
 
 static const struct measure_config *tuning; /* of the run under way: tune() has no argument */
@@ -109,35 +111,32 @@ static void notice(void *arg, unsigned at, unsigned about, const struct gossip_e
         r->faulty_up++;
 }
 
-static bool open_run(struct run *r, const struct measure_config *c, unsigned n,
-                     const struct world_net *net)
+static void open_run(struct run *r, unsigned n)
 {
-    struct peers_config pc = {.seed = c->seed,
+    struct peers_config pc = {.seed = r->c->seed,
                               .n = n,
-                              .net = *net,
+                              .net = lan,
                               .tune = tune,
                               .notice = notice,
                               .arg = r,
                               .always_pool = true};
 
-    *r = (struct run){.c = c, .n = n, .from = VI_NEVER, .subject = n};
-    tuning = c;
+    r->n = r->subject = n;
+    tuning = r->c;
     r->p = peers_new(&pc);
-    r->faulty = calloc(n, sizeof *r->faulty);
-    r->hit = calloc(n, sizeof *r->hit);
-    r->first_of = calloc(n, sizeof *r->first_of);
-    r->last_of = calloc(n, sizeof *r->last_of);
-    r->known_by = calloc(n, sizeof *r->known_by);
-    if (!r->p || !r->faulty || !r->hit || !r->first_of || !r->last_of || !r->known_by)
-        return false;
+    r->faulty = zeroed(n, sizeof *r->faulty);
+    r->hit = zeroed(n, sizeof *r->hit);
+    r->first_of = zeroed(n, sizeof *r->first_of);
+    r->last_of = zeroed(n, sizeof *r->last_of);
+    r->known_by = zeroed(n, sizeof *r->known_by);
     r->w = peers_world(r->p);
     r->rng = world_rng(r->w);
-    return true;
 }
 
 static void close_run(struct run *r)
 {
     peers_free(r->p);
+    free(r->chosen);
     free(r->faulty);
     free(r->hit);
     free(r->first_of);
@@ -197,9 +196,9 @@ static double seconds(vi_time t)
 
 static unsigned *choose(struct run *r, unsigned many)
 {
-    unsigned *who = calloc(many ? many : 1, sizeof *who);
+    unsigned *who = r->chosen = zeroed(many, sizeof *who);
 
-    for (unsigned k = 0; who && k < many;) {
+    for (unsigned k = 0; k < many;) {
         unsigned one = vi_rng_below(r->rng, r->n);
 
         if (r->faulty[one])
@@ -214,29 +213,27 @@ static unsigned *choose(struct run *r, unsigned many)
 
 #define CRASHES 5
 
-static bool crash(const struct measure_config *c, struct measured *m)
+static bool crash(struct run *r, struct measured *m)
 {
-    struct run r;
-    bool ok = open_run(&r, c, c->n ? c->n : 128, &lan) && form(&r);
+    bool ok = true;
 
     for (unsigned k = 0; ok && k < CRASHES; k++) {
         vi_time at;
 
-        r.subject = 1 + vi_rng_below(r.rng, r.n - 1);
-        r.knowing = 0;
-        pass(&r, (vi_time)vi_rng_below(r.rng, 1000) * VI_MSEC);
-        at = world_now(r.w);
-        world_crash(r.w, r.subject);
-        while (r.knowing < r.n - 1 && world_now(r.w) - at < 120 * VI_SEC)
-            pass(&r, 50 * VI_MSEC);
-        ok = r.knowing == r.n - 1;
-        figure(m, "known_to_first_s", seconds(r.first - at));
-        figure(m, "known_to_all_s", seconds(r.last - at));
-        world_start(r.w, r.subject);
-        ok = ok && until_same(&r, 120 * VI_SEC);
-        pass(&r, 5 * VI_SEC);
+        r->subject = 1 + vi_rng_below(r->rng, r->n - 1);
+        r->knowing = 0;
+        pass(r, (vi_time)vi_rng_below(r->rng, 1000) * VI_MSEC);
+        at = world_now(r->w);
+        world_crash(r->w, r->subject);
+        while (r->knowing < r->n - 1 && world_now(r->w) - at < 120 * VI_SEC)
+            pass(r, 50 * VI_MSEC);
+        ok = r->knowing == r->n - 1;
+        figure(m, "known_to_first_s", seconds(r->first - at));
+        figure(m, "known_to_all_s", seconds(r->last - at));
+        world_start(r->w, r->subject);
+        ok = ok && until_same(r, 120 * VI_SEC);
+        pass(r, 5 * VI_SEC);
     }
-    close_run(&r);
     return ok;
 }
 
@@ -248,110 +245,86 @@ static void block(struct run *r, const unsigned *who, unsigned n, bool on)
         world_block(r->w, who[k], on);
 }
 
-static bool interval(const struct measure_config *c, struct measured *m)
+static bool interval(struct run *r, struct measured *m)
 {
-    struct run r;
-    bool ok = open_run(&r, c, c->n ? c->n : 128, &lan) && form(&r);
-    unsigned *who = ok ? choose(&r, c->anomalous) : NULL;
+    unsigned *who = choose(r, r->c->anomalous);
     vi_time end;
 
-    if (!who) {
-        close_run(&r);
-        return false;
+    end = world_now(r->w) + (vi_time)((r->c->duration_s > 0 ? r->c->duration_s : 120) * 1e6);
+    while (world_now(r->w) < end) {
+        block(r, who, r->c->anomalous, true);
+        pass(r, (vi_time)(r->c->blocked_s * 1e6));
+        block(r, who, r->c->anomalous, false);
+        pass(r, (vi_time)(r->c->normal_s * 1e6));
     }
-    end = world_now(r.w) + (vi_time)((c->duration_s > 0 ? c->duration_s : 120) * 1e6);
-    while (world_now(r.w) < end) {
-        block(&r, who, c->anomalous, true);
-        pass(&r, (vi_time)(c->blocked_s * 1e6));
-        block(&r, who, c->anomalous, false);
-        pass(&r, (vi_time)(c->normal_s * 1e6));
-    }
-    pass(&r, 15 * VI_SEC);
-    figure(m, "false_positive", (double)r.wrong);
-    figure(m, "false_positive_healthy", (double)r.wrong_healthy);
-    free(who);
-    close_run(&r);
+    pass(r, 15 * VI_SEC);
+    figure(m, "false_positive", (double)r->wrong);
+    figure(m, "false_positive_healthy", (double)r->wrong_healthy);
     return true;
 }
 
 /* Blocked for good, as far as the others can see: how soon is it known? */
-static bool threshold(const struct measure_config *c, struct measured *m)
+static bool threshold(struct run *r, struct measured *m)
 {
-    struct run r;
-    bool ok = open_run(&r, c, c->n ? c->n : 128, &lan) && form(&r);
-    unsigned *who = ok ? choose(&r, c->anomalous) : NULL;
+    unsigned *who = choose(r, r->c->anomalous);
     vi_time at;
 
-    if (!who) {
-        close_run(&r);
-        return false;
+    at = world_now(r->w);
+    block(r, who, r->c->anomalous, true);
+    pass(r, (vi_time)((r->c->blocked_s > 0 ? r->c->blocked_s : 60) * 1e6));
+    for (unsigned k = 0; k < r->c->anomalous; k++) {
+        if (r->known_by[who[k]])
+            figure(m, "first_detection_s", seconds(r->first_of[who[k]] - at));
+        if (r->known_by[who[k]] >= r->n - r->c->anomalous)
+            figure(m, "known_to_healthy_s", seconds(r->last_of[who[k]] - at));
     }
-    at = world_now(r.w);
-    block(&r, who, c->anomalous, true);
-    pass(&r, (vi_time)((c->blocked_s > 0 ? c->blocked_s : 60) * 1e6));
-    for (unsigned k = 0; k < c->anomalous; k++) {
-        if (r.known_by[who[k]])
-            figure(m, "first_detection_s", seconds(r.first_of[who[k]] - at));
-        if (r.known_by[who[k]] >= r.n - c->anomalous)
-            figure(m, "known_to_healthy_s", seconds(r.last_of[who[k]] - at));
-    }
-    figure(m, "false_positive", (double)r.wrong);
-    free(who);
-    close_run(&r);
+    figure(m, "false_positive", (double)r->wrong);
     return true;
 }
 
 /* ---- Rapid's: one in a hundred members with a bad network ------------------------------------ */
 
-static bool unstable(const struct measure_config *c, struct measured *m, bool flip)
+static bool unstable(struct run *r, struct measured *m, bool flip)
 {
-    struct run r;
-    bool ok = open_run(&r, c, c->n ? c->n : 1000, &lan) && form(&r);
-    unsigned many = ok ? r.n / 100 : 0, down_now = 0;
-    unsigned *who = ok ? choose(&r, many) : NULL;
-    vi_time length = (vi_time)((c->duration_s > 0 ? c->duration_s : 600) * 1e6), begin;
+    unsigned many = r->n / 100, down_now = 0;
+    unsigned *who = choose(r, many);
+    vi_time length = (vi_time)((r->c->duration_s > 0 ? r->c->duration_s : 600) * 1e6), begin;
 
-    if (!who) {
-        close_run(&r);
-        return false;
-    }
-    begin = world_now(r.w);
-    for (unsigned turn = 0; world_now(r.w) - begin < length; turn++) {
+    begin = world_now(r->w);
+    for (unsigned turn = 0; world_now(r->w) - begin < length; turn++) {
         for (unsigned k = 0; k < many; k++) {
             if (flip)
-                world_node_loss(r.w, who[k], turn % 2 ? 0 : 1, 0);
+                world_node_loss(r->w, who[k], turn % 2 ? 0 : 1, 0);
             else
-                world_node_loss(r.w, who[k], .8, .8);
+                world_node_loss(r->w, who[k], .8, .8);
         }
-        pass(&r, 20 * VI_SEC);
+        pass(r, 20 * VI_SEC);
     }
     for (unsigned k = 0; k < many; k++)
-        down_now += peers_thought_down(r.p, who[k]) > (r.n - many) / 2;
-    figure(m, "healthy_removed", (double)r.wrong_healthy);
-    figure(m, "healthy_removed_by_faulty", (double)(r.wrong - r.wrong_healthy));
+        down_now += peers_thought_down(r->p, who[k]) > (r->n - many) / 2;
+    figure(m, "healthy_removed", (double)r->wrong_healthy);
+    figure(m, "healthy_removed_by_faulty", (double)(r->wrong - r->wrong_healthy));
     figure(m, "oscillations_per_faulty_10min",
-           (double)r.faulty_up / (r.n - many) / many * 600 / seconds(length));
+           (double)r->faulty_up / (r->n - many) / many * 600 / seconds(length));
     figure(m, "removals_per_faulty_10min",
-           (double)r.faulty_down / (r.n - many) / many * 600 / seconds(length));
+           (double)r->faulty_down / (r->n - many) / many * 600 / seconds(length));
     figure(m, "faulty_removed_at_the_end_pct", 100.0 * down_now / many);
     for (unsigned k = 0; k < many; k++)
-        world_node_loss(r.w, who[k], 0, 0);
-    begin = world_now(r.w);
+        world_node_loss(r->w, who[k], 0, 0);
+    begin = world_now(r->w);
     figure(m, "healed_after_s",
-           until_same(&r, 600 * VI_SEC) ? seconds(world_now(r.w) - begin) : -1);
-    free(who);
-    close_run(&r);
+           until_same(r, 600 * VI_SEC) ? seconds(world_now(r->w) - begin) : -1);
     return true;
 }
 
-static bool loss80(const struct measure_config *c, struct measured *m)
+static bool loss80(struct run *r, struct measured *m)
 {
-    return unstable(c, m, false);
+    return unstable(r, m, false);
 }
 
-static bool flipflop(const struct measure_config *c, struct measured *m)
+static bool flipflop(struct run *r, struct measured *m)
 {
-    return unstable(c, m, true);
+    return unstable(r, m, true);
 }
 
 /* ---- traffic --------------------------------------------------------------------------------- */
@@ -410,29 +383,23 @@ static void staleness(struct run *r, struct measured *m)
     free(age);
 }
 
-static bool traffic(const struct measure_config *c, struct measured *m)
+static bool traffic(struct run *r, struct measured *m)
 {
-    struct run r;
-    bool ok = open_run(&r, c, c->n ? c->n : 1000, &lan) && form(&r);
-    unsigned *who = ok ? choose(&r, r.n / 100) : NULL;
+    unsigned *who = choose(r, r->n / 100);
     vi_time begin;
     double membership = 0, most = 0, store = 0, idle = 0, type[16] = {0};
 
-    if (!who) {
-        close_run(&r);
-        return false;
-    }
-    traffic_reset(&r);
-    begin = world_now(r.w);
-    pass(&r, 30 * VI_SEC);
-    for (unsigned k = 0; k < r.n; k++)
-        idle += (double)peers_traffic(r.p, k)->membership;
-    figure(m, "idle_tx_bytes_per_s_mean", idle / r.n / 30);
-    for (unsigned k = 0; k < r.n / 100; k++)
-        world_crash(r.w, who[k]);
-    pass(&r, 60 * VI_SEC);
-    for (unsigned k = 0; k < r.n; k++) {
-        const struct peers_traffic *t = peers_traffic(r.p, k);
+    traffic_reset(r);
+    begin = world_now(r->w);
+    pass(r, 30 * VI_SEC);
+    for (unsigned k = 0; k < r->n; k++)
+        idle += (double)peers_traffic(r->p, k)->membership;
+    figure(m, "idle_tx_bytes_per_s_mean", idle / r->n / 30);
+    for (unsigned k = 0; k < r->n / 100; k++)
+        world_crash(r->w, who[k]);
+    pass(r, 60 * VI_SEC);
+    for (unsigned k = 0; k < r->n; k++) {
+        const struct peers_traffic *t = peers_traffic(r->p, k);
 
         membership += (double)t->membership;
         most = (double)t->most > most ? (double)t->most : most;
@@ -444,86 +411,73 @@ static bool traffic(const struct measure_config *c, struct measured *m)
 
         snprintf(name, sizeof name, "tx_bytes_per_s_type_%u", j);
         if (type[j] > 0)
-            figure(m, name, type[j] / r.n / seconds(world_now(r.w) - begin));
+            figure(m, name, type[j] / r->n / seconds(world_now(r->w) - begin));
     }
-    figure(m, "membership_tx_bytes_per_s_mean", membership / r.n / seconds(world_now(r.w) - begin));
+    figure(m, "membership_tx_bytes_per_s_mean",
+           membership / r->n / seconds(world_now(r->w) - begin));
     figure(m, "membership_tx_bytes_per_s_max", most);
-    for (unsigned k = 0; k < r.n / 100; k++)
-        world_start(r.w, who[k]);
-    summaries(&r, 30 * VI_SEC);
-    traffic_reset(&r);
-    begin = world_now(r.w);
-    summaries(&r, 60 * VI_SEC);
-    for (unsigned k = 0; k < r.n; k++)
-        store += (double)peers_traffic(r.p, k)->store;
-    figure(m, "summaries_tx_bytes_per_s_mean", store / r.n / seconds(world_now(r.w) - begin));
-    staleness(&r, m);
-    free(who);
-    close_run(&r);
+    for (unsigned k = 0; k < r->n / 100; k++)
+        world_start(r->w, who[k]);
+    summaries(r, 30 * VI_SEC);
+    traffic_reset(r);
+    begin = world_now(r->w);
+    summaries(r, 60 * VI_SEC);
+    for (unsigned k = 0; k < r->n; k++)
+        store += (double)peers_traffic(r->p, k)->store;
+    figure(m, "summaries_tx_bytes_per_s_mean", store / r->n / seconds(world_now(r->w) - begin));
+    staleness(r, m);
     return true;
 }
 
 /* ---- joining, spreading, size ---------------------------------------------------------------- */
 
-static bool join(const struct measure_config *c, struct measured *m)
+static bool join(struct run *r, struct measured *m)
 {
-    struct run r;
-    bool ok = open_run(&r, c, c->n ? c->n : 2000, &lan);
+    bool ok;
     vi_time begin;
 
-    if (!ok) {
-        close_run(&r);
-        return false;
-    }
-    world_start(r.w, 0);
-    pass(&r, VI_SEC);
-    begin = world_now(r.w);
-    for (unsigned k = 1; k < r.n; k++)
-        world_start(r.w, k);
-    ok = until_same(&r, 600 * VI_SEC);
-    figure(m, "join_s", seconds(world_now(r.w) - begin));
-    close_run(&r);
+    world_start(r->w, 0);
+    pass(r, VI_SEC);
+    begin = world_now(r->w);
+    for (unsigned k = 1; k < r->n; k++)
+        world_start(r->w, k);
+    ok = until_same(r, 600 * VI_SEC);
+    figure(m, "join_s", seconds(world_now(r->w) - begin));
     return ok;
 }
 
-static bool update(const struct measure_config *c, struct measured *m)
+static bool update(struct run *r, struct measured *m)
 {
-    struct world_net net = lan;
-    struct run r;
-    bool ok;
+    bool ok = true;
 
-    ok = open_run(&r, c, c->n ? c->n : 1000, &net) && form(&r);
-    if (ok) {
-        world_net(r.w)->loss = .25;
-        pass(&r, 20 * VI_SEC);
-    }
+    world_net(r->w)->loss = .25;
+    pass(r, 20 * VI_SEC);
     for (unsigned k = 0; ok && k < 5; k++) {
         uint8_t meta[4] = {(uint8_t)k, 1, 2, 3};
         struct gossip_event ev = {.kind = GOSSIP_EV_SET_SELF,
                                   .self = {.meta = meta, .meta_len = 4}};
-        unsigned who = vi_rng_below(r.rng, r.n), all = 0;
-        vi_time begin = world_now(r.w);
+        unsigned who = vi_rng_below(r->rng, r->n), all = 0;
+        vi_time begin = world_now(r->w);
         struct gossip_config d;
 
         gossip_config_domain(&d);
-        peers_event(r.p, who, &ev);
-        while (all < r.n && world_now(r.w) - begin < 120 * VI_SEC) {
-            pass(&r, 50 * VI_MSEC);
+        peers_event(r->p, who, &ev);
+        while (all < r->n && world_now(r->w) - begin < 120 * VI_SEC) {
+            pass(r, 50 * VI_MSEC);
             all = 0;
-            for (unsigned j = 0; j < r.n; j++) {
+            for (unsigned j = 0; j < r->n; j++) {
                 struct gossip_member x;
 
-                all += gossip_member_find(peers_core(r.p, j), peers_id(r.p, who), &x) &&
+                all += gossip_member_find(peers_core(r->p, j), peers_id(r->p, who), &x) &&
                        x.meta_len == 4 && x.meta[0] == k;
             }
         }
-        figure(m, "update_everywhere_s", seconds(world_now(r.w) - begin));
+        figure(m, "update_everywhere_s", seconds(world_now(r->w) - begin));
         figure(m, "update_everywhere_syncs",
-               ceil(seconds(world_now(r.w) - begin) / seconds(d.sync_interval)));
-        ok = all == r.n;
-        pass(&r, 5 * VI_SEC);
+               ceil(seconds(world_now(r->w) - begin) / seconds(d.sync_interval)));
+        ok = all == r->n;
+        pass(r, 5 * VI_SEC);
     }
-    close_run(&r);
     return ok;
 }
 
@@ -543,45 +497,25 @@ static double heap_bytes(void)
 }
 
 /* Very many in one process: does it come to an end, how soon, how large. */
-static bool flat(const struct measure_config *c, struct measured *m)
+static bool flat(struct run *r, struct measured *m)
 {
-    double before = heap_bytes(), begin = wall(), pairs;
-    struct run r;
-    bool ok = open_run(&r, c, c->n ? c->n : 10000, &lan);
+    double pairs = (double)r->n * r->n;
+    bool ok;
     vi_time t;
 
-    pairs = (double)r.n * r.n;
-    if (!ok) {
-        close_run(&r);
-        return false;
+    t = world_now(r->w);
+    for (unsigned k = 0; k < r->n; k++) {
+        world_start(r->w, k);
+        pass(r, 20 * VI_SEC / r->n);
     }
-    t = world_now(r.w);
-    for (unsigned k = 0; k < r.n; k++) {
-        world_start(r.w, k);
-        pass(&r, 20 * VI_SEC / r.n);
-    }
-    ok = until_same(&r, 1200 * VI_SEC);
-    figure(m, "converged_after_s", seconds(world_now(r.w) - t));
-    figure(m, "wall_s", wall() - begin);
-    figure(m, "events_per_s", (double)world_events(r.w) / (wall() - begin));
-    pass(&r, 5 * VI_SEC);
+    ok = until_same(r, 1200 * VI_SEC);
+    figure(m, "converged_after_s", seconds(world_now(r->w) - t));
+    figure(m, "wall_s", wall() - r->began);
+    figure(m, "events_per_s", (double)world_events(r->w) / (wall() - r->began));
+    pass(r, 5 * VI_SEC);
     figure(m, "bytes_per_observer_and_member",
-           (heap_bytes() - before - (double)world_bytes(r.w)) / pairs);
-    close_run(&r);
+           (heap_bytes() - r->heap_before - (double)world_bytes(r->w)) / pairs);
     return ok;
-}
-
-static bool settle(struct federation *f, vi_time most)
-{
-    struct world *w = federation_world(f);
-    vi_time end = world_now(w) + most;
-
-    while (!federation_agreed(f)) {
-        if (world_now(w) >= end)
-            return false;
-        world_run(w, world_now(w) + 250 * VI_MSEC);
-    }
-    return true;
 }
 
 /* The representative of a domain crashes: until another represents it, and until all others know
@@ -605,32 +539,29 @@ static bool replaced(struct federation *f, unsigned domain, struct measured *m)
     return true;
 }
 
-static bool federated(const struct measure_config *c, struct measured *m)
+static bool federated(struct run *r, struct measured *m)
 {
-    struct federation_config fc = {.seed = c->seed,
-                                   .domains = c->domains ? c->domains : 100,
-                                   .members = c->n ? c->n : 100,
+    struct federation_config fc = {.seed = r->c->seed,
+                                   .domains = r->c->domains ? r->c->domains : 100,
+                                   .members = r->c->n ? r->c->n : 100,
                                    .net = lan};
-    double before = heap_bytes(), begin = wall();
     struct federation *f = federation_new(&fc);
-    struct world *w = f ? federation_world(f) : NULL;
+    struct world *w = federation_world(f);
     unsigned n = fc.domains * fc.members;
     vi_time t;
     bool ok;
 
-    if (!f)
-        return false;
     t = world_now(w);
     for (unsigned k = 0; k < n; k++) {
         world_start(w, k % fc.domains * fc.members + k / fc.domains);
         world_run(w, t + 20 * VI_SEC * (vi_time)(k + 1) / n);
     }
-    ok = settle(f, 300 * VI_SEC);
+    ok = federation_settle(f, 300 * VI_SEC);
     figure(m, "converged_after_s", seconds(world_now(w) - t));
-    figure(m, "wall_s", wall() - begin);
-    figure(m, "events_per_s", (double)world_events(w) / (wall() - begin));
+    figure(m, "wall_s", wall() - r->began);
+    figure(m, "events_per_s", (double)world_events(w) / (wall() - r->began));
     figure(m, "bytes_per_observer_and_member",
-           (heap_bytes() - before - (double)world_bytes(w)) /
+           (heap_bytes() - r->heap_before - (double)world_bytes(w)) /
                ((double)n * fc.members + (double)fc.domains * fc.domains));
     world_run(w, world_now(w) + 40 * VI_SEC);
     figure(m, "summaries_fresh_pct", 100 * federation_summaries(f, 60 * VI_SEC));
@@ -638,23 +569,41 @@ static bool federated(const struct measure_config *c, struct measured *m)
         ok = replaced(f, (k * 17 + 3) % fc.domains, m);
         world_run(w, world_now(w) + 10 * VI_SEC);
     }
-    ok = ok && settle(f, 300 * VI_SEC);
+    ok = ok && federation_settle(f, 300 * VI_SEC);
     federation_free(f);
     return ok;
 }
 
 const struct measure_case measure_cases[] = {
-    {"crash", "five crashes one after the other: when the first and when all know", crash},
+    {"crash", "five crashes one after the other: when the first and when all know", crash, 128,
+     true},
     {"interval", "members blocked again and again: healthy ones removed (Lifeguard, §V-C)",
-     interval},
-    {"threshold", "members blocked for long: when it is known (Lifeguard, §V-B)", threshold},
-    {"rapid-80pct-loss", "one in a hundred loses 80 % in and out, ten minutes (Rapid, §7)", loss80},
-    {"rapid-flipflop", "one in a hundred hears nothing every other 20 s (Rapid, §7)", flipflop},
-    {"traffic", "bytes sent, idle and with one in a hundred crashed; summaries' age", traffic},
-    {"join", "all join at once through one seed", join},
-    {"update", "a member changes at 25 % loss: until all know", update},
-    {"flat", "very many members in one domain, from nothing to agreement", flat},
+     interval, 128, true},
+    {"threshold", "members blocked for long: when it is known (Lifeguard, §V-B)", threshold, 128,
+     true},
+    {"rapid-80pct-loss", "one in a hundred loses 80 % in and out, ten minutes (Rapid, §7)", loss80,
+     1000, true},
+    {"rapid-flipflop", "one in a hundred hears nothing every other 20 s (Rapid, §7)", flipflop,
+     1000, true},
+    {"traffic", "bytes sent, idle and with one in a hundred crashed; summaries' age", traffic, 1000,
+     true},
+    {"join", "all join at once through one seed", join, 2000, false},
+    {"update", "a member changes at 25 % loss: until all know", update, 1000, true},
+    {"flat", "very many members in one domain, from nothing to agreement", flat, 10000, false},
     {"federation", "domains of members, from nothing to agreement; their representatives crash",
-     federated},
-    {NULL, NULL, NULL},
+     federated, 0, false},
+    {0},
 };
+
+bool measure_run(const struct measure_case *which, const struct measure_config *c,
+                 struct measured *m)
+{
+    struct run r = {.c = c, .from = VI_NEVER, .began = wall(), .heap_before = heap_bytes()};
+    bool ok;
+
+    if (which->members)
+        open_run(&r, c->n ? c->n : which->members);
+    ok = (!which->formed || form(&r)) && which->play(&r, m);
+    close_run(&r);
+    return ok;
+}

@@ -34,12 +34,18 @@ struct measure_config {
 
 void figure(struct measured *m, const char *name, double value);
 
+struct run;
 struct measure_case {
     const char *name, *what;
-    bool (*run)(const struct measure_config *c, struct measured *m); /* false: it failed */
+    bool (*play)(struct run *r, struct measured *m);
+    unsigned members; /* unless the config says how many; 0: it makes its own world */
+    bool formed;      /* they know each other before it is played */
 };
 /* The last one has a NULL name. */
 extern const struct measure_case measure_cases[];
+/* False: it came to no end. */
+bool measure_run(const struct measure_case *which, const struct measure_config *c,
+                 struct measured *m);
 
 /* SWIM with suspicion and incarnations, as memberlist without Lifeguard: no local health, one fixed
  * suspicion, no guards, others' verdicts believed. */

@@ -33,18 +33,7 @@ static void sample(struct scenario_run *r, unsigned who)
         row->v[row->n - 1] = s;
         return;
     }
-    if (row->n == row->cap) {
-        unsigned cap = row->cap ? 2 * row->cap : 8;
-        struct sr_sample *v = realloc(row->v, cap * sizeof *v);
-
-        if (!v) {
-            r->no_memory = true;
-            return;
-        }
-        row->v = v;
-        row->cap = cap;
-    }
-    row->v[row->n++] = s;
+    *APPEND(row->v, row->n) = s;
 }
 
 static unsigned *counter(struct scenario_run *r, uint8_t state)
@@ -244,18 +233,7 @@ static void apply(struct scenario_run *r)
 
 static void down_begins(struct scenario_run *r, unsigned who)
 {
-    if (r->ndown == r->down_cap) {
-        unsigned cap = r->down_cap ? 2 * r->down_cap : 16;
-        struct sr_down *d = realloc(r->down, cap * sizeof *d);
-
-        if (!d) {
-            r->no_memory = true;
-            return;
-        }
-        r->down = d;
-        r->down_cap = cap;
-    }
-    r->down[r->ndown++] = (struct sr_down){who, now_of(r), VI_NEVER};
+    *APPEND(r->down, r->ndown) = (struct sr_down){who, now_of(r), VI_NEVER};
 }
 
 static void crash(struct scenario_run *r, unsigned who)
@@ -385,25 +363,22 @@ static void tune_swim(struct gossip_config *c)
     measure_swim(c);
 }
 
-static bool make_outcome(struct scenario_run *r, unsigned index)
+static void make_outcome(struct scenario_run *r, unsigned index)
 {
     const struct sc_event *e = &r->s->event[index];
     struct sr_outcome *o = &r->outcome[index];
 
     o->at = o->end = o->first = o->last = o->all = o->back = VI_NEVER;
-    o->subject = calloc(r->n, sizeof *o->subject);
-    if (!o->subject)
-        return false;
+    o->subject = zeroed(r->n, sizeof *o->subject);
     for (unsigned who = 0; who < r->n; who++) {
         if (!sc_has(&e->set, who) && !(e->verb == SC_CUT && sc_has(&e->to, who)))
             continue;
         r->in_event[(size_t)index * r->n + who] = true;
         o->subject[o->nsubjects++] = (struct sr_subject){who, VI_NEVER, VI_NEVER};
     }
-    return true;
 }
 
-static bool make(struct scenario_run *r)
+static void make(struct scenario_run *r)
 {
     const struct scenario *s = r->s;
     struct peers_config pc = {.seed = r->seed,
@@ -416,27 +391,20 @@ static bool make(struct scenario_run *r)
 
     r->n = s->peers;
     r->grain = s->length / ROW_SAMPLES;
-    r->belief = calloc((size_t)r->n * r->n, 1);
-    r->suspecting = calloc(r->n, sizeof *r->suspecting);
-    r->dead = calloc(r->n, sizeof *r->dead);
-    r->alive = calloc(r->n, sizeof *r->alive);
-    r->is_up = calloc(r->n, sizeof *r->is_up);
-    r->started = calloc(r->n, sizeof *r->started);
-    r->removed = calloc(r->n, sizeof *r->removed);
-    r->row = calloc(r->n, sizeof *r->row);
-    r->in_event = calloc((size_t)s->nevents * r->n, sizeof *r->in_event);
-    r->outcome = calloc(s->nevents, sizeof *r->outcome);
-    if (!r->belief || !r->suspecting || !r->dead || !r->alive || !r->is_up || !r->started ||
-        !r->removed || !r->row || !r->in_event || !r->outcome)
-        return false;
+    r->belief = zeroed((size_t)r->n * r->n, 1);
+    r->suspecting = zeroed(r->n, sizeof *r->suspecting);
+    r->dead = zeroed(r->n, sizeof *r->dead);
+    r->alive = zeroed(r->n, sizeof *r->alive);
+    r->is_up = zeroed(r->n, sizeof *r->is_up);
+    r->started = zeroed(r->n, sizeof *r->started);
+    r->removed = zeroed(r->n, sizeof *r->removed);
+    r->row = zeroed(r->n, sizeof *r->row);
+    r->in_event = zeroed((size_t)s->nevents * r->n, sizeof *r->in_event);
+    r->outcome = zeroed(s->nevents, sizeof *r->outcome);
     for (unsigned k = 0; k < s->nevents; k++)
-        if (!make_outcome(r, k))
-            return false;
+        make_outcome(r, k);
     r->p = peers_new(&pc);
-    if (!r->p)
-        return false;
     r->w = peers_world(r->p);
-    return true;
 }
 
 static void schedule(struct scenario_run *r)
@@ -473,26 +441,17 @@ static void sum_up(struct scenario_run *r)
 
 struct scenario_run *scenario_run(const struct scenario *s, uint64_t seed, FILE *trace)
 {
-    struct scenario_run *r = calloc(1, sizeof *r);
+    struct scenario_run *r = zeroed(1, sizeof *r);
 
-    if (!r)
-        return NULL;
     r->s = s;
     r->seed = seed;
     r->trace = trace;
-    if (!make(r)) {
-        scenario_run_free(r);
-        return NULL;
-    }
+    make(r);
     schedule(r);
     world_run(r->w, VI_SEC + s->length);
     sum_up(r);
     scenario_check_agreed(r, VI_NEVER);
     scenario_check(r);
-    if (r->no_memory) {
-        scenario_run_free(r);
-        return NULL;
-    }
     return r;
 }
 

@@ -35,7 +35,7 @@ struct sr_sample {
 };
 struct sr_row {
     struct sr_sample *v;
-    unsigned n, cap;
+    unsigned n;
     bool doubted; /* somebody once suspected it */
 };
 
@@ -68,7 +68,7 @@ struct scenario_run {
     struct sr_row *row;
     vi_time grain; /* samples of a row are at least so far apart */
     struct sr_down *down;
-    unsigned ndown, down_cap;
+    unsigned ndown;
 
     uint64_t wrong, wrong_by_healthy;
     struct {
@@ -80,12 +80,11 @@ struct scenario_run {
     double tx_mean, tx_max, store_mean; /* bytes a second and peer */
     bool agreed;
     uint64_t hash, events;
-    bool no_memory;
     struct sr_check check[SC_EXPECTS];
     bool ok;
 };
 
-/* NULL: no memory. s and trace are borrowed. */
+/* s and trace are borrowed. */
 struct scenario_run *scenario_run(const struct scenario *s, uint64_t seed, FILE *trace);
 void scenario_run_free(struct scenario_run *r);
 

@@ -10,7 +10,7 @@
 #include "tests/sim/membership/soak_hostile.h"
 
 #define PER_ORIGIN 2048 /* records that gossip_config_domain() accepts from one peer */
-#define PAYLOAD 120
+#define PAYLOAD    120
 
 struct soak {
     struct soak_report *out;
@@ -426,7 +426,7 @@ static unsigned size_of(struct soak *s)
                        : 49 + vi_rng_below(&s->rng, 152);
 }
 
-static bool open_soak(struct soak *s, uint64_t seed)
+static void open_soak(struct soak *s, uint64_t seed)
 {
     struct peers_config cfg = {.seed = seed,
                                .net = {.delay_min = VI_MSEC, .delay_max = 10 * VI_MSEC},
@@ -442,36 +442,29 @@ static bool open_soak(struct soak *s, uint64_t seed)
     s->out->hostile = s->n >= 4 && chance(s) < .4;
     s->out->alone = s->out->hostile && chance(s) < .4;
     s->liar = s->out->hostile ? 2 + vi_rng_below(&s->rng, s->n - 2) : s->n;
-    s->left = calloc(s->n, sizeof *s->left);
-    s->version = calloc(s->n, sizeof *s->version);
+    s->left = zeroed(s->n, sizeof *s->left);
+    s->version = zeroed(s->n, sizeof *s->version);
     s->p = peers_new(&cfg);
-    if (!s->p || !s->left || !s->version)
-        return false;
     s->w = peers_world(s->p);
     if (s->out->hostile)
         hostile_init(&s->hostile, s->p, s->n, s->liar, seed);
-    return true;
 }
 
 bool soak_one(uint64_t seed, struct soak_report *out)
 {
-    struct soak *s = calloc(1, sizeof *s);
-    bool ok = false;
+    struct soak *s = zeroed(1, sizeof *s);
+    bool ok;
 
     *out = (struct soak_report){0};
-    if (!s)
-        return false;
     s->out = out;
-    if (open_soak(s, seed)) {
-        ok = play(s);
-        out->seconds = (double)world_now(s->w) / 1e6;
-        out->events = world_events(s->w);
-        out->hash = world_hash(s->w);
-        if (!ok && s->n <= 32)
-            peers_print(s->p);
-    } else {
-        broken(s, "no memory");
-    }
+    open_soak(s, seed);
+    ok = play(s);
+    out->seconds = (double)world_now(s->w) / 1e6;
+    out->events = world_events(s->w);
+    out->hash = world_hash(s->w);
+    if (!ok && s->n <= 32)
+        peers_print(s->p);
+
     peers_free(s->p);
     free(s->left);
     free(s->version);

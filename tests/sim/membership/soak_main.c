@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/sim/engine/tools.h"
+
 #define TWICE 3 /* so many of them: the same seed makes the same run */
 
 /* A member that had left, one that had lost its disk, was there again, and whoever held it for gone
@@ -38,10 +40,8 @@ static bool one(uint64_t seed, struct soak_report *r)
 
 int main(void)
 {
-    const char *only = getenv("SEED"), *many = getenv("SEEDS");
-    uint64_t first = only ? strtoull(only, NULL, 10) : 1, n = only   ? 1
-                                                              : many ? strtoull(many, NULL, 10)
-                                                                     : 100;
+    bool only = getenv("SEED"), many = getenv("SEEDS");
+    uint64_t first = setting("SEED", 1), n = only ? 1 : setting("SEEDS", 100);
     unsigned passed = 0, failed = 0, crypto = 0, hostile = 0;
 
     for (uint64_t seed = first; seed < first + n; seed++) {

@@ -51,7 +51,7 @@ static void stages(struct pw_env *e, const struct scale_config *c, bool hot, str
 
 /* Guests are dealt out to hosts one by one: the k-th of a host is environment k × hosts + host of
  * its domain. */
-static bool make(struct pw_scenario *s, const struct scale_config *c)
+static void make(struct pw_scenario *s, const struct scale_config *c)
 {
     struct vi_rng r;
     unsigned n_envs = c->domains * c->hosts * c->guests;
@@ -66,10 +66,8 @@ static bool make(struct pw_scenario *s, const struct scale_config *c)
     s->range_high = .75;
     s->floor_kb = 64 * PW_MIB;
     s->link_kbps = 1e9 / 8 / 1024;
-    s->domain = calloc(c->domains, sizeof *s->domain);
-    s->env = calloc(n_envs, sizeof *s->env);
-    if (!s->domain || !s->env)
-        return false;
+    s->domain = zeroed(c->domains, sizeof *s->domain);
+    s->env = zeroed(n_envs, sizeof *s->env);
     for (unsigned d = 0; d < c->domains; d++) {
         s->domain[d] = (struct pw_domain){
             .hosts = c->hosts, .first = d * c->hosts, .cpus = CPUS, .kb = 16384 * PW_MIB};
@@ -97,7 +95,6 @@ static bool make(struct pw_scenario *s, const struct scale_config *c)
             x->stage[1] = (struct pw_stage){BUSY * CPUS / c->guests, INFINITY};
         }
     }
-    return true;
 }
 
 /* ---- looking on ---- */
@@ -175,18 +172,17 @@ static void look(struct watch *x)
         x->unserved_at = x->w->now;
 }
 
-static bool watch_open(struct watch *x, const struct pw_world *w, struct scale_result *r,
+static void watch_open(struct watch *x, const struct pw_world *w, struct scale_result *r,
                        vi_time hot)
 {
     *x = (struct watch){.w = w, .r = r, .hot = hot, .unserved_at = hot};
-    x->came = calloc(w->s->n_hosts, sizeof *x->came);
-    x->over_range = calloc(w->s->n_hosts, sizeof *x->over_range);
-    x->over = calloc(w->s->n_hosts, sizeof *x->over);
-    x->left = calloc(w->s->n_hosts, sizeof *x->left);
-    x->first_host = calloc(w->n_guests, sizeof *x->first_host);
-    for (unsigned g = 0; x->first_host && g < w->n_guests; g++)
+    x->came = zeroed(w->s->n_hosts, sizeof *x->came);
+    x->over_range = zeroed(w->s->n_hosts, sizeof *x->over_range);
+    x->over = zeroed(w->s->n_hosts, sizeof *x->over);
+    x->left = zeroed(w->s->n_hosts, sizeof *x->left);
+    x->first_host = zeroed(w->n_guests, sizeof *x->first_host);
+    for (unsigned g = 0; g < w->n_guests; g++)
         x->first_host[g] = PW_NOWHERE;
-    return x->came && x->over_range && x->over && x->left && x->first_host;
 }
 
 static void watch_close(struct watch *x)
@@ -220,23 +216,26 @@ static bool play(struct violin *v, struct pw_world *w, const struct scale_config
     vi_time settled = c->before * 2 / 3, end = c->before + c->after;
     struct watch x;
     double p99;
-    bool ok = watch_open(&x, w, out, c->before) &&
-              (c->layers == 1 || (violin_run(v, GROW_AT) && violin_grow(v))) &&
-              violin_run(v, settled);
+    bool ok = true;
 
+    watch_open(&x, w, out, c->before);
     x.print = c->events;
+    if (c->layers > 1) {
+        violin_run(v, GROW_AT);
+        ok = violin_grow(v);
+    }
+    violin_run(v, settled);
 
     violin_count_reset(v);
-    ok = ok && violin_run(v, c->before - 1);
+    violin_run(v, c->before - 1);
     (void)all_bytes(v, out->bytes, (double)(c->before - settled) / 1e6 * w->s->n_hosts);
     if (c->measure)
         (void)violin_evaluations(v, false, &out->ns_median, &out->ns_p99);
     ok = ok && violin_ages(v, &out->age_s, &out->age_p99_s, &out->fresh);
     violin_count_reset(v);
     for (vi_time t = c->before + LOOK_EVERY; ok && t <= end; t += LOOK_EVERY) {
-        ok = violin_run(v, t);
-        if (ok)
-            look(&x);
+        violin_run(v, t);
+        look(&x);
     }
     if (ok) {
         out->busy_bytes = all_bytes(v, NULL, (double)c->after / 1e6 * w->s->n_hosts);
@@ -257,18 +256,17 @@ bool scale_run(const struct scale_config *c, struct scale_result *out)
     struct pw_scenario s;
     struct violin_config vc;
     struct pw_world *w;
-    struct violin *v = NULL;
+    struct violin *v;
     bool ok;
 
     *out = (struct scale_result){.first_leaves_s = -1, .resolved_s = -1};
     violin_config_init(&vc, c->seed);
     vc.layers = c->layers;
     vc.measure = c->measure;
-    ok = make(&s, c);
-    w = ok ? pw_new(&s, false) : NULL;
-    if (w)
-        v = violin_new(&vc, w);
-    ok = v && play(v, w, c, out);
+    make(&s, c);
+    w = pw_new(&s, false);
+    v = violin_new(&vc, w);
+    ok = play(v, w, c, out);
     violin_free(v);
     pw_free(w);
     free(s.domain);

@@ -42,7 +42,7 @@ struct scale_result {
     double fresh;             /* summaries that a host can choose from then */
     uint64_t hash;
 };
-/* false: no memory. */
+/* false: a table had no room, or no summary came. */
 bool scale_run(const struct scale_config *c, struct scale_result *out);
 
 #endif

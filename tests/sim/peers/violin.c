@@ -2,7 +2,6 @@
  * act upon. See violin.h. */
 #include "tests/sim/peers/violin.h"
 
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +13,8 @@
 
 const char *const violin_channels[VIOLIN_CHANNELS] = {
     "membership", "federation", "calls", "handovers", "moves", "summaries", "sessions"};
+
+_Static_assert(PW_NOWHERE == NOBODY, "hosts and guests have the numbers of policy_world");
 
 #define ORDER_AGAIN VI_SEC
 #define START_OVER  (5 * VI_SEC) /* the hosts don't all start at once */
@@ -29,21 +30,19 @@ void violin_config_init(struct violin_config *c, uint64_t seed)
 
 /* ---- ids ---- */
 
-struct vn_host *vn_host(struct violin *v, unsigned n)
+struct vn_host *vn_of(const struct simhost *sim)
 {
-    return world_node(v->w, n);
+    return &((struct violin *)sim->site)->host[sim->n];
 }
 
-static const void *id_of(const void *arg, uint32_t n)
+struct vn_host *vn_host(struct violin *v, unsigned n)
 {
-    return ((const struct violin *)arg)->disk[n].id.b;
+    return world_node(v->site.w, n);
 }
 
 unsigned vn_host_of(const struct violin *v, const struct vi_id *id)
 {
-    uint32_t n = gossip_idmap_find(&v->by_id, id->b);
-
-    return n == GOSSIP_NONE ? PW_NOWHERE : n;
+    return directory_find(&v->site.directory, id);
 }
 
 unsigned vn_domain_of(const struct violin *v, const struct vi_id *id)
@@ -54,39 +53,14 @@ unsigned vn_domain_of(const struct violin *v, const struct vi_id *id)
     return PW_NOWHERE;
 }
 
-/* Guests' and environments' ids carry their numbers, after something that orders them by chance. */
-static void number_id(unsigned n, uint8_t kind, struct vi_id *id)
-{
-    uint32_t mixed = n * UINT32_C(2654435761) ^ kind;
-
-    memset(id, kind, sizeof *id);
-    memcpy(id->b, &mixed, 4);
-    memcpy(id->b + 4, &n, 4);
-}
-
-void vn_guest_id(unsigned guest, struct vi_id *id)
-{
-    number_id(guest, 'g', id);
-}
-
-static unsigned number_of(const struct vi_id *id, uint8_t kind, unsigned most)
-{
-    struct vi_id same;
-    unsigned n;
-
-    memcpy(&n, id->b + 4, 4);
-    number_id(n, kind, &same);
-    return n < most && vi_id_equal(id, &same) ? n : PW_NOWHERE;
-}
-
 unsigned vn_guest_of(const struct violin *v, const struct vi_id *id)
 {
-    return number_of(id, 'g', v->pw->n_guests);
+    return id_number(id, 'g', v->pw->n_guests);
 }
 
 unsigned vn_env_of(const struct violin *v, const struct vi_id *id)
 {
-    return number_of(id, 'e', v->pw->s->n_envs);
+    return id_number(id, 'e', v->pw->s->n_envs);
 }
 
 unsigned vn_env_of_tag(const struct violin *v, const uint8_t tag[ENV_TAG_SIZE])
@@ -99,14 +73,14 @@ unsigned vn_env_of_tag(const struct violin *v, const uint8_t tag[ENV_TAG_SIZE])
 
 vi_time vn_now(const struct vn_host *h)
 {
-    return world_node_now(h->v->w, h->n);
+    return simhost_now(h->sim);
 }
 
 /* ---- out ---- */
 
 static uint32_t *session_with(struct vn_host *h, unsigned n, unsigned layer)
 {
-    const struct pw_domain *d = &h->v->pw->s->domain[h->domain];
+    const struct pw_domain *d = &h->v->pw->s->domain[h->m.domain];
 
     return &h->session_s[layer * d->hosts + n - d->first];
 }
@@ -114,14 +88,14 @@ static uint32_t *session_with(struct vn_host *h, unsigned n, unsigned layer)
 static void count_session(struct vn_host *h, unsigned n, unsigned layer, unsigned back)
 {
     struct vn_host *other = vn_host(h->v, n);
-    uint32_t now_s = (uint32_t)(world_now(h->v->w) / VI_SEC), *began;
+    uint32_t now_s = (uint32_t)(world_now(h->v->site.w) / VI_SEC), *began;
 
-    if (!other || other->domain != h->domain)
+    if (!other || other->m.domain != h->m.domain)
         return;
     began = session_with(h, n, layer);
     if (*began && now_s - *began < MESH_REKEY_AFTER / VI_SEC)
         return;
-    *began = *session_with(other, h->n, back) = now_s;
+    *began = *session_with(other, h->m.n, back) = now_s;
     h->v->count.bytes[VIOLIN_SESSIONS] += VIOLIN_SESSION_BYTES;
 }
 
@@ -146,78 +120,37 @@ void vn_send(struct vn_host *h, enum violin_channel c, const struct vi_id *to, c
     h->v->count
         .bytes[c == VIOLIN_GOSSIP && len > 1 && data[1] >= GOSSIP_DIGEST ? VIOLIN_STORE : c] +=
         len + VIOLIN_OVERHEAD;
-    world_send(h->v->w, h->n, n, buf, len + 2);
+    world_send(h->v->site.w, h->m.n, n, buf, len + 2);
 }
 
-void violin_said(const struct vn_host *h, const struct envmove_effect *fx)
+static void send_for_host(struct simhost *sim, enum site_channel c, const struct vi_id *to,
+                          const uint8_t *data, size_t len)
 {
-    unsigned e = vn_env_of(h->v, &fx->env);
-
-    if (h->v->cfg.say)
-        printf("%9.3f s  %s.%u, %s: %s\n", (double)(world_now(h->v->w) - h->v->begin) / 1e6,
-               h->v->pw->s->domain[h->domain].name, h->n - h->v->pw->s->domain[h->domain].first,
-               e == PW_NOWHERE ? "?" : h->v->pw->s->env[e].name, fx->why);
-}
-
-/* ---- what takes a while ---- */
-
-static void later_comes(void *arg, struct world *w, uint64_t a)
-{
-    struct violin *v = arg;
-    struct vn_later l = v->later[a];
-    struct envmove_event ev = {.kind = ENVMOVE_EV_PERSISTED, .id = l.id};
-    struct vn_host *h = vn_host(v, l.host);
-
-    v->later[a].next_free = v->later_free;
-    v->later_free = (uint32_t)a;
-    if (!h)
-        return;
-    if (l.kind == VN_MOVE_PERSISTED)
-        (void)envmoves_step(h->moves, vn_now(h), &ev);
-    else
-        vn_handover_later(h, &l);
-    vn_pump(h);
-    world_touch(w, h->n);
-}
-
-void vn_after(struct vn_host *h, vi_time delay, const struct vn_later *l)
-{
-    struct violin *v = h->v;
-    uint32_t at = v->later_free;
-
-    if (at != UINT32_MAX) {
-        v->later_free = v->later[at].next_free;
-    } else {
-        if (v->n_later == v->later_cap) {
-            uint32_t cap = v->later_cap ? 2 * v->later_cap : 64;
-            struct vn_later *list = realloc(v->later, cap * sizeof *list);
-
-            if (!list) {
-                v->no_memory = true;
-                return;
-            }
-            v->later = list;
-            v->later_cap = cap;
-        }
-        at = v->n_later++;
-    }
-    v->later[at] = *l;
-    v->later[at].host = h->n;
-    world_at(v->w, world_now(v->w) + delay, later_comes, v, at);
+    vn_send(vn_of(sim), c == SITE_HANDOVER ? VIOLIN_HANDOVER : VIOLIN_ENVMOVE, to, data, len);
 }
 
 /* ---- nodes ---- */
 
-void vn_pump(struct vn_host *h)
+static void pump(struct simhost *sim)
 {
+    struct vn_host *h = vn_of(sim);
+    struct envmove_event rep = {.kind = ENVMOVE_EV_REPRESENT, .on = h->m.fed != NULL};
     bool more = true;
 
     while (more) {
         more = vn_policy_pump(h);
-        more |= vn_moves_pump(h);
-        more |= vn_handover_pump(h);
+        if (rep.on != h->represents) {
+            h->represents = rep.on;
+            (void)envmoves_step(h->sim->moves, vn_now(h), &rep);
+        }
+        more |= simhost_carry_out(sim);
     }
     vn_gossip_pump(h);
+}
+
+void vn_pump(struct vn_host *h)
+{
+    pump(h->sim);
 }
 
 static void send_call(void *arg, const struct vi_id *peer, const uint8_t *data, size_t len)
@@ -234,107 +167,85 @@ static int answer_call(void *arg, const struct vi_id *from, unsigned method, con
     case CALL_LOAD: return vn_policy_probed(h, from, body, len, out);
     case CALL_HISTORY: return policy_history_tell(h->policy, vn_now(h), body, len, out);
     case CALL_MOVES: return vn_rules_moves(h, from, body, len, out);
-    case CALL_DECLARE: vn_declared(h, from); return 0;
-    case CALL_REDIRECT: vn_redirected(h, body, len); return 0;
+    case CALL_DECLARE: member_declared(&h->m, from, vn_now(h)); return 0;
+    case CALL_REDIRECT: member_redirected(&h->m, body, len, vn_now(h)); return 0;
     default: return VI_EUNSUPPORTED;
     }
 }
 
-static void stop(void *arg, unsigned n, void *node)
+static void stop(void *node)
 {
     struct vn_host *h = node;
 
-    (void)arg, (void)n;
-    vn_gossip_close(h);
+    member_close(&h->m);
+    simhost_close(h->sim);
     policy_free(h->policy);
-    envmoves_free(h->moves);
-    handovers_free(h->handovers);
     calls_free(h->calls);
-    free(h->copy);
     free(h->view);
     free(h->session_s);
-    free(h);
 }
 
-static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_time now)
+static void *start(void *arg, unsigned n, vi_time now)
 {
     struct violin *v = arg;
-    struct vn_host *h = calloc(1, sizeof *h);
+    struct vn_host *h = &v->host[n];
     struct call_hooks hooks = {.arg = h, .send = send_call, .answer = answer_call};
 
-    (void)w, (void)life, (void)now;
-    if (!h)
-        return NULL;
+    (void)now;
     h->v = v;
-    h->n = n;
-    h->domain = v->pw->host[n].domain;
-    h->view = calloc(v->pw->s->n_domains, sizeof *h->view);
-    h->calls = calls_new(&hooks, &v->disk[n].rng);
-    h->session_s = calloc(v->pw->s->domain[h->domain].hosts * v->cfg.layers, sizeof *h->session_s);
-    if (!h->view || !h->session_s || !h->calls || !vn_gossip_open(h) || !vn_policy_open(h) ||
-        !vn_moves_open(h) || !vn_handover_open(h)) {
-        v->no_memory = true;
-        stop(arg, n, h);
-        return NULL;
-    }
+    h->sim = &v->site.host[n];
+    h->m = (struct member){
+        .directory = &v->site.directory, .pool = v->pool, .n = n, .domain = v->pw->host[n].domain};
+    h->view = zeroed(v->pw->s->n_domains, sizeof *h->view);
+    h->session_s =
+        zeroed(v->pw->s->domain[h->m.domain].hosts * v->cfg.layers, sizeof *h->session_s);
+
+    h->calls = must_have(calls_new(&hooks, &h->sim->who->rng));
+    vn_gossip_open(h);
+    vn_policy_open(h);
+    simhost_open(h->sim);
     return h;
 }
 
-static void deliver(void *arg, unsigned n, void *node, vi_time now, unsigned from,
-                    const uint8_t *data, size_t len)
+static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
 {
-    struct violin *v = arg;
     struct vn_host *h = node;
-    struct vi_id id = vn_image(v, from, data[1]);
-    struct handover_event ho = {
-        .kind = HANDOVER_EV_MESSAGE, .peer = id, .data = data + 2, .len = len - 2};
-    struct envmove_event mv = {
-        .kind = ENVMOVE_EV_MESSAGE, .peer = id, .data = data + 2, .len = len - 2};
+    struct vi_id id = vn_image(h->v, from, data[1]);
+    enum violin_channel c = (enum violin_channel)data[0];
 
-    (void)n;
-    switch ((enum violin_channel)data[0]) {
-    case VIOLIN_GOSSIP:
-    case VIOLIN_FEDERATION:
-        vn_gossip_datagram(h, (enum violin_channel)data[0], from, &id, data + 2, len - 2);
+    if (c == VIOLIN_GOSSIP || c == VIOLIN_FEDERATION) {
+        if (c == VIOLIN_FEDERATION || h->v->pw->host[from].domain == h->m.domain)
+            member_receive(&h->m, c == VIOLIN_FEDERATION, &id, data + 2, len - 2, now);
         vn_gossip_pump(h);
         return; /* nothing of the others' can have changed */
-    case VIOLIN_CALL: calls_message(h->calls, now, &id, data + 2, len - 2); break;
-    case VIOLIN_HANDOVER: (void)handovers_step(h->handovers, now, &ho); break;
-    case VIOLIN_ENVMOVE: (void)envmoves_step(h->moves, now, &mv); break;
-    case VIOLIN_STORE:
-    case VIOLIN_SESSIONS:
-    case VIOLIN_CHANNELS: break;
     }
+
+    if (c == VIOLIN_CALL)
+        calls_message(h->calls, now, &id, data + 2, len - 2);
+    else
+        simhost_receive(h->sim, c == VIOLIN_HANDOVER ? SITE_HANDOVER : SITE_MOVE, &id, data + 2,
+                        len - 2);
     vn_pump(h);
 }
 
-static void tick(void *arg, unsigned n, void *node, vi_time now)
+static void tick(void *node, vi_time now)
 {
     struct vn_host *h = node;
-    struct handover_event ev = {.kind = HANDOVER_EV_TICK};
 
-    (void)arg, (void)n;
-    vn_gossip_tick(h);
+    member_tick(&h->m, now);
     if (calls_deadline(h->calls) <= now)
         calls_tick(h->calls, now);
-    if (handovers_deadline(h->handovers) <= now)
-        (void)handovers_step(h->handovers, now, &ev);
-    vn_moves_tick(h);
+    simhost_tick(h->sim);
     vn_policy_tick(h);
     vn_pump(h);
 }
 
-static vi_time deadline(void *arg, unsigned n, const void *node)
+static vi_time deadline(const void *node)
 {
     const struct vn_host *h = node;
-    vi_time t = vn_gossip_deadline(h),
-            all[4] = {calls_deadline(h->calls), handovers_deadline(h->handovers),
-                      envmoves_deadline(h->moves), policy_deadline(h->policy)};
 
-    (void)arg, (void)n;
-    for (unsigned k = 0; k < 4; k++)
-        t = all[k] < t ? all[k] : t;
-    return t;
+    return sooner(sooner(vn_gossip_deadline(h), calls_deadline(h->calls)),
+                  sooner(simhost_deadline(h->sim), policy_deadline(h->policy)));
 }
 
 /* ---- time ---- */
@@ -342,15 +253,7 @@ static vi_time deadline(void *arg, unsigned n, const void *node)
 void vn_catch_up(struct violin *v)
 {
     if (v->begun)
-        pw_advance(v->pw, world_now(v->w) - v->begin);
-}
-
-static void host_changed(struct violin *v, unsigned n)
-{
-    if (!vn_host(v, n))
-        return;
-    vn_pump(vn_host(v, n));
-    world_touch(v->w, n);
+        pw_advance(v->pw, world_now(v->site.w) - v->begin);
 }
 
 /* What the guests' world did by itself is known to the hypervisors. */
@@ -375,10 +278,9 @@ static bool give_order(struct violin *v, const struct pw_order *o)
     for (unsigned n = 0; first != PW_NOWHERE && n < v->pw->s->n_hosts; n++) {
         struct vn_host *h = vn_host(v, n);
 
-        if (h && h->fed && h->domain == v->pw->host[first].domain) {
+        if (h && h->m.fed && h->m.domain == v->pw->host[first].domain) {
             int err = vn_moves_order(h, o->env, o->domain);
 
-            host_changed(v, n);
             return err == 0 || err == VI_EEXIST;
         }
     }
@@ -406,15 +308,14 @@ static vi_time next_order_at(const struct violin *v)
     return at == VI_NEVER || at > v->order_again ? at : v->order_again;
 }
 
-static bool go_on(struct violin *v, vi_time t, bool until_over)
+static void go_on(struct violin *v, vi_time t, bool until_over)
 {
     if (!v->begun) {
-        world_run(v->w, v->begin);
+        world_run(v->site.w, v->begin);
         v->begun = true;
         vn_catch_up(v);
     }
-    while (!v->no_memory && !v->pw->no_memory && v->pw->now < t &&
-           !(until_over && pw_over(v->pw))) {
+    while (v->pw->now < t && !(until_over && pw_over(v->pw))) {
         vi_time next, order;
 
         take_notes(v);
@@ -423,26 +324,25 @@ static bool go_on(struct violin *v, vi_time t, bool until_over)
         order = next_order_at(v);
         next = next < t ? next : t;
         next = next < order ? next : order;
-        while (world_step(v->w, v->begin + next)) {
+        while (world_step(v->site.w, v->begin + next)) {
             take_notes(v);
             if (pw_next(v->pw) < next)
                 next = pw_next(v->pw);
         }
-        world_run(v->w, v->begin + next);
+        world_run(v->site.w, v->begin + next);
         vn_catch_up(v);
         take_notes(v);
     }
-    return !v->no_memory && !v->pw->no_memory;
 }
 
-bool violin_run(struct violin *v, vi_time t)
+void violin_run(struct violin *v, vi_time t)
 {
-    return go_on(v, t, false);
+    go_on(v, t, false);
 }
 
-bool violin_play(struct violin *v)
+void violin_play(struct violin *v)
 {
-    return go_on(v, v->pw->s->length, true);
+    go_on(v, v->pw->s->length, true);
 }
 
 /* ---- the lot ---- */
@@ -453,84 +353,68 @@ static void start_one(void *arg, struct world *w, uint64_t n)
     world_start(w, (unsigned)n);
 }
 
-static bool make_disk(struct violin *v, unsigned n)
-{
-    struct vn_disk *d = &v->disk[n];
-    uint8_t seed[32] = {0};
-
-    memcpy(seed, &v->cfg.seed, sizeof v->cfg.seed);
-    memcpy(seed + 8, &n, sizeof n);
-    crypto_sign_seed_keypair(d->pk, d->sk, seed);
-    cert_peer_id(&d->id, d->pk);
-    vi_rng_seed(&d->rng, v->cfg.seed * 1000003 + n);
-    vi_rng_id(&d->rng, &d->boot);
-    vi_rng_id(&d->rng, &d->journal);
-    return gossip_idmap_add(&v->by_id, n) == 0;
-}
-
-static bool make_ids(struct violin *v)
+static void make_ids(struct violin *v)
 {
     const struct pw_scenario *s = v->pw->s;
 
+    v->domain_id = zeroed(s->n_domains, sizeof *v->domain_id);
     for (unsigned d = 0; d < s->n_domains; d++)
         federation_domain_key(&v->domain_id[d], s->domain[d].name);
+
+    v->env_id = zeroed(s->n_envs, sizeof *v->env_id);
     for (unsigned e = 0; e < s->n_envs; e++)
-        number_id(e, 'e', &v->env_id[e]);
-    for (unsigned n = 0; n < s->n_hosts; n++)
-        if (!make_disk(v, n))
-            return false;
-    return true;
+        v->env_id[e] = numbered_id('e', e);
 }
 
 struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw)
 {
-    struct violin *v = calloc(1, sizeof *v);
-    struct world_config wc = {.seed = cfg->seed,
-                              .nodes = pw->s->n_hosts,
-                              .net = cfg->net,
-                              .ops = {start, stop, deliver, tick, deadline},
-                              .arg = v};
+    struct violin *v = zeroed(1, sizeof *v);
+    struct site_config site = {.world = {.seed = cfg->seed,
+                                         .nodes = pw->s->n_hosts,
+                                         .net = cfg->net,
+                                         .ops = {start, stop, deliver, tick, deadline},
+                                         .arg = v},
+                               .hooks = {.pump = pump,
+                                         .handover_effect = vn_handover_effect,
+                                         .move_effect = vn_moves_effect,
+                                         .admit = vn_handover_admit,
+                                         .operate = vn_hv_operate,
+                                         .describe = vn_handover_describe,
+                                         .configure_moves = vn_moves_configure,
+                                         .send = send_for_host},
+                               .id_bytes = VN_ID_SHARED,
+                               .write_min = 2 * VI_MSEC,
+                               .write_spread = 10 * VI_MSEC,
+                               .operation = 5 * VI_MSEC};
 
-    if (!v || sodium_init() < 0) {
-        free(v);
-        return NULL;
-    }
+    site_open(&v->site, &site);
     v->cfg = *cfg;
     v->pw = pw;
-    v->later_free = UINT32_MAX;
-    gossip_idmap_init(&v->by_id, VN_ID_SHARED, id_of, v);
-    v->disk = calloc(pw->s->n_hosts, sizeof *v->disk);
-    v->domain_id = calloc(pw->s->n_domains, sizeof *v->domain_id);
-    v->env_id = calloc(pw->s->n_envs + 1, sizeof *v->env_id);
-    v->pool = gossip_pool_new();
-    v->w = v->disk && v->domain_id && v->env_id && v->pool ? world_new(&wc) : NULL;
-    if (!v->w || !make_ids(v) || !vn_rules_open(v) || !vn_mirror_open(v)) {
-        violin_free(v);
-        return NULL;
-    }
-    v->begin = world_now(v->w) + cfg->warm_up;
+    v->host = zeroed(pw->s->n_hosts, sizeof *v->host);
+    v->pool = must_have(gossip_pool_new());
+    make_ids(v);
+    vn_rules_open(v);
+    vn_mirror_open(v);
+
+    v->begin = world_now(v->site.w) + cfg->warm_up;
     for (unsigned n = 0; n < pw->s->n_hosts; n++)
-        world_at(v->w,
-                 world_now(v->w) + (vi_time)(vi_rng_unit(world_rng(v->w)) * (double)START_OVER),
+        world_at(v->site.w,
+                 world_now(v->site.w) +
+                     (vi_time)(vi_rng_unit(world_rng(v->site.w)) * (double)START_OVER),
                  start_one, v, n);
     return v;
 }
 
 void violin_free(struct violin *v)
 {
-    if (!v)
-        return;
-    if (v->w)
-        vn_hv_free(v);
-    world_free(v->w);
+    vn_hv_free(v);
+    site_close(&v->site);
     gossip_pool_free(v->pool);
-    gossip_idmap_free(&v->by_id);
     free(v->id_filter);
-    free(v->disk);
+    free(v->host);
     free(v->domain_id);
     free(v->env_id);
     free(v->epoch);
-    free(v->later);
     for (unsigned k = 0; k < 2; k++)
         free(v->took[k].ns);
     free(v);
@@ -540,7 +424,7 @@ void violin_free(struct violin *v)
 
 uint64_t violin_hash(const struct violin *v)
 {
-    uint64_t hash = world_hash(v->w);
+    uint64_t hash = world_hash(v->site.w);
 
     for (unsigned k = 0; k < v->pw->n_notes; k++) {
         const struct pw_note *n = &v->pw->note[k];
@@ -593,14 +477,14 @@ bool violin_ages(const struct violin *v, double *median, double *p99, double *fr
 
     for (unsigned d = 0; d < v->pw->s->n_domains; d++)
         most += (size_t)v->pw->s->domain[d].hosts * v->pw->s->domain[d].hosts * v->cfg.layers;
-    age = malloc(most * sizeof *age);
-    for (unsigned h = 0; age && h < v->pw->s->n_hosts; h++) {
+    age = zeroed(most, sizeof *age);
+    for (unsigned h = 0; h < v->pw->s->n_hosts; h++) {
         const struct vn_host *host = vn_host((struct violin *)(uintptr_t)v, h);
         struct gossip_summary s;
         size_t pos = 0;
 
-        while (host && n < most && gossip_summary_next(host->gossip, vn_now(host), &pos, &s))
-            if (!vi_id_equal(&s.id, &v->disk[h].id))
+        while (host && n < most && gossip_summary_next(host->m.gossip, vn_now(host), &pos, &s))
+            if (!vi_id_equal(&s.id, &v->site.directory.of[h].id))
                 age[n++] = (uint32_t)(s.age / VI_MSEC);
     }
     ok = spread(age, n, median, p99);

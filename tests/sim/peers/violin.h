@@ -37,15 +37,15 @@ struct violin_config {
 void violin_config_init(struct violin_config *c, uint64_t seed);
 
 struct violin;
-/* pw is borrowed; nothing of it has happened yet. NULL: no memory. */
+/* pw is borrowed; nothing of it has happened yet. */
 struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw);
 void violin_free(struct violin *v);
-/* To time t of the run (which begins after warm_up). false: no memory. */
-bool violin_run(struct violin *v, vi_time t);
-/* Makes the mirror images members at all peers. false: no memory, or no room in a table. */
+/* To time t of the run (which begins after warm_up). */
+void violin_run(struct violin *v, vi_time t);
+/* Makes the mirror images members at all peers. false: no room in a table. */
 bool violin_grow(struct violin *v);
 /* Until all is over, or the scenario is. */
-bool violin_play(struct violin *v);
+void violin_play(struct violin *v);
 
 /* Of everything that was handled and of all that came of it: the same seed makes the same run. */
 uint64_t violin_hash(const struct violin *v);

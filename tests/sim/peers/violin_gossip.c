@@ -1,51 +1,24 @@
-/* A simulated peer's gossip: its domain's, who represents it, the representatives' own, and what is
- * carried between the two: summaries one way, views the other. As peer/net/gossip.c and
- * peer/federation/representative.c do, by the same peer/federation/represent.c; certificates and
- * signatures of members' words are stubs (peers_stub), records are the program's. */
+/* What a simulated peer carries between its domain's gossip and the representatives': summaries one
+ * way, views the other. It does so by peer/federation/represent.c, and records are the program's.
+ */
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/federation/represent.h"
-#include "tests/sim/membership/gossip_peers.h"
 #include "tests/sim/peers/violin_internal.h"
 
 /* ---- the cores' calls ---- */
 
-static void sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_SIG])
-{
-    struct vn_host *h = arg;
-
-    peers_stub(sig, data, len, h->v->disk[h->n].pk);
-}
-
 static bool verify(void *arg, const uint8_t key[GOSSIP_KEY], const uint8_t *data, size_t len,
                    const uint8_t sig[GOSSIP_SIG])
 {
-    uint8_t want[GOSSIP_SIG], whole[GOSSIP_DATAGRAM_MAX];
+    uint8_t whole[GOSSIP_DATAGRAM_MAX];
     const struct vn_host *h = arg;
 
     memcpy(whole, data, len); /* an image's statement has its peer's signature */
     vn_mirror_shift(h->v, whole, len, VN_TO_WHOLE);
-    peers_stub(want, whole, len, key);
-    return !memcmp(want, sig, sizeof want);
-}
-
-/* The certificate is the domain's number. */
-static bool admit_own(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP_KEY],
-                      const uint8_t *cert, size_t len)
-{
-    struct vn_host *h = arg;
-
-    (void)id, (void)key;
-    return len == sizeof h->domain && !memcmp(cert, &h->domain, sizeof h->domain);
-}
-
-static bool admit_any(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP_KEY],
-                      const uint8_t *cert, size_t len)
-{
-    (void)arg, (void)id, (void)key, (void)cert;
-    return len == sizeof(unsigned);
+    return stub_verify(arg, key, whole, len, sig);
 }
 
 static bool accept_record(void *arg, uint8_t kind, const struct vi_id *key,
@@ -58,47 +31,17 @@ static bool accept_record(void *arg, uint8_t kind, const struct vi_id *key,
             kind == ENV_RECORD_TAKES_PART);
 }
 
-static struct gossip *new_core(struct vn_host *h, bool fed)
+static void configure(struct gossip_config *c)
 {
-    struct vn_disk *d = &h->v->disk[h->n];
-    struct gossip_config c;
-
-    if (fed)
-        gossip_config_federation(&c);
-    else
-        gossip_config_domain(&c);
-    c.id = d->id;
-    memcpy(c.key, d->pk, sizeof c.key);
-    memcpy(c.cert, &h->domain, sizeof h->domain);
-    c.cert_len = sizeof h->domain;
-    snprintf(c.name, sizeof c.name, "host-%u", h->n);
-    if (!fed) {
-        representative_meta_encode(&h->meta, c.meta);
-        c.meta_len = REPRESENTATIVE_META;
-    }
-    c.initial_incarnation = fed ? d->federation_incarnation : d->incarnation;
-    c.pool = fed ? NULL : h->v->pool;
-    c.arg = h;
-    c.sign = sign;
-    c.verify = verify;
-    c.admit = fed ? admit_any : admit_own;
-    c.accept = accept_record;
-    return gossip_new(&c, &d->rng, vn_now(h));
-}
-
-static void seed(struct vn_host *h, struct gossip *g, unsigned to)
-{
-    struct gossip_event ev = {.kind = GOSSIP_EV_SEED, .seed = {.id = h->v->disk[to].id}};
-
-    if (to != h->n)
-        (void)gossip_step(g, vn_now(h), &ev);
+    c->verify = verify;
+    c->accept = accept_record;
 }
 
 static void put(struct vn_host *h, struct gossip *g, unsigned kind, const struct vi_id *key,
                 uint64_t version, const uint8_t *bytes, int len)
 {
     if (len > 0)
-        (void)gossip_put_record(g, vn_now(h), kind, key, &h->v->disk[h->n].id, version, bytes,
+        (void)gossip_put_record(g, vn_now(h), kind, key, &h->sim->who->id, version, bytes,
                                 (size_t)len, 0);
 }
 
@@ -106,17 +49,7 @@ bool vn_alive(const struct vn_host *h, const struct vi_id *id)
 {
     struct gossip_member m;
 
-    return gossip_member_find(h->gossip, id, &m) && m.state == GOSSIP_ALIVE;
-}
-
-/* ---- who represents ---- */
-
-void vn_declared(struct vn_host *h, const struct vi_id *from)
-{
-    bool tell;
-
-    if (!represent_declared(&h->rep, vn_now(h), h->gossip, from, &tell) && tell)
-        calls_tell(h->calls, from, CALL_DECLARE, NULL, 0);
+    return gossip_member_find(h->m.gossip, id, &m) && m.state == GOSSIP_ALIVE;
 }
 
 /* ---- the representatives' gossip ---- */
@@ -126,7 +59,7 @@ static bool has_representative(struct vn_host *h, unsigned domain)
     struct gossip_member m;
     size_t pos = 0;
 
-    while (gossip_member_next(h->fed, &pos, &m)) {
+    while (gossip_member_next(h->m.fed, &pos, &m)) {
         unsigned n = vn_host_of(h->v, &m.id);
 
         if (m.state == GOSSIP_ALIVE && n != PW_NOWHERE && h->v->pw->host[n].domain == domain)
@@ -141,12 +74,12 @@ static void seeds(struct vn_host *h)
     const struct pw_scenario *s = h->v->pw->s;
 
     for (unsigned d = 0; d < s->n_domains; d++) {
-        if (d == h->domain || has_representative(h, d))
+        if (d == h->m.domain || has_representative(h, d))
             continue;
         for (unsigned k = 0; k < FEDERATION_SEEDS && k < s->domain[d].hosts; k++)
-            seed(h, h->fed, s->domain[d].first + k);
+            member_seed(&h->m, h->m.fed, s->domain[d].first + k, vn_now(h));
         if (h->view[d].version && vn_host_of(h->v, &h->view[d].rep) != PW_NOWHERE)
-            seed(h, h->fed, vn_host_of(h->v, &h->view[d].rep));
+            member_seed(&h->m, h->m.fed, vn_host_of(h->v, &h->view[d].rep), vn_now(h));
     }
 }
 
@@ -158,9 +91,9 @@ static void forget_seeds(struct vn_host *h, unsigned domain, unsigned but)
     struct gossip_member m;
 
     for (unsigned k = 0; k < FEDERATION_SEEDS && k < d->hosts; k++) {
-        ev.peer = h->v->disk[d->first + k].id;
-        if (d->first + k != but && !gossip_member_find(h->fed, &ev.peer, &m))
-            (void)gossip_step(h->fed, vn_now(h), &ev);
+        ev.peer = h->v->site.directory.of[d->first + k].id;
+        if (d->first + k != but && !gossip_member_find(h->m.fed, &ev.peer, &m))
+            (void)gossip_step(h->m.fed, vn_now(h), &ev);
     }
 }
 
@@ -177,38 +110,20 @@ static void federation_member(struct vn_host *h, const struct gossip_effect *fx)
     h->view_at = 0;
 }
 
-void vn_redirected(struct vn_host *h, const uint8_t *data, size_t len)
-{
-    struct vi_id id;
-
-    if (!h->fed || len != sizeof id.b)
-        return;
-    memcpy(id.b, data, sizeof id.b);
-    if (vn_host_of(h->v, &id) != PW_NOWHERE)
-        seed(h, h->fed, vn_host_of(h->v, &id));
-}
-
-static void redirect(struct vn_host *h, unsigned from)
-{
-    const struct vi_id *rep = representative_current(&h->rep, vn_now(h));
-
-    if (rep && vn_host_of(h->v, rep) != h->n)
-        calls_tell(h->calls, &h->v->disk[from].id, CALL_REDIRECT, rep->b, sizeof rep->b);
-}
-
 /* ---- summaries and views ---- */
 
 static void publish_summary(struct vn_host *h)
 {
-    const struct vi_id *key = &h->v->domain_id[h->domain];
-    struct federation_summary s = {.version = represent_version(h->fed, key, (uint64_t)vn_now(h))};
+    const struct vi_id *key = &h->v->domain_id[h->m.domain];
+    struct federation_summary s = {.version =
+                                       represent_version(h->m.fed, key, (uint64_t)vn_now(h))};
     uint8_t b[FEDERATION_SUMMARY_MAX];
 
-    snprintf(s.domain, sizeof s.domain, "%s", h->v->pw->s->domain[h->domain].name);
-    represent_count(h->gossip, &s);
+    snprintf(s.domain, sizeof s.domain, "%s", h->v->pw->s->domain[h->m.domain].name);
+    represent_count(h->m.gossip, &s);
     vn_policy_domain_load(h, &s);
-    put(h, h->fed, FEDERATION_RECORD_SUMMARY, key, s.version, b,
-        federation_summary_encode(&s, h->v->disk[h->n].sk, b, sizeof b));
+    put(h, h->m.fed, FEDERATION_RECORD_SUMMARY, key, s.version, b,
+        federation_summary_encode(&s, h->sim->who->sk, b, sizeof b));
 }
 
 static void take_view(struct vn_host *h, const uint8_t *bytes, size_t len)
@@ -242,13 +157,13 @@ static void publish_view(struct vn_host *h, unsigned rep)
     uint8_t b[FEDERATION_RECORD_MAX];
     int n;
 
-    represent_view(h->fed, &h->v->domain_id[d], h->v->pw->s->domain[d].name, (uint64_t)vn_now(h),
+    represent_view(h->m.fed, &h->v->domain_id[d], h->v->pw->s->domain[d].name, (uint64_t)vn_now(h),
                    h->view[d].version, &v);
-    memcpy(v.rep.ed, h->v->disk[rep].pk, sizeof v.rep.ed);
+    memcpy(v.rep.ed, h->v->site.directory.of[rep].pk, sizeof v.rep.ed);
     snprintf(v.rep.addr, sizeof v.rep.addr, "192.0.2.1:7000");
     snprintf(v.representative_host, sizeof v.representative_host, "host-%u", rep);
-    n = federation_view_encode(&v, h->v->disk[h->n].sk, b, sizeof b);
-    put(h, h->gossip, FEDERATION_RECORD_VIEW, &h->v->domain_id[d], v.version, b, n);
+    n = federation_view_encode(&v, h->sim->who->sk, b, sizeof b);
+    put(h, h->m.gossip, FEDERATION_RECORD_VIEW, &h->v->domain_id[d], v.version, b, n);
     if (n > 0)
         take_view(h, b, (size_t)n);
 }
@@ -258,11 +173,11 @@ static void publish_views(struct vn_host *h)
     struct gossip_member m;
     size_t pos = 0;
 
-    while (gossip_member_next(h->fed, &pos, &m)) {
+    while (gossip_member_next(h->m.fed, &pos, &m)) {
         unsigned n = vn_host_of(h->v, &m.id);
 
         if (!m.self && m.state == GOSSIP_ALIVE && n != PW_NOWHERE &&
-            h->v->pw->host[n].domain != h->domain)
+            h->v->pw->host[n].domain != h->m.domain)
             publish_view(h, n);
     }
 }
@@ -275,7 +190,7 @@ static void summary_came(struct vn_host *h, const struct vi_id *key)
     struct federation_summary s;
     struct vn_view *v;
 
-    if (d == PW_NOWHERE || !gossip_record_get(h->fed, FEDERATION_RECORD_SUMMARY, key, &r) ||
+    if (d == PW_NOWHERE || !gossip_record_get(h->m.fed, FEDERATION_RECORD_SUMMARY, key, &r) ||
         federation_summary_decode(&s, r.bytes, r.len))
         return;
     v = &h->view[d];
@@ -299,7 +214,7 @@ static bool is_news(struct vn_host *h, const struct vi_id *key)
 void vn_gossip_refresh(struct vn_host *h, const struct vi_id *peer)
 {
     struct gossip_event ev = {.kind = GOSSIP_EV_REFRESH, .peer = *peer};
-    (void)gossip_step(h->gossip, vn_now(h), &ev);
+    (void)gossip_step(h->m.gossip, vn_now(h), &ev);
 }
 
 void vn_gossip_summary(struct vn_host *h, const uint8_t *data, size_t len)
@@ -307,19 +222,19 @@ void vn_gossip_summary(struct vn_host *h, const uint8_t *data, size_t len)
     struct gossip_event ev = {.kind = GOSSIP_EV_SET_SUMMARY,
                               .summary = {.bytes = data, .len = len}};
 
-    (void)gossip_step(h->gossip, vn_now(h), &ev);
+    (void)gossip_step(h->m.gossip, vn_now(h), &ev);
 }
 
 void vn_gossip_takes_part(struct vn_host *h)
 {
-    const struct vn_disk *d = &h->v->disk[h->n];
+    const struct directory_entry *d = h->sim->who;
     struct env_takes_part t = {.version = (uint64_t)vn_now(h)};
     uint8_t b[ENV_RECORD_MAX];
     uint64_t hash = 1;
 
     memcpy(t.key, d->pk, sizeof t.key);
-    for (unsigned k = 0; k < h->n_copies; k++) {
-        unsigned env = h->v->pw->guest[h->copy[k].guest].env, i = 0;
+    for (unsigned k = 0; k < h->sim->n_copies; k++) {
+        unsigned env = h->v->pw->guest[h->sim->copy[k].guest].env, i = 0;
 
         while (i < t.n && memcmp(t.envs[i], h->v->env_id[env].b, ENV_TAG_SIZE) != 0)
             i++;
@@ -331,144 +246,82 @@ void vn_gossip_takes_part(struct vn_host *h)
     if (hash == h->published)
         return;
     h->published = hash;
-    put(h, h->gossip, ENV_RECORD_TAKES_PART, &d->id, t.version, b,
+    put(h, h->m.gossip, ENV_RECORD_TAKES_PART, &d->id, t.version, b,
         env_takes_part_encode(&t, d->sk, b, sizeof b));
 }
 
 /* ---- in and out ---- */
-
-void vn_gossip_datagram(struct vn_host *h, enum violin_channel c, unsigned from,
-                        const struct vi_id *id, const uint8_t *data, size_t len)
-{
-    struct gossip_event ev = {.kind = GOSSIP_EV_DATAGRAM,
-                              .datagram = {.from = *id, .data = data, .len = len}};
-
-    if (c == VIOLIN_FEDERATION && !h->fed)
-        redirect(h, from);
-    else if (c == VIOLIN_FEDERATION || h->v->pw->host[from].domain == h->domain)
-        (void)gossip_step(c == VIOLIN_FEDERATION ? h->fed : h->gossip, vn_now(h), &ev);
-}
 
 static void view_came(struct vn_host *h, const struct vi_id *key)
 {
     uint8_t b[FEDERATION_RECORD_MAX];
     struct gossip_record r;
 
-    if (!gossip_record_get(h->gossip, FEDERATION_RECORD_VIEW, key, &r) || r.len > sizeof b)
+    if (!gossip_record_get(h->m.gossip, FEDERATION_RECORD_VIEW, key, &r) || r.len > sizeof b)
         return;
     memcpy(b, r.bytes, r.len);
     take_view(h, b, r.len);
 }
 
-static void carry_out(struct vn_host *h, struct gossip *g, bool fed)
+static void effect(struct member *m, bool fed, const struct gossip_effect *fx)
 {
-    const struct gossip_effect *fx;
-    struct vn_disk *d = &h->v->disk[h->n];
+    struct vn_host *h = (struct vn_host *)m;
 
-    while ((fx = gossip_effect(g))) {
-        if (fx->kind == GOSSIP_FX_SEND)
-            vn_send(h, fed ? VIOLIN_FEDERATION : VIOLIN_GOSSIP, &fx->id, fx->data, fx->len);
-        else if (fx->kind == GOSSIP_FX_PERSIST)
-            *(fed ? &d->federation_incarnation : &d->incarnation) = fx->number;
-        else if (fx->kind == GOSSIP_FX_MEMBER && fed)
-            federation_member(h, fx);
-        else if (fx->kind == GOSSIP_FX_MEMBER)
-            h->ranks_stale = true;
-        else if (fx->kind == GOSSIP_FX_RECORD && fed) {
-            if (is_news(h, &fx->id))
-                h->view_at = 0;
-            summary_came(h, &fx->id);
-        } else if (fx->kind == GOSSIP_FX_RECORD && !fed &&
-                   fx->record_kind == FEDERATION_RECORD_VIEW)
-            view_came(h, &fx->id);
+    if (fx->kind == GOSSIP_FX_SEND) {
+        vn_send(h, fed ? VIOLIN_FEDERATION : VIOLIN_GOSSIP, &fx->id, fx->data, fx->len);
+    } else if (fx->kind == GOSSIP_FX_MEMBER && fed) {
+        federation_member(h, fx);
+    } else if (fx->kind == GOSSIP_FX_RECORD && fed) {
+        if (is_news(h, &fx->id))
+            h->view_at = 0;
+        summary_came(h, &fx->id);
+    } else if (fx->kind == GOSSIP_FX_RECORD && fx->record_kind == FEDERATION_RECORD_VIEW) {
+        view_came(h, &fx->id);
     }
 }
 
-static void represent(struct vn_host *h)
+static void declare(struct member *m, const struct vi_id *to)
 {
-    struct gossip_event leave = {.kind = GOSSIP_EV_LEAVE};
-    bool acts = h->rep.acting && h->v->pw->s->n_domains > 1;
+    calls_tell(((struct vn_host *)m)->calls, to, CALL_DECLARE, NULL, 0);
+}
 
-    if (acts && !h->fed) {
-        h->fed = new_core(h, true);
-        h->publish_at = h->view_at = 0;
-        if (h->fed)
-            seeds(h);
-    } else if (!acts && h->fed) {
-        (void)gossip_step(h->fed, vn_now(h), &leave);
-        carry_out(h, h->fed, true);
-        gossip_free(h->fed);
-        h->fed = NULL;
-    }
+static void redirect(struct member *m, const struct vi_id *to, const struct vi_id *rep)
+{
+    calls_tell(((struct vn_host *)m)->calls, to, CALL_REDIRECT, rep->b, sizeof rep->b);
 }
 
 void vn_gossip_pump(struct vn_host *h)
 {
-    struct vi_id to[REPRESENTATIVE_FIRST];
-
-    if (h->ranks_stale) {
-        h->ranks_stale = false;
-        represent_rank(&h->rep, vn_now(h), h->gossip, &h->v->disk[h->n].id, &h->meta);
+    member_elect(&h->m, vn_now(h));
+    h->m.ranks_stale |= represent_say(&h->m.rep, vn_now(h), h->m.gossip, &h->m.meta);
+    if (member_represent(&h->m, h->m.rep.acting && h->v->pw->s->n_domains > 1, vn_now(h))) {
+        h->publish_at = h->view_at = 0;
+        seeds(h);
     }
-    if (representative_tick(&h->rep, vn_now(h)))
-        for (unsigned n = representative_standbys(&h->rep, to); n > 0; n--)
-            calls_tell(h->calls, &to[n - 1], CALL_DECLARE, NULL, 0);
-    h->ranks_stale |= represent_say(&h->rep, vn_now(h), h->gossip, &h->meta);
-    represent(h);
-    if (h->fed && vn_now(h) >= h->publish_at) {
+
+    if (h->m.fed && vn_now(h) >= h->publish_at) {
         h->publish_at = vn_now(h) + FEDERATION_PUBLISH;
         publish_summary(h);
     }
-    if (h->fed && vn_now(h) >= h->view_at) {
+    if (h->m.fed && vn_now(h) >= h->view_at) {
         h->view_at = vn_now(h) + FEDERATION_VIEW;
         publish_views(h);
     }
-    if (h->fed)
-        carry_out(h, h->fed, true);
-    carry_out(h, h->gossip, false);
-}
-
-void vn_gossip_tick(struct vn_host *h)
-{
-    struct gossip_event ev = {.kind = GOSSIP_EV_TICK};
-
-    if (gossip_deadline(h->gossip) <= vn_now(h))
-        (void)gossip_step(h->gossip, vn_now(h), &ev);
-    if (h->fed && gossip_deadline(h->fed) <= vn_now(h))
-        (void)gossip_step(h->fed, vn_now(h), &ev);
+    member_carry_out(&h->m);
 }
 
 vi_time vn_gossip_deadline(const struct vn_host *h)
 {
-    vi_time t = gossip_deadline(h->gossip), r = representative_deadline(&h->rep), g;
-
-    t = t < r ? t : r;
-    if (!h->fed)
-        return t;
-    g = gossip_deadline(h->fed);
-    t = t < g ? t : g;
-    t = t < h->publish_at ? t : h->publish_at;
-    return t < h->view_at ? t : h->view_at;
+    return sooner(member_deadline(&h->m), h->m.fed ? sooner(h->publish_at, h->view_at) : VI_NEVER);
 }
 
-bool vn_gossip_open(struct vn_host *h)
+void vn_gossip_open(struct vn_host *h)
 {
-    const struct pw_domain *d = &h->v->pw->s->domain[h->domain];
+    static const struct member_hooks hooks = {effect, declare, redirect, configure};
+    const struct pw_domain *d = &h->v->pw->s->domain[h->m.domain];
 
-    h->meta.started = (uint32_t)(vn_now(h) / VI_SEC) + 1;
-    h->ranks_stale = true;
-    representative_init(&h->rep, &h->v->disk[h->n].id, vn_now(h));
-    h->gossip = new_core(h, false);
-    if (!h->gossip)
-        return false;
+    h->m.hooks = &hooks;
+    member_open(&h->m, vn_now(h));
     if (d->hosts > 1)
-        seed(h, h->gossip, h->n == d->first ? d->first + 1 : d->first);
-    return true;
-}
-
-void vn_gossip_close(struct vn_host *h)
-{
-    gossip_free(h->gossip);
-    gossip_free(h->fed);
-    h->gossip = h->fed = NULL;
+        member_seed(&h->m, h->m.gossip, h->m.n == d->first ? d->first + 1 : d->first, vn_now(h));
 }

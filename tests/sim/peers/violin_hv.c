@@ -1,54 +1,12 @@
-/* The model hypervisor: which guests a host has, and their streams. A guest's memory, CPU and stall
- * are policy_world's. */
+/* What the simulated hosts' hypervisors have to do with policy_world, which knows a guest's memory,
+ * CPU and stall. Streams take as long as it says. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "peer/base/err.h"
 #include "tests/sim/peers/violin_internal.h"
 
-#define CONNECTED                                                                                  \
-    (10 * VI_MSEC)           /* from the suspend that was asked for to a stream that arrives       \
-                              */
-#define BUILT (30 * VI_MSEC) /* from a stream's end to a guest that is there, paused */
-
-/* ---- copies ---- */
-
-struct vn_copy *vn_copy_of(const struct vn_host *h, unsigned guest)
-{
-    for (unsigned k = 0; k < h->n_copies; k++)
-        if (h->copy[k].guest == guest)
-            return &h->copy[k];
-    return NULL;
-}
-
-static struct vn_copy *add_copy(struct vn_host *h, unsigned guest, enum vn_copy_state is,
-                                bool incoming)
-{
-    if (h->n_copies == h->copies_cap) {
-        unsigned cap = h->copies_cap ? 2 * h->copies_cap : 8;
-        struct vn_copy *list = realloc(h->copy, cap * sizeof *list);
-
-        if (!list) {
-            h->v->no_memory = true;
-            return NULL;
-        }
-        h->copy = list;
-        h->copies_cap = cap;
-    }
-    h->copy[h->n_copies] = (struct vn_copy){guest, is, incoming, ++h->next_domid};
-    return &h->copy[h->n_copies++];
-}
-
-static void remove_copy(struct vn_host *h, unsigned guest)
-{
-    struct vn_copy *c = vn_copy_of(h, guest);
-
-    if (!c)
-        return;
-    memmove(c, c + 1, (size_t)(h->copy + h->n_copies - (c + 1)) * sizeof *c);
-    h->n_copies--;
-    vn_gossip_takes_part(h);
-}
+#define CONNECTED (10 * VI_MSEC) /* from the request to suspend until the stream arrives */
+#define BUILT     (30 * VI_MSEC) /* from a stream's end to a guest that is there, paused */
 
 void vn_hv_created(struct violin *v, unsigned env)
 {
@@ -57,9 +15,9 @@ void vn_hv_created(struct violin *v, unsigned env)
         struct vn_host *h =
             v->pw->guest[g].host == PW_NOWHERE ? NULL : vn_host(v, v->pw->guest[g].host);
 
-        if (!h || vn_copy_of(h, g))
+        if (!h || simhost_copy(h->sim, g))
             continue;
-        (void)add_copy(h, g, VN_RUNS, false);
+        simhost_create(h->sim, g, COPY_RUNS);
         vn_gossip_takes_part(h);
         vn_pump(h);
     }
@@ -99,21 +57,48 @@ void vn_hv_free(struct violin *v)
         drop(v, v->streams);
 }
 
+static void sent(const struct simjob *job)
+{
+    struct violin *v = vn_of(job->h)->v;
+    const struct guest_copy *c = simhost_copy(job->h, job->guest);
+    struct handover_event ev = {.kind = HANDOVER_EV_HV, .err = job->err};
+
+    vn_catch_up(v);
+    if (!job->err && (!c || c->domid != job->domid))
+        ev.err = VI_ENOTFOUND;
+    if (job->err && stream_of(v, &job->id))
+        drop(v, stream_of(v, &job->id));
+    simjob_answer(job, &ev);
+}
+
+static void restored(const struct simjob *job)
+{
+    struct vn_host *h = vn_of(job->h);
+    const struct vn_stream *x = stream_of(h->v, &job->id);
+    struct handover_event ev = {.kind = HANDOVER_EV_HV};
+
+    vn_catch_up(h->v);
+    if (job->err || !x || x->broken || simhost_copy(job->h, job->guest)) {
+        ev.err = VI_EIO;
+    } else {
+        ev.domid = simhost_create(job->h, job->guest, COPY_PAUSED)->domid;
+        vn_gossip_takes_part(h);
+    }
+    simjob_answer(job, &ev);
+}
+
 /* Both ends hear of a stream that ended; the destination only if it has begun to build. */
 static void tell_ends(struct violin *v, struct vn_stream *x, int err)
 {
-    struct vn_later l = {
-        .kind = VN_HV, .id = x->id, .op = HANDOVER_OP_SUSPEND, .guest = x->guest, .err = err};
-    struct vn_host *from = vn_host(v, x->from), *to = vn_host(v, x->to);
-    const struct vn_copy *c = from ? vn_copy_of(from, x->guest) : NULL;
+    struct simjob job = {.h = &v->site.host[x->from], .id = x->id, .guest = x->guest, .err = err};
+    const struct guest_copy *c = simhost_copy(job.h, x->guest);
 
     x->flows = false;
-    l.domid = c ? c->domid : 0;
-    if (from)
-        vn_after(from, 0, &l);
-    l.op = HANDOVER_OP_RESTORE;
-    if (to && x->restoring)
-        vn_after(to, BUILT, &l);
+    job.domid = c ? c->domid : 0;
+    simjob_after(job, 0, sent);
+    job.h = &v->site.host[x->to];
+    if (x->restoring)
+        simjob_after(job, BUILT, restored);
 }
 
 static void breaks(struct violin *v, struct vn_stream *x)
@@ -147,8 +132,9 @@ void vn_hv_ended(struct violin *v, unsigned env)
             breaks(v, x);
     for (unsigned h = 0; h < v->pw->s->n_hosts; h++)
         for (unsigned g = first; vn_host(v, h) && g < first + n; g++)
-            if (vn_copy_of(vn_host(v, h), g)) {
-                remove_copy(vn_host(v, h), g);
+            if (simhost_copy(&v->site.host[h], g)) {
+                simhost_destroy(&v->site.host[h], g);
+                vn_gossip_takes_part(vn_host(v, h));
                 vn_pump(vn_host(v, h));
             }
 }
@@ -156,52 +142,44 @@ void vn_hv_ended(struct violin *v, unsigned env)
 void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx)
 {
     struct violin *v = h->v;
-    struct vn_later l = {.kind = VN_HV,
-                         .id = fx->id,
-                         .op = HANDOVER_OP_SUSPEND,
-                         .domid = fx->domid,
-                         .guest = vn_guest_of(v, &fx->guest->uuid)};
-    const struct vn_copy *c = vn_copy_of(h, l.guest);
+    struct simjob job = simjob_for(h->sim, fx);
+    const struct guest_copy *c = simhost_copy(h->sim, job.guest);
     unsigned to = vn_host_of(v, &fx->peer);
-    struct vn_stream *x = calloc(1, sizeof *x);
+    struct vn_stream *x;
     struct policy_view pv;
 
-    if (!x || !c || c->domid != fx->domid || c->is != VN_RUNS || to == PW_NOWHERE ||
-        !vn_host(v, to)) {
-        free(x);
-        l.err = VI_EIO;
-        vn_after(h, CONNECTED, &l);
+    if (!c || c->domid != fx->domid || c->is != COPY_RUNS || to == PW_NOWHERE || !vn_host(v, to)) {
+        job.err = VI_EIO;
+        simjob_after(job, CONNECTED, sent);
         return;
     }
+
+    x = zeroed(1, sizeof *x);
     *x = (struct vn_stream){.id = fx->id,
-                            .from = h->n,
+                            .from = h->m.n,
                             .to = to,
-                            .guest = l.guest,
+                            .guest = job.guest,
                             .flows = true,
-                            .reserved = (uint32_t)v->pw->guest[l.guest].kb,
+                            .reserved = (uint32_t)v->pw->guest[job.guest].kb,
                             .next = v->streams};
     v->streams = x;
     v->pw->host[to].reserved_kb += x->reserved;
     vn_catch_up(v);
     (void)policy_view(h->policy, vn_now(h), &fx->guest->uuid, &pv);
     pw_stream(v->pw, x->guest, to, v->cfg.stall, v->cfg.stall ? pv.entitlement_pct / 100 : 0);
-    l.kind = VN_ARRIVING;
-    vn_after(vn_host(v, to), CONNECTED, &l);
+    simjob_after(simjob_for(&v->site.host[to], fx), CONNECTED, simjob_arrives);
 }
 
 void vn_hv_restore(struct vn_host *h, const struct handover_effect *fx)
 {
     struct vn_stream *x = stream_of(h->v, &fx->id);
-    struct vn_later l = {.kind = VN_HV,
-                         .id = fx->id,
-                         .op = HANDOVER_OP_RESTORE,
-                         .guest = vn_guest_of(h->v, &fx->guest->uuid)};
+    struct simjob job = simjob_for(h->sim, fx);
 
     if (x)
         x->restoring = true;
     if (!x || !x->flows) {
-        l.err = x && !x->broken ? 0 : VI_EIO;
-        vn_after(h, BUILT, &l);
+        job.err = x && !x->broken ? 0 : VI_EIO;
+        simjob_after(job, BUILT, restored);
     }
 }
 
@@ -209,101 +187,35 @@ void vn_hv_streams(struct violin *v)
 {
     for (struct vn_stream *x = v->streams; x; x = x->next)
         if (x->flows && v->pw->guest[x->guest].streamed) {
-            struct vn_host *from = vn_host(v, x->from);
-            struct vn_copy *c = from ? vn_copy_of(from, x->guest) : NULL;
+            struct guest_copy *c = simhost_copy(&v->site.host[x->from], x->guest);
 
             if (c)
-                c->is = VN_SUSPENDED;
+                c->is = COPY_SUSPENDED;
             tell_ends(v, x, 0);
         }
 }
 
-/* ---- operations that end ---- */
-
-static void restored(struct vn_host *h, const struct vn_later *l, struct handover_event *ev)
+int vn_hv_operate(const struct simjob *job, struct handover_event *answer)
 {
-    struct vn_stream *x = stream_of(h->v, &l->id);
-    struct vn_copy *c;
-
-    if (l->err || !x || x->broken || vn_copy_of(h, l->guest)) {
-        ev->err = VI_EIO;
-        return;
-    }
-    c = add_copy(h, l->guest, VN_PAUSED, true);
-    if (!c) {
-        ev->err = VI_ENOMEM;
-        return;
-    }
-    ev->domid = c->domid;
-    vn_gossip_takes_part(h);
-}
-
-static void unpaused(struct vn_host *h, const struct vn_later *l, struct vn_copy *c)
-{
-    struct vn_stream *x = stream_of(h->v, &l->id);
-
-    c->is = VN_RUNS;
-    c->incoming = false;
-    if (!x)
-        return;
-    release(h->v, x);
-    if (h->v->pw->guest[l->guest].streamed)
-        pw_activate(h->v->pw, l->guest);
-    drop(h->v, x);
-}
-
-static void resumed(struct vn_host *h, const struct vn_later *l, struct vn_copy *c)
-{
-    struct vn_stream *x = stream_of(h->v, &l->id);
-
-    c->is = VN_RUNS;
-    pw_cancel(h->v->pw, l->guest);
-    if (x)
-        drop(h->v, x);
-}
-
-static void query(const struct vn_copy *c, struct handover_domain *d)
-{
-    d->known = true;
-    d->there = c != NULL;
-    if (!c)
-        return;
-    d->domid = c->domid;
-    d->incoming = c->incoming;
-    d->running = c->is == VN_RUNS;
-    d->paused = c->is == VN_PAUSED;
-    d->suspended = c->is == VN_SUSPENDED;
-}
-
-void vn_hv_done(struct vn_host *h, const struct vn_later *l, struct handover_event *ev)
-{
-    struct vn_copy *c = vn_copy_of(h, l->guest);
-    bool there = c && c->domid == l->domid;
+    struct vn_host *h = vn_of(job->h);
+    struct vn_stream *x = stream_of(h->v, &job->id);
+    int err;
 
     vn_catch_up(h->v);
-    switch (l->op) {
-    case HANDOVER_OP_SUSPEND:
-        if (!there && !l->err)
-            ev->err = VI_ENOTFOUND;
-        if (l->err && stream_of(h->v, &l->id))
-            drop(h->v, stream_of(h->v, &l->id));
-        break;
-    case HANDOVER_OP_RESTORE: restored(h, l, ev); break;
-    case HANDOVER_OP_QUERY: query(c, &ev->domain); break;
-    case HANDOVER_OP_RESUME:
-    case HANDOVER_OP_UNPAUSE:
-    case HANDOVER_OP_DESTROY:
-        if (!there) {
-            ev->err = VI_ENOTFOUND;
-            break;
-        }
-        if (l->op == HANDOVER_OP_UNPAUSE)
-            unpaused(h, l, c);
-        else if (l->op == HANDOVER_OP_RESUME)
-            resumed(h, l, c);
-        else
-            remove_copy(h, l->guest);
-        break;
-    default: /* no guest here has disks that move with it */ ev->err = VI_EUNSUPPORTED; break;
+    err = simhost_operate(job, answer);
+    if (err)
+        return err;
+
+    if (job->op == HANDOVER_OP_DESTROY) {
+        vn_gossip_takes_part(h);
+    } else if (job->op == HANDOVER_OP_RESUME) {
+        pw_cancel(h->v->pw, job->guest);
+        if (x)
+            drop(h->v, x);
+    } else if (job->op == HANDOVER_OP_UNPAUSE && x) {
+        drop(h->v, x);
+        if (h->v->pw->guest[job->guest].streamed)
+            pw_activate(h->v->pw, job->guest);
     }
+    return 0;
 }

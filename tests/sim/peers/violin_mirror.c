@@ -28,27 +28,26 @@ static uint32_t filter_bit(const uint8_t *id)
     return first >> (32 - FILTER_BITS);
 }
 
-bool vn_mirror_open(struct violin *v)
+void vn_mirror_open(struct violin *v)
 {
     if (v->cfg.layers == 1)
-        return true;
-    v->id_filter = calloc(1U << FILTER_BITS >> 3, 1);
-    for (unsigned n = 0; v->id_filter && n < v->pw->s->n_hosts; n++) {
-        uint32_t bit = filter_bit(v->disk[n].id.b);
+        return;
+    v->id_filter = zeroed(1U << FILTER_BITS >> 3, 1);
+    for (unsigned n = 0; n < v->pw->s->n_hosts; n++) {
+        uint32_t bit = filter_bit(v->site.directory.of[n].id.b);
 
         v->id_filter[bit / 8] |= (uint8_t)(1U << bit % 8);
     }
-    return v->id_filter;
 }
 
 unsigned vn_layer_of(const struct violin *v, unsigned n, const uint8_t *id)
 {
-    return id[VN_ID_SHARED] ^ v->disk[n].id.b[VN_ID_SHARED];
+    return id[VN_ID_SHARED] ^ v->site.directory.of[n].id.b[VN_ID_SHARED];
 }
 
 struct vi_id vn_image(const struct violin *v, unsigned n, unsigned layer)
 {
-    struct vi_id id = v->disk[n].id;
+    struct vi_id id = v->site.directory.of[n].id;
 
     id.b[VN_ID_SHARED] ^= (uint8_t)(layer % v->cfg.layers);
     return id;
@@ -63,7 +62,7 @@ void vn_mirror_shift(const struct violin *v, uint8_t *data, size_t len, unsigned
 
         if (!(v->id_filter[bit / 8] >> bit % 8 & 1))
             continue;
-        n = gossip_idmap_find(&v->by_id, data + at);
+        n = gossip_idmap_find(&v->site.directory.by_id, data + at);
         if (n == GOSSIP_NONE)
             continue;
         layer = by == VN_TO_WHOLE ? 0 : vn_layer_of(v, n, data + at) + by;
@@ -77,7 +76,7 @@ void vn_mirror_sign(const struct vn_host *h, uint8_t *data, size_t len)
 
     for (size_t at = 0; at < len; at++)
         if (!transfer_decode(&t, data + at, len - at))
-            (void)transfer_sign(&t, h->v->disk[h->n].sk, data + at, len - at);
+            (void)transfer_sign(&t, h->sim->who->sk, data + at, len - at);
 }
 
 /* ---- filling the tables ---- */
@@ -114,7 +113,7 @@ static bool introduce(struct gossip *to, const struct gossip *of, struct gossip_
 
 static struct gossip_word *word_of(struct violin *v, unsigned n, unsigned layer)
 {
-    struct gossip *g = vn_host(v, n)->gossip;
+    struct gossip *g = vn_host(v, n)->m.gossip;
     const struct gossip_word *w = g->m[GOSSIP_SELF].word;
     struct gossip_statement st = w->st;
 
@@ -125,21 +124,21 @@ static struct gossip_word *word_of(struct violin *v, unsigned n, unsigned layer)
 bool violin_grow(struct violin *v)
 {
     unsigned whole = v->pw->s->n_hosts, all = whole * v->cfg.layers;
-    struct gossip_word **word = calloc(all, sizeof *word);
-    bool ok = word;
+    struct gossip_word **word = zeroed(all, sizeof *word);
+    bool ok = true;
 
     for (unsigned k = 0; ok && k < all; k++)
         ok = (word[k] = word_of(v, k % whole, k / whole));
     for (unsigned n = 0; ok && n < whole; n++) {
         struct vn_host *h = vn_host(v, n);
-        unsigned first = vi_rng_below(world_rng(v->w), all);
+        unsigned first = vi_rng_below(world_rng(v->site.w), all);
 
         vn_gossip_pump(h);
         for (unsigned k = first; ok && k < first + all; k++)
-            ok = introduce(h->gossip, vn_host(v, k % whole)->gossip, word[k % all]);
-        world_touch(v->w, n);
+            ok = introduce(h->m.gossip, vn_host(v, k % whole)->m.gossip, word[k % all]);
+        world_touch(v->site.w, n);
     }
-    for (unsigned k = 0; word && k < all; k++)
+    for (unsigned k = 0; k < all; k++)
         gossip_word_free(word[k]);
     free(word);
     return ok;

@@ -1,4 +1,4 @@
-/* A simulated peer's environment moves: what the core asks, and its effects. As
+/* A simulated peer's environment moves: what the core asks. As
  * peer/envmove/envmove.c does. Every environment may be in every domain, and is known everywhere.
  */
 #include <stdlib.h>
@@ -7,25 +7,17 @@
 #include "peer/base/err.h"
 #include "tests/sim/peers/violin_internal.h"
 
-#define JOURNAL_MIN (2 * VI_MSEC) /* a write that is on the disk */
-#define JOURNAL_MAX (12 * VI_MSEC)
-
-static void step(struct vn_host *h, struct envmove_event *ev)
-{
-    (void)envmoves_step(h->moves, vn_now(h), ev);
-}
-
 /* ---- who is who ---- */
 
 static enum envmove_kin kin(void *arg, const struct vi_id *peer, struct vi_id *domain)
 {
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
     struct gossip_member m;
     unsigned n = vn_host_of(h->v, peer);
 
-    if (gossip_member_find(h->gossip, peer, &m))
+    if (gossip_member_find(h->m.gossip, peer, &m))
         return ENVMOVE_OWN;
-    if (n == PW_NOWHERE || h->v->pw->host[n].domain == h->domain)
+    if (n == PW_NOWHERE || h->v->pw->host[n].domain == h->m.domain)
         return ENVMOVE_STRANGER;
     *domain = h->v->domain_id[h->v->pw->host[n].domain];
     return ENVMOVE_FOREIGN;
@@ -33,8 +25,8 @@ static enum envmove_kin kin(void *arg, const struct vi_id *peer, struct vi_id *d
 
 static bool representative(void *arg, const struct vi_id *domain, struct vi_id *peer)
 {
-    struct vn_host *h = arg;
-    const struct vi_id *rep = domain ? NULL : representative_current(&h->rep, vn_now(h));
+    struct vn_host *h = vn_of(arg);
+    const struct vi_id *rep = domain ? NULL : representative_current(&h->m.rep, vn_now(h));
     unsigned d = domain ? vn_domain_of(h->v, domain) : PW_NOWHERE;
 
     if (rep)
@@ -48,14 +40,14 @@ static bool representative(void *arg, const struct vi_id *domain, struct vi_id *
 
 static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
 {
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
     unsigned e = vn_env_of(h->v, id);
 
     if (e == PW_NOWHERE)
         return false;
     memset(out, 0, sizeof *out);
     out->home = h->v->domain_id[h->v->pw->s->env[e].domain];
-    out->at_home = h->v->pw->s->env[e].domain == h->domain;
+    out->at_home = h->v->pw->s->env[e].domain == h->m.domain;
     out->allowed = true;
     out->limits = (struct envmove_limits){.guests = 1000, .kb = UINT64_C(1) << 40, .pct = 1e6};
     return true;
@@ -66,7 +58,7 @@ static bool takes_in(struct vn_host *h, const struct env_takes_part *t, const st
     for (unsigned i = 0; i < t->n; i++) {
         unsigned e = vn_env_of_tag(h->v, t->envs[i]);
 
-        if (home && e != PW_NOWHERE && h->v->pw->s->env[e].domain != h->domain &&
+        if (home && e != PW_NOWHERE && h->v->pw->s->env[e].domain != h->m.domain &&
             vi_id_equal(&h->v->domain_id[h->v->pw->s->env[e].domain], home))
             return true;
     }
@@ -83,13 +75,13 @@ static unsigned by_summary(struct vn_host *h, const struct vi_id *home, struct v
     unsigned n = 0;
     struct gossip_round round;
 
-    gossip_round_fresh(h->gossip, 0, POLICY_FRESH, &round);
-    while (n < POLICY_PEERS && gossip_summary_drawn(h->gossip, vn_now(h), &round, &s)) {
-        if (vi_id_equal(&s.id, &h->v->disk[h->n].id) ||
+    gossip_round_fresh(h->m.gossip, 0, POLICY_FRESH, &round);
+    while (n < POLICY_PEERS && gossip_summary_drawn(h->m.gossip, vn_now(h), &round, &s)) {
+        if (vi_id_equal(&s.id, &h->sim->who->id) ||
             policy_summary_decode(&all[n].load, s.bytes, s.len) || !vn_alive(h, &s.id))
             continue;
         all[n].id = s.id;
-        all[n++].foreign = gossip_record_get(h->gossip, ENV_RECORD_TAKES_PART, &s.id, &r) &&
+        all[n++].foreign = gossip_record_get(h->m.gossip, ENV_RECORD_TAKES_PART, &s.id, &r) &&
                            !env_takes_part_decode(&t, r.bytes, r.len) && takes_in(h, &t, home);
     }
     return survey_hosts(all, n, out, most);
@@ -107,16 +99,16 @@ static unsigned hosts(void *arg, const struct vi_id *id, const struct vi_id *hom
                       struct vi_id *out, unsigned most)
 {
     static struct env_takes_part t;
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
     struct gossip_record r;
     size_t pos = 0;
     unsigned n = id ? 0 : by_summary(h, home, out, most - 1);
 
-    while (id && n < most - 1 && gossip_record_next(h->gossip, &pos, &r))
-        if (r.kind == ENV_RECORD_TAKES_PART && !vi_id_equal(&r.key, &h->v->disk[h->n].id) &&
+    while (id && n < most - 1 && gossip_record_next(h->m.gossip, &pos, &r))
+        if (r.kind == ENV_RECORD_TAKES_PART && !vi_id_equal(&r.key, &h->sim->who->id) &&
             !env_takes_part_decode(&t, r.bytes, r.len) && takes_part(&t, id) && vn_alive(h, &r.key))
             out[n++] = r.key;
-    out[n++] = h->v->disk[h->n].id;
+    out[n++] = h->sim->who->id;
     return n;
 }
 
@@ -124,14 +116,14 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
                         struct vi_id *out, unsigned most)
 {
     static struct survey_domain all[FEDERATION_DOMAINS];
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
     unsigned n = 0;
 
     (void)id;
     for (unsigned d = 0; d < h->v->pw->s->n_domains && n < FEDERATION_DOMAINS; d++) {
         const struct vn_view *v = &h->view[d];
 
-        if (d == h->domain || !v->version || !v->heard || vn_now(h) - v->heard > FEDERATION_STALE)
+        if (d == h->m.domain || !v->version || !v->heard || vn_now(h) - v->heard > FEDERATION_STALE)
             continue;
         all[n++] =
             (struct survey_domain){h->v->domain_id[d], v->free_kb, v->capacity_pct, v->demand_pct};
@@ -143,17 +135,17 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
 
 static bool arriving(void *arg, const struct vi_id *uuid)
 {
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
 
-    return handover_brings(h->handovers, uuid);
+    return handover_brings(h->sim->handovers, uuid);
 }
 
 static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
 {
-    struct vn_host *h = arg;
-    const struct vn_copy *c = vn_copy_of(h, vn_guest_of(h->v, uuid));
+    struct vn_host *h = vn_of(arg);
+    const struct guest_copy *c = simhost_copy(h->sim, vn_guest_of(h->v, uuid));
 
-    *busy = handover_has_guest(h->handovers, uuid);
+    *busy = handover_has_guest(h->sim->handovers, uuid);
     return c ? !c->incoming && !arriving(arg, uuid) : *busy && !arriving(arg, uuid);
 }
 
@@ -161,26 +153,26 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
                  struct envmove_seen *out)
 {
     static struct survey_guest guests[POLICY_GUESTS];
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
     const struct pw_world *w = h->v->pw;
     uint64_t promised_kb;
     double promised_pct;
     unsigned n = 0;
 
-    (void)handover_promised(h->handovers, &promised_kb, &promised_pct);
-    for (unsigned k = 0; k < h->n_copies && n < POLICY_GUESTS; k++) {
-        const struct vn_copy *c = &h->copy[k];
+    (void)handover_promised(h->sim->handovers, &promised_kb, &promised_pct);
+    for (unsigned k = 0; k < h->sim->n_copies && n < POLICY_GUESTS; k++) {
+        const struct guest_copy *c = &h->sim->copy[k];
         const struct pw_guest *g = &w->guest[c->guest];
 
-        if (c->incoming || c->is == VN_SUSPENDED)
+        if (c->incoming || c->is == COPY_SUSPENDED)
             continue;
         guests[n] = (struct survey_guest){.env = h->v->env_id[g->env],
                                           .home = h->v->domain_id[w->s->env[g->env].domain],
                                           .current_kb = g->kb,
                                           .target_kb = g->kb,
                                           .movable = true,
-                                          .running = c->is == VN_RUNS};
-        vn_guest_id(c->guest, &guests[n++].uuid);
+                                          .running = c->is == COPY_RUNS};
+        guests[n++].uuid = numbered_id('g', c->guest);
     }
     survey_look(h->policy, vn_now(h), h->leased_kb, promised_pct, guests, n, id, home, out);
 }
@@ -188,105 +180,60 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, double leased_pct,
                     char *why, size_t cap)
 {
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
     struct policy_needs needs = {.kb = kb, .pct = pct};
     uint64_t promised_kb;
     double promised_pct;
 
-    (void)handover_promised(h->handovers, &promised_kb, &promised_pct);
+    (void)handover_promised(h->sim->handovers, &promised_kb, &promised_pct);
     return policy_can_take(h->policy, &needs, promised_kb + leased_kb, promised_pct + leased_pct, 0,
                            why, cap);
 }
 
-bool vn_moves_open(struct vn_host *h)
+void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
 {
-    const struct vn_disk *d = &h->v->disk[h->n];
-    struct envmove_config c;
+    struct vn_host *h = vn_of(sim);
 
-    envmove_config_init(&c);
-    c.self = d->id;
-    c.boot = d->boot;
-    c.range_high = h->v->pw->s->range_high;
-    c.bandwidth_kbps = h->v->pw->s->link_kbps;
-    c.hooks = (struct envmove_hooks){.arg = h,
-                                     .kin = kin,
-                                     .representative = representative,
-                                     .env = env,
-                                     .hosts = hosts,
-                                     .domains = domains,
-                                     .look = look,
-                                     .guest = guest,
-                                     .arriving = arriving,
-                                     .can_take = can_take,
-                                     .rules = vn_rules_all};
-    h->moves = envmoves_new(&c, &h->v->disk[h->n].rng, vn_now(h));
-    return h->moves;
+    c->range_high = h->v->pw->s->range_high;
+    c->bandwidth_kbps = h->v->pw->s->link_kbps;
+    c->hooks = (struct envmove_hooks){.arg = sim,
+                                      .kin = kin,
+                                      .representative = representative,
+                                      .env = env,
+                                      .hosts = hosts,
+                                      .domains = domains,
+                                      .look = look,
+                                      .guest = guest,
+                                      .arriving = arriving,
+                                      .can_take = can_take,
+                                      .rules = vn_rules_all};
 }
 
-/* ---- effects ---- */
+/* ---- effects and events ---- */
 
-static void perform(struct vn_host *h, const struct envmove_effect *fx)
+void vn_moves_effect(struct simhost *sim, const struct envmove_effect *fx)
 {
-    struct envmove_event moved = {.kind = ENVMOVE_EV_MOVED, .guest = fx->guest, .peer = fx->peer};
-    struct vn_later l = {.kind = VN_MOVE_PERSISTED, .id = fx->id};
+    const struct vn_host *h = vn_of(sim);
+    const struct pw_scenario *s = h->v->pw->s;
+    unsigned e = vn_env_of(h->v, &fx->env);
 
-    switch (fx->kind) {
-    case ENVMOVE_FX_SEND: vn_send(h, VIOLIN_ENVMOVE, &fx->peer, fx->data, fx->len); break;
-    case ENVMOVE_FX_PERSIST:
-        vn_after(h,
-                 JOURNAL_MIN +
-                     (vi_time)vi_rng_below(&h->v->disk[h->n].rng, JOURNAL_MAX - JOURNAL_MIN),
-                 &l);
-        break;
-    case ENVMOVE_FX_MOVE:
-        moved.err = vn_handover_start(h, &fx->guest, &fx->peer);
-        if (moved.err)
-            step(h, &moved);
-        break;
-    case ENVMOVE_FX_NOTE: violin_said(h, fx); break;
-    case ENVMOVE_FX_FORGET:
-    case ENVMOVE_FX_EXPECT: break; /* nothing is read back; there are no frames here */
-    }
-}
-
-void vn_moves_tick(struct vn_host *h)
-{
-    struct envmove_event tick = {.kind = ENVMOVE_EV_TICK};
-
-    if (envmoves_deadline(h->moves) <= vn_now(h))
-        step(h, &tick);
-}
-
-bool vn_moves_pump(struct vn_host *h)
-{
-    static struct envmove_effect copy;
-    struct envmove_event rep = {.kind = ENVMOVE_EV_REPRESENT, .on = h->fed != NULL};
-    const struct envmove_effect *fx;
-    bool any = false;
-
-    if (rep.on != h->represents) {
-        h->represents = rep.on;
-        step(h, &rep);
-    }
-    while ((fx = envmoves_effect(h->moves))) {
-        copy = *fx;
-        perform(h, &copy);
-        any = true;
-    }
-    return any;
+    if (fx->kind == ENVMOVE_FX_NOTE && h->v->cfg.say)
+        printf("%9.3f s  %s.%u, %s: %s\n", (double)(world_now(h->v->site.w) - h->v->begin) / 1e6,
+               s->domain[h->m.domain].name, h->m.n - s->domain[h->m.domain].first,
+               e == PW_NOWHERE ? "?" : s->env[e].name, fx->why);
 }
 
 void vn_moves_evaluated(struct vn_host *h)
 {
-    for (unsigned k = 0; k < h->n_copies; k++) {
+    for (unsigned k = 0; k < h->sim->n_copies; k++) {
         struct envmove_event ev = {.kind = ENVMOVE_EV_SHORT};
 
-        vn_guest_id(h->copy[k].guest, &ev.guest);
-        if (h->copy[k].incoming || handover_has_guest(h->handovers, &ev.guest) ||
+        ev.guest = numbered_id('g', h->sim->copy[k].guest);
+        if (h->sim->copy[k].incoming || handover_has_guest(h->sim->handovers, &ev.guest) ||
             !policy_in_need(h->policy, vn_now(h), &ev.guest))
             continue;
-        ev.env = h->v->env_id[h->v->pw->guest[h->copy[k].guest].env];
-        step(h, &ev);
+        ev.env = h->v->env_id[h->v->pw->guest[h->sim->copy[k].guest].env];
+        (void)envmoves_step(h->sim->moves, vn_now(h), &ev);
         return; /* one is enough: the host is short */
     }
 }
@@ -296,6 +243,6 @@ int vn_moves_order(struct vn_host *h, unsigned e, unsigned domain)
     struct envmove_event ev = {
         .kind = ENVMOVE_EV_START, .env = h->v->env_id[e], .domain = h->v->domain_id[domain]};
 
-    vi_rng_id(&h->v->disk[h->n].rng, &ev.id);
-    return envmoves_step(h->moves, vn_now(h), &ev);
+    vi_rng_id(&h->sim->who->rng, &ev.id);
+    return simhost_tell_moves(h->sim, &ev);
 }

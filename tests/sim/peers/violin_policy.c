@@ -1,6 +1,5 @@
 /* A simulated peer's policy: snapshots of the model hypervisor in, balloons, weights, questions and
  * moves out. As peer/policy/policy.c does. */
-#include <stdlib.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -14,14 +13,14 @@
 
 /* ---- in ---- */
 
-static void one_guest(struct vn_host *h, struct policy_guest *p, const struct vn_copy *c)
+static void one_guest(struct vn_host *h, struct policy_guest *p, const struct guest_copy *c)
 {
     const struct pw_world *w = h->v->pw;
     const struct pw_guest *g = &w->guest[c->guest];
     uint64_t used = w->env[g->env].used_kb;
 
     memset(p, 0, sizeof *p);
-    vn_guest_id(c->guest, &p->uuid);
+    p->uuid = numbered_id('g', c->guest);
     p->env = h->v->env_id[g->env];
     snprintf(p->name, sizeof p->name, "%.20s-%u", w->s->env[g->env].name, g->index);
     p->domid = c->domid;
@@ -35,8 +34,9 @@ static void one_guest(struct vn_host *h, struct policy_guest *p, const struct vn
     p->total_kb = g->kb;
     p->available_kb = g->kb > used ? g->kb - used : 0;
     p->steal_ms = (uint64_t)(g->steal_s * 1e3);
-    p->running = c->is == VN_RUNS;
-    p->frozen = handover_has_guest(h->handovers, &p->uuid) || envmove_holds(h->moves, &p->uuid);
+    p->running = c->is == COPY_RUNS;
+    p->frozen =
+        handover_has_guest(h->sim->handovers, &p->uuid) || envmove_holds(h->sim->moves, &p->uuid);
     p->movable = true;
 }
 
@@ -45,7 +45,7 @@ static bool one_peer(const struct vn_host *h, const struct gossip_summary *s,
 {
     out->id = s->id;
     out->age = s->age;
-    return !vi_id_equal(&s->id, &h->v->disk[h->n].id) &&
+    return !vi_id_equal(&s->id, &h->sim->who->id) &&
            !policy_summary_decode(&out->load, s->bytes, s->len);
 }
 
@@ -54,14 +54,14 @@ static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct polic
     const struct vn_host *h = arg;
     struct gossip_summary s;
 
-    return gossip_summary_get(h->gossip, now, id, &s) && one_peer(h, &s, out);
+    return gossip_summary_get(h->m.gossip, now, id, &s) && one_peer(h, &s, out);
 }
 
 static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
 {
     const struct vn_host *h = arg;
     struct gossip_summary s;
-    while (gossip_summary_next(h->gossip, now, pos, &s))
+    while (gossip_summary_next(h->m.gossip, now, pos, &s))
         if (one_peer(h, &s, out))
             return true;
     return false;
@@ -75,10 +75,10 @@ static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsi
     unsigned n = 0;
 
     h->v->looked = true;
-    gossip_round_fresh(h->gossip,
-                       most < gossip_alive(h->gossip) ? vi_rng_u64(&h->v->disk[h->n].rng) : 0,
+    gossip_round_fresh(h->m.gossip,
+                       most < gossip_alive(h->m.gossip) ? vi_rng_u64(&h->sim->who->rng) : 0,
                        POLICY_FRESH, &r);
-    while (n < most && gossip_summary_drawn(h->gossip, now, &r, &s))
+    while (n < most && gossip_summary_drawn(h->m.gossip, now, &r, &s))
         n += one_peer(h, &s, &peers[n]);
     return n;
 }
@@ -90,27 +90,13 @@ void vn_policy_domain_load(struct vn_host *h, struct federation_summary *out)
     struct policy_load l;
     size_t pos = 0;
 
-    while (gossip_summary_next(h->gossip, vn_now(h), &pos, &s))
+    while (gossip_summary_next(h->m.gossip, vn_now(h), &pos, &s))
         if (vn_alive(h, &s.id) && !policy_summary_decode(&l, s.bytes, s.len))
             survey_add(&t, &l);
     out->cpu_pct = (uint32_t)t.capacity_pct;
     out->cpu_used_pct = (uint32_t)t.demand_pct;
     out->memory_mib = t.total_kb / 1024;
     out->memory_free_mib = t.free_kb / 1024;
-}
-
-static void note_time(struct vn_times *t, uint32_t ns)
-{
-    if (t->n == t->cap) {
-        size_t cap = t->cap ? 2 * t->cap : 4096;
-        uint32_t *list = realloc(t->ns, cap * sizeof *list);
-
-        if (!list)
-            return;
-        t->ns = list;
-        t->cap = cap;
-    }
-    t->ns[t->n++] = ns;
 }
 
 /* Between two evaluations of a host all the others' have been in the caches, which a real host
@@ -139,9 +125,9 @@ static void timed_step(struct violin *v, struct policy *p, vi_time now,
     policy_step(p, now, ev);
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &b);
     ns = (uint32_t)((b.tv_sec - a.tv_sec) * 1000000000 + b.tv_nsec - a.tv_nsec);
-    note_time(&v->took[0], ns);
+    *APPEND(v->took[0].ns, v->took[0].n) = ns;
     if (v->looked)
-        note_time(&v->took[1], ns);
+        *APPEND(v->took[1].ns, v->took[1].n) = ns;
 }
 
 static unsigned priority_of(const struct violin *v, const struct vi_id *env)
@@ -157,25 +143,25 @@ static void evaluate(struct vn_host *h)
     struct policy_env envs[POLICY_ENVS];
     struct policy_event ev = {.kind = POLICY_EV_EVALUATE};
     struct policy_snapshot *s = &ev.snapshot;
-    const struct pw_domain *d = &h->v->pw->s->domain[h->domain];
+    const struct pw_domain *d = &h->v->pw->s->domain[h->m.domain];
     uint64_t leased_kb, used = 0;
     double leased_pct;
 
     vn_catch_up(h->v);
-    pw_settle_host(h->v->pw, h->n);
+    pw_settle_host(h->v->pw, h->m.n);
     s->cpus = d->cpus;
     s->total_kb = d->kb;
-    s->arrivals = handover_promised(h->handovers, &s->reserved_kb, &s->reserved_pct);
-    (void)envmove_leased(h->moves, &leased_kb, &leased_pct);
+    s->arrivals = handover_promised(h->sim->handovers, &s->reserved_kb, &s->reserved_pct);
+    (void)envmove_leased(h->sim->moves, &leased_kb, &leased_pct);
     h->leased_kb = leased_kb;
     s->reserved_kb += leased_kb;
     s->reserved_pct += leased_pct;
     if (s->arrivals > h->v->count.most_arrivals)
         h->v->count.most_arrivals = s->arrivals;
-    for (unsigned k = 0; k < h->n_copies && s->n_guests < POLICY_GUESTS; k++) {
-        used += h->v->pw->guest[h->copy[k].guest].kb;
-        if (!h->copy[k].incoming)
-            one_guest(h, &guests[s->n_guests++], &h->copy[k]);
+    for (unsigned k = 0; k < h->sim->n_copies && s->n_guests < POLICY_GUESTS; k++) {
+        used += h->v->pw->guest[h->sim->copy[k].guest].kb;
+        if (!h->sim->copy[k].incoming)
+            one_guest(h, &guests[s->n_guests++], &h->sim->copy[k]);
     }
     s->free_kb = d->kb > used ? d->kb - used : 0;
     for (unsigned k = 0; k < s->n_guests; k++) {
@@ -244,17 +230,17 @@ static void perform(struct vn_host *h, const struct policy_effect *fx)
 
     switch (fx->kind) {
     case POLICY_FX_MEMORY:
-        if (vn_copy_of(h, g))
+        if (simhost_copy(h->sim, g))
             pw_set_memory(h->v->pw, g, fx->kb);
         break;
     case POLICY_FX_SCHED:
-        if (vn_copy_of(h, g))
+        if (simhost_copy(h->sim, g))
             pw_set_weight(h->v->pw, g, fx->weight);
         break;
     case POLICY_FX_PROBE: probe(h, fx); break;
     case POLICY_FX_MOVE:
         h->v->count.moves++;
-        moved.err = vn_handover_start(h, &fx->guest, &fx->peer);
+        moved.err = simhost_migrate(h->sim, &fx->guest, &fx->peer);
         if (moved.err)
             policy_step(h->policy, vn_now(h), &moved);
         break;
@@ -286,9 +272,9 @@ int vn_policy_probed(struct vn_host *h, const struct vi_id *from, const uint8_t 
 {
     uint64_t kb, leased_kb;
     double pct, leased_pct;
-    unsigned n = handover_promised(h->handovers, &kb, &pct);
+    unsigned n = handover_promised(h->sim->handovers, &kb, &pct);
 
-    (void)envmove_leased(h->moves, &leased_kb, &leased_pct);
+    (void)envmove_leased(h->sim->moves, &leased_kb, &leased_pct);
     return policy_probe_answer(h->policy, vn_now(h), from, body, len, kb + leased_kb,
                                pct + leased_pct, n, out);
 }
@@ -297,7 +283,7 @@ int vn_policy_probed(struct vn_host *h, const struct vi_id *from, const uint8_t 
 
 /* What the scenario says; the rest are the program's defaults. dom0 and the reserve are taken off
  * already: a scenario's hosts have so much for guests. */
-bool vn_policy_open(struct vn_host *h)
+void vn_policy_open(struct vn_host *h)
 {
     const struct pw_scenario *s = h->v->pw->s;
     struct policy_config c;
@@ -320,6 +306,5 @@ bool vn_policy_open(struct vn_host *h)
     c.peers_arg = h;
     if (h->v->cfg.tune)
         h->v->cfg.tune(&c);
-    h->policy = policy_new(&c, &h->v->disk[h->n].rng, vn_now(h));
-    return h->policy;
+    h->policy = must_have(policy_new(&c, &h->sim->who->rng, vn_now(h)));
 }

@@ -7,11 +7,11 @@
 #include "peer/base/err.h"
 #include "tests/sim/peers/violin_internal.h"
 
-bool vn_rules_open(struct violin *v)
+void vn_rules_open(struct violin *v)
 {
     const struct pw_scenario *s = v->pw->s;
 
-    v->epoch = calloc(v->pw->n_guests + 1, sizeof *v->epoch);
+    v->epoch = zeroed(v->pw->n_guests, sizeof *v->epoch);
     for (unsigned i = 0; i < s->n_rules; i++) {
         const struct pw_rule *from = &s->rule[i];
         struct policy_rule *to = &v->rule[i];
@@ -19,21 +19,20 @@ bool vn_rules_open(struct violin *v)
         *to = (struct policy_rule){
             .env = v->env_id[from->env], .number = i + 1, .kind = from->kind, .n = from->n};
         if (from->kind == POLICY_RULE_PIN || from->kind == POLICY_RULE_NEVER)
-            to->host = v->disk[from->host].id;
+            to->host = v->site.directory.of[from->host].id;
         for (unsigned k = 0; k < from->n; k++) {
             struct vi_id id;
 
-            vn_guest_id(v->pw->env[from->env].first + from->guest[k], &id);
+            id = numbered_id('g', v->pw->env[from->env].first + from->guest[k]);
             policy_rule_tag(&id, to->guest[k]);
         }
     }
-    return v->epoch;
 }
 
 static bool has_of(const struct vn_host *h, unsigned env)
 {
-    for (unsigned k = 0; k < h->n_copies; k++)
-        if (h->v->pw->guest[h->copy[k].guest].env == env)
+    for (unsigned k = 0; k < h->sim->n_copies; k++)
+        if (h->v->pw->guest[h->sim->copy[k].guest].env == env)
             return true;
     return false;
 }
@@ -42,9 +41,10 @@ static void place_of(const struct violin *v, unsigned guest, struct policy_place
 {
     const struct pw_guest *g = &v->pw->guest[guest];
 
-    *p = (struct policy_place){
-        .env = v->env_id[g->env], .host = v->disk[g->host].id, .epoch = v->epoch[guest] + 1};
-    vn_guest_id(guest, &p->guest);
+    *p = (struct policy_place){.env = v->env_id[g->env],
+                               .host = v->site.directory.of[g->host].id,
+                               .epoch = v->epoch[guest] + 1};
+    p->guest = numbered_id('g', guest);
     policy_rule_tag(&p->guest, p->tag);
 }
 
@@ -54,7 +54,7 @@ void vn_rules_snapshot(struct vn_host *h, struct policy_snapshot *s)
     static struct policy_place places[POLICY_PLACES];
     const struct pw_world *w = h->v->pw;
 
-    s->self = h->v->disk[h->n].id;
+    s->self = h->sim->who->id;
     s->rules = (struct policy_rules){.rule = rules, .place = places};
     for (unsigned i = 0; i < w->s->n_rules; i++)
         if (has_of(h, w->s->rule[i].env))
@@ -63,7 +63,7 @@ void vn_rules_snapshot(struct vn_host *h, struct policy_snapshot *s)
         if (w->env[e].state != PW_RUNS || w->s->env[e].guests < 2 || !has_of(h, e))
             continue;
         for (unsigned k = 0; k < w->s->env[e].guests && s->rules.n_places < POLICY_PLACES; k++)
-            if (w->guest[w->env[e].first + k].host != h->n)
+            if (w->guest[w->env[e].first + k].host != h->m.n)
                 place_of(h->v, w->env[e].first + k, &places[s->rules.n_places++]);
     }
 }
@@ -82,10 +82,10 @@ void vn_rules_talks(struct vn_host *h, struct policy_snapshot *s)
         struct policy_talk *to = &talks[s->n_talks];
 
         if (w->env[t->env].state != PW_RUNS ||
-            (w->guest[a].host != h->n && w->guest[b].host != h->n))
+            (w->guest[a].host != h->m.n && w->guest[b].host != h->m.n))
             continue;
-        vn_guest_id(a, &to->a);
-        vn_guest_id(b, &to->b);
+        to->a = numbered_id('g', a);
+        to->b = numbered_id('g', b);
         to->bytes_s = t->kbps * 1024;
         s->n_talks++;
     }
@@ -94,7 +94,7 @@ void vn_rules_talks(struct vn_host *h, struct policy_snapshot *s)
 const struct policy_rules *vn_rules_all(void *arg)
 {
     static struct policy_rules all;
-    struct vn_host *h = arg;
+    struct vn_host *h = vn_of(arg);
 
     all = (struct policy_rules){.rule = h->v->rule, .n = h->v->pw->s->n_rules};
     return &all;
@@ -109,14 +109,14 @@ bool vn_rules_refuse(struct vn_host *h, const struct handover_guest *g, char why
     const struct policy_rule *against;
     uint8_t tag[POLICY_RULE_TAG];
 
-    for (unsigned k = 0; k < h->n_copies && v.n_places < PW_GUESTS; k++)
-        if (h->copy[k].guest != guest &&
-            vi_id_equal(&h->v->env_id[h->v->pw->guest[h->copy[k].guest].env], &g->env)) {
-            place_of(h->v, h->copy[k].guest, &here[v.n_places]);
-            here[v.n_places++].host = h->v->disk[h->n].id;
+    for (unsigned k = 0; k < h->sim->n_copies && v.n_places < PW_GUESTS; k++)
+        if (h->sim->copy[k].guest != guest &&
+            vi_id_equal(&h->v->env_id[h->v->pw->guest[h->sim->copy[k].guest].env], &g->env)) {
+            place_of(h->v, h->sim->copy[k].guest, &here[v.n_places]);
+            here[v.n_places++].host = h->sim->who->id;
         }
     policy_rule_tag(&g->uuid, tag);
-    against = policy_rule_against(&v, &g->env, tag, &h->v->disk[h->n].id);
+    against = policy_rule_against(&v, &g->env, tag, &h->sim->who->id);
     if (against)
         policy_rule_text(against, why);
     return against;
@@ -164,7 +164,7 @@ void vn_rules_came(struct vn_host *h, const struct handover_guest *g, const stru
 
     if (guest != PW_NOWHERE)
         h->v->epoch[guest]++;
-    if (n == PW_NOWHERE || h->v->pw->host[n].domain != h->domain)
+    if (n == PW_NOWHERE || h->v->pw->host[n].domain != h->m.domain)
         return; /* another domain's hosts aren't asked */
     ask((struct vn_probing){true, h, g->env, g->uuid}, from, CALL_MOVES, moves,
         policy_moves_ask(&g->env, moves), on_moves);
@@ -177,7 +177,7 @@ int vn_rules_moves(struct vn_host *h, const struct vi_id *from, const uint8_t *b
 {
     unsigned n = vn_host_of(h->v, from);
 
-    if (n == PW_NOWHERE || h->v->pw->host[n].domain != h->domain)
+    if (n == PW_NOWHERE || h->v->pw->host[n].domain != h->m.domain)
         return VI_EREFUSED;
     return policy_moves_tell(h->policy, vn_now(h), body, len, out);
 }

@@ -15,6 +15,7 @@
 
 #include "tests/sim/sleep/dorm.h"
 #include "tests/sim/trace/systems.h"
+#include "tests/sim/engine/tools.h"
 
 #define GIB         (UINT64_C(1) << 20)
 #define GUESTS_EACH 8
@@ -48,11 +49,6 @@ struct nights {
     double wait_s[WAKES_MOST];
     unsigned waits, deaths, deaf_called, fewest_on;
 };
-
-static unsigned setting(const char *name, unsigned otherwise)
-{
-    return getenv(name) ? (unsigned)strtoul(getenv(name), NULL, 10) : otherwise;
-}
 
 /* Seconds since Monday began. */
 static long clock_of(vi_time now)

@@ -35,7 +35,7 @@ void sv_strike(struct sv_host *h, enum sv_fault_kind kind)
 {
     set(h, kind, true);
     if (kind == SV_STORE_LOST) {
-        h->n_records = 0;
+        h->store.n = 0;
         h->life++;
     }
     for (struct sv_place *p = h->place; p < h->place + h->w->n_guests; p++) {

@@ -1,7 +1,5 @@
 /* A host's store, and what the survive core asks about the host and its domain. */
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "tests/sim/survive/world.h"
 
@@ -12,23 +10,12 @@ const char *const sv_phases[SV_PHASES] = {"WATCHING", "PREPARING", "SETTLING", "
 
 int sv_store(struct sv_host *h, int kind, const struct vi_id *key, const uint8_t *data, size_t len)
 {
-    unsigned i = 0;
-    if (h->dying || (h->store_full && (kind == SV_HANDOVER || vi_rng_below(h->w->rng, 4))))
+    if (h->dying || (h->store_full && (kind == RECORD_HANDOVER || vi_rng_below(h->w->rng, 4))))
         return VI_EIO;
-    while (i < h->n_records && (h->record[i].kind != kind || !vi_id_equal(&h->record[i].key, key)))
-        i++;
-    if (i == h->n_records) {
-        struct sv_record *more = realloc(h->record, ++h->n_records * sizeof *more);
-        if (!more)
-            abort();
-        h->record = more;
-    }
-    if (len) {
-        h->record[i] = (struct sv_record){.kind = kind, .key = *key, .len = len};
-        memcpy(h->record[i].data, data, len);
-    } else {
-        memmove(&h->record[i], &h->record[--h->n_records], sizeof *h->record);
-    }
+    if (len)
+        records_put(&h->store, kind, key, data, len);
+    else
+        records_forget(&h->store, kind, key);
     return h->store_full ? VI_EIO : 0; /* a write that fails may be on the disk all the same */
 }
 

@@ -28,12 +28,9 @@ static bool is_healthy(const struct sv_host *h)
            !h->agent_hung;
 }
 
-static const struct sv_record *stored(const struct sv_host *h, int kind, const struct vi_id *key)
+static const struct record *stored(const struct sv_host *h, int kind, const struct vi_id *key)
 {
-    for (unsigned i = 0; i < h->n_records && is_healthy(h); i++)
-        if (h->record[i].kind == kind && vi_id_equal(&h->record[i].key, key))
-            return &h->record[i];
-    return NULL;
+    return is_healthy(h) ? records_find(&h->store, kind, key) : NULL;
 }
 
 /* Finds the latest entry that a healthy host has. False: its healthy voters are no quorum. */
@@ -43,7 +40,7 @@ static bool latest_entry(const struct sv_world *w, const struct vi_id *name,
     struct survive_memory latest = {0}, m;
     unsigned voters = 0;
     for (const struct sv_host *h = w->host; h < w->host + w->n_hosts; h++) {
-        const struct sv_record *r = stored(h, SURVIVE_RECORD_REGISTER, name);
+        const struct record *r = stored(h, SURVIVE_RECORD_REGISTER, name);
         if (r && !survive_memory_decode(&m, r->data, r->len) &&
             survive_stamp_compare(&m.stamp, &latest.stamp) > 0)
             latest = m;
@@ -59,7 +56,7 @@ static bool latest_entry(const struct sv_world *w, const struct vi_id *name,
 static bool could_run(const struct sv_host *h, unsigned g)
 {
     const struct sv_guest *guest = &h->w->guest[g];
-    const struct sv_record *r = stored(h, SURVIVE_RECORD_REPLICA, &guest->id);
+    const struct record *r = stored(h, SURVIVE_RECORD_REPLICA, &guest->id);
     struct survive_note note;
     struct survive_entry e;
     if (!r || h->starts_fail || (guest->disks && h->place[g].disk.writes != guest->writes) ||

@@ -173,9 +173,9 @@ void sv_handover_effect(struct sv_host *h, const struct handover_effect *fx)
     switch (fx->kind) {
     case HANDOVER_FX_PERSIST:
         answer(h, fx, HANDOVER_EV_PERSISTED, 5 * VI_MSEC)->handover.err =
-            sv_store(h, SV_HANDOVER, &fx->id, fx->data, fx->len);
+            sv_store(h, RECORD_HANDOVER, &fx->id, fx->data, fx->len);
         break;
-    case HANDOVER_FX_FORGET: (void)sv_store(h, SV_HANDOVER, &fx->id, NULL, 0); break;
+    case HANDOVER_FX_FORGET: (void)sv_store(h, RECORD_HANDOVER, &fx->id, NULL, 0); break;
     case HANDOVER_FX_HV: begin_operation(h, fx, g); break;
     case HANDOVER_FX_ADMIT:
         answer(h, fx, HANDOVER_EV_ADMITTED, 5 * VI_MSEC)->handover.err =

@@ -1,5 +1,4 @@
 /* A host's peer: steps both cores, and carries their effects out, as the daemon does. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "tests/sim/survive/world.h"
@@ -176,14 +175,10 @@ static bool allows(void *arg, const struct vi_id *id, const struct vi_id *guest,
 
 static void read_store(struct sv_host *h)
 {
-    for (unsigned i = 0; i < h->n_records; i++) {
-        const struct sv_record *r = &h->record[i];
-        if (r->kind == SV_HANDOVER)
-            (void)handovers_step(
-                h->handovers, sv_clock(h),
-                &(struct handover_event){
-                    .kind = HANDOVER_EV_RECORD, .id = r->key, .data = r->data, .len = r->len});
-        else
+    (void)records_replay(&h->store, h->handovers, sv_clock(h));
+    for (unsigned i = 0; i < h->store.n; i++) {
+        const struct record *r = &h->store.all[i];
+        if (r->kind != RECORD_HANDOVER)
             sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_RECORD,
                                                .record = (enum survive_record_kind)r->kind,
                                                .id = r->key,
@@ -205,10 +200,8 @@ void sv_peer_start(struct sv_host *h)
                                            .fault = cfg.hooks.fault,
                                            .allows = allows};
     memcpy(handover_cfg.sign_key, h->w->secret_key, sizeof handover_cfg.sign_key);
-    cfg.handovers = h->handovers = handovers_new(&handover_cfg, h->w->rng, sv_clock(h));
-    h->core = survive_new(&cfg, h->w->rng);
-    if (!h->core || !h->handovers)
-        abort();
+    cfg.handovers = h->handovers = must_have(handovers_new(&handover_cfg, h->w->rng, sv_clock(h)));
+    h->core = must_have(survive_new(&cfg, h->w->rng));
     sv_trace(h, "the peer starts");
     h->next_look = sv_clock(h) + VI_SEC / 2;
     read_store(h);

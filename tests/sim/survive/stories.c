@@ -162,13 +162,13 @@ static void do_to_host(struct sv_host *h, enum sv_deed deed)
         sv_mend(h, SV_STORE_LOST);
         break;
     case SV_BACK_UP:
-        h->n_backed_up = h->n_records < SV_BACKUP ? h->n_records : SV_BACKUP;
-        memcpy(h->backup, h->record, h->n_backed_up * sizeof *h->record);
+        h->n_backed_up = h->store.n < SV_BACKUP ? h->store.n : SV_BACKUP;
+        memcpy(h->backup, h->store.all, h->n_backed_up * sizeof *h->store.all);
         break;
     case SV_RESTORE:
-        h->n_records = 0;
+        h->store.n = 0;
         h->life++;
-        for (const struct sv_record *r = h->backup; r < h->backup + h->n_backed_up; r++)
+        for (const struct record *r = h->backup; r < h->backup + h->n_backed_up; r++)
             (void)sv_store(h, r->kind, &r->key, r->data, r->len);
         break;
     case SV_ISOLATE: sv_strike(h, SV_CUT); break;

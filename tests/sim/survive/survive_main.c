@@ -269,12 +269,6 @@ static void replay(struct tally *t, char *text)
          true);
 }
 
-static unsigned number(const char *name, unsigned otherwise)
-{
-    const char *text = getenv(name);
-    return text ? (unsigned)strtoul(text, NULL, 10) : otherwise;
-}
-
 static bool is_set_to(const char *name, const char *value)
 {
     const char *text = getenv(name);
@@ -288,10 +282,10 @@ static bool plays(const char *part)
 
 int main(void)
 {
-    unsigned first = number("SEED", 1), seeds = number("SEEDS", 100);
+    unsigned first = setting("SEED", 1), seeds = setting("SEEDS", 100);
     bool sample = is_set_to("PAIRS", "0"), whole = plays("all parts") && !sample && seeds >= 100;
     char *one = getenv("CASE");
-    struct tally t = {.failures_most = number("FAILURES", 100)};
+    struct tally t = {.failures_most = setting("FAILURES", 100)};
     mallopt(M_MMAP_THRESHOLD, 32 << 20); /* each case makes and frees the same large things */
     mallopt(M_TRIM_THRESHOLD, 64 << 20);
     setvbuf(stdout, NULL, _IOLBF, 0);

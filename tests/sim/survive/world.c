@@ -29,15 +29,6 @@ unsigned sv_guest_of(const struct vi_id *id)
     return id->b[0];
 }
 
-void sv_broken(struct sv_world *w, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    if (!w->broken[0])
-        vsnprintf(w->broken, sizeof w->broken, format, args);
-    va_end(args);
-}
-
 void sv_trace(const struct sv_host *h, const char *format, ...)
 {
     va_list args;
@@ -85,52 +76,56 @@ void sv_touch(struct sv_host *h)
     world_touch(h->w->engine, agent_of(h));
 }
 
-static void *start(void *arg, struct world *engine, unsigned n, unsigned life, vi_time now)
+struct node {
+    struct sv_host *h;
+    bool is_agent;
+};
+
+static void *start(void *arg, unsigned n, vi_time now)
 {
     struct sv_world *w = arg;
-    struct sv_host *h = &w->host[n % w->n_hosts];
-    (void)engine, (void)life, (void)now;
-    if (n == h->n)
-        sv_peer_start(h);
+    struct node *node = zeroed(1, sizeof *node);
+    (void)now;
+    *node = (struct node){&w->host[n % w->n_hosts], n >= w->n_hosts};
+    if (node->is_agent)
+        node->h->tenures->ending = false;
     else
-        h->tenures->ending = false;
-    return h;
+        sv_peer_start(node->h);
+    return node;
 }
 
-static void stop(void *arg, unsigned n, void *node)
+static void stop(void *arg)
 {
-    struct sv_host *h = node;
-    (void)arg;
-    if (n == h->n)
-        sv_peer_end(h);
+    struct node *node = arg;
+    if (node->is_agent)
+        node->h->n_jobs = 0;
     else
-        h->n_jobs = 0;
+        sv_peer_end(node->h);
+    free(node);
 }
 
-static void deliver(void *arg, unsigned n, void *node, vi_time now, unsigned from,
-                    const uint8_t *data, size_t len)
+static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
 {
-    (void)arg, (void)n, (void)now;
-    sv_peer_receive(node, from, data, len);
+    (void)now;
+    sv_peer_receive(((struct node *)node)->h, from, data, len);
 }
 
-static void tick(void *arg, unsigned n, void *node, vi_time now)
+static void tick(void *arg, vi_time now)
 {
-    struct sv_host *h = node;
-    (void)arg, (void)now;
-    if (n == h->n)
-        sv_peer_tick(h);
+    struct node node = *(struct node *)arg;
+    (void)now;
+    if (node.is_agent)
+        sv_agent_tick(node.h);
     else
-        sv_agent_tick(h);
-    world_touch(h->w->engine, n == h->n ? agent_of(h) : h->n);
+        sv_peer_tick(node.h);
+    world_touch(node.h->w->engine, node.is_agent ? node.h->n : agent_of(node.h));
 }
 
-static vi_time deadline(void *arg, unsigned n, const void *node)
+static vi_time deadline(const void *arg)
 {
-    const struct sv_host *h = node;
-    vi_time at = n == h->n ? sv_peer_deadline(h) : sv_agent_deadline(h);
-    (void)arg;
-    return at == VI_NEVER ? at : at + h->booted_at;
+    const struct node *node = arg;
+    vi_time at = node->is_agent ? sv_agent_deadline(node->h) : sv_peer_deadline(node->h);
+    return at == VI_NEVER ? at : at + node->h->booted_at;
 }
 
 static void set_node(struct world *engine, unsigned n, bool exists, bool stands)
@@ -194,13 +189,6 @@ static void pulse(void *arg, struct world *engine, uint64_t unused)
     world_at(engine, sv_now(w) + PULSE, pulse, w, unused);
 }
 
-static void *must_have(void *memory)
-{
-    if (!memory)
-        abort();
-    return memory;
-}
-
 /* The extremes are what breaks a promise, so most clocks have one. */
 static double drawn_rate(struct vi_rng *rng)
 {
@@ -211,18 +199,18 @@ static double drawn_rate(struct vi_rng *rng)
 struct sv_world *sv_new(uint64_t seed, unsigned hosts, unsigned guests, bool drift)
 {
     static const uint8_t key_seed[32] = {1};
-    struct sv_world *w = must_have(calloc(1, sizeof *w));
+    struct sv_world *w = zeroed(1, sizeof *w);
     struct world_config cfg = {.seed = seed,
                                .nodes = 2 * hosts,
                                .net = {.delay_min = VI_MSEC, .delay_max = 10 * VI_MSEC},
                                .ops = {start, stop, deliver, tick, deadline},
                                .arg = w};
-    w->engine = must_have(world_new(&cfg));
+    w->engine = world_new(&cfg);
     w->rng = world_rng(w->engine);
     w->n_hosts = hosts;
     w->n_guests = guests;
     w->witnesses = 3;
-    w->host = must_have(calloc(hosts, sizeof *w->host));
+    w->host = zeroed(hosts, sizeof *w->host);
     crypto_sign_seed_keypair(w->public_key, w->secret_key, key_seed);
     for (unsigned n = 0; n < hosts; n++) {
         struct sv_host *h = &w->host[n];
@@ -231,7 +219,7 @@ struct sv_world *sv_new(uint64_t seed, unsigned hosts, unsigned guests, bool dri
         h->n = n;
         h->id = (struct vi_id){{(uint8_t)n, 'h'}};
         h->life = 1;
-        h->place = must_have(calloc(guests, sizeof *h->place));
+        h->place = zeroed(guests, sizeof *h->place);
         h->tenures = must_have(malloc(sizeof *h->tenures));
         sv_set_clock(h, drift ? drawn_rate(w->rng) : 1);
     }
@@ -247,7 +235,7 @@ void sv_free(struct sv_world *w)
     for (struct sv_host *h = w->host; h < w->host + w->n_hosts; h++) {
         free(h->place);
         free(h->tenures);
-        free(h->record);
+        free(h->store.all);
     }
     free(w->host);
     free(w);
@@ -255,9 +243,5 @@ void sv_free(struct sv_world *w)
 
 void sv_run(struct sv_world *w, vi_time duration)
 {
-    vi_time until = sv_now(w) + duration;
-    while (!w->broken[0] && world_step(w->engine, until))
-        continue;
-    if (!w->broken[0])
-        world_run(w->engine, until);
+    world_run_unless(w->engine, duration, w->broken);
 }

@@ -7,15 +7,15 @@
 #include "peer/base/err.h"
 #include "policy/survive/survive.h"
 #include "tests/sim/engine/world.h"
+#include "tests/sim/host/records.h"
 
-#define SV_HOSTS    64
-#define SV_GUESTS   128
-#define SV_JOBS     64
-#define SV_BACKUP   4
-#define SV_ROLES    (SURVIVE_DISMISSED + 1)
-#define SV_PHASES   (SURVIVE_HOLDING + 1)
-#define SV_HANDOVER 0          /* the kind of a journal's record, beside survive_record_kind */
-#define SV_TORN     UINT64_MAX /* in place of a copy's writes: it isn't any state of the disk */
+#define SV_HOSTS  64
+#define SV_GUESTS 128
+#define SV_JOBS   64
+#define SV_BACKUP 4
+#define SV_ROLES  (SURVIVE_DISMISSED + 1)
+#define SV_PHASES (SURVIVE_HOLDING + 1)
+#define SV_TORN   UINT64_MAX /* in place of a copy's writes: it isn't any state of the disk */
 
 enum sv_domain { SV_ABSENT, SV_LIVE, SV_INCOMING, SV_SUSPENDED };
 enum sv_mark { SV_NO_DISK, SV_TRUE, SV_OLD, SV_STANDBY, SV_ARRIVING };
@@ -77,13 +77,6 @@ struct sv_job {
     struct handover_event handover;
 };
 
-struct sv_record {
-    int kind;
-    struct vi_id key;
-    size_t len;
-    uint8_t data[HANDOVER_RECORD_MAX];
-};
-
 struct sv_host {
     struct fencing fencing; /* first, so that its functions find the host */
     struct sv_world *w;
@@ -105,8 +98,9 @@ struct sv_host {
     struct sv_job job[SV_JOBS];
 
     uint64_t life;
-    unsigned n_records, n_backed_up;
-    struct sv_record *record, backup[SV_BACKUP];
+    struct records store; /* of the kinds survive_record_kind and RECORD_HANDOVER */
+    unsigned n_backed_up;
+    struct record backup[SV_BACKUP];
 
     struct survive *core; /* NULL: the peer doesn't run */
     struct handovers *handovers;
@@ -134,8 +128,8 @@ struct sv_world {
     uint8_t public_key[32], secret_key[64];
     unsigned resets;
     uint64_t datagrams;
-    bool trace, lives_apart; /* each guest is an environment, with witnesses of its own */
-    char broken[200];        /* the first promise that was broken */
+    bool trace, lives_apart;   /* each guest is an environment, with witnesses of its own */
+    char broken[FAILURE_TEXT]; /* the first promise that was broken */
     void *arg;
     void (*reached)(void *arg, struct sv_host *h, const char *point);
     struct sv_steps steps;
@@ -160,7 +154,7 @@ bool sv_passes(const struct sv_host *from, const struct sv_host *to);
 bool sv_connected(const struct sv_host *a, const struct sv_host *b);
 struct sv_host *sv_host_of(const struct sv_world *w, const struct vi_id *id);
 unsigned sv_guest_of(const struct vi_id *id);
-void sv_broken(struct sv_world *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+#define sv_broken(w, ...) fail_once((w)->broken, __VA_ARGS__)
 void sv_trace(const struct sv_host *h, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

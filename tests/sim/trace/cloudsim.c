@@ -83,5 +83,5 @@ bool tw_open_pack(struct tw *w, const struct trace *t, unsigned hosts, bool memo
     }
     free(taken);
     free(kb);
-    return ok && !w->no_memory;
+    return ok;
 }

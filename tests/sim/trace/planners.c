@@ -88,7 +88,7 @@ bool ts_knows_past(struct tw *w, const struct ts_config *c)
                 ;
     }
     free(of);
-    return !w->no_memory;
+    return true;
 }
 
 /* ---- knows the whole day ----
@@ -139,5 +139,5 @@ bool ts_knows_day(struct tw *w, const struct ts_config *c)
                    best_move(w, h, day_risk, NULL, 1, 1))
                 ;
     }
-    return !w->no_memory;
+    return true;
 }

@@ -131,7 +131,7 @@ bool ts_orchestra(struct tw *w, const struct ts_config *c)
     free(use);
     free(order);
     free(guests);
-    return ok && !w->no_memory;
+    return ok;
 }
 
 /* ---- greedy ----
@@ -196,5 +196,5 @@ bool ts_greedy(struct tw *w, const struct ts_config *c)
     }
     free(use);
     free(stuck);
-    return ok && !w->no_memory;
+    return ok;
 }

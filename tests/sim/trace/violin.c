@@ -448,5 +448,5 @@ bool ts_violin(struct tw *w, const struct ts_config *c)
         free(v->moving);
     }
     free(v);
-    return ok && !w->no_memory;
+    return ok;
 }

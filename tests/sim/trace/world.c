@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/engine/tools.h"
+
 #define GUEST_KB (UINT64_C(1024) * 1024)
 #define HOST_KB  (UINT64_C(256) * 1024 * 1024)
 
@@ -45,7 +47,7 @@ bool tw_open_mean(struct tw *w, const struct trace *t, double mean)
         w->guest[g].kb = GUEST_KB;
         tw_place(w, g, g % hosts);
     }
-    return !w->no_memory;
+    return true;
 }
 
 void tw_close(struct tw *w)
@@ -64,18 +66,7 @@ void tw_place(struct tw *w, unsigned guest, unsigned host)
 {
     struct tw_host *h = &w->host[host];
 
-    if (h->n == h->cap) {
-        unsigned more = h->cap ? 2 * h->cap : 16;
-        void *p = realloc(h->guest, more * sizeof *h->guest);
-
-        if (!p) {
-            w->no_memory = true;
-            return;
-        }
-        h->guest = p;
-        h->cap = more;
-    }
-    h->guest[h->n++] = guest;
+    *APPEND(h->guest, h->n) = guest;
     h->demand += w->guest[guest].demand;
     w->guest[guest].host = host;
 }

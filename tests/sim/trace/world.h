@@ -24,7 +24,7 @@ struct tw_host {
     uint64_t kb;
     bool off;            /* violin: its core stands still, and nobody has its summary */
     const double *watts; /* at 0, 10, … 100 % of the capacity; NULL: not counted */
-    unsigned *guest, n, cap;
+    unsigned *guest, n;
     double demand;
     double
         past[TW_HISTORY]; /* demand at the latest steps, at most the capacity; the latest first */
@@ -38,7 +38,7 @@ struct tw_guest {
     uint64_t kb;
     double demand;
     uint64_t max_kb, used_kb; /* violin: for a guest with a balloon; 0: it has none */
-    vi_time moved_at; /* VI_NEVER: never */
+    vi_time moved_at;         /* VI_NEVER: never */
     struct {
         unsigned host;
         vi_time at;
@@ -66,7 +66,6 @@ struct tw {
     struct tw_guest *guest;
     struct tw_tally tally;
     bool *came; /* to this host in the last step */
-    bool no_memory;
 };
 
 /* Bare: so many hosts, guests that are nowhere. To be closed either way. */

@@ -70,7 +70,7 @@ static unsigned play(bool (*bad)(void))
     unsigned n = 0;
 
     for (vi_time t = 2 * VI_SEC; t < 600 * VI_SEC; t += VI_SEC) {
-        assert_true(violin_run(v, t));
+        violin_run(v, t);
         if (t == 100 * VI_SEC)
             for (unsigned i = 0; i < 20; i++)
                 assert_int_equal(w->guest[w->env[1 + i].first].host, i % HOSTS);

@@ -11,60 +11,54 @@
 
 /* A node sends its number to the next one every 100 ms and counts what it gets. */
 struct echo {
-    struct world *w;
+    unsigned n;
     vi_time next;
     unsigned ticks, got, late;
 };
 
-static void *start(void *arg, struct world *w, unsigned n, unsigned life, vi_time now)
+static struct world *world; /* the latest that was made */
+
+static void *start(void *arg, unsigned n, vi_time now)
 {
     struct echo *e = calloc(1, sizeof *e);
 
-    (void)arg, (void)n, (void)life;
+    (void)arg;
     assert_non_null(e);
-    e->w = w;
+    e->n = n;
     e->next = now + 100 * VI_MSEC;
     return e;
 }
-static void stop(void *arg, unsigned n, void *node)
-{
-    (void)arg, (void)n;
-    free(node);
-}
-static void deliver(void *arg, unsigned n, void *node, vi_time now, unsigned from,
-                    const uint8_t *data, size_t len)
+static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
 {
     struct echo *e = node;
 
-    (void)arg, (void)n, (void)now;
+    (void)now;
     assert_int_equal(len, 1);
     assert_int_equal(data[0], from);
     e->got++;
 }
-static void tick(void *arg, unsigned n, void *node, vi_time now)
+static void tick(void *node, vi_time now)
 {
     struct echo *e = node;
-    uint8_t me = (uint8_t)n;
+    uint8_t me = (uint8_t)e->n;
 
-    (void)arg;
     assert_true(now >= e->next);
     if (now > e->next)
         e->late++;
     e->ticks++;
     e->next = now + 100 * VI_MSEC;
-    world_send(e->w, n, (n + 1) % 3, &me, 1);
+    world_send(world, e->n, (e->n + 1) % 3, &me, 1);
 }
-static vi_time deadline(void *arg, unsigned n, const void *node)
+static vi_time deadline(const void *node)
 {
-    (void)arg, (void)n;
     return ((const struct echo *)node)->next;
 }
 
 static struct world *three(uint64_t seed, struct world_net net)
 {
     struct world_config c = {
-        .seed = seed, .nodes = 3, .net = net, .ops = {start, stop, deliver, tick, deadline}};
-    struct world *w = world_new(&c);
+        .seed = seed, .nodes = 3, .net = net, .ops = {start, free, deliver, tick, deadline}};
+    struct world *w = world = world_new(&c);
 
     assert_non_null(w);
     for (unsigned n = 0; n < 3; n++)
@@ -171,8 +165,8 @@ static void test_pause_runs_timers_first(void **state)
 static void test_clock_rate(void **state)
 {
     struct world_config c = {
-        .seed = 1, .nodes = 3, .net = calm, .ops = {start, stop, deliver, tick, deadline}};
-    struct world *w = world_new(&c);
+        .seed = 1, .nodes = 3, .net = calm, .ops = {start, free, deliver, tick, deadline}};
+    struct world *w = world = world_new(&c);
 
     (void)state;
     world_clock_rate(w, 0, 1.1);

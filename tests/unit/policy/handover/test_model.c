@@ -106,11 +106,11 @@ static void decide(bool keep)
     for (int n = 0; n < 2; n++) {
         struct handover_view v;
         unsigned pos = 0;
-        while (hw->h[n].core && handover_next(hw->h[n].core, &pos, &v)) {
+        while (hw_host(n)->handovers && handover_next(hw_host(n)->handovers, &pos, &v)) {
             struct handover_event ev = {
                 .kind = HANDOVER_EV_RESOLVE, .id = v.id, .keep = keep == (n == 0)};
             if (v.undecided)
-                hw_step(n, &ev);
+                (void)simhost_tell(hw_host(n), &ev);
         }
     }
 }
@@ -119,18 +119,18 @@ static void cancel(int n)
 {
     struct handover_event ev = {.kind = HANDOVER_EV_CANCEL};
     memset(ev.id.b, 0x77, sizeof ev.id.b);
-    hw_step(n, &ev);
+    (void)simhost_tell(hw_host(n), &ev);
 }
 
 static unsigned play(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb, bool keep)
 {
     unsigned points;
     hw_begin(a * 131ULL + (unsigned)fa + 7919ULL * b + (unsigned)fb, false, a, fa, b, fb);
-    hw_turn(hw->now + 400 * VI_SEC);
+    site_run(&hw->site, 400 * VI_SEC);
     decide(keep);
-    hw_turn(hw->now + 200 * VI_SEC);
-    points = hw->point;
-    hw_end();
+    site_run(&hw->site, 200 * VI_SEC);
+    points = hw->site.points;
+    site_close(&hw->site);
     cases++;
     return points;
 }
@@ -161,14 +161,29 @@ static void with_cancels(void)
         for (int n = 0; n < 2; n++)
             for (int disk = 0; disk < 3; disk++) {
                 hw_begin(ms + (unsigned)n, false, 0, HW_NONE, 0, HW_NONE);
-                hw_turn(hw->now + (vi_time)ms * VI_MSEC);
+                site_run(&hw->site, (vi_time)ms * VI_MSEC);
                 if (disk)
-                    hw->h[disk - 1].disk_fails_until = hw->now + 5 * VI_SEC;
+                    hw_host(disk - 1)->disk_fails_until = site_now(&hw->site) + 5 * VI_SEC;
                 cancel(n);
-                hw_turn(hw->now + 200 * VI_SEC);
-                hw_end();
+                site_run(&hw->site, 200 * VI_SEC);
+                site_close(&hw->site);
                 cases++;
             }
+}
+
+/* The destination cancels between an offer and its echo, which it then refuses. */
+static void with_echoes(void)
+{
+    hw_options.echoes = true;
+    for (unsigned seed = 0; seed < 300; seed++) {
+        hw_begin(seed, false, 0, HW_NONE, 0, HW_NONE);
+        site_run(&hw->site, (seed % 50) * VI_MSEC);
+        cancel(1);
+        site_run(&hw->site, 200 * VI_SEC);
+        site_close(&hw->site);
+        cases++;
+    }
+    hw_options.echoes = false;
 }
 
 static void with_a_refusal(void)
@@ -190,6 +205,7 @@ static void test_transitions_are_the_tables(void **state)
         hw_options.disk = disk; /* and once more for a guest whose disk moves with it */
         with_faults();
         with_cancels();
+        with_echoes();
         with_a_refusal();
     }
     hw_options.states = NULL;

@@ -1,0 +1,45 @@
+/* Small things that all simulators need. See tools.h. */
+#include "tests/sim/engine/tools.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+
+void *must_have(void *memory)
+{
+    if (!memory) {
+        fprintf(stderr, "the simulator is out of memory\n");
+        abort();
+    }
+    return memory;
+}
+
+void *zeroed(size_t n, size_t size)
+{
+    return must_have(calloc(n ? n : 1, size));
+}
+
+/* The room doubles whenever n is a power of two, so nobody has to remember it. */
+void *with_room(void *list, size_t n, size_t size)
+{
+    if (n & (n - 1))
+        return list;
+    return must_have(realloc(list, (n ? 2 * n : 1) * size));
+}
+
+unsigned setting(const char *name, unsigned otherwise)
+{
+    const char *text = getenv(name);
+
+    return text ? (unsigned)strtoul(text, NULL, 10) : otherwise;
+}
+
+void fail_once(char failure[FAILURE_TEXT], const char *format, ...)
+{
+    va_list args;
+
+    if (failure[0])
+        return;
+    va_start(args, format);
+    vsnprintf(failure, FAILURE_TEXT, format, args);
+    va_end(args);
+}

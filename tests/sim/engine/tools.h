@@ -1,0 +1,36 @@
+/* Small things that all simulators need. */
+#ifndef TESTS_SIM_TOOLS_H
+#define TESTS_SIM_TOOLS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdio.h>
+
+/* A run that has lacked memory proves nothing, so these end the program instead of failing. */
+void *must_have(void *memory);
+void *zeroed(size_t n, size_t size);
+/* Makes room for element n of a list, which begins as NULL. */
+void *with_room(void *list, size_t n, size_t size);
+/* Adds an element to a list of n, and returns its address. The list may move. */
+#define APPEND(list, n) ((list) = with_room(list, n, sizeof *(list)), &(list)[(n)++])
+
+/* The number in an environment variable. */
+unsigned setting(const char *name, unsigned otherwise);
+
+#define FAILURE_TEXT 200
+/* Says why a run has failed, unless `failure` has a reason already. */
+void fail_once(char failure[FAILURE_TEXT], const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Lets a case print why it fails, and return false. */
+#define CHECK(ok, ...)                                                                             \
+    do {                                                                                           \
+        if (!(ok)) {                                                                               \
+            printf("  %s:%d: ", __FILE__, __LINE__);                                               \
+            printf(__VA_ARGS__);                                                                   \
+            printf("\n");                                                                          \
+            return false;                                                                          \
+        }                                                                                          \
+    } while (0)
+
+#endif
