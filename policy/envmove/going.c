@@ -325,6 +325,8 @@ void envmove_taking_over(struct envmoves *s, vi_time now, const struct vi_id *fr
             envmove_lead_start(s, now, &m->move, &m->plan.env, &m->plan.domain, 1, true))
             return; /* the host will report again */
         l = envmove_lead_find(s, &m->move);
+    } else if (envmove_lead_busy(s, &l->plan.env)) {
+        return; /* a later move is under way; the host reports again unless it has finished */
     }
     if (l->plan.n == 0 || l->over) { /* we didn't lead it before, or thought that it had ended */
         l->plan = m->plan;
