@@ -12,6 +12,7 @@
 #define TAKEN_WITHIN  (8 * VI_SEC) /* after the lease */
 #define LOOK_EVERY    (3 * VI_SEC)
 #define DOUBT         200
+#define ANSWER_BYTES  1024
 
 static bool is_there(const struct daemon *d, const struct vi_id *host)
 {
@@ -177,7 +178,7 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
 static void answer(struct daemon *d, struct rpc_call *call, const struct survive_view *v,
                    bool starting)
 {
-    struct vi_writer *w = rpc_begin(call, 1024);
+    struct vi_writer *w = rpc_begin(call, ANSWER_BYTES);
     char uuid[VI_UUID_TEXT];
     if (!w)
         return;

@@ -10,6 +10,7 @@
 /* A guest that somebody has just started may yet turn out to be a copy of another host's. */
 #define SETTLED_MS        3000
 #define DESCRIBED_AT_ONCE 4
+#define UNHEARD_LEASES    2 /* without a tenure, before other hosts are asked for the guest */
 
 /* ---- which guests ---- */
 
@@ -368,7 +369,7 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
             follow_record(protected_find(d, &v.entry->guest));
         }
         if (protect_owns(&v) && v.lack == SURVIVE_LACKS_TENURE &&
-            now - v.since > 2 * v.entry->lease)
+            now - v.since > UNHEARD_LEASES * v.entry->lease)
             look_elsewhere(d, v.entry);
     }
 }

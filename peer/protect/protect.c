@@ -11,7 +11,9 @@
 #define STOP_MOST  (10 * VI_SEC) /* the supervisor waits longer */
 /* A tick answers this host's own questions, which asks for another. The rest waits for the loop's
  * next iteration. */
-#define TICKS_A_TURN 8
+#define TICKS_A_TURN         8
+#define STORE_WAITS_A_TENURE 4 /* an owner waits for its store for that part of a tenure */
+#define MIRROR_ENDED         "the mirror has ended: "
 
 int protect_step(struct daemon *d, const struct survive_event *ev)
 {
@@ -76,7 +78,8 @@ static enum survive_mirror mirror_state(void *arg, const struct vi_id *guest,
     (void)guest;
     standby_figures(arg, copy, &f);
     if (f.why[0])
-        snprintf(why, SURVIVE_WHY, "the mirror has ended: %.*s", SURVIVE_WHY - 23, f.why);
+        snprintf(why, SURVIVE_WHY, MIRROR_ENDED "%.*s", SURVIVE_WHY - (int)sizeof MIRROR_ENDED,
+                 f.why);
     if (f.state == STANDBY_WHOLE && f.slow)
         return SURVIVE_MIRROR_SLOW;
     return f.state == STANDBY_WHOLE     ? SURVIVE_MIRROR_WHOLE
@@ -146,7 +149,8 @@ static void limit_waits(struct daemon *d)
     bool owns = false;
     for (unsigned pos = 0; !owns && survive_next(d->survive, &pos, &v);)
         owns = protect_owns(&v);
-    store_patience(d->store, owns ? (vi_time)d->cfg.protect_tenure * VI_SEC / 4 : 0);
+    store_patience(d->store,
+                   owns ? (vi_time)d->cfg.protect_tenure * VI_SEC / STORE_WAITS_A_TENURE : 0);
 }
 
 /* A witness writes nothing until a takeover, and must know before then whether it could. */

@@ -76,7 +76,7 @@ static void announce(struct protected_guest *pg)
             continue;
         for (unsigned k = i; k < desc->n_vifs; k++)
             if (vi_id_equal(&desc->vifs[k].environment, &t.env)) {
-                memcpy(t.macs[t.n_macs++], desc->vifs[k].mac, 6);
+                memcpy(t.macs[t.n_macs++], desc->vifs[k].mac, sizeof t.macs[0]);
                 announced |= 1U << k;
             }
         ethernet_taken_over(pg->d, &t);

@@ -9,18 +9,19 @@
 #include <string.h>
 #include <unistd.h>
 
+#define IPV4         4 /* the family in struct mesh_addr */
 #define DISCARD_PORT 9
 #define REPEATS      16 /* of the card's address in the magic packet, behind six bytes of 0xff */
 
 static const uint8_t *bytes_of(const struct sockaddr *a, unsigned family)
 {
-    return (const uint8_t *)a + (family == 4 ? offsetof(struct sockaddr_in, sin_addr)
-                                             : offsetof(struct sockaddr_in6, sin6_addr));
+    return (const uint8_t *)a + (family == IPV4 ? offsetof(struct sockaddr_in, sin_addr)
+                                                : offsetof(struct sockaddr_in6, sin6_addr));
 }
 
 bool sleep_lan_of(const struct mesh_addr *own, struct sleep_ways *ways, char iface[SLEEP_IFACE])
 {
-    size_t len = own->family == 4 ? 4 : 16;
+    size_t len = own->family == IPV4 ? sizeof(struct in_addr) : sizeof(struct in6_addr);
     struct ifaddrs *all;
     ways->family = ways->prefix = 0;
     memset(ways->network, 0, sizeof ways->network);
@@ -28,7 +29,7 @@ bool sleep_lan_of(const struct mesh_addr *own, struct sleep_ways *ways, char ifa
         return false;
     for (const struct ifaddrs *a = all; a && !ways->family; a = a->ifa_next) {
         if (!a->ifa_addr || !a->ifa_netmask || !(a->ifa_flags & IFF_BROADCAST) ||
-            a->ifa_addr->sa_family != (own->family == 4 ? AF_INET : AF_INET6) ||
+            a->ifa_addr->sa_family != (own->family == IPV4 ? AF_INET : AF_INET6) ||
             memcmp(bytes_of(a->ifa_addr, own->family), own->ip, len) != 0)
             continue;
         ways->family = own->family;
@@ -77,11 +78,12 @@ int sleep_lan_wake(const struct mesh_addr *own, const uint8_t mac[6])
     memset(packet[0], 0xff, sizeof packet[0]);
     for (unsigned i = 1; i <= REPEATS; i++)
         memcpy(packet[i], mac, sizeof packet[i]);
-    fd = socket(lan.family == 4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    fd = socket(lan.family == IPV4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK,
+                0);
     if (fd < 0)
         return errno;
-    if (lan.family == 4 ? !broadcast4(fd, own, packet, sizeof packet)
-                        : !broadcast6(fd, iface, packet, sizeof packet))
+    if (lan.family == IPV4 ? !broadcast4(fd, own, packet, sizeof packet)
+                           : !broadcast6(fd, iface, packet, sizeof packet))
         err = errno;
     close(fd);
     return err;

@@ -9,6 +9,7 @@
 
 #define LABEL      "violin sleep note" /* keeps the signature from fitting anything else */
 #define SIGNED_MAX (sizeof LABEL + GOSSIP_RECORD_MAX)
+#define FIELDS     3 /* note, name and certificate */
 
 static size_t to_sign(uint8_t out[SIGNED_MAX], const uint8_t *body, size_t len)
 {
@@ -32,7 +33,7 @@ int sleep_record_sign(const struct sleep_record *r, const uint8_t secret[64],
     if (n < 0)
         return n;
     vi_writer_init(&w, out, GOSSIP_RECORD_MAX - GOSSIP_SIG);
-    vi_write_array(&w, 3);
+    vi_write_array(&w, FIELDS);
     vi_write_bin(&w, note, (size_t)n);
     vi_write_str(&w, asleep ? r->name : "");
     vi_write_bin(&w, r->cert, asleep ? r->cert_len : 0);
@@ -50,7 +51,7 @@ int sleep_record_decode(struct sleep_record *r, const uint8_t *bytes, size_t len
     if (!length_ok(len))
         return VI_EPROTO;
     vi_reader_init(&in, bytes, len - GOSSIP_SIG);
-    if (vi_read_array(&in, 3) != 3)
+    if (vi_read_array(&in, FIELDS) != FIELDS)
         return VI_EPROTO;
     note = vi_read_bin(&in, SLEEP_NOTE, &n);
     vi_read_cstr(&in, r->name, sizeof r->name);

@@ -6,6 +6,9 @@
 
 #include "peer/base/err.h"
 
+#define MINUTES_FROM_S 120 /* shorter times are told in seconds */
+#define ANSWER_BYTES   256
+
 bool sleep_sleeps(const struct daemon *d, const struct vi_id *host)
 {
     return sleep_is_asleep(sleep_host_of(d->sleep->core, host));
@@ -31,7 +34,7 @@ bool sleep_member_next(struct daemon *d, struct sleep_position *pos, struct goss
 
 static const char *reason_of(const struct sleep_host *h, char *out, size_t cap)
 {
-    bool minutes = h->note.empty_s >= 120;
+    bool minutes = h->note.empty_s >= MINUTES_FROM_S;
     if (h->called)
         snprintf(out, cap, "being woken: %s", sleep_call_text(h->called));
     else if (h->failed)
@@ -129,7 +132,7 @@ static bool named(struct daemon *d, struct rpc_call *call, const struct vi_reade
 static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *id)
 {
     const struct sleep_host *h = sleep_host_of(d->sleep->core, id);
-    struct vi_writer *w = rpc_begin(call, 256);
+    struct vi_writer *w = rpc_begin(call, ANSWER_BYTES);
     bool awake = !sleep_announced(d, id);
     char name[CERT_NAME_MAX + 1];
     if (!w)

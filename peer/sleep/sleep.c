@@ -8,8 +8,9 @@
 
 #include "peer/base/err.h"
 
-#define TICK       (900 * VI_MSEC) /* the loop turns once a second at least */
-#define WAYS_EVERY (30 * VI_SEC)
+#define TICK         (900 * VI_MSEC) /* the loop turns once a second at least */
+#define PERIOD_MAX_S 5
+#define WAYS_EVERY   (30 * VI_SEC)
 /* In the store: the host went down in mode `auto`, which `violin mode` sets only until a restart.
  */
 #define SLEPT "slept"
@@ -35,7 +36,9 @@ static struct sleep_config configured(struct daemon *d)
         .on = sleep_is_on(d),
         .automatic = sleep_is_automatic(d),
         .suspends = !strcmp(d->cfg.sleep, "suspend"),
-        .period = (d->cfg.evaluation_period < 5 ? d->cfg.evaluation_period : 5) * VI_SEC,
+        .period =
+            (d->cfg.evaluation_period < PERIOD_MAX_S ? d->cfg.evaluation_period : PERIOD_MAX_S) *
+            VI_SEC,
         .after = d->cfg.sleep_after * VI_SEC,
         .timeout = d->cfg.wake_timeout * VI_SEC,
         .rise = d->cfg.sleep_headroom,

@@ -7,6 +7,8 @@
 
 #include "peer/base/err.h"
 
+#define SECTORS_A_MIB 2048
+
 struct order {
     struct daemon *d;
     struct mirror *prepares; /* NULL for any other order */
@@ -123,7 +125,7 @@ static void check_room(struct order *o, const struct standby_disks *disks)
     }
     room = room > promised ? room - promised : 0;
     snprintf(why, sizeof why, "its disks need %llu MiB, and this host has %llu MiB free for disks",
-             (unsigned long long)needed / 2048, (unsigned long long)room / 2048);
+             (unsigned long long)needed / SECTORS_A_MIB, (unsigned long long)room / SECTORS_A_MIB);
     if (host_disks(o->d)->known && needed > room)
         note(o, VI_EFULL, why);
 }

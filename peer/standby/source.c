@@ -7,12 +7,16 @@
 #include "peer/base/log.h"
 
 /* The agent asks the standby something every 2 s, and a slow one sends signs of life. */
-#define SILENCE    (8 * VI_SEC)
-#define OPENING    (45 * VI_SEC) /* each host may have to try every way to the other */
-#define LOOK_EVERY (VI_SEC / 2)
-#define LONG_WAIT  (40 * VI_MSEC)
-#define LOOKS      24 /* by which a standby's speed is judged */
-#define DIALS      8  /* disks between two looks; agents and listeners refuse large bursts */
+#define SILENCE      (8 * VI_SEC)
+#define OPENING      (45 * VI_SEC) /* each host may have to try every way to the other */
+#define LOOK_EVERY   (VI_SEC / 2)
+#define LONG_WAIT    (40 * VI_MSEC)
+#define LOOKS        24 /* by which a standby's speed is judged */
+#define DIALS        8  /* disks between two looks; agents and listeners refuse large bursts */
+#define SLOW_FROM    (LOOKS / 2) /* looks with a long wait make a standby slow */
+#define SLOW_DOWN_TO (LOOKS / 4) /* and so many keep it so */
+/* After a longer gap this process has stood still, which isn't the standby's fault. */
+#define GAP_MAX (2 * VI_SEC)
 
 static void on_held(void *arg, int err, const char *detail)
 {
@@ -135,7 +139,7 @@ static void judge_speed(struct mirror *m, vi_time now)
         waits |= disk_line_waits(&m->disk[i].line, now) > LONG_WAIT;
 
     m->waited = (m->waited << 1 | waits) & ((1U << LOOKS) - 1);
-    m->slow = __builtin_popcount(m->waited) >= (was_slow ? LOOKS / 4 : LOOKS / 2);
+    m->slow = __builtin_popcount(m->waited) >= (was_slow ? SLOW_DOWN_TO : SLOW_FROM);
     m->d->standby->changes += m->slow != was_slow;
 }
 
@@ -155,8 +159,8 @@ void standby_turn(struct daemon *d, vi_time now)
     struct mirror *m;
     if (passed < LOOK_EVERY)
         return;
-    if (passed > 2 * VI_SEC) /* this process stood still, which isn't the standby's fault */
-        passed = 2 * VI_SEC;
+    if (passed > GAP_MAX)
+        passed = GAP_MAX;
     d->standby->looked_at = now;
     d->standby->dialed = 0;
     count_failed(d);

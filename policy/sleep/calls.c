@@ -127,7 +127,7 @@ static bool is_over(const struct sleep *s, unsigned i, const struct sleep_host *
     if (n->call[i].kind == SLEEP_CALL_ALLOW)
         return !plans || !h->alive;
     /* The planner goes on telling of failures for hosts that start later, while it has room. */
-    return n->call[i].kind == SLEEP_CALL_FAILED && (!plans || n->n_calls > SLEEP_CALLS / 4) &&
+    return n->call[i].kind == SLEEP_CALL_FAILED && (!plans || n->n_calls > SLEEP_FAILED_CALLS) &&
            s->now - s->call_began[i] > SLEEP_SETTLE * s->cfg.period;
 }
 

@@ -5,6 +5,10 @@
 #include "peer/base/queue.h"
 #include "policy/sleep/sleep.h"
 
+/* Calls about failures, and the other calls that can wait, fill only so much of a note. */
+#define SLEEP_FAILED_CALLS (SLEEP_CALLS / 4)
+#define SLEEP_OTHER_CALLS  (SLEEP_CALLS / 2)
+
 #define SLEEP_EFFECTS 128 /* further ones are dropped: they are signals, which are repeated */
 #define SLEEP_WAKERS  2   /* awake hosts that can wake each sleeper, so that one of them may die */
 #define SLEEP_SETTLE  6   /* periods until all hosts have heard of a change */

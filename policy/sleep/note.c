@@ -3,9 +3,14 @@
 #include "peer/base/err.h"
 #include "policy/sleep/sleep.h"
 
-#define VERSION_MOST (UINT64_C(1) << 62)
-#define KB_MOST      (UINT64_C(1) << 40)
-#define PCT_MOST     (UINT64_C(100) * 65536)
+#define VERSION_MOST  (UINT64_C(1) << 62)
+#define KB_MOST       (UINT64_C(1) << 40)
+#define PCT_MOST      (UINT64_C(100) * 65536)
+#define CALL_KIND_MAX 127
+#define IPV4          4 /* in place of a family, as the mesh has it */
+#define IPV6          6
+#define IPV4_BITS     32
+#define IPV6_BITS     128
 
 /* clang-format off */
 static const struct codec note_codec = CODEC(sleep_note, SLEEP_NOTE, F_TUPLE(
@@ -20,13 +25,13 @@ static const struct codec note_codec = CODEC(sleep_note, SLEEP_NOTE, F_TUPLE(
     F_PARTS(sleep_note, room.pct, 1, 0, PCT_MOST),
     F_ANY(sleep_note, cpu),
     F_BYTES(sleep_note, ways.mac),
-    F_UINT(sleep_note, ways.family, 6),
-    F_UINT(sleep_note, ways.prefix, 128),
+    F_UINT(sleep_note, ways.family, IPV6),
+    F_UINT(sleep_note, ways.prefix, IPV6_BITS),
     F_BYTES(sleep_note, ways.network),
     F_LIST(sleep_note, call, n_calls, F_TUPLE(
         F_BYTES(sleep_note, call[0].host),
         F_UINT(sleep_note, call[0].version, VERSION_MOST),
-        F_UINT(sleep_note, call[0].kind, 127))),
+        F_UINT(sleep_note, call[0].kind, CALL_KIND_MAX))),
     F_LATER));
 /* clang-format on */
 
@@ -53,7 +58,7 @@ int sleep_note_encode(const struct sleep_note *n, uint8_t *out, size_t cap)
 static bool ways_ok(const struct sleep_ways *w)
 {
     return !(w->mac[0] & 1) &&
-           (w->family == 6 || ((!w->family || w->family == 4) && w->prefix <= 32));
+           (w->family == IPV6 || ((!w->family || w->family == IPV4) && w->prefix <= IPV4_BITS));
 }
 
 int sleep_note_decode(struct sleep_note *n, const uint8_t *data, size_t len)

@@ -180,7 +180,8 @@ static void wake_for_others(struct sleep *s)
         struct sleep_host *h = s->host[i];
         enum sleep_call_kind kind =
             sleep_is_asleep(h) && !h->called ? other_call(s, h) : SLEEP_NO_CALL;
-        if (kind && own->n_calls < SLEEP_CALLS / (kind == SLEEP_CALL_FAILED ? 4 : 2))
+        if (kind &&
+            own->n_calls < (kind == SLEEP_CALL_FAILED ? SLEEP_FAILED_CALLS : SLEEP_OTHER_CALLS))
             (void)sleep_call(s, h, kind);
     }
 }

@@ -5,6 +5,9 @@
  * stalls from which hosts usually recover. */
 #define LEASE_UNWATCHED_TENURES 10
 #define LEASE_MARGIN            (100 * VI_MSEC)
+/* The rates of clocks, in tenths of the true one. */
+#define FASTEST_CLOCK 11
+#define SLOWEST_CLOCK 9
 
 /* From the end of a tenure, the agent has this long to pause the guest. */
 static vi_time grace(vi_time tenure)
@@ -14,8 +17,8 @@ static vi_time grace(vi_time tenure)
 
 vi_time survive_lease(vi_time tenure, bool watchdog)
 {
-    /* The owner's clock may run at 0.9 of the true rate, and the witness's at 1.1. */
-    return watchdog ? (tenure + grace(tenure)) * 11 / 9 + LEASE_MARGIN
+    /* The owner may have the slowest clock, and the witness the fastest. */
+    return watchdog ? (tenure + grace(tenure)) * FASTEST_CLOCK / SLOWEST_CLOCK + LEASE_MARGIN
                     : LEASE_UNWATCHED_TENURES * tenure;
 }
 

@@ -13,6 +13,10 @@
 #define INVITATIONS   (SURVIVE_STANDBYS + 1)
 #define ACQUAINTANCES 128
 #define LONG_AGO      (-24 * VI_HOUR)
+/* In so many beats a host that lives is heard, even if one datagram is lost. */
+#define HEARD_BEATS 2
+/* An owner that resigns stays silent for so many leases, so that a standby can take over. */
+#define RESIGNED_LEASES 2
 /* In place of a tenure's end: the agent doesn't list the guest, or may or may not. */
 #define UNFENCED     (-1)
 #define FENCE_UNSURE (-2)
@@ -199,6 +203,12 @@ static inline bool is_due(struct survive *s, vi_time at)
 static inline vi_time next_beat(const struct survive *s)
 {
     return (s->now / s->beat + 1) * s->beat;
+}
+
+/* For so long a witness's answer counts. */
+static inline vi_time answers_last(const struct survive *s)
+{
+    return s->cfg.tenure / 2;
 }
 
 static inline void reach(const struct survive *s, const char *fault_point)

@@ -61,7 +61,7 @@ bool survive_may_leave(const struct survive *s, vi_time now)
     }
 
     /* Owners that shut down at the same time have said so by then. */
-    return now - s->left_at >= 2 * s->beat || !survive_is_counted_on(s);
+    return now - s->left_at >= HEARD_BEATS * s->beat || !survive_is_counted_on(s);
 }
 
 /* ---- at a standby ---- */
@@ -107,7 +107,7 @@ int off_order(struct survive *s, struct replica *r, bool force)
     struct survive_view v;
     replica_view(s, r, &v);
     /* The lease needn't be over yet: the order waits for that, unless the owner is heard. */
-    if (!is_best(s, r) || !(v.unsure || v.off) || s->now - r->owner_heard < 2 * s->beat)
+    if (!is_best(s, r) || !(v.unsure || v.off) || s->now - r->owner_heard < HEARD_BEATS * s->beat)
         return VI_ESTATE;
     if (v.unsure && !force)
         return VI_EREFUSED;

@@ -206,7 +206,7 @@ static bool resigns(struct survive *s, struct replica *r)
         return false;
     if (r->note.role == SURVIVE_TAKING && r->failures > STARTS_TRIED) {
         r->failures = 1;
-        r->resigns_until = s->now + 2 * e->lease;
+        r->resigns_until = s->now + RESIGNED_LEASES * e->lease;
     }
     return s->now < r->resigns_until || fencing_hangs(s) ||
            (r->facts.known && r->facts.disk_failed);

@@ -4,6 +4,8 @@
 
 #include "policy/survive/internal.h"
 
+#define STEP_BACK_RETRIES 2 /* the longest wait after an attempt that has failed */
+
 /* ---- the witnesses' voices ---- */
 
 static int voice_index(const struct replica *r, const struct survive_voter *voter)
@@ -199,7 +201,7 @@ static void prepare(struct survive *s, struct replica *r)
 /* The wait is random, so that two hosts don't outbid each other for ever. */
 static void step_back(struct survive *s, struct replica *r)
 {
-    r->not_before = s->now + vi_rng_below(s->rng, (uint32_t)(2 * s->retry));
+    r->not_before = s->now + vi_rng_below(s->rng, (uint32_t)(STEP_BACK_RETRIES * s->retry));
     replica_enter(s, r, r->note.role, SURVIVE_WATCHING);
 }
 
@@ -240,7 +242,7 @@ static void judge_peeks(struct survive *s, struct replica *r)
         r->open_at = s->now;
     if (may_prepare(s, r) && is_due(s, r->not_before) &&
         (claims(s, r, &claim) ? is_due(s, r->open_at + taker_delay(s, r))
-                              : !settled && is_due(s, r->open_at + 2 * s->beat)))
+                              : !settled && is_due(s, r->open_at + HEARD_BEATS * s->beat)))
         prepare(s, r);
 }
 
@@ -248,7 +250,7 @@ static void watching(struct survive *s, struct replica *r)
 {
     if (!is_owner(r) && !taker_watches(s, r))
         return;
-    if (s->now - r->round.began > s->cfg.tenure / 2)
+    if (s->now - r->round.began > answers_last(s))
         register_new_round(s, r); /* its answers are too old */
     judge_peeks(s, r);
     if (r->phase != SURVIVE_WATCHING || !is_due(s, r->round.next))
@@ -278,7 +280,7 @@ static void prepared(struct survive *s, struct replica *r)
 
 static void preparing(struct survive *s, struct replica *r)
 {
-    if (is_outbid(r) || !may_prepare(s, r) || is_due(s, r->round.began + 2 * s->beat))
+    if (is_outbid(r) || !may_prepare(s, r) || is_due(s, r->round.began + HEARD_BEATS * s->beat))
         step_back(s, r);
     else if (quorum_agrees(r, &r->round.entry, LONG_AGO, NULL))
         prepared(s, r);
@@ -289,7 +291,7 @@ static void preparing(struct survive *s, struct replica *r)
 static void settling(struct survive *s, struct replica *r)
 {
     if (is_outbid(r) || quorum_agrees(r, &r->note.entry, LONG_AGO, NULL) ||
-        is_due(s, r->round.began + 2 * s->beat))
+        is_due(s, r->round.began + HEARD_BEATS * s->beat))
         step_back(s, r);
     else if (is_due(s, r->round.next))
         ask_witnesses(s, r, ITEM_WRITE);

@@ -8,6 +8,7 @@
 #define CROWDED_TENURES 10 /* for so long a host without room isn't invited again */
 /* If the next standby is slow as well, the cause is probably here. */
 #define EXCHANGE_EVERY VI_HOUR
+#define FITNESSES      (SURVIVE_FIT + 1U)
 
 static bool is_used(const struct invitation *v)
 {
@@ -124,7 +125,11 @@ static void check(struct survive *s, struct replica *r, struct invitation *v)
 
 static unsigned worth(const struct invitation *v)
 {
-    return !is_used(v) ? 0 : v->doomed ? 1 : 2 + v->fitness + 4U * v->listed;
+    enum { UNUSED, DOOMED, INVITED };
+
+    if (!is_used(v))
+        return UNUSED;
+    return v->doomed ? DOOMED : INVITED + v->fitness + FITNESSES * v->listed;
 }
 
 const struct invitation *standbys_best(const struct replica *r)
@@ -186,7 +191,10 @@ static void invite(struct survive *s, struct replica *r)
 /* Of a surplus, a crowded one goes first, then a slow one, and then one that has no copy yet. */
 static unsigned keep_worth(const struct invitation *v)
 {
-    return 4U * v->fitness + 2U * !v->slow + (v->listed || v->mirrored);
+    enum { HAS_COPY = 1, IS_FAST = 2, EACH_FITNESS = 4 };
+
+    return EACH_FITNESS * v->fitness + (v->slow ? 0U : IS_FAST) +
+           (v->listed || v->mirrored ? HAS_COPY : 0U);
 }
 
 /* One more than needed is invited while one is crowded or slow, and the worse of the two goes. */

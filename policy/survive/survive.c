@@ -127,7 +127,7 @@ static int rehearse(const struct survive *s, struct replica *r)
     if (r->note.role != SURVIVE_OWNER || r->lack != SURVIVE_LACKS_NOTHING || r->note.off ||
         migration_is_open(r))
         return VI_ESTATE;
-    r->resigns_until = s->now + 2 * r->note.entry.lease;
+    r->resigns_until = s->now + RESIGNED_LEASES * r->note.entry.lease;
     return 0;
 }
 
@@ -213,5 +213,5 @@ bool survive_stopped(const struct survive *s)
             (!r->note.free || r->dirty || r->fenced != UNFENCED || standbys_mirrored(r)))
             return false;
     }
-    return s->now - s->stopped_at >= 2 * s->beat || !survive_is_counted_on(s);
+    return s->now - s->stopped_at >= HEARD_BEATS * s->beat || !survive_is_counted_on(s);
 }

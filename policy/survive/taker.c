@@ -12,6 +12,11 @@
 #define STALE_LEASES 3
 /* So often a standby stores how old its copy is. One that can't falls silent, and is replaced. */
 #define PROBE_EVERY VI_MIN
+/* A standby begins to watch the register after a third of a lease without its owner. */
+#define WATCHES_A_LEASE 3
+/* Retries for which a standby waits: behind a target, and at most for its guest's order. */
+#define TARGET_RETRIES 3
+#define ORDER_RETRIES  2
 
 static enum survive_fitness fitness(struct survive *s, struct replica *r)
 {
@@ -187,7 +192,7 @@ void taker_invited(struct survive *s, const struct vi_id *from, const struct sur
 static bool owner_is_silent(struct survive *s, const struct replica *r)
 {
     vi_time lease = r->note.entry.lease, most = survive_lease(SURVIVE_TENURE_MOST, true);
-    return is_due(s, r->owner_heard + (lease < most ? lease : most) / 3);
+    return is_due(s, r->owner_heard + (lease < most ? lease : most) / WATCHES_A_LEASE);
 }
 
 bool taker_watches(struct survive *s, const struct replica *r)
@@ -200,12 +205,12 @@ vi_time taker_delay(const struct survive *s, const struct replica *r)
     const struct survive_entry *e = &r->note.entry;
     int rank = survive_rank(e, &s->cfg.self, &r->note.copy);
     if (!is_owner(r) && rank < 0 && off_is_ordered(s, r))
-        return 2 * s->beat; /* a target may have more of the guest */
+        return HEARD_BEATS * s->beat; /* a target may have more of the guest */
     if (is_owner(r) || rank < 0 || migration_has_guest(s, r))
         return 0;
     /* A target may have the guest with its memory, so it comes first. */
-    return (vi_id_is_zero(&e->target.host) ? 0 : 3 * s->retry) + rank * s->retry +
-           2 * s->retry * e->order / SURVIVE_ORDER_LAST;
+    return (vi_id_is_zero(&e->target.host) ? 0 : TARGET_RETRIES * s->retry) + rank * s->retry +
+           ORDER_RETRIES * s->retry * e->order / SURVIVE_ORDER_LAST;
 }
 
 static void take(const struct survive *s, struct survive_entry *e, const struct vi_id *copy,

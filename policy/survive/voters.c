@@ -29,7 +29,7 @@ enum acquainted voters_acquaint(struct survive *s, const struct vi_id *host,
     if (!vi_id_equal(&a->voter.host, host))
         *a = (struct acquaintance){.voter.host = *host, .heard = LONG_AGO, .asked = LONG_AGO};
     *out = a;
-    if (s->now - a->heard < 2 * s->beat)
+    if (s->now - a->heard < HEARD_BEATS * s->beat)
         return HOST_KNOWN;
     if (a->heard >= a->asked || s->now - a->asked > s->cfg.tenure)
         a->asking_since = s->now;
@@ -114,7 +114,7 @@ unsigned voters_answering(const struct survive *s, const struct replica *r, enum
     unsigned voters = 0;
     for (unsigned i = 0; i < r->note.entry.n_voters; i++) {
         const struct voice *v = register_voice(r, &r->note.entry.voter[i]);
-        if (v && v->spoke && v->stay <= worst && s->now - v->heard < s->cfg.tenure / 2)
+        if (v && v->spoke && v->stay <= worst && s->now - v->heard < answers_last(s))
             voters |= 1U << i;
     }
     return voters;

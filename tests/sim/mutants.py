@@ -85,7 +85,7 @@ WEEKS = [
 ]
 SURVIVE = [
     ("a lease keeps nobody out", "policy/survive/witness.c", "if (w->lease_until <= s->now ||", "if (w ||"),
-    ("the lease ignores that clocks drift", "policy/survive/fencing.c", "* 11 / 9 + LEASE_MARGIN", "+ LEASE_MARGIN"),
+    ("the lease ignores that clocks drift", "policy/survive/fencing.c", "* FASTEST_CLOCK / SLOWEST_CLOCK + LEASE_MARGIN", "+ LEASE_MARGIN"),
     ("the lease ignores that there is no watchdog", "policy/survive/fencing.c", "return watchdog ?", "return true ?"),
     ("a witness's restart ends its leases", "policy/survive/records.c", "s->now + memory.lease;", "s->now;"),
     ("one witness is a quorum", "policy/survive/entry.c", "majority(voters, e->old_voters) && majority(voters, e->new_voters)", "voters != 0"),
