@@ -34,6 +34,7 @@ static bool any_migrates(const struct daemon *d)
 {
     struct handover_view v;
     unsigned pos = 0;
+
     while (handover_next(d->handovers, &pos, &v))
         if (!v.over && !v.undecided)
             return true;
@@ -45,6 +46,7 @@ static bool is_refused(const struct daemon *d, const struct vi_id *guest)
 {
     const struct policy_decision *dec;
     unsigned pos = 0;
+
     while (policy_decision_next(d->policy, guest, &pos, &dec))
         if (dec->kind == POLICY_REFUSE || dec->kind == POLICY_MOVE || dec->kind == POLICY_FAILED)
             return dec->kind == POLICY_REFUSE;
@@ -63,6 +65,7 @@ static bool is_head_of_others(struct daemon *d, const struct hv_guest *g)
 {
     const struct env *e = envs_of_guest(d, g);
     bool head = false;
+
     for (unsigned i = 1; e && i < g->n_vifs; i++)
         head |= envs_by_bridge(d, g->vifs[i].bridge) != e;
     for (unsigned i = 0; head && i < host_guests(d)->n; i++) {
@@ -85,6 +88,7 @@ static struct power_asked *asked(const struct daemon *d, const struct vi_id *gue
 static struct leaving_guest look(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
     const struct power_asked *a = asked(d, &g->uuid);
+
     return (struct leaving_guest){.migrating = host_is_moving(d, &g->uuid),
                                   .hopeless = is_hopeless(d, now, g),
                                   .running = g->state == HV_RUNNING,
@@ -115,15 +119,18 @@ static void power_off(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
     struct hypervisor *h = host_hypervisor(d);
     struct power_asked *a = asked(d, &g->uuid);
+
     if (!a && d->power->n_asked < HV_GUESTS_MAX)
         a = &d->power->asked[d->power->n_asked++];
     if (!a)
         return;
+
     if (!a->at) {
         start_later(d, &g->uuid);
         daemon_history(d, daemon_event(d, EVENT_OF_DRAIN, g->name,
                                        "%s is asked to power off: this host shuts down", g->name));
     }
+
     *a = (struct power_asked){g->uuid, g->domid, now};
     (void)h->ops->shutdown(h, g->domid, &g->uuid, on_done, d);
 }
@@ -149,6 +156,7 @@ static void give_up_migrations(struct daemon *d)
 void power_turn(struct daemon *d, vi_time now)
 {
     struct hypervisor *h = host_hypervisor(d);
+
     if (!d->power->leaving || now < d->power->next || now >= d->power->time.until ||
         !host_hypervisor_there(d) || !host_recovered(d) || !host_guests(d)->known)
         return;
@@ -158,11 +166,14 @@ void power_turn(struct daemon *d, vi_time now)
         d->power->cut = true;
         give_up_migrations(d); /* also those that have only now begun to copy */
     }
+
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
         struct leaving_guest l;
+
         if (!is_leaving(d, g))
             continue;
+
         d->power->ran = now;
         l = look(d, now, g);
         switch (leaving_next(&d->power->time, now, &l)) {
@@ -206,6 +217,7 @@ static void begin(struct daemon *d, vi_time now, uint64_t within_s)
 static const char *why_here(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
     struct leaving_guest l = look(d, now, g);
+
     return l.migrating             ? "it is migrating"
            : l.asked               ? "it was asked to power off"
            : g->state == HV_PAUSED ? "it is paused, so it can't power off"
@@ -239,8 +251,10 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
     struct vi_writer *w;
     unsigned here = 0;
     bool needed;
+
     if (!rpc_param_uint(call, *params, "within_s", MOST_S, &within_s))
         return;
+
     if (!d->power->leaving)
         begin(d, now, within_s);
     needed = !d->power->may_leave(d) && now < d->power->time.until;
@@ -249,12 +263,14 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
     w = rpc_begin(call, RPC_RESULT_MAX);
     if (!w)
         return;
+
     vi_open_map(w);
     put_text(w, "host", d->me.name);
     put_bool(w, "clear", is_clear(d, here) && !any_is_being_removed(d, now) && !needed);
     put_bool(w, "over", now >= d->power->time.until);
     vi_write_str(w, "guests");
     vi_write_array(w, here);
+
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];
         if (!is_leaving(d, g))

@@ -53,6 +53,7 @@ static void warn_of(struct daemon *d, const struct survive_view *v, unsigned mor
 {
     const char *name = protected_name(d, &v->entry->guest);
     char host[CERT_NAME_MAX + 1], doubt[DOUBT], others[32] = "";
+
     envs_absent_name(d, &v->entry->owner.host, host);
     if (more)
         snprintf(others, sizeof others, " (%u more wait here)", more);
@@ -76,6 +77,7 @@ static bool warn_as_witness(struct daemon *d)
     struct survive_view v;
     char host[CERT_NAME_MAX + 1];
     vi_time lease_until;
+
     for (unsigned pos = 0; (e = survive_witnessed(d->survive, &pos, &lease_until));) {
         const struct env *env = envs_by_id(d, &e->env);
         if (daemon_now() - lease_until < TAKEN_WITHIN || !env || !env->protection.on ||
@@ -98,6 +100,7 @@ void protect_warn_of_absent(struct daemon *d, vi_time now)
 {
     struct survive_view v, first = {0};
     unsigned n = 0;
+
     if (now < d->protect->next_absent)
         return;
 
@@ -105,6 +108,7 @@ void protect_warn_of_absent(struct daemon *d, vi_time now)
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);)
         if (v.waits && !n++)
             first = v;
+
     if (n)
         warn_of(d, &first, n - 1);
     else if (!warn_as_witness(d))
@@ -119,6 +123,7 @@ static int order(struct daemon *d, const struct survive_view *v, bool force)
     const char *name = protected_name(d, &ev.id);
     char doubt[DOUBT];
     int err = v->ordered ? 0 : protect_step(d, &ev);
+
     if (!err && !v->ordered)
         daemon_history(d, daemon_event(d, EVENT_OF_PROTECT, name,
                                        "an operator wants %s started on %s%s%s", name, d->me.name,
@@ -130,6 +135,7 @@ static int order(struct daemon *d, const struct survive_view *v, bool force)
 void protect_start_waiting(struct daemon *d, const struct vi_id *env)
 {
     struct survive_view v;
+
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
         const struct protected_guest *pg = protected_find(d, &v.entry->guest);
         if (pg && pg->recipe.description.kept && vi_id_equal(&v.entry->env, env))
@@ -145,6 +151,7 @@ static bool is_starting(const struct survive_view *v)
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out)
 {
     struct survive_view v;
+
     while (survive_next(d->survive, pos, &v)) {
         if (!is_starting(&v))
             continue;
@@ -164,6 +171,7 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
 {
     struct vi_id id;
     bool by_id = !vi_id_parse(&id, name);
+
     if (host_guest_named(d, name))
         return false;
 
@@ -180,6 +188,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct survive
 {
     struct vi_writer *w = rpc_begin(call, ANSWER_BYTES);
     char uuid[VI_UUID_TEXT];
+
     if (!w)
         return;
 
@@ -201,6 +210,7 @@ void protect_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *
     struct survive_view v;
     uint64_t yes = 0;
     int err;
+
     if (!rpc_param_text(call, *params, "guest", true, name, sizeof name) ||
         !rpc_param_uint(call, *params, "yes", 1, &yes))
         return;
@@ -227,6 +237,7 @@ void protect_do_guest_show(void *arg, struct rpc_call *call, struct vi_reader *p
 {
     char name[DAEMON_NAME];
     struct survive_view v;
+
     if (!rpc_param_text(call, *params, "guest", true, name, sizeof name))
         return;
 

@@ -25,6 +25,7 @@ static bool images_come(struct protected_guest *pg, char why[SURVIVE_WHY])
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
     bool coming = false;
+
     images_needed(pg->d, &pg->recipe.description, &pg->owner, why, SURVIVE_WHY);
     for (unsigned n = image_of_description(&pg->recipe.description, of); n--;)
         coming |= image_is_coming(pg->d, of[n]);
@@ -35,11 +36,13 @@ static void on_checked(void *arg, int err, const char *detail)
 {
     struct protected_guest *pg = arg;
     char why[SURVIVE_WHY];
+
     snprintf(why, sizeof why, "%s", detail);
     pg->step_due = 0;
     pg->checked = !err;
     if (!err)
         pg->proved_at = daemon_now();
+
     if (err == VI_ENOTFOUND && images_come(pg, why))
         protected_step_ended(pg, VI_EAGAIN, "it fetches the guest's images");
     else
@@ -99,6 +102,7 @@ static enum survive_fitness has_disks(struct protected_guest *pg, bool listed,
                                       char why[SURVIVE_WHY])
 {
     struct standby_disks disks = protected_disks(pg);
+
     if (!listed && !pg->inherited) {
         if (!pg->prepared && may_step(pg) && !protected_shares_disk(pg))
             prepare(pg);
@@ -107,6 +111,7 @@ static enum survive_fitness has_disks(struct protected_guest *pg, bool listed,
     }
     if (!host_disks(pg->d)->known)
         return say(why, SURVIVE_GETTING_READY, "it doesn't know its disks yet");
+
     return standby_has(pg->d, &disks, &pg->copy)
                ? SURVIVE_FIT
                : say(why, SURVIVE_UNFIT, "its copy of the disks is gone");
@@ -136,6 +141,7 @@ uint64_t protect_promised_kb(const struct daemon *d)
     struct survive_view v;
     unsigned pos = 0;
     uint64_t kb = 0;
+
     while (survive_next(d->survive, &pos, &v)) {
         const struct protected_guest *pg =
             is_being_taken(d, &v) ? protected_find(d, &v.entry->guest) : NULL;
@@ -150,6 +156,7 @@ static uint64_t needed_before(const struct protected_guest *pg, bool orphaned)
 {
     const struct protected_guest *o;
     uint64_t kb = 0;
+
     LIST_FOREACH (o, &pg->d->protect->guests, link) {
         struct survive_view v;
         if (!o->fits || !vi_id_equal(&o->owner, &pg->owner) ||
@@ -170,10 +177,12 @@ static bool has_room(const struct protected_guest *pg, const struct survive_view
     uint64_t before = needed_before(pg, v->orphaned), promised;
     double pct;
     int err;
+
     (void)host_promised(pg->d, HOST_BY_ANY, &promised, &pct);
     err = policy_can_take(pg->d->policy, &needs, promised + before, pct, 0, why, SURVIVE_WHY);
     if (err == VI_EFULL && before)
         vi_text_add(why, SURVIVE_WHY, " beside other guests of its host");
+
     /* The policy's figure is some seconds old, and may not show guests that were just started. */
     if (!err && host_machine(pg->d)->free_kb < needs.kb) {
         snprintf(why, SURVIVE_WHY, "it needs more memory than is free");
@@ -192,6 +201,7 @@ static enum survive_fitness as_standby(struct protected_guest *pg, const struct 
     bool listed = survive_lists(v->entry, &d->me.id, &v->copy);
     char rule[POLICY_RULE_TEXT];
     enum survive_fitness is;
+
     if (!e || !e->open)
         return say(why, SURVIVE_GETTING_READY, "the environment isn't ready there");
     if (!listed && !pg->checked) {
@@ -201,6 +211,7 @@ static enum survive_fitness as_standby(struct protected_guest *pg, const struct 
     }
     if (!sees_shared_disks(pg, v))
         return say(why, SURVIVE_UNFIT, pg->why);
+
     is = pg->recipe.n_disks ? has_disks(pg, listed, why) : SURVIVE_FIT;
     if (is != SURVIVE_FIT || v->claiming)
         return is;
@@ -208,6 +219,7 @@ static enum survive_fitness as_standby(struct protected_guest *pg, const struct 
         return say(why, SURVIVE_CROWDED, "it can't write to its `state-dir`");
     if (places_rules_against(d, e, &pg->guest, &d->me.id, rule))
         return say(why, SURVIVE_CROWDED, rule);
+
     /* What a migration of the guest has taken here is given back before the guest is started. */
     return handover_brings(d->handovers, &pg->guest) || has_room(pg, v, why) ? SURVIVE_FIT
                                                                              : SURVIVE_CROWDED;
@@ -218,13 +230,16 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
     struct daemon *d = arg;
     struct protected_guest *pg = protected_get(d, &v->entry->guest);
     enum survive_fitness is;
+
     if (!pg || !host_hypervisor_there(d) || !host_machine(d)->total_kb)
         return say(why, SURVIVE_UNFIT, "it has no hypervisor that answers");
+
     pg->owner = v->entry->owner.host;
     pg->order = v->entry->order;
     pg->fits = pg->ends = false;
     if (pg->step_due && daemon_now() > pg->step_due)
         return say(why, SURVIVE_UNFIT, "its agent doesn't answer");
+
     if (!vi_id_equal(&pg->copy, &v->copy)) {
         if (pg->busy)
             return say(why, SURVIVE_GETTING_READY, "it is busy with an earlier copy");
@@ -233,6 +248,7 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
         pg->proved_at = 0;
         protected_step_ended(pg, 0, "");
     }
+
     if (pg->hash != v->entry->recipe) {
         if (may_step(pg))
             protected_fetch(pg, &pg->owner, v->entry->recipe);
@@ -240,6 +256,7 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
     }
     if (vi_id_is_zero(&v->copy)) /* a target gets all else by the migration */
         return SURVIVE_FIT;
+
     is = as_standby(pg, v, why);
     pg->fits = is == SURVIVE_FIT;
     return is;

@@ -15,6 +15,7 @@ static uint64_t score_of(const struct vi_id *key, const struct vi_id *host, enum
 {
     uint8_t hash[crypto_shorthash_BYTES];
     uint64_t score = merit;
+
     crypto_shorthash(hash, host->b, sizeof host->b, key->b);
     for (unsigned i = 1; i < sizeof hash; i++)
         score = score << 8 | hash[i];
@@ -27,8 +28,10 @@ static enum merit merit_of(struct daemon *d, const struct protected_guest *pg,
     struct gossip_summary s;
     struct policy_load load;
     bool known;
+
     if (m->state != GOSSIP_ALIVE || places_is_older(d, &m->id))
         return MERIT_NONE;
+
     known = gossip_summary_get(d->gossip, daemon_now(), &m->id, &s);
     if (known && policy_summary_decode(&load, s.bytes, s.len))
         load = (struct policy_load){0}; /* it has no hypervisor */
@@ -42,18 +45,22 @@ static unsigned best_hosts(struct daemon *d, const struct vi_id *key,
     struct gossip_member m;
     unsigned n = 0;
     size_t pos = 0;
+
     while (gossip_member_next(d->gossip, &pos, &m)) {
         uint64_t least = n == SURVIVE_CANDIDATES ? scores[n - 1] : 0, score;
         enum merit merit =
             score_of(key, &m.id, MERIT_GOOD) > least ? merit_of(d, pg, &m, judge) : MERIT_NONE;
         unsigned at;
+
         if (merit == MERIT_NONE || (score = score_of(key, &m.id, merit)) <= least)
             continue;
+
         n += n < SURVIVE_CANDIDATES;
         for (at = n - 1; at > 0 && scores[at - 1] < score; at--) {
             scores[at] = scores[at - 1];
             out[at] = out[at - 1];
         }
+
         scores[at] = score;
         out[at] = m.id;
     }
@@ -73,10 +80,12 @@ static enum merit as_standby(struct daemon *d, const struct protected_guest *pg,
 {
     const struct env *e = envs_by_id(d, &pg->recipe.description.vifs[0].environment);
     char rule[POLICY_RULE_TEXT];
+
     if (!e || vi_id_equal(host, &d->me.id) || (load && !load->total_kb))
         return MERIT_NONE;
     if (!load)
         return MERIT_UNKNOWN;
+
     return load->draining || load->free_kb < pg->recipe.kb ||
                    places_rules_against(d, e, &pg->guest, host, rule)
                ? MERIT_POOR
@@ -92,6 +101,7 @@ unsigned protect_standbys(void *arg, const struct vi_id *guest, struct vi_id *ou
 {
     const struct protected_guest *pg = protected_find(arg, guest);
     const struct hv_guest *g = host_guest(arg, guest);
+
     /* A guest that has just come gets a new recipe, for which its disks would be copied again. */
     if (pg && g && g->state == HV_RUNNING && pg->domid != g->domid && !pg->why[0] &&
         pg->recipe.n_disks)

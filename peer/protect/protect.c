@@ -31,6 +31,7 @@ static int save_records(void *arg, const struct survive_record *records, unsigne
 {
     struct daemon *d = arg;
     int err = store_begin(d->store);
+
     for (const struct survive_record *r = records; !err && r < records + n; r++) {
         enum store_kind kind = store_kind_for(r->kind);
         err = r->len ? store_put(d->store, kind, &r->key, r->data, r->len)
@@ -38,6 +39,7 @@ static int save_records(void *arg, const struct survive_record *records, unsigne
         if (err == VI_ENOTFOUND)
             err = 0;
     }
+
     err = store_end(d->store, err);
     daemon_warn(d, WARN_STORE, err ? "%s" : NULL, store_error(d->store));
     return err;
@@ -63,6 +65,7 @@ static int load_records(struct daemon *d, enum survive_record_kind kind, char *w
 {
     struct loading l = {d, kind, 0};
     int err = store_each(d->store, store_kind_for(kind), load_record, &l);
+
     if (err || l.err)
         snprintf(why, cap, "what this host has stored about protected guests can't be read: %s",
                  err ? store_error(d->store) : vi_strerror(l.err));
@@ -75,6 +78,7 @@ static enum survive_mirror mirror_state(void *arg, const struct vi_id *guest,
                                         const struct vi_id *copy, char why[SURVIVE_WHY])
 {
     struct standby_figures f;
+
     (void)guest;
     standby_figures(arg, copy, &f);
     if (f.why[0])
@@ -82,6 +86,7 @@ static enum survive_mirror mirror_state(void *arg, const struct vi_id *guest,
                  f.why);
     if (f.state == STANDBY_WHOLE && f.slow)
         return SURVIVE_MIRROR_SLOW;
+
     return f.state == STANDBY_WHOLE     ? SURVIVE_MIRROR_WHOLE
            : f.state == STANDBY_COPYING ? SURVIVE_MIRROR_COPYING
                                         : SURVIVE_MIRROR_BROKEN;
@@ -91,6 +96,7 @@ static void begin_mirror(struct daemon *d, const struct survive_effect *fx)
 {
     const struct protected_guest *pg = protected_find(d, &fx->guest);
     struct standby_disks disks;
+
     if (!pg)
         return;
     disks = protected_disks(pg);
@@ -102,6 +108,7 @@ static void on_fenced(void *arg, int err, const struct fence_facts *f)
     struct daemon *d = arg;
     struct survive_event ev = {
         .kind = SURVIVE_EV_FENCED, .err = err, .watchdog = !err && f->watchdog};
+
     if (!err) {
         d->protect->fence = *f;
         d->protect->fence_known = true;
@@ -117,9 +124,11 @@ static void tell_fence(struct daemon *d)
     } *t = malloc(sizeof *t);
     unsigned n = t ? survive_tenures(d->survive, t->decided) : 0;
     int err = VI_ENOMEM;
+
     for (unsigned i = 0; i < n; i++)
         t->told[i] =
             (struct fence_tenure){t->decided[i].guest, t->decided[i].until, t->decided[i].reset_by};
+
     if (t)
         err = agent_fence(host_agent(d), d->protect->life, t->told, n, on_fenced, d);
     free(t);
@@ -147,6 +156,7 @@ static void limit_waits(struct daemon *d)
 {
     struct survive_view v;
     bool owns = false;
+
     for (unsigned pos = 0; !owns && survive_next(d->survive, &pos, &v);)
         owns = protect_owns(&v);
     store_patience(d->store,
@@ -159,6 +169,7 @@ static void look_at_store(struct daemon *d, vi_time now)
     struct survive_event ev = {.kind = SURVIVE_EV_AILS, .ails = host_state_is_full(d)};
     unsigned pos = 0;
     vi_time until;
+
     if (now >= d->protect->next_try &&
         (!LIST_EMPTY(&d->protect->guests) || survive_witnessed(d->survive, &pos, &until))) {
         d->protect->next_try = now + (vi_time)d->cfg.protect_tenure * VI_SEC;
@@ -173,12 +184,14 @@ static void look_at_store(struct daemon *d, vi_time now)
 static void look(struct daemon *d, vi_time now)
 {
     struct protect *p = d->protect;
+
     p->next_look = now + LOOK_EVERY;
     if (p->drained != host_draining(d)) {
         struct survive_event ev = {.kind = SURVIVE_EV_DRAINED, .drained = host_draining(d)};
         p->drained = ev.drained;
         (void)protect_step(d, &ev);
     }
+
     look_at_store(d, now);
     protect_look_at_guests(d, now);
     protected_sweep(d, now);
@@ -192,8 +205,10 @@ static void stop_if_ready(struct daemon *d, vi_time now)
 {
     struct survive_view v;
     unsigned pos = 0;
+
     if (!d->protect->stop_by || (now < d->protect->stop_by && !survive_stopped(d->survive)))
         return;
+
     while (survive_next(d->survive, &pos, &v))
         if (protect_owns(&v) && !v.free && !v.off)
             vi_log(VI_LOG_WARN, "protect",
@@ -208,6 +223,7 @@ void protect_turn(struct daemon *d, vi_time now)
     struct survive_event tick = {.kind = SURVIVE_EV_TICK};
     struct protect *p = d->protect;
     struct survive_effect fx;
+
     if (now >= p->next_look)
         look(d, now);
     for (unsigned i = 0; i < TICKS_A_TURN && protect_deadline(d) <= daemon_now(); i++) {
@@ -218,6 +234,7 @@ void protect_turn(struct daemon *d, vi_time now)
             perform(d, &fx);
         limit_waits(d);
     }
+
     protect_work_turn(d);
     stop_if_ready(d, now);
 }
@@ -243,6 +260,7 @@ bool protect_allows(void *arg, const struct vi_id *handover, const struct vi_id 
                     enum handover_gate gate)
 {
     struct daemon *d = arg;
+
     /* A disk was just attached or detached, so the protection ends in a moment. */
     if (gate == HANDOVER_GATE_OFFER && host_guest_protected(d, guest) &&
         protect_moves_other_disks(d, handover))
@@ -274,12 +292,14 @@ int protect_open(struct daemon *d, char *why, size_t cap)
                                          .wall = wall,
                                          .fault = daemon_fault}};
     int err;
+
     d->protect = calloc(1, sizeof *d->protect);
     d->survive = survive_new(&c, &d->rng);
     if (!d->protect || !d->survive) {
         snprintf(why, cap, "out of memory");
         return VI_ENOMEM;
     }
+
     d->protect->life = c.life;
     d->protect->opened = daemon_now();
     err = load_records(d, SURVIVE_RECORD_REGISTER, why, cap);
@@ -299,6 +319,7 @@ void protect_boot(struct daemon *d)
 void protect_stop(struct daemon *d)
 {
     struct survive_event ev = {.kind = SURVIVE_EV_STOP};
+
     if (d->protect->stop_by)
         return;
     d->protect->stop_by = daemon_now() + STOP_MOST;
@@ -317,6 +338,7 @@ bool protect_may_leave(struct daemon *d)
 void protect_free(struct daemon *d)
 {
     struct protected_guest *pg;
+
     while (d->protect && (pg = LIST_FIRST(&d->protect->guests))) {
         LIST_REMOVE(pg, link);
         free(pg);

@@ -24,12 +24,14 @@ struct protected_guest *protected_find(const struct daemon *d, const struct vi_i
 struct protected_guest *protected_get(struct daemon *d, const struct vi_id *guest)
 {
     struct protected_guest *pg = protected_find(d, guest);
+
     if (!pg && (pg = calloc(1, sizeof *pg))) {
         pg->d = d;
         pg->guest = *guest;
         pg->began = daemon_now();
         LIST_INSERT_HEAD(&d->protect->guests, pg, link);
     }
+
     if (pg)
         pg->needed_at = daemon_now();
     return pg;
@@ -44,6 +46,7 @@ const char *protected_name(const struct daemon *d, const struct vi_id *guest)
 struct standby_disks protected_disks(const struct protected_guest *pg)
 {
     struct standby_disks disks = {.guest = pg->guest, .n = pg->recipe.n_disks};
+
     for (unsigned i = 0; i < disks.n; i++) {
         const struct disk_info *here = host_disk(pg->d, &pg->recipe.disk[i].id);
         disks.disk[i] = pg->recipe.disk[i];
@@ -65,6 +68,7 @@ bool protected_shares_disk(const struct protected_guest *pg)
 {
     const struct protected_guest *other;
     struct survive_view v;
+
     LIST_FOREACH (other, &pg->d->protect->guests, link)
         for (unsigned i = 0; other != pg && i < pg->recipe.n_disks; i++)
             if (protected_has_disk(other, &pg->recipe.disk[i].id) &&
@@ -86,8 +90,10 @@ void protected_step_ended(struct protected_guest *pg, int err, const char *why)
 static void expect(struct protected_guest *pg, bool on)
 {
     const struct hv_description *desc = &pg->recipe.description;
+
     if (pg->expected == on)
         return;
+
     pg->expected = on;
     for (unsigned i = 0; i < desc->n_vifs; i++) {
         struct env *e = envs_by_id(pg->d, &desc->vifs[i].environment);
@@ -107,6 +113,7 @@ static bool is_gone(const struct daemon *d, const struct vi_id *host)
 static bool may_come(const struct daemon *d, const struct survive_view *v)
 {
     const struct survive_entry *e = v->entry;
+
     if (v->off || v->unsure)
         return v->ordered;
     if (v->role == SURVIVE_STANDBY)
@@ -118,16 +125,19 @@ void protected_sweep(struct daemon *d, vi_time now)
 {
     unsigned forgotten = 0;
     struct protected_guest *next;
+
     for (struct protected_guest *pg = LIST_FIRST(&d->protect->guests); pg; pg = next) {
         struct survive_view v;
         bool has_replica = survive_find(d->survive, &pg->guest, &v);
         bool stands_by = has_replica && v.role == SURVIVE_STANDBY;
+
         next = LIST_NEXT(pg, link);
         expect(pg, has_replica && may_come(d, &v));
         if (!stands_by)
             pg->owner = (struct vi_id){0};
         if (has_replica || pg->busy || pg->working || now - pg->needed_at < UNNEEDED)
             continue;
+
         (void)store_delete(d->store, STORE_RECIPE, &pg->guest);
         LIST_REMOVE(pg, link);
         free(pg);
@@ -140,6 +150,7 @@ const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
     const struct protected_guest *pg;
+
     LIST_FOREACH (pg, &d->protect->guests, link)
         for (unsigned n = image_of_description(&pg->recipe.description, of); n--;)
             if (!memcmp(of[n], hash, IMAGE_HASH))
@@ -153,12 +164,14 @@ int protected_set_recipe(struct protected_guest *pg, const uint8_t *data, size_t
 {
     struct recipe r;
     int err = recipe_decode(&r, data, len);
+
     if (!err && !vi_id_equal(&r.description.uuid, &pg->guest))
         err = VI_EPROTO;
     if (!err)
         err = store_put(pg->d->store, STORE_RECIPE, &pg->guest, data, len);
     if (err)
         return err;
+
     expect(pg, false);
     pg->recipe = r;
     pg->hash = recipe_hash(data, len);
@@ -169,6 +182,7 @@ static bool load_recipe(void *arg, const struct vi_id *key, const void *value, s
 {
     struct protected_guest *pg = protected_get(arg, key);
     struct recipe r;
+
     if (pg && !recipe_decode(&r, value, len)) {
         pg->recipe = r;
         pg->hash = recipe_hash(value, len);
@@ -180,6 +194,7 @@ void protected_load(struct daemon *d)
 {
     struct survive_view v;
     unsigned pos = 0;
+
     if (store_each(d->store, STORE_RECIPE, load_recipe, d))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
     while (survive_next(d->survive, &pos, &v)) {
@@ -195,11 +210,13 @@ int protect_recipe_answer(struct daemon *d, const uint8_t *body, size_t len, uin
 {
     uint8_t recipe[RECIPE_MAX];
     struct recipe_question q;
+
     if (recipe_question_decode(&q, body, len))
         return VI_EPROTO;
     if (store_get(d->store, STORE_RECIPE, &q.guest, recipe, sizeof recipe, &len) ||
         recipe_hash(recipe, len) != q.hash || q.offset > len)
         return VI_ENOTFOUND;
+
     len = len - q.offset < RECIPE_PAGE ? len - q.offset : RECIPE_PAGE;
     memcpy(out, recipe + q.offset, len);
     return (int)len;
@@ -223,13 +240,16 @@ static void fetched(struct recipe_fetch *f, int err)
 static void on_page(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct recipe_fetch *f = arg;
+
     if (err || len > RECIPE_PAGE || f->next.offset + len > RECIPE_MAX) {
         fetched(f, VI_EAGAIN);
         return;
     }
+
     if (len)
         memcpy(f->data + f->next.offset, body, len);
     f->next.offset += len;
+
     if (len == RECIPE_PAGE)
         ask_page(f);
     else if (recipe_hash(f->data, f->next.offset) != f->next.hash)
@@ -249,6 +269,7 @@ static void ask_page(struct recipe_fetch *f)
 void protected_fetch(struct protected_guest *pg, const struct vi_id *host, uint64_t hash)
 {
     struct recipe_fetch *f = malloc(sizeof *f);
+
     if (!f)
         return;
     *f = (struct recipe_fetch){.pg = pg, .host = *host, .next = {.guest = pg->guest, .hash = hash}};

@@ -10,6 +10,7 @@ static void say_copy(struct daemon *d, const struct survive_view *v, char out[PR
 {
     const char *host = net_member_name(d, &v->invited.host);
     struct standby_figures f;
+
     standby_figures(d, &v->invited.id, &f);
     if (f.state != STANDBY_BROKEN && f.sectors)
         snprintf(out, PROTECT_WHY, "its disks are being copied to %s (%u %%)", host,
@@ -43,6 +44,7 @@ static void say_witnesses(struct daemon *d, const struct survive_view *v, const 
 static void say_too_few(struct daemon *d, char out[PROTECT_WHY])
 {
     const char *older = places_older_host(d);
+
     if (older)
         snprintf(out, PROTECT_WHY,
                  "it waits for three hosts that can be witnesses; %s has an older Violin: upgrade "
@@ -100,6 +102,7 @@ static void report_replica(struct daemon *d, const struct survive_view *v,
 {
     const struct survive_entry *e = v->entry;
     const struct protected_guest *pg = protected_find(d, &e->guest);
+
     *out = (struct protect_report){.guest = e->guest,
                                    .env = pg ? pg->recipe.description.vifs[0].environment : e->env,
                                    .holds = v->lack == SURVIVE_LACKS_NOTHING && !v->resigned,
@@ -112,9 +115,11 @@ static void report_replica(struct daemon *d, const struct survive_view *v,
     snprintf(out->name, sizeof out->name, "%s", protected_name(d, &e->guest));
     for (unsigned i = 0; i < e->n_voters; i++)
         out->witness[i] = e->voter[i].host;
+
     for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
         if (!vi_id_is_zero(&e->standby[i].host))
             out->standby[out->n_standbys++] = e->standby[i].host;
+
     if (v->resigned)
         snprintf(out->missing, PROTECT_WHY, "this host leaves it to its standby%s",
                  standby_own_failed(d, &e->guest) ? ", because its disk here has failed"
@@ -132,9 +137,11 @@ static void report_guest(struct daemon *d, const struct hv_guest *g, const struc
                          struct protect_report *out)
 {
     const struct protected_guest *pg = protected_find(d, &g->uuid);
+
     *out = (struct protect_report){
         .guest = g->uuid, .env = e->def.id, .lasting = pg ? daemon_now() - pg->began : 0};
     snprintf(out->name, sizeof out->name, "%s", g->name);
+
     if (!protect_impossible(d, g, e->protection.disks, out->missing))
         snprintf(out->missing, PROTECT_WHY, "%s",
                  d->protect->fence.orphans     ? "this host has lost its state: see `violin status`"
@@ -148,11 +155,13 @@ static void report_guest(struct daemon *d, const struct hv_guest *g, const struc
 bool protect_report_next(struct daemon *d, unsigned *pos, struct protect_report *out)
 {
     struct survive_view v;
+
     while (*pos < SURVIVE_REPLICAS && survive_next(d->survive, pos, &v))
         if (protect_owns(&v)) {
             report_replica(d, &v, out);
             return true;
         }
+
     if (*pos < SURVIVE_REPLICAS)
         *pos = SURVIVE_REPLICAS;
     while (*pos - SURVIVE_REPLICAS < host_guests(d)->n) {
@@ -183,6 +192,7 @@ void protect_host(const struct daemon *d, struct protect_host *out)
     struct survive_view v;
     vi_time lease_until;
     unsigned pos = 0;
+
     *out = (struct protect_host){.watchdog = d->protect->fence.watchdog};
     out->wait = survive_lease((vi_time)d->cfg.protect_tenure * VI_SEC, out->watchdog);
     while ((e = survive_witnessed(d->survive, &pos, &lease_until)))
@@ -196,6 +206,7 @@ const char *protect_needs_host(const struct daemon *d)
     struct protect_host h;
     struct survive_view v;
     unsigned pos = 0;
+
     protect_host(d, &h);
     return h.stands_by                          ? "it stands by for protected guests"
            : h.witnesses                        ? "it is a witness of protected guests"

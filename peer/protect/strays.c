@@ -9,6 +9,7 @@ static bool is_accounted_for(const struct daemon *d, const struct vi_id *disk)
 {
     const struct hv_guest *g = host_disk_guest(d, disk);
     struct survive_view v;
+
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
         const struct protected_guest *pg = protected_find(d, &v.entry->guest);
         if (v.entry->disks && (!pg || pg->hash != v.entry->recipe))
@@ -16,6 +17,7 @@ static bool is_accounted_for(const struct daemon *d, const struct vi_id *disk)
         if (pg && protected_has_disk(pg, disk))
             return true;
     }
+
     /* The guest may be one of a lost store, whose standby still counts. */
     return g && (!d->protect->fence_known || d->protect->fence.orphans);
 }
@@ -30,8 +32,10 @@ static void on_settled(void *arg, int err, const char *detail)
 void protect_settle_strays(struct daemon *d)
 {
     const struct host_disks *all = host_disks(d);
+
     if (host_guests_unknown(d) || !host_recovered(d))
         return;
+
     for (const struct disk_info *k = all->disk; k < all->disk + all->n && !d->protect->settling;
          k++) {
         struct standby_disks one = {.n = 1, .disk = {{.id = k->record.id}}};

@@ -11,6 +11,7 @@
 static void record_change(struct daemon *d, const struct protect_report *r)
 {
     struct protected_guest *pg = protected_find(d, &r->guest);
+
     if (!pg || pg->said_holds == r->holds)
         return;
     pg->said_holds = r->holds;
@@ -24,6 +25,7 @@ static unsigned warn_of_gaps(struct daemon *d, vi_time now)
     struct protect_report r, first = {0};
     unsigned pos = 0, all = 0, gaps = 0;
     char others[48] = "";
+
     while (protect_report_next(d, &pos, &r)) {
         all++;
         record_change(d, &r);
@@ -32,6 +34,7 @@ static unsigned warn_of_gaps(struct daemon *d, vi_time now)
     }
     if (gaps && now < d->protect->next_warning)
         return all;
+
     d->protect->next_warning = gaps ? now + REWORDED_AFTER : 0;
     if (gaps > 1)
         snprintf(others, sizeof others, " (nor would %u more)", gaps - 1);
@@ -43,6 +46,7 @@ static unsigned warn_of_gaps(struct daemon *d, vi_time now)
 static void warn_of_watchdog(struct daemon *d, bool needed)
 {
     struct protect_host host;
+
     protect_host(d, &host);
     daemon_warn(d, WARN_WATCHDOG,
                 needed && d->protect->fence_known && !host.watchdog
@@ -56,6 +60,7 @@ static void warn_of_slowness(struct daemon *d)
 {
     struct survive_view v;
     struct standby_figures f;
+
     for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
         const struct survive_copy *copy = &v.entry->standby[0];
         standby_figures(d, &copy->id, &f);
@@ -76,8 +81,10 @@ static bool warn_of_halt(struct daemon *d, vi_time now, const struct survive_vie
     const struct hv_guest *g = host_guest(d, &v->entry->guest);
     const char *name = protected_name(d, &v->entry->guest);
     bool lasts = now - v->since > WORTH_A_WARNING;
+
     if (v->off || v->waits)
         return false;
+
     if (v->role == SURVIVE_STANDBY && v->orphaned && v->why[0])
         daemon_warn(d, WARN_HALTED, "%s has lost its host %s, and can't be started here: %s", name,
                     net_member_name(d, &v->entry->owner.host), v->why);
@@ -97,12 +104,15 @@ void protect_warn(struct daemon *d, vi_time now)
 {
     struct survive_view v;
     unsigned pos = 0;
+
     warn_of_watchdog(d, warn_of_gaps(d, now) > 0);
     warn_of_slowness(d);
     protect_warn_of_absent(d, now);
+
     while (survive_next(d->survive, &pos, &v))
         if (warn_of_halt(d, now, &v))
             return;
+
     daemon_warn(d, WARN_HALTED,
                 d->protect->fence.orphans
                     ? "%u protected guest(s) stay paused, because this host has lost its state: "

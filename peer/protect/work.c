@@ -21,6 +21,7 @@ static void on_work_done(void *arg, int err, const char *detail)
 {
     struct protected_guest *pg = arg;
     struct survive_event ev = {.kind = SURVIVE_EV_DONE, .id = pg->guest, .err = err, .why = detail};
+
     pg->working = false;
     host_look_again(pg->d);
     host_disks_changed(pg->d);
@@ -66,14 +67,17 @@ static void announce(struct protected_guest *pg)
 {
     const struct hv_description *desc = &pg->recipe.description;
     unsigned announced = 0;
+
     for (unsigned i = 0; i < desc->n_vifs; i++) {
         struct transfer t = {.guest = pg->guest,
                              .env = desc->vifs[i].environment,
                              .from = pg->peer,
                              .to = pg->d->me.id,
                              .epoch = pg->epoch};
+
         if (announced & 1U << i || vi_id_is_zero(&t.env))
             continue;
+
         for (unsigned k = i; k < desc->n_vifs; k++)
             if (vi_id_equal(&desc->vifs[k].environment, &t.env)) {
                 memcpy(t.macs[t.n_macs++], desc->vifs[k].mac, sizeof t.macs[0]);
@@ -93,8 +97,10 @@ static void keep(struct protected_guest *pg)
                                .boot_kb = desc->target_kb,
                                .n_disks = pg->recipe.n_disks};
     int len = hv_description_encode(desc, g.description, sizeof g.description);
+
     if (len < 0)
         return; /* guests/ describes it by itself in a moment */
+
     g.description_len = (size_t)len;
     memcpy(g.disks, pg->recipe.disk, sizeof g.disks);
     guests_arrived(pg->d, &g);
@@ -105,8 +111,10 @@ static void on_runs(void *arg, int err, const char *detail)
     struct protected_guest *pg = arg;
     const char *name = protected_name(pg->d, &pg->guest);
     struct event *ev;
+
     if (has_failed(pg, err, detail))
         return;
+
     ev = daemon_event(pg->d, EVENT_OF_PROTECT, name, "%s is started again on %s", name,
                       pg->d->me.name);
     event_word(ev, "to", pg->d->me.name);
@@ -120,9 +128,11 @@ static void on_made(void *arg, int err, const char *detail, uint32_t domid, uint
 {
     struct protected_guest *pg = arg;
     struct hypervisor *h = host_hypervisor(pg->d);
+
     (void)kb;
     if (has_failed(pg, err, detail))
         return;
+
     host_copy_forget(pg->d, &pg->guest); /* somebody may have started one here before */
     announce(pg);
     (void)has_failed(pg, h->ops->unpause(h, domid, &pg->guest, on_runs, pg), UNREACHABLE);
@@ -142,6 +152,7 @@ static void on_listed_for_start(void *arg, int err, const struct hv_guest *guest
     struct protected_guest *pg = arg;
     struct hypervisor *h = host_hypervisor(pg->d);
     const struct hv_guest *g = err ? NULL : guest_among(pg, guests, n);
+
     if (!g)
         make_guest(pg, err, UNREACHABLE);
     else if (g->state == HV_RUNNING)
@@ -161,8 +172,10 @@ static void start(struct protected_guest *pg)
     struct standby_disks disks = protected_disks(pg);
     struct daemon *d = pg->d;
     const char *name = protected_name(d, &pg->guest);
+
     if (has_failed(pg, pg->hash ? 0 : VI_ENOTFOUND, "this host has lost its description"))
         return;
+
     if (!host_owns(d, &pg->guest) || host_guest_epoch(d, &pg->guest) < pg->epoch) {
         char from[CERT_NAME_MAX + 1];
         struct event *ev;
@@ -175,6 +188,7 @@ static void start(struct protected_guest *pg)
         daemon_history(d, ev);
         host_owner_set(d, &pg->guest, &d->me.id, pg->epoch);
     }
+
     pg->epoch = host_guest_epoch(d, &pg->guest);
     pg->ends = false;
     standby_promote(d, &disks, &pg->start_from, on_promoted, pg);
@@ -193,6 +207,7 @@ static void on_listed_for_eviction(void *arg, int err, const struct hv_guest *gu
     struct protected_guest *pg = arg;
     struct hypervisor *h = host_hypervisor(pg->d);
     const struct hv_guest *g = err ? NULL : guest_among(pg, guests, n);
+
     if (!g)
         on_destroyed(pg, err, UNREACHABLE);
     else
@@ -212,6 +227,7 @@ static void evict(struct protected_guest *pg)
 {
     struct daemon *d = pg->d;
     const char *name = protected_name(d, &pg->guest);
+
     if (host_owns(d, &pg->guest)) {
         struct event *ev =
             daemon_event(d, EVENT_OF_PROTECT, name,
@@ -223,6 +239,7 @@ static void evict(struct protected_guest *pg)
         guests_given(d, &pg->guest);
         host_owner_learn(d, &pg->guest, &pg->peer, pg->epoch);
     }
+
     pg->said_holds = pg->ends = false;
     with_disks(pg, standby_unmirror, on_unmirrored);
 }
@@ -289,6 +306,7 @@ void protect_work_turn(struct daemon *d)
 {
     struct protected_guest *pg, *next = NULL;
     unsigned under_way = 0;
+
     LIST_FOREACH (pg, &d->protect->guests, link) {
         under_way += pg->working && !pg->ticket && daemon_now() - pg->work_began < STUCK;
         /* A copy that is still being made would be left over by a discard. */
@@ -298,6 +316,7 @@ void protect_work_turn(struct daemon *d)
     }
     if (!next || under_way >= WORKS_AT_ONCE)
         return;
+
     begin_work(next);
     d->protect->changed = true; /* the next turn comes at once */
 }
@@ -306,10 +325,12 @@ void protect_work(struct daemon *d, const struct survive_effect *fx)
 {
     struct survive_event failed = {.kind = SURVIVE_EV_DONE, .id = fx->guest, .err = VI_ENOMEM};
     struct protected_guest *pg = protected_get(d, &fx->guest);
+
     if (!pg) {
         (void)protect_step(d, &failed);
         return;
     }
+
     pg->working = true;
     pg->work = fx->kind;
     pg->ticket = ++d->protect->tickets;

@@ -23,24 +23,29 @@ bool sleep_lan_of(const struct mesh_addr *own, struct sleep_ways *ways, char ifa
 {
     size_t len = own->family == IPV4 ? sizeof(struct in_addr) : sizeof(struct in6_addr);
     struct ifaddrs *all;
+
     ways->family = ways->prefix = 0;
     memset(ways->network, 0, sizeof ways->network);
     if (!own->family || getifaddrs(&all))
         return false;
+
     for (const struct ifaddrs *a = all; a && !ways->family; a = a->ifa_next) {
         if (!a->ifa_addr || !a->ifa_netmask || !(a->ifa_flags & IFF_BROADCAST) ||
             a->ifa_addr->sa_family != (own->family == IPV4 ? AF_INET : AF_INET6) ||
             memcmp(bytes_of(a->ifa_addr, own->family), own->ip, len) != 0)
             continue;
+
         ways->family = own->family;
         for (size_t i = 0; i < len; i++) {
             uint8_t mask = bytes_of(a->ifa_netmask, own->family)[i];
             ways->network[i] = own->ip[i] & mask;
             ways->prefix = (uint8_t)(ways->prefix + __builtin_popcount(mask));
         }
+
         /* An address may have a label such as eth0:1. */
         snprintf(iface, SLEEP_IFACE, "%.*s", (int)strcspn(a->ifa_name, ":"), a->ifa_name);
     }
+
     freeifaddrs(all);
     return ways->family != 0;
 }
@@ -50,6 +55,7 @@ static bool broadcast4(int fd, const struct mesh_addr *own, const void *packet, 
 {
     struct sockaddr_in from = {.sin_family = AF_INET}, to = from;
     int yes = 1;
+
     memcpy(&from.sin_addr, own->ip, sizeof from.sin_addr);
     to.sin_addr.s_addr = htonl(INADDR_BROADCAST);
     to.sin_port = htons(DISCARD_PORT);
@@ -73,8 +79,10 @@ int sleep_lan_wake(const struct mesh_addr *own, const uint8_t mac[6])
     char iface[SLEEP_IFACE];
     struct sleep_ways lan;
     int fd, err = 0;
+
     if (!sleep_lan_of(own, &lan, iface))
         return EADDRNOTAVAIL;
+
     memset(packet[0], 0xff, sizeof packet[0]);
     for (unsigned i = 1; i <= REPEATS; i++)
         memcpy(packet[i], mac, sizeof packet[i]);
@@ -82,6 +90,7 @@ int sleep_lan_wake(const struct mesh_addr *own, const uint8_t mac[6])
                 0);
     if (fd < 0)
         return errno;
+
     if (lan.family == IPV4 ? !broadcast4(fd, own, packet, sizeof packet)
                            : !broadcast6(fd, iface, packet, sizeof packet))
         err = errno;

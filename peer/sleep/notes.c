@@ -9,6 +9,7 @@ void sleep_publish(struct daemon *d)
     uint8_t cert[CERT_MAX], bytes[GOSSIP_RECORD_MAX];
     struct sleep_record r = {.note = *sleep_own_note(d->sleep->core), .cert = cert};
     int n = cert_encode(&d->me.cert, cert, sizeof cert, &r.cert_len);
+
     snprintf(r.name, sizeof r.name, "%s", d->me.name);
     if (!n)
         n = sleep_record_sign(&r, d->me.ed_sk, bytes);
@@ -23,6 +24,7 @@ bool sleep_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
     struct gossip_member m;
     struct vi_id id;
     struct cert c;
+
     if (kind != SLEEP_RECORD_NOTE || !vi_id_equal(key, origin) ||
         sleep_record_decode(&r, bytes, len) || r.note.version != version)
         return false;
@@ -32,6 +34,7 @@ bool sleep_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
         return sleep_record_verify(bytes, len, m.key);
     if (r.note.state != SLEEP_ASLEEP || !keyring_reads(d->keyring, r.cert, r.cert_len, &c))
         return false;
+
     cert_peer_id(&id, c.ed);
     return vi_id_equal(&id, key) && sleep_record_verify(bytes, len, c.ed);
 }
@@ -61,13 +64,16 @@ void sleep_record(struct daemon *d, unsigned kind, const struct vi_id *key)
     struct gossip_record g;
     struct sleep_record r;
     int err = 0;
+
     if (kind != SLEEP_RECORD_NOTE || !gossip_record_get(d->gossip, SLEEP_RECORD_NOTE, key, &g) ||
         sleep_record_decode(&r, g.bytes, g.len))
         return;
+
     if (r.note.state == SLEEP_ASLEEP && !vi_id_equal(key, &d->me.id))
         err = store_put(d->store, STORE_SLEEPER, key, g.bytes, g.len);
     else if (sleep_announced(d, key))
         err = store_delete(d->store, STORE_SLEEPER, key);
+
     if (err)
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
     tell_core(d, SLEEP_EV_NOTE, key, &r.note);
@@ -77,6 +83,7 @@ static bool from_store(void *arg, const struct vi_id *key, const void *value, si
 {
     struct daemon *d = arg;
     struct sleep_record r;
+
     if (!keyring_revoked(d->keyring, key) && !sleep_record_decode(&r, value, len)) {
         (void)net_gossip_record(d, SLEEP_RECORD_NOTE, key, key, r.note.version, value, len);
         tell_core(d, SLEEP_EV_NOTE, key, &r.note);
@@ -100,6 +107,7 @@ void sleep_member(struct daemon *d, const struct gossip_effect *fx)
 {
     uint8_t bytes[GOSSIP_RECORD_MAX];
     size_t len;
+
     if (fx->change != GOSSIP_FORGOTTEN)
         tell_core(d, SLEEP_EV_MEMBER, &fx->id, NULL);
     else if (!sleep_announced(d, &fx->id))
@@ -114,6 +122,7 @@ const char *sleep_name(struct daemon *d, const struct vi_id *host, char out[CERT
     struct sleep_record r;
     bool named = gossip_record_get(d->gossip, SLEEP_RECORD_NOTE, host, &g) &&
                  !sleep_record_decode(&r, g.bytes, g.len) && r.name[0];
+
     snprintf(out, CERT_NAME_MAX + 1, "%s", named ? r.name : net_member_name(d, host));
     return out;
 }
@@ -124,11 +133,13 @@ bool sleep_certified_name(struct daemon *d, const struct vi_id *host, char out[C
     struct sleep_record r;
     struct vi_id id;
     struct cert c;
+
     (void)sleep_name(d, host, out);
     if (!gossip_record_get(d->gossip, SLEEP_RECORD_NOTE, host, &g) ||
         sleep_record_decode(&r, g.bytes, g.len) ||
         !keyring_reads(d->keyring, r.cert, r.cert_len, &c))
         return false;
+
     cert_peer_id(&id, c.ed);
     snprintf(out, CERT_NAME_MAX + 1, "%s", c.host);
     return vi_id_equal(&id, host);

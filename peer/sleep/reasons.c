@@ -21,6 +21,7 @@ static const char *by_operator(struct daemon *d)
 {
     if (!sleep_is_on(d))
         return strcmp(d->cfg.sleep, "off") != 0 ? "`placement` is not `pack`" : "`sleep` is off";
+
     for (unsigned i = 0; i < d->cfg.n_sleep_exempt; i++)
         if (!strcmp(d->cfg.sleep_exempt[i], d->me.name))
             return "`sleep-exempt` names it";
@@ -41,15 +42,18 @@ static const char *by_guests(struct daemon *d)
     struct handover_view v;
     uint64_t kb;
     double pct;
+
     if (host_guests_unknown(d) || !host_recovered(d) || !policy_own_load(d->policy)->total_kb)
         return "its hypervisor has not told which guests it has";
     if (host_guests(d)->n)
         return "it has guests";
     if (host_promised(d, HOST_BY_ANY, &kb, &pct) || kb)
         return "it has promised room to guests that are to come";
+
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
         if (!v.over)
             return "a migration is not finished";
+
     for (unsigned pos = 0; provision_job_next(provision_core(d), &pos, &job);)
         if (!job.over)
             return "it carries out an order for an environment";
@@ -99,6 +103,7 @@ const char *sleep_needed(struct daemon *d)
     static const char *(*const reasons[])(struct daemon *) = {by_operator, by_guests,
                                                               by_environments, by_data, by_domain};
     const char *why = NULL;
+
     for (unsigned i = 0; !why && i < ARRAY_SIZE(reasons); i++)
         why = reasons[i](d);
     return why;

@@ -30,8 +30,10 @@ int sleep_record_sign(const struct sleep_record *r, const uint8_t secret[64],
     bool asleep = r->note.state == SLEEP_ASLEEP;
     int n = sleep_note_encode(&r->note, note, sizeof note);
     struct vi_writer w;
+
     if (n < 0)
         return n;
+
     vi_writer_init(&w, out, GOSSIP_RECORD_MAX - GOSSIP_SIG);
     vi_write_array(&w, FIELDS);
     vi_write_bin(&w, note, (size_t)n);
@@ -39,6 +41,7 @@ int sleep_record_sign(const struct sleep_record *r, const uint8_t secret[64],
     vi_write_bin(&w, r->cert, asleep ? r->cert_len : 0);
     if (w.err)
         return w.err;
+
     crypto_sign_detached(out + w.len, NULL, text, to_sign(text, out, w.len), secret);
     return (int)w.len + GOSSIP_SIG;
 }
@@ -48,11 +51,14 @@ int sleep_record_decode(struct sleep_record *r, const uint8_t *bytes, size_t len
     struct vi_reader in;
     const uint8_t *note;
     size_t n;
+
     if (!length_ok(len))
         return VI_EPROTO;
+
     vi_reader_init(&in, bytes, len - GOSSIP_SIG);
     if (vi_read_array(&in, FIELDS) != FIELDS)
         return VI_EPROTO;
+
     note = vi_read_bin(&in, SLEEP_NOTE, &n);
     vi_read_cstr(&in, r->name, sizeof r->name);
     r->cert = vi_read_bin(&in, CERT_MAX, &r->cert_len);

@@ -20,8 +20,10 @@ bool sleep_member_next(struct daemon *d, struct sleep_position *pos, struct goss
 {
     const struct sleep_host *h;
     char name[CERT_NAME_MAX + 1];
+
     if (gossip_member_next(d->gossip, &pos->member, out))
         return true;
+
     while ((h = sleep_host_at(d->sleep->core, pos->sleeper++)))
         if (sleep_is_asleep(h) && !gossip_member_find(d->gossip, &h->id, out)) {
             *out = (struct gossip_member){.id = h->id, .state = GOSSIP_LEFT};
@@ -35,6 +37,7 @@ bool sleep_member_next(struct daemon *d, struct sleep_position *pos, struct goss
 static const char *reason_of(const struct sleep_host *h, char *out, size_t cap)
 {
     bool minutes = h->note.empty_s >= MINUTES_FROM_S;
+
     if (h->called)
         snprintf(out, cap, "being woken: %s", sleep_call_text(h->called));
     else if (h->failed)
@@ -51,6 +54,7 @@ void sleep_write_member(struct daemon *d, struct vi_writer *w, const struct goss
     const struct sleep_host *h = sleep_host_of(d->sleep->core, &m->id);
     vi_time since = vi_clock_wall() / VI_SEC - h->note.since_s;
     char id[VI_ID_TEXT], reason[120];
+
     vi_open_map(w);
     put_text(w, "id", vi_id_format(&m->id, id));
     put_text(w, "name", m->name);
@@ -82,8 +86,10 @@ static unsigned count_asleep(const struct daemon *d)
 void sleep_status_write(struct daemon *d, struct vi_writer *w)
 {
     const char *needed = sleep_needed(d);
+
     if (!strcmp(d->cfg.sleep, "off") && !count_asleep(d))
         return;
+
     vi_write_str(w, "sleep");
     vi_open_map(w);
     put_text(w, "by", d->cfg.sleep);
@@ -109,8 +115,10 @@ static bool named(struct daemon *d, struct rpc_call *call, const struct vi_reade
     const struct sleep_host *h;
     unsigned found = 0;
     size_t compared;
+
     if (!rpc_param_text(call, *params, "host", true, text, sizeof text))
         return false;
+
     /* `violin members` shows only the beginning of a long name. */
     compared = strlen(text) == GOSSIP_NAME_MAX ? GOSSIP_NAME_MAX : sizeof name;
     for (unsigned i = 0; (h = sleep_host_at(d->sleep->core, i)); i++)
@@ -121,6 +129,7 @@ static bool named(struct daemon *d, struct rpc_call *call, const struct vi_reade
         }
     if (found == 1 || (!found && !net_member_by_name(d, NULL, text, id)))
         return true;
+
     rpc_error(call, found ? VI_EEXIST : VI_ENOTFOUND,
               found ? "more than one sleeping host is called `%s`; give its whole id (`violin "
                       "members --json` shows it)"
@@ -135,8 +144,10 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
     struct vi_writer *w = rpc_begin(call, ANSWER_BYTES);
     bool awake = !sleep_announced(d, id);
     char name[CERT_NAME_MAX + 1];
+
     if (!w)
         return;
+
     vi_open_map(w);
     put_text(w, "host", sleep_name(d, id, name));
     put_bool(w, "awake", awake);
@@ -150,8 +161,10 @@ void sleep_do_wake(void *arg, struct rpc_call *call, struct vi_reader *params)
     struct sleep_event ev = {.kind = SLEEP_EV_WAKE};
     char name[CERT_NAME_MAX + 1];
     int err;
+
     if (!named(d, call, params, &ev.host))
         return;
+
     err = sleep_step(d->sleep->core, daemon_now(), &ev);
     if (err == VI_EUNSUPPORTED)
         rpc_error(call, err,

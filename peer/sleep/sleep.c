@@ -21,6 +21,7 @@ static bool next_load(void *arg, size_t *pos, struct policy_peer *out)
 {
     const struct daemon *d = arg;
     struct gossip_summary s;
+
     while (gossip_summary_next(d->gossip, daemon_now(), pos, &s))
         if (!policy_summary_decode(&out->load, s.bytes, s.len)) {
             out->id = s.id;
@@ -59,8 +60,10 @@ static void find_ways(struct daemon *d, vi_time now)
 {
     struct sleep_daemon *s = d->sleep;
     char iface[SLEEP_IFACE];
+
     if (now < s->next_ways || s->closed || (!sleep_is_on(d) && !sleep_host_at(s->core, 1)))
         return;
+
     s->next_ways = now + (net_own_address(d)->family ? WAYS_EVERY : 0);
     s->ways.command = d->cfg.power_on[0] != 0;
     (void)config_wake_mac(&d->cfg, s->ways.mac);
@@ -75,6 +78,7 @@ static void find_guest(struct daemon *d, vi_time now, struct sleep_facts *f)
         const struct hv_guest *g = &host_guests(d)->guest[i];
         struct policy_needs needs = {.kb = g->target_kb};
         bool stuck = false;
+
         if (host_draining(d))
             (void)policy_drain_why(d->policy, now, &g->uuid, &stuck);
         if ((stuck || policy_in_need(d->policy, now, &g->uuid)) && g->movable &&
@@ -105,10 +109,12 @@ static void tick(struct daemon *d, vi_time now)
                             .room = {l->free_kb, l->capacity_pct},
                             .cpu = l->cpu,
                             .ways = d->sleep->ways};
+
     if (sleep_host_at(d->sleep->core, 1)) { /* other hosts have notes */
         find_guest(d, now, &f);
         f.witnesses = most_witnesses(d);
     }
+
     sleep_configure(d->sleep->core, &c);
     (void)sleep_step(d->sleep->core, now,
                      &(struct sleep_event){.kind = SLEEP_EV_TICK, .facts = &f});
@@ -130,9 +136,11 @@ static void warn(struct daemon *d, vi_time now)
     const struct sleep_host *h;
     char name[CERT_NAME_MAX + 1], more[40] = "";
     unsigned failed = 0;
+
     for (unsigned i = 0; (h = sleep_host_at(s->core, i)); i++)
         if (sleep_is_asleep(h) && h->failed && !failed++)
             (void)sleep_name(d, &h->id, name);
+
     if (failed > 1)
         snprintf(more, sizeof more, " and %u more", failed - 1);
     if (failed)
@@ -149,6 +157,7 @@ static void warn(struct daemon *d, vi_time now)
 static void on_power_off(void *arg, int err, const char *detail)
 {
     struct daemon *d = arg;
+
     if (!err || d->stopping)
         return;
     snprintf(d->sleep->stayed_up, sizeof d->sleep->stayed_up, "%s", detail);
@@ -178,6 +187,7 @@ static void go_down(struct daemon *d)
 static void come_back(struct daemon *d, vi_time now, bool failed)
 {
     struct sleep_daemon *s = d->sleep;
+
     s->parting = false;
     daemon_keep_number(d, SLEPT, 0);
     net_gossip_return(d);
@@ -185,6 +195,7 @@ static void come_back(struct daemon *d, vi_time now, bool failed)
         say(d, d->me.name, "awake", "is awake", "it was suspended");
         return;
     }
+
     if (!s->stayed_up[0])
         snprintf(s->stayed_up, sizeof s->stayed_up,
                  "it was still running when `wake-timeout` was over");
@@ -219,8 +230,10 @@ static void run_command(struct daemon *d, const struct vi_id *host)
 {
     struct waking *w = malloc(sizeof *w);
     int err;
+
     if (!w)
         return; /* the signal is repeated */
+
     w->d = d;
     err = sleep_certified_name(d, host, w->name)
               ? agent_power_on(host_agent(d), w->name, on_power_on, w)
@@ -241,6 +254,7 @@ static void send_packet(struct daemon *d, const struct vi_id *host)
 static void say_call(struct daemon *d, const struct sleep_effect *fx)
 {
     char name[CERT_NAME_MAX + 1];
+
     (void)sleep_name(d, &fx->host, name);
     if (fx->why == SLEEP_CALL_FAILED)
         say(d, name, "failed", "did not wake", "`wake-timeout` is over");
@@ -271,6 +285,7 @@ void sleep_turn(struct daemon *d, vi_time now)
 {
     struct sleep_daemon *s = d->sleep;
     struct sleep_effect fx;
+
     if (now >= s->next_tick) {
         s->next_tick = now + TICK;
         if (s->unpublished)
@@ -279,6 +294,7 @@ void sleep_turn(struct daemon *d, vi_time now)
         tick(d, now);
         warn(d, now);
     }
+
     while (sleep_effect(s->core, &fx))
         perform(d, now, &fx);
     if (s->closed && !host_draining(d)) /* `violin undrain` must not open a host that goes down */
@@ -290,11 +306,13 @@ void sleep_turn(struct daemon *d, vi_time now)
 int sleep_open(struct daemon *d, char *why, size_t cap)
 {
     struct sleep_config c = configured(d);
+
     d->sleep = calloc(1, sizeof *d->sleep);
     if (!d->sleep || !(d->sleep->core = sleep_new(&c, &d->me.id, daemon_now()))) {
         snprintf(why, cap, "out of memory");
         return VI_ENOMEM;
     }
+
     if (store_number(d->store, SLEPT, 0)) {
         daemon_keep_number(d, SLEPT, 0);
         snprintf(d->cfg.mode, sizeof d->cfg.mode, "auto");

@@ -46,12 +46,14 @@ void mirror_break(struct mirror *m, const char *why)
 {
     if (m->state == STANDBY_BROKEN)
         return;
+
     m->state = STANDBY_BROKEN;
     snprintf(m->why, sizeof m->why, "%s", why ? why : "the mirror was ended");
     if (why)
         vi_log(VI_LOG_INFO, "standby", "the mirror of disk %s %s %s has ended: %s",
                m->disk[0].disk.name, m->source ? "to" : "from", net_member_name(m->d, &m->peer),
                why);
+
     for (unsigned i = 0; i < m->n; i++)
         disk_line_end(&m->disk[i].line);
     m->d->standby->changes++;
@@ -86,9 +88,11 @@ struct mirror *mirror_new(struct daemon *d, const struct standby_disks *disks,
                           const struct vi_id *copy, const struct vi_id *peer, bool source)
 {
     struct mirror *m = malloc(sizeof *m);
+
     mirror_forget(mirror_of_guest(d, &disks->guest, source));
     if (!m)
         return NULL;
+
     *m = (struct mirror){.d = d,
                          .guest = disks->guest,
                          .copy = *copy,
@@ -97,8 +101,10 @@ struct mirror *mirror_new(struct daemon *d, const struct standby_disks *disks,
                          .refs = 1,
                          .state = STANDBY_COPYING,
                          .n = disks->n};
+
     for (unsigned i = 0; i < m->n; i++) {
         struct mirror_disk *k = &m->disk[i];
+
         k->mirror = m;
         k->disk = disks->disk[i];
         k->line = (struct disk_line){.d = d,
@@ -110,6 +116,7 @@ struct mirror *mirror_new(struct daemon *d, const struct standby_disks *disks,
                                      .arg = m};
         disk_line_init(&k->line, copy, k->disk.id.b, VI_ID_SIZE);
     }
+
     LIST_INSERT_HEAD(&d->standby->mirrors, m, link);
     d->standby->changes++;
     return m;
@@ -152,6 +159,7 @@ static struct mirror_disk *awaited(struct daemon *d, const struct vi_id *peer,
     enum disk_way way = purpose[VI_ID_SIZE];
     struct vi_id copy, disk;
     struct mirror_disk *k;
+
     memcpy(copy.b, purpose, VI_ID_SIZE);
     memcpy(disk.b, purpose + VI_ID_SIZE + 1, VI_ID_SIZE);
     k = mirror_disk(mirror_of_copy(d, &copy, way != DISK_DATA), &disk);
@@ -180,12 +188,14 @@ static bool serve(struct mirror_disk *k)
     struct disks *s = host_disks(m->d)->ops;
     char why[HANDOVER_WHY];
     int fd, signs;
+
     if (disk_line_dial(&k->line, why, sizeof why) || !disk_line_take(&k->line, &fd, &signs))
         mirror_break(m, why);
     else if (s->ops->standby_serve(s, &m->copy, &k->disk.id, fd, signs, on_served, m))
         mirror_break(m, STANDBY_NO_AGENT);
     else
         m->refs++;
+
     host_disks_changed(m->d);
     return m->state != STANDBY_BROKEN;
 }
@@ -196,8 +206,10 @@ int standby_stream(struct daemon *d, const struct vi_id *peer, const uint8_t *pu
     enum disk_way way = purpose[VI_ID_SIZE];
     struct mirror_disk *k = awaited(d, peer, purpose);
     int fd;
+
     if (!k || (way == DISK_DATA && !serve(k)))
         return -1;
+
     fd = disk_line_let_in(&k->line, way, done, done_arg);
     if (fd < 0)
         mirror_break(k->mirror, "this process has no file descriptor left");

@@ -24,6 +24,7 @@ static struct order *order_new(struct daemon *d, const struct standby_disks *dis
                                void *arg)
 {
     struct order *o = NULL;
+
     if (!disks->n)
         done(arg, 0, "");
     else if (!host_disks(d)->ops)
@@ -46,11 +47,13 @@ static void note(struct order *o, int err, const char *why)
 static void on_listed(void *arg, int err)
 {
     struct order *o = arg;
+
     note(o, err, STANDBY_NO_AGENT);
     if (o->prepares) {
         o->prepares->begun |= !o->err;
         mirror_unref(o->prepares);
     }
+
     o->done(o->arg, o->err, o->why);
     free(o);
 }
@@ -58,6 +61,7 @@ static void on_listed(void *arg, int err)
 static void on_answer(void *arg, int err, const char *detail)
 {
     struct order *o = arg;
+
     note(o, err, detail);
     if (--o->left)
         return;
@@ -77,8 +81,10 @@ static void step_all(struct daemon *d, const struct standby_disks *disks, const 
 {
     struct disks *s = host_disks(d)->ops;
     struct order *o = order_new(d, disks, done, arg);
+
     if (!o)
         return;
+
     for (unsigned i = 0; i < disks->n; i++) {
         const struct vi_id *id = &disks->disk[i].id;
         asked(o, s->ops->standby_step(s, copy && !vi_id_is_zero(copy) ? copy : id, id, step,
@@ -118,11 +124,13 @@ static void check_room(struct order *o, const struct standby_disks *disks)
     uint64_t needed = 0, room = host_disks(o->d)->room,
              promised = host_disk_room_promised(o->d, NULL);
     char why[HANDOVER_WHY];
+
     for (unsigned i = 0; i < disks->n; i++) {
         const struct disk_info *k = host_disk(o->d, &disks->disk[i].id);
         if (!k || (k->record.kind == DISK_OLD && !k->record.below[0]))
             needed += disks->disk[i].sectors;
     }
+
     room = room > promised ? room - promised : 0;
     snprintf(why, sizeof why, "its disks need %llu MiB, and this host has %llu MiB free for disks",
              (unsigned long long)needed / SECTORS_A_MIB, (unsigned long long)room / SECTORS_A_MIB);
@@ -136,14 +144,17 @@ void standby_prepare(struct daemon *d, const struct standby_disks *disks, const 
     struct disks *s = host_disks(d)->ops;
     struct mirror *m = mirror_of_copy(d, copy, false);
     struct order *o = order_new(d, disks, done, arg);
+
     if (!o)
         return;
+
     if (!m || m->state == STANDBY_BROKEN || !vi_id_equal(&m->peer, owner))
         m = mirror_new(d, disks, copy, owner, false);
     if (m)
         m->refs++;
     else
         note(o, VI_ENOMEM, "out of memory");
+
     o->prepares = m;
     check_room(o, disks);
     for (unsigned i = 0; i < disks->n && !o->err; i++) {

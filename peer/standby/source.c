@@ -21,6 +21,7 @@
 static void on_held(void *arg, int err, const char *detail)
 {
     struct mirror *m = arg;
+
     if (err)
         mirror_break(m, detail);
     if (m->state == STANDBY_COPYING && ++m->held == m->n) {
@@ -34,6 +35,7 @@ static void on_held(void *arg, int err, const char *detail)
 static void hold_all(struct mirror *m)
 {
     struct disks *s = host_disks(m->d)->ops;
+
     for (unsigned i = 0; i < m->n && m->state == STANDBY_COPYING; i++)
         if (s->ops->standby_step(s, &m->copy, &m->disk[i].disk.id, DISK_STEP_HOLD, on_held, m))
             mirror_break(m, STANDBY_NO_AGENT);
@@ -45,6 +47,7 @@ static void on_synced(void *arg, int err, const char *detail)
 {
     struct mirror_disk *k = arg;
     struct mirror *m = k->mirror;
+
     if (err)
         mirror_break(m, detail);
     if (m->state == STANDBY_COPYING) {
@@ -70,8 +73,10 @@ void mirror_begin_copy(struct mirror_disk *k)
     struct mirror *m = k->mirror;
     struct disks *s = host_disks(m->d)->ops;
     int fd, signs;
+
     if (!disk_line_take(&k->line, &fd, &signs))
         return;
+
     if (s->ops->standby_mirror(s, &m->copy, &k->disk.id, fd, signs, on_progress, on_synced, k))
         mirror_break(m, STANDBY_NO_AGENT);
     else
@@ -81,8 +86,10 @@ void mirror_begin_copy(struct mirror_disk *k)
 static void dial(struct mirror *m)
 {
     char why[HANDOVER_WHY];
+
     if (m->d->standby->dialed >= DIALS)
         return;
+
     m->d->standby->dialed += m->n;
     m->begun = true;
     for (unsigned i = 0; i < m->n && m->state == STANDBY_COPYING; i++) {
@@ -106,8 +113,10 @@ void standby_mirror(struct daemon *d, const struct standby_disks *disks, const s
 {
     struct mirror *m = mirror_of_copy(d, copy, true);
     char full[HANDOVER_WHY];
+
     if ((m && m->state != STANDBY_BROKEN) || !(m = mirror_new(d, disks, copy, host, true)))
         return;
+
     snprintf(full, sizeof full, "a host can't mirror more than %d disks to standbys",
              DISK_STANDBYS_MAX);
     if (!m->n)
@@ -126,6 +135,7 @@ static void listen_to(struct mirror_disk *k, vi_time passed)
 {
     uint64_t heard =
         disk_line_bytes(&k->line, DISK_REPLIES) + disk_line_bytes(&k->line, DISK_HASHES);
+
     k->silent = heard == k->heard ? k->silent + passed : 0;
     k->heard = heard;
     if (k->silent >= (heard ? SILENCE : OPENING))
@@ -135,6 +145,7 @@ static void listen_to(struct mirror_disk *k, vi_time passed)
 static void judge_speed(struct mirror *m, vi_time now)
 {
     bool waits = false, was_slow = m->slow;
+
     for (unsigned i = 0; i < m->n; i++)
         waits |= disk_line_waits(&m->disk[i].line, now) > LONG_WAIT;
 
@@ -147,6 +158,7 @@ static void count_failed(struct daemon *d)
 {
     const struct host_disks *all = host_disks(d);
     unsigned n = 0;
+
     for (unsigned i = 0; i < all->n; i++)
         n += all->disk[i].hold == DISK_OWN_FAILED;
     d->standby->changes += n != d->standby->own_failed;
@@ -157,13 +169,16 @@ void standby_turn(struct daemon *d, vi_time now)
 {
     vi_time passed = now - d->standby->looked_at;
     struct mirror *m;
+
     if (passed < LOOK_EVERY)
         return;
+
     if (passed > GAP_MAX)
         passed = GAP_MAX;
     d->standby->looked_at = now;
     d->standby->dialed = 0;
     count_failed(d);
+
     LIST_FOREACH (m, &d->standby->mirrors, link) {
         if (!m->source || m->state == STANDBY_BROKEN)
             continue;
@@ -181,6 +196,7 @@ void standby_turn(struct daemon *d, vi_time now)
 void standby_figures(const struct daemon *d, const struct vi_id *copy, struct standby_figures *out)
 {
     const struct mirror *m = mirror_of_copy(d, copy, true);
+
     *out = (struct standby_figures){.state = m ? m->state : STANDBY_BROKEN, .slow = m && m->slow};
     snprintf(out->why, sizeof out->why, "%s", m ? m->why : "");
     for (unsigned i = 0; m && i < m->n; i++) {
@@ -197,6 +213,7 @@ bool standby_is_mirrored(const struct daemon *d, const struct vi_id *guest)
 bool standby_own_failed(const struct daemon *d, const struct vi_id *guest)
 {
     const struct host_disks *all = host_disks(d);
+
     for (unsigned i = 0; i < all->n; i++) {
         const struct vi_id *id = &all->disk[i].record.id;
         const struct hv_guest *g;
@@ -213,9 +230,11 @@ void standby_text(struct daemon *d, const struct disk_info *disk, char *out, siz
 {
     const struct mirror_disk *k = NULL;
     struct mirror *m;
+
     LIST_FOREACH (m, &d->standby->mirrors, link)
         if (m->source && m->state != STANDBY_BROKEN && (k = mirror_disk(m, &disk->record.id)))
             break;
+
     if (disk->hold == DISK_OWN_FAILED)
         snprintf(out, cap, ", has failed");
     else if (!k)

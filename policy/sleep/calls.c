@@ -31,8 +31,10 @@ static void read_calls(const struct sleep *s, const struct sleep_note *n)
 {
     for (unsigned i = 0; i < n->n_calls; i++) {
         struct sleep_host *h = meant(s, &n->call[i]);
+
         if (!h || h->note.state != SLEEP_ASLEEP)
             continue;
+
         if (n->call[i].kind > SLEEP_CALL_FAILED) {
             set_called(s, h, n->call[i].kind);
             h->counted = true;
@@ -48,11 +50,13 @@ void sleep_review(struct sleep *s)
 {
     if (!s->stale)
         return;
+
     s->stale = false;
     s->planner = NULL;
     s->asleep = s->called = 0;
     for (unsigned i = 0; i < s->n; i++)
         s->host[i]->counted = false;
+
     for (unsigned i = 0; i < s->n; i++) {
         const struct sleep_host *h = s->host[i];
         if (!sleep_is_up(h))
@@ -61,6 +65,7 @@ void sleep_review(struct sleep *s)
         if (h->note.automatic && (!s->planner || plans_rather(&h->note, &s->planner->note)))
             s->planner = h;
     }
+
     for (unsigned i = 0; i < s->n; i++) {
         struct sleep_host *h = s->host[i];
         if (!h->counted)
@@ -101,6 +106,7 @@ bool sleep_call(struct sleep *s, struct sleep_host *h, enum sleep_call_kind kind
 {
     struct sleep_note *n = &s->self->note;
     unsigned i = call_about(n, h);
+
     if (sleep_call_in(n, h) == kind)
         return true;
     if (i == SLEEP_CALLS)
@@ -109,6 +115,7 @@ bool sleep_call(struct sleep *s, struct sleep_host *h, enum sleep_call_kind kind
         drop(s, i);
         return true;
     }
+
     n->n_calls += i == n->n_calls;
     n->call[i] = (struct sleep_call){h->id, h->note.version, kind};
     s->call_began[i] = s->now;
@@ -124,6 +131,7 @@ static bool is_over(const struct sleep *s, unsigned i, const struct sleep_host *
 {
     const struct sleep_note *n = &s->self->note;
     bool plans = s->planner == s->self;
+
     if (n->call[i].kind == SLEEP_CALL_ALLOW)
         return !plans || !h->alive;
     /* The planner goes on telling of failures for hosts that start later, while it has room. */
@@ -134,6 +142,7 @@ static bool is_over(const struct sleep *s, unsigned i, const struct sleep_host *
 void sleep_end_calls(struct sleep *s)
 {
     const struct sleep_note *n = &s->self->note;
+
     for (unsigned i = n->n_calls; i-- > 0;) {
         struct sleep_host *h = meant(s, &n->call[i]);
         if (!h || is_over(s, i, h))

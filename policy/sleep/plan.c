@@ -52,6 +52,7 @@ static void after_rise(const struct sleep *s, const struct policy_load *l, struc
 {
     double kb = (double)l->charged_kb * (1 + s->cfg.rise), pct = l->demand_pct * (1 + s->cfg.rise);
     double part = l->draining ? 0 : 1;
+
     if (kb > 0)
         part = fmin(part, (double)(l->charged_kb + l->free_kb) / kb);
     if (pct > 0)
@@ -66,22 +67,27 @@ static struct balance take_stock(struct sleep *s)
     struct sleep_room fullest = {1, 1}, stays, leaves; /* not 0: one empty host is always kept */
     struct policy_peer q;
     size_t pos = 0;
+
     for (unsigned i = 0; i < s->n; i++)
         s->host[i]->counted = false;
     while (s->cfg.next_load(s->cfg.arg, &pos, &q)) {
         struct sleep_host *h = sleep_find(s, &q.id);
+
         if (h && !sleep_is_up(h))
             continue;
+
         if (h && !q.load.draining) {
             h->counted = true;
             h->spare = is_empty(&q.load) ? room_of(&q.load) : (struct sleep_room){0, 0};
         }
+
         if (is_empty(&q.load))
             b.empty = sum(b.empty, room_of(&q.load));
         after_rise(s, &q.load, &stays, &leaves);
         fullest = most(fullest, stays);
         b.need = sum(b.need, leaves);
     }
+
     b.need = sum(b.need, fullest);
     for (unsigned i = 0; i < s->n; i++)
         if (!s->host[i]->counted && sleep_is_coming(s, s->host[i]))
@@ -116,6 +122,7 @@ static bool wakes_rather(const struct sleep_note *a, const struct sleep_note *b,
 static struct sleep_host *best_sleeper(const struct sleep *s, struct sleep_room least, uint64_t cpu)
 {
     struct sleep_host *best = NULL;
+
     for (unsigned i = 0; i < s->n; i++) {
         struct sleep_host *h = s->host[i];
         if (sleep_is_asleep(h) && !h->called && !h->failed && holds(h->note.room, least) &&
@@ -130,11 +137,14 @@ static struct sleep_host *best_sleeper(const struct sleep *s, struct sleep_room 
 static void wake_for_reserve(struct sleep *s, struct balance *b)
 {
     struct sleep_room need = b->need;
+
     if (holds(b->empty, need))
         return;
+
     for (unsigned i = 0; i < s->n; i++)
         if (s->host[i]->called && !s->host[i]->failed && !sleep_is_coming(s, s->host[i]))
             need = sum(need, s->host[i]->spare);
+
     while (!holds(sum(b->empty, b->coming), need)) {
         struct sleep_host *h = best_sleeper(s, (struct sleep_room){1, 1}, 0);
         if (!h || !sleep_call(s, h, SLEEP_FOR_RESERVE))
@@ -176,6 +186,7 @@ static enum sleep_call_kind other_call(const struct sleep *s, const struct sleep
 static void wake_for_others(struct sleep *s)
 {
     const struct sleep_note *own = &s->self->note;
+
     for (unsigned i = 0; i < s->n; i++) {
         struct sleep_host *h = s->host[i];
         enum sleep_call_kind kind =
@@ -195,15 +206,19 @@ static void wake_for_guest(struct sleep *s)
     struct policy_peer q;
     size_t pos = 0;
     bool slow;
+
     if (vi_id_is_zero(&f->guest) || !s->asleep || s->now < s->next_for_guest)
         return;
+
     while (s->cfg.next_load(s->cfg.arg, &pos, &q))
         if (is_empty(&q.load) && holds(room_of(&q.load), f->wants) &&
             !(s->cfg.unsuited && s->cfg.unsuited(s->cfg.arg, &f->guest, &q.id, &slow)))
             return;
+
     for (unsigned i = 0; i < s->n; i++)
         if (sleep_is_coming(s, s->host[i]) && holds(s->host[i]->spare, f->wants))
             return;
+
     h = best_sleeper(s, f->wants, f->cpu);
     if (h && sleep_call(s, h, SLEEP_FOR_GUEST))
         s->next_for_guest = s->now + s->cfg.timeout / 2;
@@ -247,12 +262,14 @@ static bool sleeps_rather(const struct sleep *s, const struct sleep_host *a,
 static struct sleep_host *take_ready(const struct sleep *s)
 {
     struct sleep_host *best = NULL;
+
     for (unsigned i = 0; i < s->n; i++) {
         struct sleep_host *h = s->host[i];
         if (h != s->self && h->counted && h->note.state == SLEEP_READY && !h->note.n_calls &&
             h->spare.pct > 0 && (!best || sleeps_rather(s, h, best)))
             best = h;
     }
+
     if (best)
         best->counted = false;
     return best;
@@ -263,15 +280,18 @@ static void allow_sleep(struct sleep *s, struct sleep_room empty, struct sleep_r
     bool enough = s->cfg.on && holds(empty, need);
     struct sleep_host *h;
     unsigned n = 0;
+
     for (unsigned i = 0; enough && i < s->n; i++) { /* closed hosts aren't in `empty` any more */
         h = s->host[i];
         n += has_closed(s, h) && !h->called && try_leaving(s, h);
     }
+
     while (enough && n < AT_ONCE && (h = take_ready(s)))
         if (holds(empty, sum(need, h->spare)) && try_leaving(s, h)) {
             need = sum(need, h->spare);
             n++;
         }
+
     for (unsigned i = 0; i < s->n; i++) {
         h = s->host[i];
         if (h->leaving || is_allowed(s, h))

@@ -26,6 +26,7 @@ static void set_state(struct sleep *s, enum sleep_state state)
 static void close_host(struct sleep *s)
 {
     struct sleep_note *n = &s->self->note;
+
     set_state(s, SLEEP_ASLEEP);
     n->since_s = s->facts.wall_s;
     n->empty_s = (uint32_t)((s->now - s->needed_at) / VI_SEC);
@@ -56,11 +57,13 @@ void sleep_come_back(struct sleep *s, bool failed)
 static void describe(struct sleep *s)
 {
     struct sleep_note *n = &s->self->note;
+
     if (!n->since_s)
         n->since_s = s->facts.wall_s;
     if (n->on == s->cfg.on && n->automatic == s->cfg.automatic && n->suspends == s->cfg.suspends &&
         !memcmp(&n->ways, &s->facts.ways, sizeof n->ways))
         return;
+
     n->on = s->cfg.on;
     n->automatic = s->cfg.automatic;
     n->suspends = s->cfg.suspends;
@@ -77,10 +80,12 @@ static bool is_allowed(const struct sleep *s)
 static void while_up(struct sleep *s)
 {
     bool idle;
+
     describe(s);
     if (s->facts.needed || !s->cfg.on || !s->cfg.automatic)
         s->needed_at = s->now;
     idle = s->now - s->needed_at >= s->cfg.after && s->now >= s->rests_until;
+
     if (s->self->note.state != SLEEP_ASLEEP) {
         set_state(s, idle ? SLEEP_READY : SLEEP_AWAKE);
         if (idle && is_allowed(s) && !s->self->note.n_calls)

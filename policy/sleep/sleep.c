@@ -11,6 +11,7 @@
 static unsigned place_of(const struct sleep *s, const struct vi_id *id)
 {
     unsigned low = 0, high = s->n;
+
     while (low < high) {
         unsigned middle = (low + high) / 2;
         if (vi_id_compare(&s->host[middle]->id, id) < 0)
@@ -31,12 +32,15 @@ static struct sleep_host *add(struct sleep *s, const struct vi_id *id)
 {
     unsigned i = place_of(s, id);
     struct sleep_host *h, **more = realloc(s->host, (s->n + 1) * sizeof(struct sleep_host *));
+
     if (!more)
         return NULL;
+
     s->host = more;
     h = calloc(1, sizeof *h);
     if (!h)
         return NULL;
+
     memmove(more + i + 1, more + i, (s->n++ - i) * sizeof(struct sleep_host *));
     h->id = *id;
     more[i] = h;
@@ -81,10 +85,12 @@ bool sleep_is_up(const struct sleep_host *h)
 struct sleep *sleep_new(const struct sleep_config *cfg, const struct vi_id *self, vi_time now)
 {
     struct sleep *s = calloc(1, sizeof *s);
+
     if (!s || !(s->self = add(s, self))) {
         sleep_free(s);
         return NULL;
     }
+
     s->cfg = *cfg;
     s->self->alive = s->changed = s->stale = true;
     s->ticked = s->needed_at = now;
@@ -130,6 +136,7 @@ bool sleep_effect(struct sleep *s, struct sleep_effect *out)
 static void publish(struct sleep *s)
 {
     struct sleep_note *n = &s->self->note;
+
     if (!s->changed || s->down || !(n->on || n->version || s->asleep))
         return;
     n->version = n->version < s->facts.wall_s ? s->facts.wall_s : n->version + 1;
@@ -147,10 +154,12 @@ static void tick(struct sleep *s, const struct sleep_facts *facts)
     sleep_self_tick(s);
     sleep_end_calls(s);
     sleep_review(s);
+
     if (sleep_is_up(s->self) && s->now >= s->next_plan) {
         s->next_plan = s->now + s->cfg.period;
         sleep_plan(s);
     }
+
     publish(s);
     sleep_signal(s);
 }
@@ -168,13 +177,16 @@ static int take_note(struct sleep *s, struct sleep_host *h, const struct sleep_e
         return VI_EFULL;
     if (!h && !(h = add(s, &ev->host)))
         return VI_ENOMEM;
+
     h->alive = ev->alive;
     if (ev->note->version <= h->note.version)
         return 0;
+
     if (ev->note->state == SLEEP_ASLEEP)
         h->spare = ev->note->room;
     else if (h->note.state == SLEEP_ASLEEP)
         h->woke_at = s->now;
+
     h->note = *ev->note;
     h->failed = false;
     h->called = SLEEP_NO_CALL;
@@ -195,6 +207,7 @@ static int wake(struct sleep *s, struct sleep_host *h)
 int sleep_step(struct sleep *s, vi_time now, const struct sleep_event *ev)
 {
     struct sleep_host *h = ev->kind == SLEEP_EV_TICK ? NULL : sleep_find(s, &ev->host);
+
     s->now = now;
     s->stale |= ev->kind != SLEEP_EV_TICK;
     switch (ev->kind) {

@@ -41,6 +41,7 @@ bool sleep_stays(const struct sleep *s, const struct sleep_host *h, bool soon)
 unsigned sleep_wakers(const struct sleep *s, const struct sleep_host *h, bool soon)
 {
     unsigned n = 0;
+
     for (unsigned i = 0; i < s->n && n < SLEEP_WAKERS; i++) {
         const struct sleep_host *by = s->host[i];
         n += sleep_stays(s, by, soon) && sleep_can_wake(by, h);
@@ -53,6 +54,7 @@ unsigned sleep_wakers(const struct sleep *s, const struct sleep_host *h, bool so
 static bool has_turn(const struct sleep *s, const struct sleep_host *h, unsigned turn)
 {
     unsigned able = 0, before = 0;
+
     for (unsigned i = 0; i < s->n; i++) {
         if (s->host[i] == s->self)
             before = able;
@@ -64,6 +66,7 @@ static bool has_turn(const struct sleep *s, const struct sleep_host *h, unsigned
 void sleep_signal(struct sleep *s)
 {
     const struct sleep_ways *own = &s->self->note.ways;
+
     sleep_review(s);
     for (unsigned i = 0; s->called && sleep_is_up(s->self) && i < s->n; i++) {
         struct sleep_host *h = s->host[i];

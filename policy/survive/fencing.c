@@ -33,6 +33,7 @@ static vi_time tenure_of(const struct replica *r)
 unsigned survive_tenures(const struct survive *s, struct survive_tenure *out)
 {
     unsigned n = 0;
+
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct replica *r = s->replica[i];
         vi_time until = tenure_of(r);
@@ -50,6 +51,7 @@ void fencing_tend(struct survive *s)
     if (s->fence.asking || !s->fence.changed || !is_due(s, s->fence.not_before) ||
         !outbox_effect(s, SURVIVE_FX_FENCE))
         return;
+
     for (unsigned i = 0; i < s->n_replicas; i++)
         s->replica[i]->told = tenure_of(s->replica[i]);
     s->fence.asking = true;
@@ -68,6 +70,7 @@ void fencing_answered(struct survive *s, int err, bool watchdog)
         s->fence.not_before = s->now + s->retry;
         return;
     }
+
     s->fence.known = true;
     s->fence.watchdog = watchdog;
     s->fence.waits_since = VI_NEVER;

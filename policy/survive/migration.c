@@ -21,8 +21,10 @@ static void overrule(struct survive *s, struct replica *r, const struct vi_id *i
 {
     struct survive_effect *fx =
         is_due(s, r->next_overrule) ? outbox_effect(s, SURVIVE_FX_HANDOVER) : NULL;
+
     if (!fx)
         return;
+
     fx->handover =
         (struct handover_event){.kind = HANDOVER_EV_OVERRULE, .id = *id, .keep = keep, .why = why};
     r->next_overrule = s->now + s->retry;
@@ -47,6 +49,7 @@ static bool is_open(const struct survive *s, const struct replica *r, const stru
 {
     const struct survive_entry *e = &r->note.entry;
     bool registered = e->n_voters && (is_owner(r) || r->note.role == SURVIVE_EVICTED);
+
     switch (gate) {
     case HANDOVER_GATE_OFFER:
         return !registered || (has_chosen_target(r, handover) && !standbys_mirrored(r) &&
@@ -66,8 +69,10 @@ bool survive_allows(struct survive *s, const struct vi_id *handover, const struc
                     enum handover_gate gate)
 {
     struct replica *r = replica_of_guest(s, guest);
+
     if (!r || is_open(s, r, handover, gate))
         return true;
+
     r->yielding |= gate == HANDOVER_GATE_GO && vi_id_equal(&r->note.target.id, handover);
     r->waits = true;
     r->waiter = *handover;
@@ -81,8 +86,10 @@ static void open_gate(struct survive *s, struct replica *r)
     struct survive_effect *fx = r->waits && is_open(s, r, &r->waiter, r->gate)
                                     ? outbox_effect(s, SURVIVE_FX_HANDOVER)
                                     : NULL;
+
     if (!fx)
         return;
+
     fx->handover = (struct handover_event){.kind = HANDOVER_EV_ALLOWED, .id = r->waiter};
     r->waits = false;
     reach(s, "survive.gate.opened");
@@ -130,6 +137,7 @@ static const char *reason_to_stay(const struct survive *s, const struct replica 
     /* After GO, and after a reboot, the handover has no timer of its own. */
     bool endless =
         v->state == HANDOVER_SOURCE_GO || (waits_for_target(v) && r->note.role == SURVIVE_TAKING);
+
     if (owner_parks(s, r))
         return "Violin is being stopped here or on the guest's witnesses";
     if (r->target.fitness == SURVIVE_UNFIT)
@@ -148,15 +156,18 @@ static void tend_target(struct survive *s, struct replica *r)
     bool ended = v.over || state == HANDOVER_SOURCE_RESUMING || state == HANDOVER_SOURCE_ABORTED;
     const char *stays = ended ? NULL : reason_to_stay(s, r, &v);
     bool withdrawn;
+
     if (!r->accepted && state != HANDOVER_SOURCE_OFFERED) {
         /* It may have lost its store before the offer came, and would run the guest unfenced. */
         r->accepted = true;
         invitation_begin(s, &r->target, &r->note.target);
     }
+
     r->yielding |=
         state == HANDOVER_SOURCE_GO || (waits_for_target(&v) && s->now - v.since > s->cfg.tenure);
     r->withdrawing |= ended || stays;
     withdrawn = r->withdrawing && r->chosen && vi_id_is_zero(&r->note.entry.target.host);
+
     if (withdrawn && ended)
         set_target(s, r, &(struct survive_copy){0});
     else if (stays && (withdrawn || state != HANDOVER_SOURCE_GO))
@@ -170,6 +181,7 @@ static void let_go(struct survive *s, struct replica *r)
 {
     struct handover_view v = {.over = true};
     enum handover_state state = state_of(s, &r->note.target.id, &v);
+
     if (v.over || state == HANDOVER_SOURCE_ABORTED)
         set_target(s, r, &(struct survive_copy){0});
     else if (state != HANDOVER_SOURCE_GO || s->now - r->since > PATIENCE_TENURES * s->cfg.tenure)
@@ -202,6 +214,7 @@ static void tend_incoming(struct survive *s, struct replica *r)
     struct handover_view v = {.over = true};
     enum handover_state state = state_of(s, &r->note.incoming, &v);
     bool runs = state == HANDOVER_DEST_RUNNING || state == HANDOVER_DEST_DONE;
+
     r->target_dropped |=
         r->note.role == SURVIVE_EVICTED || (is_owner(r) && r->chosen && !owns_by_migration(s, r));
     if (v.over || runs || state == HANDOVER_DEST_ABORTED) {
@@ -229,6 +242,7 @@ void migration_tend(struct survive *s, struct replica *r)
         tend_target(s, r);
     else
         let_go(s, r);
+
     open_gate(s, r);
     if (migration_is_open(r))
         wake_at(s, s->now + s->retry);

@@ -15,6 +15,7 @@ void off_look(struct survive *s, struct replica *r)
     bool ended = r->note.off || (f->kept && (f->ended || s->now - r->seen_at > s->cfg.tenure));
     bool off =
         ended && r->note.role == SURVIVE_OWNER && !f->here && !f->starting && !migration_is_open(r);
+
     if (!f->known || off == r->note.off)
         return;
 
@@ -27,6 +28,7 @@ void off_look(struct survive *s, struct replica *r)
 bool off_rests(const struct replica *r)
 {
     const struct survive_entry *e = &r->note.entry;
+
     if (!r->note.off || r->note.free || e->state != SURVIVE_RUNS || !survive_has_standby(e))
         return false;
 
@@ -39,6 +41,7 @@ bool off_rests(const struct replica *r)
 bool off_is_awaited(const struct survive *s, const struct replica *r, vi_time now)
 {
     vi_time since = r->off_since > s->left_at ? r->off_since : s->left_at;
+
     if (!s->leaving || r->note.role != SURVIVE_OWNER || r->note.free || r->until <= now)
         return false;
 
@@ -53,6 +56,7 @@ bool survive_may_leave(const struct survive *s, vi_time now)
         if (w->owner_leaves && w->lease_until > now && !is_self(s, &w->memory.entry.owner.host))
             return false;
     }
+
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct replica *r = s->replica[i];
         if (off_is_awaited(s, r, now) || (r->note.role == SURVIVE_STANDBY && r->owner_leaves &&
@@ -105,6 +109,7 @@ void off_view(const struct survive *s, const struct replica *r, struct survive_v
 int off_order(struct survive *s, struct replica *r, bool force)
 {
     struct survive_view v;
+
     replica_view(s, r, &v);
     /* The lease needn't be over yet: the order waits for that, unless the owner is heard. */
     if (!is_best(s, r) || !(v.unsure || v.off) || s->now - r->owner_heard < HEARD_BEATS * s->beat)

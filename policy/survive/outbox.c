@@ -12,6 +12,7 @@
 static struct pending *add(struct survive *s, struct pendings *to, enum survive_effect_kind kind)
 {
     struct pending *p = s->n_pending < PENDING_MOST ? calloc(1, sizeof *p) : NULL;
+
     if (!p) {
         queue_refuse(&s->refused, "protect");
         return NULL;
@@ -38,6 +39,7 @@ struct survive_effect *outbox_effect(struct survive *s, enum survive_effect_kind
 bool survive_effect(struct survive *s, struct survive_effect *out)
 {
     struct pending *p = TAILQ_FIRST(&s->effects);
+
     if (!p)
         return false;
     *out = p->fx;
@@ -50,13 +52,16 @@ static struct pending *datagram_for(struct survive *s, const struct vi_id *to, b
                                     size_t len)
 {
     struct pending *p = TAILQ_LAST(&s->outbox, pendings);
+
     while (p && !(p->after_save == after_save && vi_id_equal(&p->fx.peer, to)))
         p = TAILQ_PREV(p, pendings, link);
     if (p && p->fx.len + len <= sizeof p->fx.data)
         return p;
+
     p = add(s, &s->outbox, SURVIVE_FX_SEND);
     if (!p)
         return NULL;
+
     p->after_save = after_save;
     p->fx.peer = *to;
     p->fx.data[p->fx.len++] = SURVIVE_VERSION;
@@ -69,11 +74,13 @@ void outbox_put(struct survive *s, const struct vi_id *to, const struct survive_
     uint8_t bytes[SURVIVE_ITEM_MAX];
     struct vi_writer w;
     struct pending *p;
+
     vi_writer_init(&w, bytes, sizeof bytes);
     survive_item_write(&w, item);
     p = w.err ? NULL : datagram_for(s, to, after_save, w.len);
     if (!p)
         return;
+
     memcpy(p->fx.data + p->fx.len, bytes, w.len);
     p->fx.len += w.len;
 }
@@ -82,6 +89,7 @@ void outbox_flush(struct survive *s, bool saved)
 {
     struct pendings ready = TAILQ_HEAD_INITIALIZER(ready);
     struct pending *p;
+
     TAILQ_CONCAT(&ready, &s->outbox, link); /* this host's own answers wait for the next save */
     while ((p = TAILQ_FIRST(&ready))) {
         TAILQ_REMOVE(&ready, p, link);
@@ -117,8 +125,10 @@ int outbox_deliver(struct survive *s, const struct vi_id *from, const uint8_t *d
 {
     struct survive_item item;
     struct vi_reader r;
+
     if (!len || len > SURVIVE_MESSAGE_MAX || data[0] != SURVIVE_VERSION)
         return VI_EPROTO;
+
     wake_at(s, s->now);
     vi_reader_init(&r, data + 1, len - 1);
     while (r.p < r.end) {

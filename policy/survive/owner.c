@@ -12,10 +12,12 @@ int owner_protect(struct survive *s, const struct vi_id *guest)
         .free = true,
         .boot = s->boot,
         .entry = {.guest = *guest, .state = SURVIVE_KEPT, .owner.host = s->cfg.self}};
+
     if (replica_of_guest(s, guest))
         return VI_EEXIST;
     if (!s->booted || s->stay == STAY_STOPPING || handover_has_guest(s->cfg.handovers, guest))
         return VI_EAGAIN;
+
     vi_rng_id(s->rng, &note.name);
     return replica_add(s, &note) ? 0 : VI_EFULL;
 }
@@ -28,6 +30,7 @@ bool owner_parks(const struct survive *s, const struct replica *r)
     /* Witnesses that have stopped are silent, so a kept guest waits until a quorum is back. */
     bool they_stop =
         r->note.entry.state == SURVIVE_KEPT || staying != voters_answering(s, r, STAY_STOPPING);
+
     if (off_rests(r))
         return false;
     return s->stay == STAY_STOPPING || (they_stop && !survive_quorum(&r->note.entry, staying));
@@ -61,10 +64,12 @@ static void describe(const struct replica *r, struct survive_entry *e)
     if (r->note.role != SURVIVE_OWNER || !r->facts.known || !r->facts.wanted ||
         migration_is_open(r))
         return;
+
     e->env = r->facts.env;
     e->order = r->facts.order;
     if (e->epoch < r->facts.epoch)
         e->epoch = r->facts.epoch;
+
     if (!standbys_best(r)) { /* standbys of another recipe go first */
         e->recipe = r->facts.recipe;
         e->disks = r->facts.disks;
@@ -75,12 +80,14 @@ void owner_wish(struct survive *s, struct replica *r, struct survive_entry *e)
 {
     enum survive_state state = wanted_state(s, r);
     bool fenced = !r->note.free && (needs_fence(e->state) || (!r->dirty && fencing_holds(s, r)));
+
     e->state = needs_fence(state) && !fenced ? SURVIVE_KEPT : state;
     e->lease = survive_lease(s->cfg.tenure, s->fence.watchdog);
     if (r->withdrawing || vi_id_is_zero(&r->note.target.host))
         e->target = (struct survive_copy){0};
     else if (!r->dirty)
         e->target = r->note.target;
+
     describe(r, e);
     standbys_wish(r, e);
 }
@@ -89,6 +96,7 @@ static bool wants_standbys(const struct survive *s, const struct replica *r)
 {
     enum survive_state state = wanted_state(s, r);
     const struct survive_entry *e = &r->note.entry;
+
     if (state == SURVIVE_ENDED || r->facts.disk_grows)
         return false;
     if (migration_is_open(r) || r->note.role == SURVIVE_TAKING || state == SURVIVE_KEPT)
@@ -140,6 +148,7 @@ static void hold(struct survive *s, struct replica *r)
 {
     struct survive_entry e = r->note.entry;
     bool free = !needs_fence(e.state) && !needs_fence(wanted_state(s, r));
+
     if (free != r->note.free) {
         r->note.free = free;
         r->dirty = true;
@@ -147,10 +156,12 @@ static void hold(struct survive *s, struct replica *r)
             r->note.boot = s->boot;
         reach(s, free ? "survive.freed" : "survive.fenced");
     }
+
     standbys_tend(s, r, wants_standbys(s, r));
     work(s, r);
     if (r->over)
         return;
+
     owner_wish(s, r, &e);
     voters_wish(s, r, &e);
     register_write(s, r, &e);
@@ -165,13 +176,16 @@ static bool is_unfounded(const struct replica *r)
 static void found(struct survive *s, struct replica *r)
 {
     struct survive_entry e;
+
     r->note.entry.n_voters = r->note.entry.old_voters = r->note.entry.new_voters = 0;
     e = r->note.entry;
     if (!r->facts.known || !s->fence.known || r->working)
         return;
+
     r->over = !r->facts.wanted || !r->facts.here;
     if (r->over || handover_has_guest(s->cfg.handovers, &e.guest) || !voters_choose(s, r, &e))
         return;
+
     owner_wish(s, r, &e);
     register_found(s, r, &e);
 }
@@ -181,11 +195,13 @@ static void found(struct survive *s, struct replica *r)
 static bool is_stranded(struct survive *s, struct replica *r)
 {
     bool stands = r->note.role == SURVIVE_TAKING && !r->role_saved;
+
     stands |= r->facts.known && (r->facts.suspended || !r->facts.here) && !r->working;
     if (!stands)
         r->stands_since = s->now;
     if (s->now - r->stands_since <= s->cfg.tenure)
         return false;
+
     if (s->now >= r->next_probe) {
         r->next_probe = s->now + s->cfg.tenure;
         r->dirty = true;
@@ -198,16 +214,19 @@ static bool is_stranded(struct survive *s, struct replica *r)
 static bool resigns(struct survive *s, struct replica *r)
 {
     const struct survive_entry *e = &r->note.entry;
+
     if (r->note.free || !needs_fence(e->state) || !is_self(s, &e->owner.host))
         return false;
     if (is_stranded(s, r))
         return true;
     if (e->state != SURVIVE_RUNS || !survive_has_standby(e))
         return false;
+
     if (r->note.role == SURVIVE_TAKING && r->failures > STARTS_TRIED) {
         r->failures = 1;
         r->resigns_until = s->now + RESIGNED_LEASES * e->lease;
     }
+
     return s->now < r->resigns_until || fencing_hangs(s) ||
            (r->facts.known && r->facts.disk_failed);
 }
@@ -217,6 +236,7 @@ static enum survive_lack lack_of(const struct survive *s, const struct replica *
     const struct survive_entry *e = &r->note.entry;
     const struct invitation *best = standbys_best(r);
     unsigned others = voters_answering(s, r, STAY_DRAINED);
+
     for (unsigned i = 0; i < e->n_voters; i++)
         if (is_self(s, &e->voter[i].host))
             others &= ~(1U << i);
@@ -234,6 +254,7 @@ static enum survive_lack lack_of(const struct survive *s, const struct replica *
         return SURVIVE_LACKS_WHOLE_COPY;
     if (best->fitness != SURVIVE_FIT)
         return SURVIVE_LACKS_ROOM;
+
     return survive_quorum(e, others & ~voters_ailing(s, r)) ? SURVIVE_LACKS_NOTHING
                                                             : SURVIVE_LACKS_QUORUM;
 }
@@ -241,12 +262,14 @@ static enum survive_lack lack_of(const struct survive *s, const struct replica *
 void owner_tend(struct survive *s, struct replica *r)
 {
     enum survive_lack lack;
+
     r->facts = (struct survive_facts){0};
     s->cfg.hooks.facts(s->cfg.hooks.arg, &r->note.entry.guest, &r->facts);
     if (r->facts.here || r->facts.starting || !r->facts.known || migration_is_open(r))
         r->seen_at = s->now;
     off_look(s, r);
     r->resigned = resigns(s, r);
+
     if (r->released) {
         work(s, r);
     } else if (is_unfounded(r)) {
@@ -258,6 +281,7 @@ void owner_tend(struct survive *s, struct replica *r)
         else if (is_owner(r))
             work(s, r);
     }
+
     lack = lack_of(s, r);
     if ((lack == SURVIVE_LACKS_NOTHING) != (r->lack == SURVIVE_LACKS_NOTHING))
         r->since = s->now;

@@ -44,6 +44,7 @@ static bool quorum_agrees(const struct replica *r, const struct survive_entry *e
                           voice_test *test)
 {
     unsigned voters = 0;
+
     for (unsigned i = 0; i < e->n_voters; i++) {
         const struct voice *v = register_voice(r, &e->voter[i]);
         if (v && v->agrees && v->asked >= since && (!test || test(r, v)))
@@ -85,6 +86,7 @@ static void ask_witnesses(struct survive *s, struct replica *r, enum survive_ite
                              .entry = r->note.entry,
                              .ballot = r->ballot,
                              .leaves = off_is_awaited(s, r, s->now)};
+
     add_voices(s, r, &r->note.entry);
     add_voices(s, r, &r->round.entry);
     for (unsigned i = 0; i < VOICES; i++) {
@@ -95,6 +97,7 @@ static void ask_witnesses(struct survive *s, struct replica *r, enum survive_ite
         q.has_entry = !v->agrees;
         outbox_put(s, &v->voter.host, &q, false);
     }
+
     r->round.asked = s->now;
     r->round.next = s->now + s->retry;
     wake_at(s, r->round.next);
@@ -108,6 +111,7 @@ static bool note_best(struct replica *r, const struct survive_item *a)
     if (a->has_entry ? !vi_id_equal(&a->entry.guest, &r->note.entry.guest)
                      : survive_stamp_compare(&a->stamp, &r->note.stamp) != 0)
         return false;
+
     r->round.best = a->stamp;
     r->round.entry = a->has_entry ? a->entry : r->note.entry;
     return true;
@@ -119,8 +123,10 @@ void register_answered(struct survive *s, const struct vi_id *from, const struct
     struct survive_voter voter = {*from, a->life};
     int i = r ? voice_index(r, &voter) : -1;
     struct voice *v;
+
     if (i < 0)
         return;
+
     v = &r->voice[i];
     v->heard = s->now;
     v->spoke = true;
@@ -133,6 +139,7 @@ void register_answered(struct survive *s, const struct vi_id *from, const struct
         return;
     if ((r->phase == SURVIVE_WATCHING || r->phase == SURVIVE_PREPARING) && !note_best(r, a))
         return;
+
     v->agrees = true;
     v->asked = a->asked;
     v->wait = a->wait;
@@ -155,6 +162,7 @@ void register_learn(struct replica *r, const struct survive_stamp *stamp,
 static void propose(struct survive *s, struct replica *r, const struct survive_entry *e)
 {
     struct survive_stamp stamp = {r->ballot, r->note.stamp.serial + 1};
+
     register_new_round(s, r);
     r->round.entry = r->note.entry; /* so that a witness that leaves is told */
     register_learn(r, &stamp, e);
@@ -222,22 +230,26 @@ static void judge_peeks(struct survive *s, struct replica *r)
     const struct survive_entry *best = &r->round.entry;
     bool settled = quorum_agrees(r, best, LONG_AGO, has_settled);
     struct survive_entry claim;
+
     if (!quorum_agrees(r, best, LONG_AGO, NULL)) {
         if (survive_stamp_compare(&r->round.best, &r->note.stamp) > 0)
             register_learn(r, &r->round.best, best); /* it may have other witnesses */
         return;
     }
+
     register_learn(r, &r->round.best, best);
     if (settled && is_owner(r) && !is_self(s, &best->owner.host)) {
         replica_enter(s, r, SURVIVE_EVICTED, SURVIVE_WATCHING);
         return;
     }
+
     if (settled && !is_owner(r))
         taker_settled(s, r);
     if (!quorum_agrees(r, best, LONG_AGO, lets_in) || r->note.role == SURVIVE_DISMISSED) {
         r->open_at = VI_NEVER;
         return;
     }
+
     if (r->open_at == VI_NEVER)
         r->open_at = s->now;
     if (may_prepare(s, r) && is_due(s, r->not_before) &&
@@ -250,11 +262,13 @@ static void watching(struct survive *s, struct replica *r)
 {
     if (!is_owner(r) && !taker_watches(s, r))
         return;
+
     if (s->now - r->round.began > answers_last(s))
         register_new_round(s, r); /* its answers are too old */
     judge_peeks(s, r);
     if (r->phase != SURVIVE_WATCHING || !is_due(s, r->round.next))
         return;
+
     ask_witnesses(s, r, ITEM_PEEK);
     if (r->note.entry.state == SURVIVE_KEPT || (r->note.off && !is_owner(r)))
         r->round.next = next_beat(s);
@@ -264,6 +278,7 @@ static void prepared(struct survive *s, struct replica *r)
 {
     struct survive_entry e;
     bool claimed;
+
     r->quorum_at = r->round.began;
     register_learn(r, &r->round.best, &r->round.entry);
     reach(s, "survive.prepared");
@@ -271,6 +286,7 @@ static void prepared(struct survive *s, struct replica *r)
     replica_enter(s, r, r->note.role, claimed ? SURVIVE_HOLDING : SURVIVE_SETTLING);
     if (claimed)
         standbys_adopt(s, r, &e);
+
     if (claimed && is_owner(r))
         owner_wish(s, r, &e);
     else if (claimed && !is_self(s, &r->note.entry.owner.host))
@@ -301,6 +317,7 @@ static void settling(struct survive *s, struct replica *r)
 static void count_tenure(struct survive *s, struct replica *r)
 {
     bool was_chosen = r->chosen;
+
     for (unsigned i = 0; i < VOICES; i++) {
         const struct voice *v = &r->voice[i];
         if (!v->agrees || (r->chosen && v->asked <= r->quorum_at) ||
@@ -314,6 +331,7 @@ static void count_tenure(struct survive *s, struct replica *r)
     }
     if (was_chosen || !r->chosen)
         return;
+
     reach(s, "survive.chosen");
     wake_at(s, s->now);
     if (!is_owner(r)) {

@@ -24,8 +24,10 @@ struct replica *replica_named(const struct survive *s, const struct vi_id *name)
 struct replica *replica_add(struct survive *s, const struct survive_note *note)
 {
     struct replica *r = s->n_replicas < SURVIVE_REPLICAS ? calloc(1, sizeof *r) : NULL;
+
     if (!r)
         return NULL;
+
     r->note = *note;
     r->note.life = s->cfg.life;
     r->dirty = true;
@@ -45,9 +47,11 @@ void replica_enter(struct survive *s, struct replica *r, enum survive_role role,
                                          [SURVIVE_OWNER] = "survive.started",
                                          [SURVIVE_EVICTED] = "survive.evicted",
                                          [SURVIVE_DISMISSED] = "survive.dismissed"};
+
     if (s->cfg.hooks.changed)
         s->cfg.hooks.changed(s->cfg.hooks.arg, r->note.role, r->phase, role, phase);
     wake_at(s, s->now);
+
     if (phase != r->phase) {
         r->phase = phase;
         r->open_at = VI_NEVER;
@@ -55,6 +59,7 @@ void replica_enter(struct survive *s, struct replica *r, enum survive_role role,
     }
     if (role == r->note.role)
         return;
+
     /* A restart fences the guest for either role of an owner. */
     r->role_saved &= is_owner(r) && role != SURVIVE_EVICTED;
     r->note.role = role;
@@ -71,8 +76,10 @@ void replica_work(struct survive *s, struct replica *r, enum survive_effect_kind
 {
     struct survive_effect *fx =
         r->working || !is_due(s, r->work_at) ? NULL : outbox_effect(s, work);
+
     if (!fx)
         return;
+
     fx->guest = r->note.entry.guest;
     fx->peer = work == SURVIVE_FX_EVICT ? r->note.entry.owner.host : r->note.before;
     fx->copy = r->note.entry.owner.id;
@@ -85,6 +92,7 @@ void replica_worked(struct survive *s, struct replica *r, int err, const char *w
 {
     if (!r->working)
         return;
+
     r->working = false;
     r->failures = err ? r->failures + 1 : 0;
     if (err) {
@@ -105,6 +113,7 @@ void replica_view(const struct survive *s, const struct replica *r, struct survi
 {
     const struct invitation *best = r->failures ? NULL : standbys_best(r);
     bool standby = r->note.role == SURVIVE_STANDBY;
+
     *out = (struct survive_view){
         .role = r->note.role,
         .phase = r->phase,

@@ -40,8 +40,10 @@ void invitation_repeat(struct survive *s, struct replica *r, struct invitation *
                              .copy = v->copy.id,
                              .off = r->note.off,
                              .leaves = off_is_awaited(s, r, s->now)};
+
     if (v->sent == q.stamp.serial && v->sent_off == q.off && !is_due(s, v->next))
         return;
+
     q.has_entry = survive_stamp_compare(&v->knows, &q.stamp) != 0;
     q.entry = r->note.entry;
     outbox_put(s, &v->copy.host, &q, false);
@@ -54,14 +56,18 @@ void invitation_repeat(struct survive *s, struct replica *r, struct invitation *
 void invitation_answered(struct survive *s, const struct vi_id *from, const struct survive_item *a)
 {
     struct replica *r = replica_named(s, &a->name);
+
     for (unsigned i = 0; r && i <= INVITATIONS; i++) {
         struct invitation *v = i < INVITATIONS ? &r->invited[i] : &r->target;
+
         if (v->token != a->token || !vi_id_equal(&v->copy.host, from))
             continue;
+
         if (vi_id_is_zero(&v->copy.id))
             v->copy.id = a->copy;
         if (a->fitness >= SURVIVE_CROWDED && !survive_copy_is(&v->copy, from, &a->copy))
             return;
+
         if (v->fitness != a->fitness)
             v->fitness_since = s->now;
         v->fitness = a->fitness;
@@ -82,6 +88,7 @@ static void doom(struct survive *s, struct replica *r, struct invitation *v, vi_
     v->doomed_at = s->now;
     r->round.next = s->now; /* the guest's writes may be waiting for the quorum's answer */
     wake_at(s, s->now);
+
     if (shunned_for) {
         unsigned i = r->n_shunned++ % SURVIVE_CANDIDATES;
         r->shunned[i].host = v->copy.host;
@@ -104,6 +111,7 @@ static void check(struct survive *s, struct replica *r, struct invitation *v)
     enum survive_mirror mirror =
         v->mirrored ? s->cfg.hooks.mirror(s->cfg.hooks.arg, &e->guest, &v->copy.id, why)
                     : SURVIVE_MIRROR_COPYING;
+
     v->slow = mirror == SURVIVE_MIRROR_SLOW && s->now >= r->next_exchange;
     if (v->fitness == SURVIVE_UNFIT) {
         fail(s, r, v, v->why);
@@ -167,15 +175,18 @@ static void invite(struct survive *s, struct replica *r)
     struct vi_id hosts[SURVIVE_CANDIDATES];
     unsigned n = s->cfg.hooks.standbys(s->cfg.hooks.arg, &r->note.entry.guest, hosts);
     struct invitation *v = invitation_of(r, &(struct vi_id){0});
+
     for (unsigned i = 1; i < n && r->note.entry.disks; i++)
         if (vi_id_equal(&hosts[i], &r->note.before)) { /* it needs only the differences */
             memmove(&hosts[1], &hosts[0], i * sizeof *hosts);
             hosts[0] = r->note.before;
         }
+
     for (unsigned i = 0; i < n && v; i++) {
         const struct acquaintance *a = NULL;
         enum acquainted is =
             may_invite(s, r, &hosts[i]) ? voters_acquaint(s, &hosts[i], &a) : HOST_SILENT;
+
         if (is == HOST_ASKED)
             return;
         if (is == HOST_KNOWN && a->stay != STAY_STOPPING) {
@@ -202,6 +213,7 @@ static void keep_enough(struct survive *s, struct replica *r)
 {
     unsigned needed = r->note.entry.disks ? 1 : SURVIVE_STANDBYS, used = 0, ready = 0, crowded = 0;
     struct invitation *worst = NULL;
+
     for (unsigned i = 0; i < INVITATIONS; i++) {
         struct invitation *v = &r->invited[i];
         used += is_used(v);
@@ -213,6 +225,7 @@ static void keep_enough(struct survive *s, struct replica *r)
         if (!worst || keep_worth(v) < keep_worth(worst))
             worst = v;
     }
+
     if (worst && ready > needed && worst->slow)
         r->next_exchange = s->now + EXCHANGE_EVERY;
     if (worst && ready > needed)
@@ -232,8 +245,10 @@ bool standbys_mirrored(const struct replica *r)
 static void begin_mirror(struct survive *s, struct replica *r, struct invitation *v)
 {
     struct survive_effect *fx = outbox_effect(s, SURVIVE_FX_MIRROR);
+
     if (!fx)
         return;
+
     fx->guest = r->note.entry.guest;
     fx->peer = v->copy.host;
     fx->copy = v->copy.id;
@@ -249,24 +264,30 @@ void standbys_tend(struct survive *s, struct replica *r, bool wanted)
     /* Nothing is written any more, so the copies stay whole when their hosts go down, too. */
     bool frozen = wanted && off_rests(r) && (s->leaving || s->stay == STAY_STOPPING);
     bool grows = wanted && !frozen && e->state == SURVIVE_RUNS && r->note.role == SURVIVE_OWNER;
+
     for (unsigned i = 0; i < INVITATIONS; i++) {
         struct invitation *v = &r->invited[i];
+
         if (!is_used(v))
             continue;
+
         v->listed = survive_rank(e, &v->copy.host, &v->copy.id) >= 0;
         if (!v->doomed && wanted && !frozen)
             check(s, r, v);
         else if (!v->doomed && !wanted)
             doom(s, r, v, 0);
+
         if (v->doomed && (!v->listed || r->quorum_at >= v->doomed_at)) {
             r->mirror_left |= v->mirrored;
             *v = (struct invitation){0};
         } else if (!v->doomed) {
             invitation_repeat(s, r, v);
         }
+
         if (grows && e->disks && is_ready(v) && !standbys_mirrored(r))
             begin_mirror(s, r, v);
     }
+
     if (grows && !r->mirror_left)
         keep_enough(s, r);
 }
@@ -288,6 +309,7 @@ void standbys_adopt(struct survive *s, struct replica *r, const struct survive_e
         if (!is_owner(r))
             r->invited[i] = (struct invitation){0}; /* of an earlier attempt to take the guest */
     }
+
     for (unsigned i = 0; i < SURVIVE_STANDBYS && !e->disks; i++) {
         struct invitation *v = invitation_of(r, &(struct vi_id){0});
         if (!v || invitation_of(r, &e->standby[i].host))

@@ -24,8 +24,10 @@ const char *const survive_fault_points[] = {
 struct survive *survive_new(const struct survive_config *cfg, struct vi_rng *rng)
 {
     struct survive *s = calloc(1, sizeof *s);
+
     if (!s)
         return NULL;
+
     s->cfg = *cfg;
     s->rng = rng;
     s->beat = cfg->tenure / BEATS_A_TENURE;
@@ -42,8 +44,10 @@ struct survive *survive_new(const struct survive_config *cfg, struct vi_rng *rng
 void survive_free(struct survive *s)
 {
     struct survive_effect unused;
+
     if (!s)
         return;
+
     TAILQ_CONCAT(&s->effects, &s->outbox, link);
     while (survive_effect(s, &unused))
         continue;
@@ -106,6 +110,7 @@ static int release(struct survive *s, struct replica *r)
         replica_enter(s, r, SURVIVE_DISMISSED, SURVIVE_WATCHING);
         return 0;
     }
+
     r->released = r->note.free = r->dirty = r->mirror_left = true;
     memset(r->invited, 0, sizeof r->invited);
     return 0;
@@ -134,8 +139,10 @@ static int rehearse(const struct survive *s, struct replica *r)
 static int on_guest(struct survive *s, const struct survive_event *ev)
 {
     struct replica *r = replica_of_guest(s, &ev->id);
+
     if (!r)
         return VI_ENOTFOUND;
+
     switch (ev->kind) {
     case SURVIVE_EV_DONE: replica_worked(s, r, ev->err, ev->why); return 0;
     case SURVIVE_EV_REHEARSE: return rehearse(s, r);
@@ -196,9 +203,11 @@ bool survive_is_counted_on(const struct survive *s)
     const struct survive_entry *e;
     vi_time lease_until;
     unsigned pos = 0;
+
     while ((e = survive_witnessed(s, &pos, &lease_until)))
         if (!is_self(s, &e->owner.host) && lease_until > s->now)
             return true;
+
     for (unsigned i = 0; i < s->n_replicas; i++)
         if (s->replica[i]->note.role == SURVIVE_STANDBY)
             return true;

@@ -23,6 +23,7 @@ static enum survive_fitness fitness(struct survive *s, struct replica *r)
     char why[SURVIVE_WHY] = "";
     struct survive_view v;
     enum survive_fitness is;
+
     replica_view(s, r, &v);
     is = s->cfg.hooks.fitness(s->cfg.hooks.arg, &v, why);
     memcpy(r->why, why, sizeof why);
@@ -69,6 +70,7 @@ static void say(struct survive_item *a, enum survive_fitness is, const char *why
 static void note_guest(struct survive *s, struct replica *r, const struct survive_item *q)
 {
     bool listed = survive_rank(&r->note.entry, &s->cfg.self, &r->note.copy) >= 0;
+
     r->dirty |= r->note.off != q->off || (listed && !r->note.whole_at);
     r->note.off = q->off;
     r->owner_leaves = q->leaves;
@@ -92,9 +94,11 @@ static void join(struct survive *s, struct replica *r, const struct survive_item
         r->dirty = true;
         reach(s, "survive.joined");
     }
+
     note_guest(s, r, q);
     a->copy = r->note.copy;
     a->off = r->note.off;
+
     if (!vi_id_is_zero(&q->copy) && !vi_id_equal(&q->copy, &r->note.copy))
         say(a, SURVIVE_UNFIT, "it has given its copy up");
     else if (s->stay == STAY_STOPPING)
@@ -106,6 +110,7 @@ static void join(struct survive *s, struct replica *r, const struct survive_item
 static void become_target(struct survive *s, struct replica *r, struct survive_item *a)
 {
     const struct survive_entry *e = &r->note.entry;
+
     if (r->target_dropped || !is_self(s, &e->target.host))
         return;
     if (e->disks && !vi_id_is_zero(&r->note.copy)) { /* the migration builds on it as an old copy */
@@ -113,11 +118,13 @@ static void become_target(struct survive *s, struct replica *r, struct survive_i
             replica_enter(s, r, SURVIVE_DISMISSED, SURVIVE_WATCHING);
         return;
     }
+
     if (!is_target(s, r)) {
         r->note.incoming = e->target.id;
         r->dirty = true;
         reach(s, "survive.inherits");
     }
+
     a->copy = r->note.incoming;
     say(a, fitness(s, r), r->why);
 }
@@ -128,8 +135,10 @@ static struct replica *new_replica(struct survive *s, const struct survive_item 
 {
     struct survive_note note = {.name = q->name, .stamp = q->stamp, .entry = q->entry};
     struct replica *other = q->has_entry ? replica_of_guest(s, &q->entry.guest) : NULL, *r;
+
     if (!q->has_entry)
         return NULL;
+
     if (other && other->note.role == SURVIVE_STANDBY && !migration_is_open(other) &&
         other->phase == SURVIVE_WATCHING && is_stale(s, other))
         replica_enter(s, other, SURVIVE_DISMISSED, SURVIVE_WATCHING);
@@ -137,6 +146,7 @@ static struct replica *new_replica(struct survive *s, const struct survive_item 
         say(a, SURVIVE_UNFIT, "it has a guest with the same UUID");
     if (other)
         return NULL;
+
     r = replica_add(s, &note);
     if (!r) {
         char why[SURVIVE_WHY];
@@ -153,12 +163,14 @@ static bool hear_owner(struct survive *s, struct replica *r, const struct vi_id 
 {
     if (r->phase != SURVIVE_WATCHING || r->over || r->note.role == SURVIVE_EVICTED)
         return false;
+
     if (q->has_entry && vi_id_equal(&q->entry.guest, &r->note.entry.guest) &&
         survive_stamp_compare(&q->stamp, &r->note.stamp) > 0)
         register_learn(r, &q->stamp, &q->entry);
     if (r->note.role != SURVIVE_STANDBY || survive_stamp_compare(&q->stamp, &r->note.stamp) ||
         !vi_id_equal(from, &r->note.entry.owner.host))
         return false;
+
     r->owner_heard = s->now;
     r->open_at = VI_NEVER;
     r->order.until = 0;
@@ -171,12 +183,15 @@ void taker_invited(struct survive *s, const struct vi_id *from, const struct sur
 {
     struct survive_item a = {.kind = ITEM_JOINED, .name = q->name, .token = q->token};
     struct replica *r = replica_named(s, &q->name);
+
     if (!s->booted || is_self(s, from) ||
         (q->has_entry && !vi_id_equal(from, &q->entry.owner.host)))
         return;
+
     say(&a, SURVIVE_GETTING_READY, "it clears away what it had of the guest");
     if (!r)
         r = new_replica(s, q, &a);
+
     if (r && hear_owner(s, r, from, q)) {
         a.stamp = q->stamp;
         if (q->kind == ITEM_JOIN)
@@ -204,10 +219,12 @@ vi_time taker_delay(const struct survive *s, const struct replica *r)
 {
     const struct survive_entry *e = &r->note.entry;
     int rank = survive_rank(e, &s->cfg.self, &r->note.copy);
+
     if (!is_owner(r) && rank < 0 && off_is_ordered(s, r))
         return HEARD_BEATS * s->beat; /* a target may have more of the guest */
     if (is_owner(r) || rank < 0 || migration_has_guest(s, r))
         return 0;
+
     /* A target may have the guest with its memory, so it comes first. */
     return (vi_id_is_zero(&e->target.host) ? 0 : TARGET_RETRIES * s->retry) + rank * s->retry +
            ORDER_RETRIES * s->retry * e->order / SURVIVE_ORDER_LAST;
@@ -229,10 +246,13 @@ bool taker_claims(struct survive *s, struct replica *r, struct survive_entry *e)
 {
     bool ordered = off_is_ordered(s, r), forced = ordered && r->order.force;
     bool listed = survive_rank(e, &s->cfg.self, &r->note.copy) >= 0;
+
     if (e->state == SURVIVE_ENDED || (e->state == SURVIVE_KEPT && !has_taken(s, r) && !forced))
         return false;
+
     if (is_target(s, r) && migration_has_guest(s, r))
         take(s, e, &r->note.incoming, 1);
+
     /* The witnesses let the target of a GIVEN entry in while the owner lives. */
     else if ((listed || forced) && s->stay != STAY_STOPPING &&
              (!is_self(s, &e->target.host) || is_due(s, r->owner_heard + e->lease)) &&
@@ -249,6 +269,7 @@ void taker_settled(struct survive *s, struct replica *r)
     const struct survive_entry *e = &r->note.entry;
     bool needless = e->state == SURVIVE_ENDED ||
                     (e->state == SURVIVE_KEPT && is_stale(s, r) && !has_taken(s, r));
+
     check_incoming(s, r);
     if (!migration_is_open(r) && owner_is_silent(s, r) && !off_has_last_copy(s, r) &&
         (needless || !survive_lists(e, &s->cfg.self, &r->note.copy)))

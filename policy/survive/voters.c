@@ -10,6 +10,7 @@
 static struct acquaintance *acquaintance_place(struct survive *s, const struct vi_id *host)
 {
     struct acquaintance *oldest = &s->acquaintance[0];
+
     for (unsigned i = 0; i < ACQUAINTANCES; i++) {
         struct acquaintance *a = &s->acquaintance[i];
         if (vi_id_equal(&a->voter.host, host) || vi_id_is_zero(&a->voter.host))
@@ -26,18 +27,22 @@ enum acquainted voters_acquaint(struct survive *s, const struct vi_id *host,
     struct acquaintance *a = acquaintance_place(s, host);
     struct survive_item hello = {.kind = ITEM_HELLO};
     bool silent;
+
     if (!vi_id_equal(&a->voter.host, host))
         *a = (struct acquaintance){.voter.host = *host, .heard = LONG_AGO, .asked = LONG_AGO};
     *out = a;
     if (s->now - a->heard < HEARD_BEATS * s->beat)
         return HOST_KNOWN;
+
     if (a->heard >= a->asked || s->now - a->asked > s->cfg.tenure)
         a->asking_since = s->now;
     silent = s->now - a->asking_since >= s->beat;
+
     if (s->now - a->asked >= (silent ? s->beat : s->retry)) {
         a->asked = s->now;
         outbox_put(s, host, &hello, false);
     }
+
     if (!silent)
         wake_at(s, a->asked + s->retry);
     return silent ? HOST_SILENT : HOST_ASKED;
@@ -48,6 +53,7 @@ void voters_greeted(struct survive *s, const struct vi_id *from, const struct su
     struct survive_item here = {
         .kind = ITEM_HERE, .life = s->cfg.life, .stay = s->stay, .ails = s->ails};
     struct acquaintance *a = acquaintance_place(s, from);
+
     if (item->kind == ITEM_HELLO) {
         outbox_put(s, from, &here, false);
     } else if (vi_id_equal(&a->voter.host, from)) {
@@ -73,6 +79,7 @@ static void find_candidates(struct survive *s, const struct vi_id *env,
 {
     struct vi_id hosts[SURVIVE_CANDIDATES];
     unsigned n = s->cfg.hooks.witnesses(s->cfg.hooks.arg, env, hosts);
+
     *out = (struct candidates){0};
     for (unsigned i = 0; i < n && out->n < most; i++) {
         const struct acquaintance *a;
@@ -98,9 +105,11 @@ static void add_voter(struct survive_entry *e, const struct survive_voter *voter
 bool voters_choose(struct survive *s, const struct replica *r, struct survive_entry *e)
 {
     struct candidates c;
+
     find_candidates(s, &r->facts.env, e, wanted_voters(r), STAY_DRAINED, &c);
     if (c.asking || c.n < WITNESSES_LEAST)
         return false;
+
     for (unsigned i = 0; i < c.n; i++)
         add_voter(e, &c.voter[i]);
     e->old_voters = e->new_voters;
@@ -112,6 +121,7 @@ bool voters_choose(struct survive *s, const struct replica *r, struct survive_en
 unsigned voters_answering(const struct survive *s, const struct replica *r, enum survive_stay worst)
 {
     unsigned voters = 0;
+
     for (unsigned i = 0; i < r->note.entry.n_voters; i++) {
         const struct voice *v = register_voice(r, &r->note.entry.voter[i]);
         if (v && v->spoke && v->stay <= worst && s->now - v->heard < answers_last(s))
@@ -124,6 +134,7 @@ unsigned voters_answering(const struct survive *s, const struct replica *r, enum
 unsigned voters_ailing(const struct survive *s, const struct replica *r)
 {
     unsigned voters = 0;
+
     for (unsigned i = 0; i < r->note.entry.n_voters; i++) {
         const struct voice *v = register_voice(r, &r->note.entry.voter[i]);
         if (v && v->ails && !is_self(s, &v->voter.host))
@@ -136,6 +147,7 @@ unsigned voters_ailing(const struct survive *s, const struct replica *r)
 static int weakest_voter(const struct survive *s, const struct replica *r, enum survive_stay *worst)
 {
     int drained = -1;
+
     for (unsigned i = 0; i < r->note.entry.n_voters; i++) {
         const struct voice *v = register_voice(r, &r->note.entry.voter[i]);
         if (!v)
@@ -148,6 +160,7 @@ static int weakest_voter(const struct survive *s, const struct replica *r, enum 
         if (v->stay == STAY_DRAINED)
             drained = (int)i;
     }
+
     *worst = STAY_ON;
     return drained;
 }
@@ -155,6 +168,7 @@ static int weakest_voter(const struct survive *s, const struct replica *r, enum 
 static void end_change(struct survive_entry *e)
 {
     struct survive_entry was = *e;
+
     e->n_voters = e->new_voters = 0;
     for (unsigned i = 0; i < was.n_voters; i++)
         if (was.new_voters & 1U << i)
@@ -167,9 +181,11 @@ static void begin_change(const struct survive *s, const struct replica *r, struc
                          int going, const struct survive_voter *coming)
 {
     struct survive_entry next = *e;
+
     for (unsigned i = 0; coming && i < e->n_voters; i++)
         if (vi_id_equal(&e->voter[i].host, &coming->host))
             going = (int)i; /* that host's earlier life */
+
     if (going >= 0)
         next.new_voters &= ~(1U << going);
     if (coming)
@@ -185,6 +201,7 @@ void voters_wish(struct survive *s, struct replica *r, struct survive_entry *e)
     enum survive_stay worst;
     int weakest = weakest_voter(s, r, &worst);
     struct candidates c;
+
     if (e->old_voters != e->new_voters) {
         end_change(e);
     } else if (e->state == SURVIVE_ENDED || s->stay == STAY_STOPPING) {

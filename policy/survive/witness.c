@@ -14,6 +14,7 @@
 static unsigned place_of(const struct survive *s, const struct vi_id *name)
 {
     unsigned low = 0, high = s->n_witnessed;
+
     while (low < high) {
         unsigned middle = (low + high) / 2;
         if (vi_id_compare(&s->witnessed[middle]->name, name) < 0)
@@ -46,11 +47,14 @@ struct witnessed *witness_add(struct survive *s, const struct vi_id *name)
 {
     unsigned i = place_of(s, name);
     struct witnessed *w;
+
     if (s->n_witnessed == SURVIVE_REGISTERS || witnessed_named(s, name))
         return NULL;
+
     w = calloc(1, sizeof *w);
     if (!w)
         return NULL;
+
     w->name = *name;
     w->lease_until = s->now;
     memmove(&s->witnessed[i + 1], &s->witnessed[i], (s->n_witnessed++ - i) * sizeof *s->witnessed);
@@ -63,6 +67,7 @@ static void forget_oldest(struct survive *s)
     struct survive_record removal = {.kind = SURVIVE_RECORD_REGISTER};
     struct witnessed *oldest = NULL;
     unsigned at;
+
     for (unsigned i = 0; i < s->n_witnessed; i++) {
         struct witnessed *w = s->witnessed[i];
         if (w->dirty)
@@ -73,9 +78,11 @@ static void forget_oldest(struct survive *s)
     }
     if (!oldest)
         return;
+
     removal.key = oldest->name;
     if (s->cfg.hooks.save(s->cfg.hooks.arg, &removal, 1))
         return;
+
     at = place_of(s, &oldest->name);
     memmove(&s->witnessed[at], &s->witnessed[at + 1],
             (--s->n_witnessed - at) * sizeof *s->witnessed);
@@ -108,8 +115,10 @@ static bool promise(struct survive *s, struct witnessed *w, const struct vi_id *
                     const struct survive_ballot *ballot)
 {
     int order = survive_ballot_compare(ballot, &w->memory.promised);
+
     if (order < 0 || kept_out_for(s, w, from))
         return false;
+
     if (order > 0) {
         w->memory.promised = *ballot;
         w->dirty = true;
@@ -123,9 +132,11 @@ static bool take_entry(struct survive *s, struct witnessed *w, const struct vi_i
 {
     struct survive_memory *m = &w->memory;
     int order = survive_stamp_compare(&q->stamp, &m->stamp);
+
     if (survive_ballot_compare(&q->stamp.ballot, &m->promised) < 0 || order < 0 ||
         (order > 0 && !q->has_entry))
         return false;
+
     if (order > 0) {
         vi_time left = w->lease_until - s->now;
         m->promised = q->stamp.ballot;
@@ -135,6 +146,7 @@ static bool take_entry(struct survive *s, struct witnessed *w, const struct vi_i
         w->dirty = true;
         reach(s, "survive.witness.written");
     }
+
     w->owner_leaves = q->leaves;
     if (vi_id_equal(from, &m->entry.owner.host) && w->lease_until < s->now + m->entry.lease)
         w->lease_until = s->now + m->entry.lease;
@@ -151,8 +163,10 @@ void witness_asked(struct survive *s, const struct vi_id *from, const struct sur
                              .stay = s->stay,
                              .ails = s->ails};
     struct witnessed *w = witnessed_named(s, &q->name);
+
     if (q->life != s->cfg.life)
         return;
+
     if (!w)
         w = first_heard_of(s, q);
     if (!w) {
@@ -161,6 +175,7 @@ void witness_asked(struct survive *s, const struct vi_id *from, const struct sur
             outbox_put(s, from, &a, false);
         return;
     }
+
     a.agrees = q->kind == ITEM_PEEK      ? true
                : q->kind == ITEM_PREPARE ? promise(s, w, from, &q->ballot)
                                          : take_entry(s, w, from, q);
