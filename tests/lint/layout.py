@@ -10,7 +10,7 @@ PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/keeper", "pe
         "peer/answers", "peer/service"]
 ORDERS = [
     ["gossip"],
-    ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/bulk", "overlay"],
+    ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/pack", "overlay/bulk", "overlay"],
     ["policy/host", "policy/sleep", "policy/handover", "policy/survive", "policy/envmove", "policy"],
     ["xen", "xen/disks", "xen/shared", "xen/stream", "xen/libxl", "xen/simulated"],
     PEER,
@@ -24,10 +24,11 @@ NOT_OF_THE_DAEMON = {"peer/supervisor", "peer/agent", "peer/setup", "peer/cli", 
 # What others may include. A folder that is not here shows all of its headers, but internal.h and *_internal.h never.
 PUBLIC = {
     "gossip": {"gossip.h"},
-    "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/bulk": set(),
+    "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/pack": set(),
+    "overlay/bulk": set(),
     "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
-    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "disk.h", "disks.h", "store.h", "host.h"}, "xen/stream": {"check.h"},
+    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "disk.h", "disks.h", "store.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/keys": {"keys.h"}, "peer/config": {"config.h"}, "peer/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/supervisor": {"supervisor.h", "notify.h"}, "peer/agent": {"agent.h"}, "peer/setup": {"setup.h"},
