@@ -1,0 +1,48 @@
+#include "overlay/pack/block.h"
+
+#include <sodium.h>
+#include <stdatomic.h>
+#include <string.h>
+
+_Static_assert(PACK_SALT == crypto_generichash_blake2b_SALTBYTES, "the salt is BLAKE2b's own");
+
+static atomic_size_t taken;
+
+bool block_is_zeros(const uint8_t *block)
+{
+    return !block[0] && memcmp(block, block + 1, VI_BLOCK - 1) == 0;
+}
+
+void block_name(const uint8_t *block, const uint8_t salt[PACK_SALT], uint8_t name[PACK_NAME])
+{
+    (void)crypto_generichash_blake2b_salt_personal(name, PACK_NAME, block, VI_BLOCK, NULL, 0, salt,
+                                                   NULL);
+}
+
+unsigned block_xor(uint8_t *out, const uint8_t *a, const uint8_t *b)
+{
+    unsigned differ = 0;
+
+    for (size_t at = 0; at < VI_BLOCK; at += sizeof(uint64_t)) {
+        uint64_t x, y;
+        memcpy(&x, a + at, sizeof x);
+        memcpy(&y, b + at, sizeof y);
+        x ^= y;
+        differ += x != 0;
+        memcpy(out + at, &x, sizeof x);
+    }
+    return differ;
+}
+
+bool pack_budget_take(size_t bytes)
+{
+    if (atomic_fetch_add(&taken, bytes) + bytes <= PACK_BUDGET)
+        return true;
+    pack_budget_return(bytes);
+    return false;
+}
+
+void pack_budget_return(size_t bytes)
+{
+    atomic_fetch_sub(&taken, bytes);
+}
