@@ -80,7 +80,11 @@ void bulk_finish(struct bulk *b, int err, const char *why)
 
 static void on_over(uv_async_t *a)
 {
-    bulk_finish(a->data, 0, NULL);
+    struct bulk *b = a->data;
+    if (b->carrier.done)
+        bulk_finish(b, 0, NULL);
+    else if (b->carrier.broken && b->broken)
+        b->broken(b->arg);
 }
 
 int bulk_copy_socket(const struct bulk *b)
@@ -166,7 +170,10 @@ static void flush(struct bulk *b)
 
 static void opened(struct bulk *b, const struct stream_event *ev)
 {
+    if (bulk_resumed(b, ev))
+        return;
     b->open = true;
+    memcpy(b->token, stream_token(b->stream), sizeof b->token);
     if (!b->sending) {
         b->from = ev->peer;
         b->fd = b->server->accept(b->server->arg, &ev->peer, ev->data, ev->len, &b->done, &b->arg);
@@ -285,7 +292,8 @@ static void on_connect(uv_connect_t *req, int status)
     if (b->finished)
         return;
     if (status < 0)
-        bulk_finish(b, VI_EIO, uv_strerror(status));
+        bulk_finish(b, b->continues && status == UV_ECONNREFUSED ? VI_EREFUSED : VI_EIO,
+                    uv_strerror(status));
     else
         bulk_connected(b);
 }
@@ -376,6 +384,13 @@ struct bulk *bulk_send_through(uv_loop_t *loop, const struct mesh_config *cfg, s
     b->has_hello = true;
     bulk_connect(b, relay, segment);
     return b;
+}
+
+void bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void *arg))
+{
+    b->carrier.pack = *o;
+    b->broken = broken;
+    stream_wish(b->stream, broken ? STREAM_RESUMABLE : STREAM_PACKED);
 }
 
 void bulk_open_within(struct bulk *b, vi_time span)

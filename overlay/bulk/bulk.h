@@ -11,6 +11,8 @@
 #include <uv.h>
 
 #include "overlay/bulk/stream.h"
+#include "overlay/pack/packer.h"
+#include "overlay/pack/unpacker.h"
 
 #define BULK_STREAMS_MAX 64
 #define BULK_LASTING_MAX 192 /* further incoming streams, for those that stay open for good */
@@ -82,6 +84,26 @@ struct bulk *bulk_send_through(uv_loop_t *loop, const struct mesh_config *cfg, s
                                const uint8_t token[BULK_TOKEN], const uint8_t x[CERT_KEY],
                                const struct vi_id *peer, const void *purpose, size_t len, int fd,
                                uint64_t bandwidth, bulk_done *done, void *arg);
+/* Call this at once after bulk_send…(). The stream is packed if the receiver knows how. With
+ * `broken` it also outlives its connection: that is called with done()'s argument twice a second,
+ * until there is a new one or the stream has given up. */
+void bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void *arg));
+/* For the receiver, from within bulk_accept, once that has set done()'s argument. */
+void bulk_server_unpack(struct bulk_server *s, const void *done_arg,
+                        const struct unpack_options *o);
+
+/* A new connection for a broken stream is made like a stream of its own, with this purpose, and
+ * then given to bulk_continues(). Its done() gets 0 when the old one has taken it
+ * over. Cancel it at the latest in the old one's done(). */
+#define BULK_RESUME_PURPOSE (8 + STREAM_TOKEN)
+void bulk_resume_purpose(const struct bulk *old, uint8_t purpose[BULK_RESUME_PURPOSE]);
+void bulk_continues(struct bulk *b, struct bulk *old);
+/* Ends a broken stream with the cause of its break. */
+void bulk_stays_broken(struct bulk *b);
+/* Is this the purpose of a new connection for a stream that comes from this peer? */
+bool bulk_server_resumes(const struct bulk_server *s, const struct vi_id *peer,
+                         const uint8_t *purpose, size_t len);
+
 /* Gives the stream up if it isn't open after this time. Without this call it is BULK_HANDSHAKE. */
 void bulk_open_within(struct bulk *b, vi_time span);
 /* Has the other side answered? Nothing is read from the descriptor before that. This may also be

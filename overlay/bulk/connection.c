@@ -22,3 +22,9 @@ size_t connection_waiting(int tcp)
     int bytes = 0;
     return ioctl(tcp, SIOCOUTQ, &bytes) == 0 && bytes > 0 ? (size_t)bytes : 0;
 }
+
+void connection_limit_unsent(int tcp, size_t bytes)
+{
+    unsigned most = (unsigned)bytes;
+    (void)setsockopt(tcp, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &most, sizeof most);
+}

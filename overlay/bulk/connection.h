@@ -10,5 +10,7 @@
 vi_time connection_round_trip(int tcp);
 /* Bytes that were written and that the other side hasn't acknowledged. */
 size_t connection_waiting(int tcp);
+/* It takes no more while so many bytes haven't been sent once. */
+void connection_limit_unsent(int tcp, size_t bytes);
 
 #endif

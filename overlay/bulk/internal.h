@@ -33,7 +33,10 @@ struct bulk {
     uint8_t in[HAND_BYTES];
     bool carried; /* the carrier has its thread */
     struct carrier carrier;
-    uv_async_t over; /* the thread has ended */
+    uv_async_t over; /* the thread has ended, or its connection is broken */
+    void (*broken)(void *arg);
+    uint8_t token[STREAM_TOKEN]; /* of the stream's first connection */
+    struct bulk *continues;      /* sender: this is only a new connection for that one */
 };
 
 LIST_HEAD(bulk_list, bulk);
@@ -66,6 +69,10 @@ int bulk_copy_socket(const struct bulk *b);
 /* Gives the stream up, or ends it after a failure. When this returns, nothing is sent or written
  * any more. */
 void bulk_finish(struct bulk *b, int err, const char *why);
+
+/* resume.c */
+/* The connection is open. If it is a new one for an older stream, it ends here: returns true. */
+bool bulk_resumed(struct bulk *b, const struct stream_event *ev);
 
 /* server.c */
 void bulk_server_left(struct bulk_server *s); /* one of server.n has ended */

@@ -255,6 +255,13 @@ static struct bulk *came_for(const struct bulk_server *s, const void *done_arg)
     return NULL;
 }
 
+void bulk_server_unpack(struct bulk_server *s, const void *done_arg, const struct unpack_options *o)
+{
+    struct bulk *b = came_for(s, done_arg);
+    if (b && !b->carried)
+        b->carrier.unpack = *o;
+}
+
 void bulk_server_cancel(struct bulk_server *s, const void *done_arg)
 {
     struct bulk *b = s ? came_for(s, done_arg) : NULL;

@@ -15,7 +15,13 @@
  * connection takes what is there, and few bytes have to move when the rest of a record comes. */
 #define IN_MAX (4 * RECORD_MAX)
 
-enum { REC_PURPOSE = 1, REC_DATA = 2, REC_END = 3 };
+/* A stream has no use for the index in a hello. The released versions say 1, and ignore it. */
+#define INDEX_KNOWS_FORMS 2
+
+enum { REC_PURPOSE = 1, REC_DATA, REC_END, REC_NOTE, REC_PACKED_PURPOSE, REC_RESUMABLE_PURPOSE };
+static const uint8_t purpose_records[] = {[STREAM_PLAIN] = REC_PURPOSE,
+                                          [STREAM_PACKED] = REC_PACKED_PURPOSE,
+                                          [STREAM_RESUMABLE] = REC_RESUMABLE_PURPOSE};
 enum state { WAIT_INIT, WAIT_RESPONSE, WAIT_PURPOSE, OPEN, FAILED };
 
 struct direction {
@@ -28,6 +34,8 @@ struct direction {
 struct stream {
     const struct mesh_config *cfg;
     enum state state;
+    enum stream_form form;
+    uint8_t token[NOISE_HASH];
     enum noise_cipher cipher;
     unsigned ciphers;
     vi_time wall;
@@ -174,6 +182,13 @@ int stream_put(struct stream *s, size_t len)
     return err;
 }
 
+int stream_note(struct stream *s, const void *data, size_t len)
+{
+    if (s->state != OPEN || s->tx.ended || s->form == STREAM_PLAIN || len > STREAM_RECORD)
+        return VI_ESTATE;
+    return record(s, REC_NOTE, data, len);
+}
+
 int stream_end(struct stream *s)
 {
     int err;
@@ -214,7 +229,7 @@ static int hand_write(struct stream *s)
                              .newest = MESH_WIRE,
                              .ciphers = s->ciphers,
                              .queues = 1,
-                             .index = 1,
+                             .index = INDEX_KNOWS_FORMS,
                              .cert = &s->cfg->cert};
     uint8_t hello[HAND_MAX], msg[HAND_MAX];
     size_t n;
@@ -255,6 +270,8 @@ static int hand_read(struct stream *s, const uint8_t *msg, size_t len)
         err = VI_EAUTH;
     if (err)
         return err;
+    if (h.index < INDEX_KNOWS_FORMS)
+        s->form = STREAM_PLAIN;
     s->cipher = mesh_cipher_choose(s->ciphers, h.ciphers);
     return s->ciphers & 1U << s->cipher ? 0 : VI_EPROTO;
 }
@@ -267,6 +284,7 @@ static int keys(struct stream *s)
 
     noise_export(&s->hs, "violin from initiator", s->hs.initiator ? tx : rx);
     noise_export(&s->hs, "violin from responder", s->hs.initiator ? rx : tx);
+    noise_export(&s->hs, "violin token", s->token);
     mesh_queue_key(tx, s->cipher, 0, s->tx.key);
     mesh_queue_key(rx, s->cipher, 0, s->rx.key);
     sodium_memzero(tx, sizeof tx);
@@ -332,6 +350,21 @@ void stream_free(struct stream *s)
     free(s);
 }
 
+void stream_wish(struct stream *s, enum stream_form form)
+{
+    s->form = form;
+}
+
+enum stream_form stream_form(const struct stream *s)
+{
+    return s->form;
+}
+
+const uint8_t *stream_token(const struct stream *s)
+{
+    return s->token;
+}
+
 /* ---- receiving ------------------------------------------------------------------------------- */
 
 static void fail(struct stream *s, struct stream_event *ev, int err)
@@ -362,7 +395,7 @@ static void hand_whole(struct stream *s, struct stream_event *ev, const uint8_t 
     if (!err)
         err = keys(s);
     if (!err && !answers)
-        err = record(s, REC_PURPOSE, s->purpose, s->purpose_len);
+        err = record(s, purpose_records[s->form], s->purpose, s->purpose_len);
     if (err)
         fail(s, ev, err);
     else if (answers)
@@ -375,16 +408,19 @@ static void hand_whole(struct stream *s, struct stream_event *ev, const uint8_t 
 static void record_whole(struct stream *s, struct stream_event *ev, uint8_t *p, size_t len)
 {
     uint8_t kind = p[3];
+    const uint8_t *purpose = memchr(purpose_records, kind, sizeof purpose_records);
     int err = aead_open(&s->rx.aead, s->rx.n++, p, 4, p + 4, len + NOISE_TAG);
 
     if (!err && s->rx.n == STREAM_REKEY)
         err = rekey(&s->rx, s->cipher, false);
     if (err) {
         fail(s, ev, err);
-    } else if (s->state == WAIT_PURPOSE && kind == REC_PURPOSE && len <= STREAM_PURPOSE) {
+    } else if (s->state == WAIT_PURPOSE && purpose && len <= STREAM_PURPOSE) {
+        s->form = (enum stream_form)(purpose - purpose_records);
         open_event(s, ev, p + 4, len);
-    } else if (s->state == OPEN && kind == REC_DATA && len) {
-        ev->kind = STREAM_DATA;
+    } else if (s->state == OPEN && len &&
+               (kind == REC_DATA || (kind == REC_NOTE && s->form != STREAM_PLAIN))) {
+        ev->kind = kind == REC_DATA ? STREAM_DATA : STREAM_NOTE;
         ev->data = p + 4;
         ev->len = len;
     } else if (s->state == OPEN && kind == REC_END && !len) {

@@ -20,13 +20,22 @@
 #define STREAM_PURPOSE 256        /* most bytes of the purpose */
 #define STREAM_REKEY   (1U << 16) /* records with one key (4 GiB) */
 #define STREAM_OUT_MAX (4U << 20) /* most bytes that wait to be sent */
+#define STREAM_TOKEN   16
 
 struct stream;
+
+/* What the records carry. The released versions know only the first. */
+enum stream_form {
+    STREAM_PLAIN,    /* the initiator's bytes */
+    STREAM_PACKED,   /* messages in both directions (overlay/pack/), and notes */
+    STREAM_RESUMABLE /* the same, and another stream may go on where this one breaks */
+};
 
 enum stream_event_kind {
     STREAM_NONE,  /* nothing has happened (yet) */
     STREAM_OPEN,  /* the other side is authenticated; a responder also gets the purpose */
     STREAM_DATA,  /* plaintext has arrived */
+    STREAM_NOTE,  /* the same, from stream_note() */
     STREAM_END,   /* the other side has ended its direction properly */
     STREAM_FAILED /* `err` says why; nothing more will come, so close the connection */
 };
@@ -48,6 +57,12 @@ struct stream *stream_new(const struct mesh_config *cfg, struct vi_rng *rng,
                           const uint8_t *remote_x, const struct vi_id *remote_id,
                           const void *purpose, size_t purpose_len, vi_time now);
 void stream_free(struct stream *s);
+/* The initiator says this before STREAM_OPEN. It gets STREAM_PLAIN if the responder knows no other.
+ */
+void stream_wish(struct stream *s, enum stream_form form);
+/* After STREAM_OPEN: what both have agreed on, and a secret that only they know. */
+enum stream_form stream_form(const struct stream *s);
+const uint8_t *stream_token(const struct stream *s);
 
 /* Takes bytes from the connection, and sets *used. Call it again with the rest until the event is
  * STREAM_NONE and everything is used. */
@@ -72,6 +87,8 @@ int stream_write(struct stream *s, const void *data, size_t len, size_t *used);
  * may be written. It is valid until the next call. */
 uint8_t *stream_place(struct stream *s);
 int stream_put(struct stream *s, size_t len);
+/* One record beside the data; not in a plain stream. Returns 0, VI_EAGAIN or VI_ESTATE. */
+int stream_note(struct stream *s, const void *data, size_t len);
 /* Ends our direction with an end marker. Returns 0, VI_EAGAIN or VI_ESTATE. */
 int stream_end(struct stream *s);
 

@@ -1,6 +1,7 @@
 /* Tries the ways to open a bulk stream: DIRECT, then REVERSE, then RELAY. A way that is refused or
  * doesn't open in time leads to the next, and the last one's error is the dial's. Once a stream is
- * open, its end is the end of the dial, and no other way is tried.
+ * open, its end is the end of the dial, and no other way is tried. If it resumes, its own way is
+ * tried again and again while its connection is broken.
  *
  * Bodies of the questions, in bytes: CALL_CONNECT has the kind (1), a token (16), the relay's id
  * (16, zero for BULK_REVERSE) and the stream's purpose. CALL_SPLICE has a token (16) and the id of
@@ -21,6 +22,7 @@
 #define DIRECT_UNLIKELY (2 * VI_SEC) /* the peer is behind a NAT, or relayed */
 #define REVERSE_TIME    (4 * VI_SEC)
 #define RELAY_TIME      (10 * VI_SEC)
+#define REFUSALS_MAX    3 /* in a row, and the receiver is taken to be gone */
 #define CONNECT_HEAD    (1 + BULK_TOKEN + VI_ID_SIZE)
 
 enum stage { DIRECT, REVERSE, RELAY };
@@ -34,6 +36,11 @@ struct dial {
     uint64_t bandwidth;
     enum stage stage;
     struct bulk *bulk;
+    bool packs, resumes;
+    struct pack_options pack;
+    struct bulk *again; /* a new connection for `bulk` is being made */
+    bool splicing;      /* or the relay is asked for one */
+    unsigned refusals;
     bool cancelled, over;
     bool silent;     /* the peer's TCP port can't be reached from here */
     unsigned asking; /* open questions; the dial isn't freed before they end */
@@ -91,7 +98,7 @@ static bool key_of(struct daemon *d, const struct vi_id *peer, uint8_t x[CERT_KE
 
 static void release(struct dial *l)
 {
-    if (!l->over || l->asking)
+    if (!l->over || l->asking || l->again)
         return;
     free(l);
 }
@@ -102,6 +109,8 @@ static void end(struct dial *l, int err, const char *why, uint64_t bytes)
     void *arg = l->arg;
     close(l->fd);
     l->over = true;
+    if (l->again)
+        bulk_cancel(l->again);
     release(l);
     done(arg, err, why, bytes);
 }
@@ -176,7 +185,75 @@ void net_dial_limit(struct dial *l, uint64_t bandwidth)
         bulk_limit(l->bulk, bandwidth);
 }
 
+/* ---- a new connection for an open stream ---- */
+
+static bool is_open(const struct dial *l)
+{
+    return l->bulk && bulk_opened(l->bulk);
+}
+
+static void on_broken(void *arg)
+{
+    struct dial *l = arg;
+    if (l->again || l->splicing)
+        return;
+    bulk_resume_purpose(l->bulk, l->purpose);
+    l->purpose_len = BULK_RESUME_PURPOSE;
+    attempt(l, NULL);
+}
+
+static void count_refusal(struct dial *l)
+{
+    if (l->bulk && ++l->refusals >= REFUSALS_MAX)
+        bulk_stays_broken(l->bulk);
+}
+
+static void on_again_done(void *arg, int err, const char *why, uint64_t bytes)
+{
+    struct dial *l = arg;
+    (void)why;
+    (void)bytes;
+
+    l->again = NULL;
+    if (err == VI_EREFUSED)
+        count_refusal(l);
+    if (!err) {
+        l->refusals = 0;
+        vi_log(VI_LOG_INFO, "stream", "to %s: the connection broke, and a new one is made",
+               net_member_name(l->d, &l->peer));
+    }
+    release(l);
+}
+
 /* ---- attempts ---- */
+
+static bulk_done *done_of(const struct dial *l)
+{
+    return is_open(l) ? on_again_done : on_done;
+}
+
+/* Takes the connection that is being made, and returns it. b may be NULL. */
+static struct bulk *begun(struct dial *l, struct bulk *b, vi_time within)
+{
+    if (!b)
+        return NULL;
+    bulk_open_within(b, within);
+    if (is_open(l)) {
+        bulk_continues(b, l->bulk);
+        return l->again = b;
+    }
+    if (l->packs)
+        bulk_pack(b, &l->pack, l->resumes ? on_broken : NULL);
+    return l->bulk = b;
+}
+
+void net_dial_pack(struct dial *l, const struct pack_options *o, bool resumes)
+{
+    l->packs = true;
+    l->resumes = resumes;
+    l->pack = *o;
+    bulk_pack(l->bulk, o, resumes ? on_broken : NULL);
+}
 
 /* The other side has answered a question. If it refuses, this way is given up at once. */
 static void answered(struct dial *l, enum stage stage, int err)
@@ -184,6 +261,10 @@ static void answered(struct dial *l, enum stage stage, int err)
     l->asking--;
     if (err && !l->over && l->stage == stage && l->bulk && !bulk_opened(l->bulk))
         bulk_cancel(l->bulk);
+    if (err == VI_EREFUSED && l->again) {
+        bulk_cancel(l->again);
+        count_refusal(l);
+    }
     release(l);
 }
 
@@ -232,25 +313,37 @@ static void direct(struct dial *l)
     int fd = copy_fd(l);
     (void)address_of(d, &l->peer, &to, &likely); /* without an address this way fails at once */
     if (fd >= 0)
-        l->bulk =
-            bulk_send(&d->loop, &d->net->mesh_cfg, &d->rng, &to, segment_of(d, &l->peer), l->x,
-                      &l->peer, l->purpose, l->purpose_len, fd, l->bandwidth, on_done, l);
-    if (l->bulk)
-        bulk_open_within(l->bulk, likely ? DIRECT_TIME : DIRECT_UNLIKELY);
+        (void)begun(l,
+                    bulk_send(&d->loop, &d->net->mesh_cfg, &d->rng, &to, segment_of(d, &l->peer),
+                              l->x, &l->peer, l->purpose, l->purpose_len, fd, l->bandwidth,
+                              done_of(l), l),
+                    likely ? DIRECT_TIME : DIRECT_UNLIKELY);
 }
 
 static void reverse(struct dial *l)
 {
+    struct bulk *b = NULL;
     int fd = copy_fd(l);
     vi_rng_bytes(&l->d->rng, l->token, sizeof l->token);
     if (fd >= 0)
-        l->bulk = bulk_send_await(l->d->net->bulk, l->token, l->x, &l->peer, l->purpose,
-                                  l->purpose_len, fd, l->bandwidth, on_done, l);
-    if (!l->bulk)
-        return;
-    bulk_open_within(l->bulk, REVERSE_TIME);
-    if (ask_to_connect(l, BULK_REVERSE))
-        bulk_cancel(l->bulk);
+        b = bulk_send_await(l->d->net->bulk, l->token, l->x, &l->peer, l->purpose, l->purpose_len,
+                            fd, l->bandwidth, done_of(l), l);
+    if (begun(l, b, REVERSE_TIME) && ask_to_connect(l, BULK_REVERSE))
+        bulk_cancel(b);
+}
+
+static bool join_at_relay(struct dial *l, const struct mesh_addr *to)
+{
+    struct daemon *d = l->d;
+    struct bulk *b = NULL;
+    int fd = copy_fd(l);
+    if (fd >= 0)
+        b = bulk_send_through(&d->loop, &d->net->mesh_cfg, &d->rng, to, segment_of(d, &l->relay),
+                              l->token, l->x, &l->peer, l->purpose, l->purpose_len, fd,
+                              l->bandwidth, done_of(l), l);
+    if (begun(l, b, RELAY_TIME) && ask_to_connect(l, BULK_JOIN))
+        bulk_cancel(b);
+    return b != NULL;
 }
 
 /* The relay has answered. If it agrees, it now waits for both sides to connect. */
@@ -260,10 +353,16 @@ static void on_splice(void *arg, int err, const uint8_t *body, size_t len)
     struct daemon *d = l->d;
     struct mesh_addr to;
     bool likely;
-    int fd;
     (void)body;
     (void)len;
     l->asking--;
+    l->splicing = false;
+    if (l->over || is_open(l)) {
+        if (!l->over && !err && address_of(d, &l->relay, &to, &likely))
+            (void)join_at_relay(l, &to);
+        release(l);
+        return;
+    }
     if (l->cancelled) {
         end(l, VI_ECANCELED, "given up", 0);
         return;
@@ -274,18 +373,8 @@ static void on_splice(void *arg, int err, const uint8_t *body, size_t len)
                          : "neither host can connect to the other");
         return;
     }
-    fd = copy_fd(l);
-    if (fd >= 0)
-        l->bulk = bulk_send_through(&d->loop, &d->net->mesh_cfg, &d->rng, &to,
-                                    segment_of(d, &l->relay), l->token, l->x, &l->peer, l->purpose,
-                                    l->purpose_len, fd, l->bandwidth, on_done, l);
-    if (!l->bulk) {
+    if (!join_at_relay(l, &to))
         end(l, VI_ENOMEM, "out of memory", 0);
-        return;
-    }
-    bulk_open_within(l->bulk, RELAY_TIME);
-    if (ask_to_connect(l, BULK_JOIN))
-        bulk_cancel(l->bulk);
 }
 
 static int through_relay(struct dial *l)
@@ -296,7 +385,9 @@ static int through_relay(struct dial *l)
     vi_rng_bytes(&l->d->rng, l->token, sizeof l->token);
     memcpy(body, l->token, BULK_TOKEN);
     memcpy(body + BULK_TOKEN, l->peer.b, VI_ID_SIZE);
-    return ask(l, &l->relay, CALL_SPLICE, body, sizeof body, on_splice);
+    int err = ask(l, &l->relay, CALL_SPLICE, body, sizeof body, on_splice);
+    l->splicing = !err;
+    return err;
 }
 
 /* Tries the way that l->stage names. why: what went wrong with the one before, or NULL. */
@@ -310,7 +401,7 @@ static void attempt(struct dial *l, const char *why)
         direct(l);
     else if (l->stage == REVERSE)
         reverse(l);
-    else if (through_relay(l)) {
+    else if (through_relay(l) && !is_open(l)) {
         end_unopened(l, VI_EIO, why ? why : "neither host can connect to the other");
         return;
     }
@@ -359,7 +450,8 @@ int net_dial_connect(struct daemon *d, const struct vi_id *from, const uint8_t *
     if (len < CONNECT_HEAD + VI_ID_SIZE || (body[0] != BULK_REVERSE && body[0] != BULK_JOIN))
         return VI_EPROTO;
     if (keyring_revoked(d->keyring, from) || !d->net->bulk ||
-        !d->net->hooks->expects(d, from, body + CONNECT_HEAD, len - CONNECT_HEAD))
+        !(bulk_server_resumes(d->net->bulk, from, body + CONNECT_HEAD, len - CONNECT_HEAD) ||
+          d->net->hooks->expects(d, from, body + CONNECT_HEAD, len - CONNECT_HEAD)))
         return VI_EREFUSED;
     if (body[0] == BULK_JOIN)
         memcpy(whom.b, body + 1 + BULK_TOKEN, VI_ID_SIZE);

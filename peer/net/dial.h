@@ -17,9 +17,12 @@ struct dial;
 struct dial *net_dial(struct daemon *d, const struct vi_id *peer, const void *purpose, size_t len,
                       int fd, uint64_t bandwidth, bulk_done *done, void *arg, char *why,
                       size_t cap);
+/* Call this at once after net_dial(). The stream is packed if the peer knows how. If it `resumes`,
+ * a connection that breaks is made again, by the same way. */
+void net_dial_pack(struct dial *l, const struct pack_options *o, bool resumes);
 /* Ends the stream; done is called later, with VI_ECANCELED. */
 void net_dial_cancel(struct dial *l);
-/* Bytes sent so far. */
+/* Bytes taken from the descriptor so far. */
 uint64_t net_dial_bytes(const struct dial *l);
 void net_dial_figures(const struct dial *l, struct bulk_figures *f);
 vi_time net_dial_carried_at(const struct dial *l);

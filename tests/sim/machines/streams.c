@@ -46,6 +46,11 @@ struct bulk *__wrap_bulk_send_await(struct bulk_server *s, const uint8_t token[B
                                     const uint8_t x[CERT_KEY], const struct vi_id *peer,
                                     const void *purpose, size_t len, int fd, uint64_t bandwidth,
                                     bulk_done *done, void *arg);
+void __wrap_bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void *arg));
+void __wrap_bulk_server_unpack(struct bulk_server *s, const void *done_arg,
+                               const struct unpack_options *o);
+bool __wrap_bulk_server_resumes(const struct bulk_server *s, const struct vi_id *peer,
+                                const uint8_t *purpose, size_t len);
 void __wrap_bulk_open_within(struct bulk *b, vi_time span);
 bool __wrap_bulk_opened(const struct bulk *b);
 int __wrap_bulk_server_dial(struct bulk_server *s, const struct mesh_addr *to, unsigned segment,
@@ -180,6 +185,25 @@ struct bulk *__wrap_bulk_send_await(struct bulk_server *s, const uint8_t token[B
     (void)s, (void)token;
     return __wrap_bulk_send(NULL, NULL, NULL, &nowhere, 0, x, peer, purpose, len, fd, bandwidth,
                             done, arg);
+}
+
+/* These streams are plain, as to a host that can't unpack. */
+void __wrap_bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void *arg))
+{
+    (void)b, (void)o, (void)broken;
+}
+
+void __wrap_bulk_server_unpack(struct bulk_server *s, const void *done_arg,
+                               const struct unpack_options *o)
+{
+    (void)s, (void)done_arg, (void)o;
+}
+
+bool __wrap_bulk_server_resumes(const struct bulk_server *s, const struct vi_id *peer,
+                                const uint8_t *purpose, size_t len)
+{
+    (void)s, (void)peer, (void)purpose, (void)len;
+    return false;
 }
 
 void __wrap_bulk_open_within(struct bulk *b, vi_time span)
