@@ -160,6 +160,15 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
     return d->ops->serve(d, &q->handover, &q->disk, fd, hashes, on_done, j);
 }
 
+static int lend(struct agent_job *j, struct disks *d)
+{
+    int fd = j->fd;
+    if (!is_stream(fd) || !d->ops->lend)
+        return VI_EINVAL;
+    j->fd = -1;
+    return d->ops->lend(d, fd, on_done, j);
+}
+
 static int carry_out(struct agent_job *j, struct disks *d, const char **why)
 {
     const struct disks_ops *o = d->ops;
@@ -185,6 +194,7 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_MIRROR:
     case AGENT_DISK_SALVAGE:
     case AGENT_DISK_SERVE: return copy(j, d, why);
+    case AGENT_DISK_LEND: return lend(j, d);
     case AGENT_DISK_FINISH: return o->finish(d, &q->handover, &q->disk, on_done, j);
     case AGENT_DISK_UNMIRROR: return o->unmirror(d, &q->handover, &q->disk, on_done, j);
     case AGENT_DISK_RETIRE: return o->retire(d, &q->handover, &q->disk, q->generation, on_done, j);

@@ -127,6 +127,12 @@ static int op_serve(struct disks *s, const struct vi_id *handover, const struct 
     return copy(s, &q, fd, hashes, DONE_CALL(done, arg));
 }
 
+static int op_lend(struct disks *s, int fd, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_LEND};
+    return agent_call_with_stream(client_of(s), &q, DONE_CALL(done, arg), fd);
+}
+
 static int op_finish(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                      hv_done *done, void *arg)
 {
@@ -250,6 +256,7 @@ const struct disks_ops agent_disks_ops = {
     .complete = op_complete,
     .own = op_own,
     .discard = op_discard,
+    .lend = op_lend,
     .standby_make = op_standby_make,
     .standby_mirror = op_standby_mirror,
     .standby_serve = op_standby_serve,

@@ -184,6 +184,7 @@ static const struct method methods[AGENT_COUNT] = {
         F_BOOL(agent_request, base),
         F_TEXT(agent_request, wish))},
     [AGENT_DISK_SERVE] = COPY("disk.serve"),
+    [AGENT_DISK_LEND] = {"disk.lend", 0, NO_PARAMS},
     [AGENT_DISK_COMPLETE] = {"disk.complete", STEP, PARAMS(DISK_OF)},
     [AGENT_DISK_OWN] = {"disk.own", STEP, PARAMS(DISK_OF, GENERATION)},
     [AGENT_DISK_DISCARD] = {"disk.discard", STEP, PARAMS(DISK_OF)},
@@ -209,7 +210,8 @@ bool agent_request_has_stream(const struct agent_request *q)
 
 bool agent_request_on_disk(const struct agent_request *q)
 {
-    return q->method == AGENT_DISK_LIST || methods[q->method].is & (ON_DISK | ON_SET);
+    return q->method == AGENT_DISK_LIST || q->method == AGENT_DISK_LEND ||
+           methods[q->method].is & (ON_DISK | ON_SET);
 }
 
 bool agent_may_touch(const struct hv_guest *g)

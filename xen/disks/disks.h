@@ -76,6 +76,14 @@ typedef void disks_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint6
 /* Called once before `done` of salvage(), if anything is lost. */
 typedef void disks_lost(void *arg, const struct disk_damage *damage);
 
+/* A request at the socket of lend(), as this machine stores it. The answer is a byte: 1, and the
+ * blocks follow, or 0. */
+struct disk_loan {
+    struct vi_id id;
+    uint64_t offset, len; /* whole blocks of 4 KiB */
+};
+#define DISK_LOAN_MAX (1U << 20)
+
 struct disks;
 
 struct disks_ops {
@@ -167,6 +175,11 @@ struct disks_ops {
     /* Removes the arriving copy, and ends its serve(). */
     int (*discard)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                    hv_done *done, void *arg);
+
+    /* Answers requests for the blocks of any copy here, until the other end of the stream socket fd
+     * is closed. They needn't be of one instant, or be what a guest would read: the caller knows
+     * their hashes. May be NULL. */
+    int (*lend)(struct disks *s, int fd, hv_done *done, void *arg);
 
     /* ---- standby copies; `copy` is the id that the standby has given its copy */
 

@@ -647,6 +647,7 @@ static const struct disks_ops ops = {
     .complete = disk_way_complete,
     .own = op_own,
     .discard = op_discard,
+    .lend = disk_lend,
     .standby_make = disk_standby_make,
     .standby_mirror = disk_way_standby_mirror,
     .standby_serve = disk_way_standby_serve,

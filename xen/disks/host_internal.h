@@ -44,6 +44,7 @@ struct disk_job {
     struct disk_set_work *set; /* backup, restore */
     struct disk_way *way;      /* mirror, serve */
     uint64_t deadline;         /* complete: as uv_now(); 0: none */
+    int fd;                    /* lend */
 };
 
 /* One side of a copy. After it has ended, its result is remembered until something else is done to
@@ -118,7 +119,7 @@ struct disk_host {
     struct disk_way *ways;
     struct disk_ailing *ailing;
     struct disk_set_work *sets;
-    unsigned n_running, n_jobs;
+    unsigned n_running, n_jobs, n_lenders;
     struct disk_job *making; /* disks that are being made */
     pthread_t thread;
     pthread_mutex_t lock; /* protects what follows */
@@ -226,6 +227,9 @@ int disk_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *d
 bool disk_in_set(struct disk_host *h, const struct vi_id *id, bool restored);
 /* Has the disk's backup end soon. */
 void disk_backup_give_way(struct disk_host *h, const struct vi_id *id);
+
+/* ---- host_lend.c */
+int disk_lend(struct disks *s, int fd, hv_done *done, void *arg);
 
 /* ---- host_make.c */
 int disk_make_convert(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
