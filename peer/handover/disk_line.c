@@ -65,6 +65,8 @@ static int dial(struct disk_line *l, enum disk_way way, char *why, size_t cap)
                        s, why, cap);
     if (!s->dial)
         return VI_ENOTFOUND;
+    if (l->resumes)
+        net_dial_pack(s->dial, way == DISK_DATA ? &l->pack : &(struct pack_options){0}, true);
     s->open = true;
     ++*l->refs;
     return 0;

@@ -29,7 +29,11 @@ struct disk_line {
     struct vi_id peer;
     bool source, hashes;
     uint64_t bandwidth; /* KiB/s with which a stream from here begins; 0: no limit */
-    unsigned *refs;     /* grows for each stream that opens; `ended` takes that back */
+    /* Of a migration: its streams outlive a connection, and DISK_DATA is packed so. A standby's
+     * aren't: its guest could try for ever what compresses how well. */
+    bool resumes;
+    struct pack_options pack;
+    unsigned *refs; /* grows for each stream that opens; `ended` takes that back */
     void (*ended)(void *arg, enum disk_way way, int err, const char *why);
     void *arg;
 

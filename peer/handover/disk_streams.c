@@ -12,6 +12,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/handover/disk_line.h"
+#include "xen/disks/blocks.h"
 
 struct moving_disk {
     struct disk_move *move;
@@ -73,6 +74,8 @@ static struct disk_move *move_new(struct daemon *d, const struct vi_id *handover
                                         .source = source,
                                         .hashes = l->disk.base,
                                         .bandwidth = (uint64_t)d->cfg.migration_bandwidth * 1024,
+                                        .resumes = true,
+                                        .pack = packing_for(d, g, &disk_blocks),
                                         .refs = &m->refs,
                                         .ended = on_stream_done,
                                         .arg = l};
@@ -320,6 +323,8 @@ static int let_data_in(struct daemon *d, const struct vi_id *handover, const str
     fd = serve(&m->line[i]) ? disk_line_let_in(&m->line[i].streams, DISK_DATA, done, done_arg) : -1;
     if (fd < 0)
         end_line(&m->line[i]);
+    else
+        packing_let_in(d, v.guest, &m->line[i].disk, *done_arg);
     release(m);
     return fd;
 }
@@ -449,6 +454,7 @@ void handover_disks_turn(struct daemon *d, vi_time now)
     if (now < d->streams->next_disks_turn)
         return;
     d->streams->next_disks_turn = now + VI_SEC;
+    packing_tidy(d, false);
     LIST_FOREACH (m, &d->streams->disk_moves, link) {
         if (!m->source)
             continue;

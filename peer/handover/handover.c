@@ -16,6 +16,7 @@
 #include "peer/base/log.h"
 #include "peer/images/images.h"
 #include "peer/daemon/rpc_fields.h"
+#include "xen/stream/pages.h"
 
 /* What a callback needs to know about the question it answers. Freed by the callback. */
 struct waiting {
@@ -222,6 +223,7 @@ static void on_stream_done(void *arg, int err, const char *why, uint64_t bytes)
     struct handover_event ev = {.kind = HANDOVER_EV_STREAM, .id = w->id, .err = err, .why = why};
     if (t) {
         t->dial = NULL;
+        t->incoming = NULL;
         handover_rounds_stream_ended(t);
         t->bytes = bytes;
         if (err && !bytes)
@@ -257,6 +259,9 @@ static int start_stream(struct daemon *d, const struct handover_effect *fx, int 
         free(w);
         return VI_ENOTFOUND;
     }
+
+    struct pack_options pack = packing_for(d, fx->guest, &stream_pages);
+    net_dial_pack(t->dial, &pack, true);
     return 0;
 }
 
@@ -420,6 +425,8 @@ static void end_stream(struct daemon *d, const struct vi_id *id)
         return;
     if (t->dial)
         net_dial_cancel(t->dial);
+    if (t->incoming) /* it may be waiting for a new connection */
+        bulk_server_cancel(net_bulk(d), t->incoming);
     if (t->fd >= 0)
         close(t->fd);
     t->fd = -1;
@@ -655,6 +662,7 @@ void handover_close(struct daemon *d)
             handover_rounds_stream_ended(&d->streams->transits[i]);
         }
     disk_streams_close(d);
+    packing_tidy(d, true);
 }
 
 void handover_free(struct daemon *d)
@@ -745,6 +753,7 @@ int handover_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, 
 {
     struct handover_event ev = {.kind = HANDOVER_EV_ARRIVING};
     struct waiting *w;
+    struct handover_view v;
     struct transit *t;
     int sv[2];
     memcpy(ev.id.b, purpose, VI_ID_SIZE);
@@ -756,7 +765,9 @@ int handover_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, 
     }
     t->fd = sv[0];
     *done = on_stream_done;
-    *done_arg = w;
+    t->incoming = *done_arg = w;
+    if (handover_find(d->handovers, &ev.id, &v))
+        packing_let_in(d, v.guest, NULL, w);
     step(d, &ev);
     return sv[1];
 }

@@ -3,7 +3,7 @@
 #define PEER_HANDOVER_INTERNAL_H
 
 #include <sys/queue.h>
-#include "peer/handover/handover.h"
+#include "peer/handover/packing.h"
 
 /* How a guest is copied from this host: rounds.c. */
 struct copying {
@@ -27,17 +27,18 @@ struct transit {
     bool over;     /* the handover has ended, and only its stream is still open */
     bool looks;    /* this host finds out whether it has room for the guest */
     struct vi_id id, env, peer;
-    int fd;              /* the incoming stream until restore has taken it; -1: none */
-    struct dial *dial;   /* the outgoing stream; NULL: none is open */
-    char unopened[160];  /* why it could not be opened; "": nothing is wrong with it */
-    uint64_t bytes;      /* that went over a stream which has ended */
-    uint64_t was_bytes;  /* one second ago */
-    double limit;        /* KiB/s that disks leave the memory stream; 0: not set yet */
-    uint64_t disk_bytes; /* of the disks' streams that have ended */
-    vi_time began;       /* 0: not known, since this process began later */
-    vi_time stopped_at;  /* when the guest was suspended; 0: not yet, or not known */
-    uint64_t stood_kb;   /* memory of a guest that stands still during the whole copy; else 0 */
-    vi_time pause;       /* from then until the other host said that the guest runs there */
+    int fd;               /* the incoming stream until restore has taken it; -1: none */
+    const void *incoming; /* that stream, as the bulk server knows it; NULL: none is open */
+    struct dial *dial;    /* the outgoing stream; NULL: none is open */
+    char unopened[160];   /* why it could not be opened; "": nothing is wrong with it */
+    uint64_t bytes;       /* that went over a stream which has ended */
+    uint64_t was_bytes;   /* one second ago */
+    double limit;         /* KiB/s that disks leave the memory stream; 0: not set yet */
+    uint64_t disk_bytes;  /* of the disks' streams that have ended */
+    vi_time began;        /* 0: not known, since this process began later */
+    vi_time stopped_at;   /* when the guest was suspended; 0: not yet, or not known */
+    uint64_t stood_kb;    /* memory of a guest that stands still during the whole copy; else 0 */
+    vi_time pause;        /* from then until the other host said that the guest runs there */
     char reason[POLICY_TEXT]; /* why the guest migrates, for the history */
     bool by_itself;           /* nobody waits for it, and it is tried again if it fails */
     struct handover_wish wish;
@@ -94,6 +95,7 @@ struct handover_streams {
     struct disk_move_list disk_moves; /* disk_streams.c */
     struct salvage_list salvages;     /* salvage.c */
     struct paces paces;
+    struct env_library libraries[PACKING_LIBRARIES]; /* packing.c */
     vi_time next_disks_turn;
     vi_time next_admit; /* 0: no guest waits for this host to find out how much room it has */
 };

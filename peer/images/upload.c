@@ -244,6 +244,7 @@ static int begin(struct daemon *d, const struct vi_id *peer, const struct image_
         end(g);
         return VI_EIO;
     }
+    net_dial_pack(g->dial, &(struct pack_options){.packs = true}, false);
     g->refs++;
     return 0;
 }

@@ -1,7 +1,7 @@
 /* Sends a simulated guest into a stream, and receives one from it.
  *   stream = "VISIM001" frame*
  *   frame  = type (1 byte), length (4 bytes, little-endian), bytes
- *   types:  1 pages: only counted, every byte is 0x5a
+ *   types:  1 pages: only counted; noise, so that packing doesn't shorten them
  *           2 the guest as text, once
  *           3 the end: the number of bytes of pages
  *           4 what the guest has written to one of its disks: index (1 byte), numbers (disk.c)
@@ -276,6 +276,17 @@ static void wrap_frames(struct sim_stream *t)
         t->len = t->phase == TAIL ? sim_writer_end(&t->real->writer) : 0;
 }
 
+/* SplitMix64, of the place in the stream. The buffer has room for the last word's rest. */
+static void fill_noise(uint8_t *into, size_t len, uint64_t place)
+{
+    for (size_t at = 0; at < len; at += sizeof(uint64_t)) {
+        uint64_t x = (place + at + 1) * 0x9e3779b97f4a7c15U;
+        x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9U;
+        x = (x ^ x >> 27) * 0x94d049bb133111ebU;
+        memcpy(into + at, &x, sizeof x);
+    }
+}
+
 static void fill_pages(struct sim_stream *t)
 {
     if (t->real) {
@@ -284,7 +295,7 @@ static void fill_pages(struct sim_stream *t)
     }
     uint32_t n = t->left < CHUNK ? (uint32_t)t->left : CHUNK;
     put_head(t->buffer, FRAME_PAGES, n);
-    memset(t->buffer + HEAD, 0x5a, n);
+    fill_noise(t->buffer + HEAD, n, t->sent);
     t->at = 0;
     t->len = HEAD + n;
     t->left -= n;
