@@ -13,7 +13,7 @@
 
 #define UNCONFIRMED_MAX (64U << 20)
 #define UNSENT_LEAST    (256U << 10)
-#define UNSENT_TIME     0.06 /* seconds of the line; half of it must outlast the packing of a frame */
+#define UNSENT_TIME     0.06 /* seconds of the line; packing a frame must take less than half */
 #define LISTEN          (1 * VI_MSEC) /* while it is busy */
 #define TELL_BYTES      4096
 #define SILENCE         (8 * VI_SEC) /* the receiver says something each second */

@@ -7,7 +7,7 @@
 #include "overlay/pack/frame.h"
 #include "peer/base/err.h"
 
-#define LINGER       (2 * VI_MSEC) /* a frame waits so long for more bytes, while the line is busy */
+#define LINGER       (2 * VI_MSEC)  /* a frame waits so long for more, while the line is busy */
 #define LINGER_BLOCK (50 * VI_MSEC) /* and so long for the rest of a block */
 #define FRAMES_FREE  3              /* that may wait for answers without the budget */
 #define ANSWER_TIME  (25 * VI_MSEC) /* that a receiver may need, beside the round trip */

@@ -5,8 +5,9 @@
 
 #include "peer/handover/internal.h"
 
-#define LINGER (30 * VI_SEC) /* the next guest of an environment that moves finds it still there   \
-                              */
+#define LINGER                                                                                     \
+    (30 * VI_SEC) /* the next guest of an environment that moves finds it still there              \
+                   */
 
 static bool may_share(const struct env *e)
 {
@@ -95,7 +96,7 @@ static bool is_only_in(const struct hv_description *desc, const struct vi_id *en
 void packing_let_in(struct daemon *d, const struct handover_guest *g,
                     const struct handover_disk *disk, const void *done_arg)
 {
-    static struct hv_description desc;
+    struct hv_description desc;
     struct unpack_options o = {.differences = !disk};
     const struct env *env = envs_by_id(d, &g->env);
     struct env_library *e = NULL;

@@ -7,10 +7,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+static struct library *library;
+
 static void as_receiver(const uint8_t *data, size_t size)
 {
     static const uint8_t salt[PACK_SALT];
-    static struct library *library;
     struct unpacker *u;
     struct pack_message *m;
     vi_time now = 0;

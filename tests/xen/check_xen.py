@@ -265,6 +265,7 @@ def grower():
     for h in (h1, h2):
         h.violin("mode observe")
         h.sh("xl destroy mover", check=False)
+    h1.violin("env migration web --packing no")  # these facts need a copy that lasts
     h1.create("grower", bridge("web"), "00:16:3e:09:00:06", CONFIGURED, MOST, "ip4=10.9.0.6/24")
     wait_for("it reports", lambda: reported(h1, "grower"))
     return h1

@@ -195,8 +195,9 @@ def moves():
         wait_for("both agree", lambda: settled() and agree() == {source.name: "old", target.name: "true"}, 120)
         blocks = verified(target)
         nothing_under_way(source)
-        # Violin's own numbers aren't taken on trust: what the source's card has sent (headers take a tenth at most).
-        assert w["memory_mib"] + w["disk_mib"] < w["sent_mib"] < 1.15 * (w["memory_mib"] + w["disk_mib"]), w
+        # Violin's own numbers aren't taken on trust: what the source's card has sent. Packing only takes away from
+        # them, and headers add a tenth at most.
+        assert 0 < w["sent_mib"] < 1.15 * (w["memory_mib"] + w["disk_mib"]), w
         figures.update({f"{k}_{way}": v for k, v in w.items()})
         figures[f"of_disk_{way}"] = round(w["disk_mib"] / MIB, 2)
     goes_on_writing(h1)

@@ -11,7 +11,7 @@ struct walk {
     bool over;
     uint8_t request[DISK_REQUEST_SIZE];
     size_t have;
-    uint64_t offset, left; /* of a write's data */
+    uint64_t offset, left; /* of the request's data */
 };
 
 static size_t in_request(struct walk *w, const uint8_t *data, size_t len)
@@ -27,7 +27,7 @@ static size_t in_request(struct walk *w, const uint8_t *data, size_t len)
     w->have = 0;
     w->over = disk_request_decode(&q, w->request, ANY_SIZE) != 0;
     w->offset = q.offset;
-    w->left = q.command == DISK_WRITE ? q.length : 0;
+    w->left = disk_request_brings(&q);
     return n;
 }
 

@@ -56,7 +56,7 @@ static void *feed(void *arg)
 
 static void *drain(void *arg)
 {
-    static uint8_t b[30000];
+    uint8_t b[30000];
     (void)arg;
 
     t.same = true;
@@ -71,7 +71,7 @@ static void *drain(void *arg)
 /* What it has read at a break is lost, in both directions. */
 static void pass_on(const int fds[2])
 {
-    static uint8_t b[16384];
+    uint8_t b[16384];
     size_t passed = 0;
 
     for (;;) {

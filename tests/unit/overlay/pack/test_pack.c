@@ -365,7 +365,7 @@ static int refusal_of(struct pair *p, struct pack_message *m)
 
 static int steps_give(const uint32_t *steps, uint32_t n, uint32_t more, bool asked)
 {
-    static uint8_t plain[PACK_PLAIN_MAX];
+    uint8_t plain[2 * VI_BLOCK] = {0};
     uint32_t len = n * PACK_STEP + more;
     struct pair p;
     int err;
