@@ -184,7 +184,7 @@ static const struct method methods[AGENT_COUNT] = {
         F_BOOL(agent_request, base),
         F_TEXT(agent_request, wish))},
     [AGENT_DISK_SERVE] = COPY("disk.serve"),
-    [AGENT_DISK_LEND] = {"disk.lend", 0, NO_PARAMS},
+    [AGENT_DISK_LEND] = {"disk.lend", HAS_STREAM, NO_PARAMS},
     [AGENT_DISK_COMPLETE] = {"disk.complete", STEP, PARAMS(DISK_OF)},
     [AGENT_DISK_OWN] = {"disk.own", STEP, PARAMS(DISK_OF, GENERATION)},
     [AGENT_DISK_DISCARD] = {"disk.discard", STEP, PARAMS(DISK_OF)},

@@ -66,13 +66,13 @@ def memory_is_packed():
 def pages_that_equal_its_own_disk_are_not_sent():
     h1.violin("image", "add", image, "--name", "noise")
     h1.violin("disk", "create", "first", "--copy", "noise:16M")
-    assert 1 < cost("first", cached, disk="first") < 1.6
+    assert 1 < cost("first", cached, disk="first") < 1.25
 
 
 @test
 def nor_is_what_a_sibling_has():
     h1.violin("disk", "create", "second", "--copy", "noise:16M")
-    assert cost("second", cached, disk="second") < 0.9
+    assert cost("second", cached, disk="second") < 0.4
 
 
 @test
