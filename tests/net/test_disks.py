@@ -140,18 +140,18 @@ def no_more_than_its_bandwidth():
     """disk and memory divide what a guest's move may take"""
     h = ready()
     whole(h)
-    began = time.monotonic()
+    on_line = lambda: int(run("ip", "netns", "exec", h.ns, "cat", "/sys/class/net/eth0/statistics/tx_bytes").stdout)
+    began, before = time.monotonic(), on_line()
     h.violin("migrate", "g", other(h).name, timeout=240)
+    sent = (on_line() - before) / 2**20
     took = time.monotonic() - began
-    m = moved(h)
     check(other(h))
-    sent = (m["disk_bytes"] + m["bytes"]) / 2**20
     assert sent / took < SLOW * 1.25, f"{sent:.1f} MiB in {took:.1f} s"
 
 
 @test
 def cut_midway():
-    """the connection that carries the disk is cut: the guest goes on where it is"""
+    """the connection that carries the disk is cut: the copy goes on over a new one, and the guest arrives"""
     h, p = begin()
     midway(h)
     r = run("ip", "netns", "exec", h.ns, "ss", "-tinHO", "state", "established", "dst", other(h).ip).stdout
@@ -159,8 +159,8 @@ def cut_midway():
     port = sent[max(sent)].group(1)
     killed = run("ip", "netns", "exec", h.ns, "ss", "-KtnH", "state", "established", f"sport = :{port}").stdout
     assert port in killed, "nothing was cut"
-    assert p.wait(120) != 0
-    check(h)
+    assert p.wait(120) == 0
+    check(other(h))
 
 
 @test
