@@ -15,6 +15,7 @@
 
 #include "peer/base/file.h"
 #include "xen/disks/host_set.h"
+#include "xen/disks/zeros.h"
 
 #define ROOM_LEAST ((uint64_t)(1 << 30) / DISK_SECTOR)
 #define ROOM_PART  5 /* by default a snapshot has room for a fifth of its disk */
@@ -102,7 +103,7 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     k->snapshot.holds = k->mirrored;
     disk_store_bytes(h->store, r, bytes);
     if (disk_store_in_file(h->store, r))
-        k->file = open(bytes, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+        k->file = zeros_open_holes(bytes, NULL);
     if (h->files) {
         memcpy(k->snapshot.below, bytes, sizeof bytes);
         return true;
@@ -254,10 +255,8 @@ static bool has_data(const struct map *m, uint64_t at)
 /* What is a hole now was one at the instant, because nothing is discarded under a snapshot. */
 static uint64_t skip_hole(int file, const struct map *m, uint64_t at)
 {
-    off_t data = file < 0 ? -1 : lseek(file, (off_t)at, SEEK_DATA);
-    if (data < 0)
-        return file >= 0 && errno == ENXIO ? m->size : at;
-    return (uint64_t)data / m->grain * m->grain;
+    uint64_t data = at + zeros_hole_at(file, at);
+    return data < m->size ? data / m->grain * m->grain : m->size;
 }
 
 static bool search(struct disk_set_work *w, struct map *m)
