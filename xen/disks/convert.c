@@ -134,6 +134,21 @@ static int await(pid_t pid, const int files[FILES], convert_progress *progress, 
     return VI_EIO;
 }
 
+/* It could have left processes behind that have the disk open. Only they are that user's. */
+static void end_its_processes(pid_t converter)
+{
+    uid_t user = FIRST_USER + (uid_t)converter;
+    pid_t pid = geteuid() == 0 ? fork() : -1;
+
+    if (pid == 0) {
+        if (!setresuid(user, user, user) && getuid() == user && geteuid() == user)
+            (void)kill(-1, SIGKILL);
+        _exit(0);
+    }
+    if (pid > 0)
+        (void)waitpid(pid, NULL, 0);
+}
+
 static int run(const char *path, const int files[FILES], convert_progress *progress, void *arg,
                char *why, size_t cap)
 {
@@ -148,6 +163,7 @@ static int run(const char *path, const int files[FILES], convert_progress *progr
     }
 
     int err = await(pid, files, progress, arg, why, cap);
+    end_its_processes(pid);
     if (!err && (fchown(files[DISK], disk.st_uid, disk.st_gid) ||
                  fchmod(files[DISK], disk.st_mode & ALLPERMS) || fsync(files[DISK]))) {
         snprintf(why, cap, "the disk can't be written: %s", strerror(errno));
@@ -159,7 +175,14 @@ static int run(const char *path, const int files[FILES], convert_progress *progr
 int convert_qcow2(int from, int to, convert_progress *progress, void *arg, char *why, size_t cap)
 {
     char path[TOOL_PATH];
+    struct stat image;
 
+    if (geteuid() == 0 && !fstat(from, &image) && !(image.st_mode & S_IROTH)) {
+        snprintf(why, cap,
+                 "qemu-img runs without rights, and may not read the image: use `chmod o+r` on its "
+                 "file");
+        return VI_EREFUSED;
+    }
     if (!tool_find(words[0], path)) {
         snprintf(why, cap, NO_CONVERTER);
         return VI_EUNSUPPORTED;
