@@ -396,6 +396,25 @@ static bool in_hand(struct daemon *d, struct rpc_call *call, const struct disk_i
     return !host_recovered(d) || handover_has_disk(d->handovers, &k->record.id);
 }
 
+/* Also of guests that Violin didn't make, whose disks an operator may remove while they are off. */
+static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+{
+    struct hv_description desc;
+    const struct kept_guest *g;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        if (g->is.want == WANT_NOTHING || !guest_described(&g->is, &desc))
+            continue;
+        for (unsigned i = 0; i < desc.n_disks; i++)
+            if (desc.disks[i].kind == HV_DISK_MOVABLE &&
+                vi_id_equal(&desc.disks[i].id, &k->record.id)) {
+                rpc_error(call, VI_ESTATE, "%s stays: %s has it, too", k->record.name, g->is.name);
+                return false;
+            }
+    }
+    return true;
+}
+
 /* Refuses what is wrong before the agent is asked. */
 static bool may_remove(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
                        bool force)
@@ -434,12 +453,14 @@ void disks_do_disk_remove(void *arg, struct rpc_call *call, struct vi_reader *pa
     struct disks *all = host_disks(d)->ops;
     const struct disk_info *k;
     char text[DISK_NAME];
-    uint64_t force = 0;
+    uint64_t force = 0, unused = 0;
     struct order *o;
     int err;
     if (!rpc_param_text(call, *params, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, *params, "force", 1, &force) || !(k = disks_named(d, call, text)) ||
-        !may_remove(d, call, k, force == 1) || !(o = order_new(d, call)))
+        !rpc_param_uint(call, *params, "force", 1, &force) ||
+        !rpc_param_uint(call, *params, "unused", 1, &unused) || !(k = disks_named(d, call, text)) ||
+        (unused && !is_in_no_record(d, call, k)) || !may_remove(d, call, k, force == 1) ||
+        !(o = order_new(d, call)))
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */

@@ -121,6 +121,20 @@ def one_that_xl_has_made():
 
 
 @test
+def a_disk_that_another_guest_has_stays():
+    """also if both are off"""
+    h2.violin("disk", "create", "both", "4M")
+    for name in "old", "new":
+        lab.guest(h2, name, bridge=bridge, memory=64, maxmem=64, used=16, disk="both")
+        wait_for("it is Violin's", lambda name=name: order(f"guest set {name} --max-memory 128"))
+        order(f"guest stop {name}")
+    assert "both stays: new has it, too" in fails(h1, "guest remove old --disks --yes")
+    assert "both" in disks(h2)
+    assert order("guest remove new --disks --yes") == "new is removed, with both\n"
+    wait_for("it is gone", lambda: "both" not in disks(h2))
+
+
+@test
 def one_that_violin_has_made_is_removed():
     """with the disk that was made with it, but not with one that was attached"""
     h2.violin("disk", "create", "extra", "4M")

@@ -148,6 +148,7 @@ static int remove_disk(struct cli_client *c, const char *id)
 
     cli_one_param(&p, "disk", id);
     cli_put_number(&p, "force", 1);
+    cli_put_number(&p, "unused", 1);
     for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
         c->code = 0;
         err = cli_call_quietly(c, "disk.remove", &p, &r);
