@@ -422,10 +422,10 @@ const struct cli_command cli_env_create_commands[] = {
     {.name = "env remove",
      .args = "ENV",
      .what = "Remove an environment and the guests that violin made for it.",
-     .text =
-         "Guests that `xl create` made are left alone: stop those first. An environment that has "
-         "guests in another domain can't be removed: bring them back first with `violin env "
-         "move`.",
+     .text = "Guests that `xl create` made, or that were restored under a new name, are left "
+             "alone: stop those first. An environment that has "
+             "guests in another domain can't be removed: bring them back first with `violin env "
+             "move`.",
      .options = remove_options,
      .ask = do_remove},
     {.name = "env jobs",

@@ -371,7 +371,8 @@ const struct cli_command cli_guest_commands[] = {
      .args = "GUEST",
      .what = "Remove a guest that is off, and its disks.",
      .text = "The disks that Violin has made with the guest are removed. Its other disks stay, and "
-             "are named. If a disk is to be removed, the command needs `--yes`.",
+             "are named. So do all disks of a guest that was restored under a new name. If a disk "
+             "is to be removed, the command needs `--yes`.",
      .options = cli_guest_remove_options,
      .ask = cli_guest_remove},
     {.name = "guest forget",
