@@ -455,6 +455,8 @@ const struct cli_command cli_disk_commands[] = {
      .args = "DISK SIZE",
      .what = "Enlarge a disk, also while its guest runs.",
      .text =
+         "A disk that was made with its guest is named after it, like web-1-xvda. `violin -H HOST "
+         "disk list` shows those of another host.\n"
          "SIZE is the whole new size. A disk never shrinks, and doesn't grow while it migrates. "
          "Enlarge a volume with its own tool, such as `lvextend`: Violin notices that.\n"
          "A protected guest's standby copy is made anew, and the guest isn't protected until "

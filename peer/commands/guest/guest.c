@@ -293,7 +293,7 @@ static const struct cli_option start_options[] = {
     CLI_FLAG("yes", 'y', yes,
              "Confirm that the guest's host is off for good, and start the guest from the copy "
              "here even if that lacks writes. They are lost then."),
-    CLI_FLAG("here", 0, here, "Start it on the host that has it, or not at all."),
+    CLI_FLAG("here", 0, here, "Start it only on the host that has it, and wait for room there."),
     {0}};
 
 static const struct cli_option stop_options[] = {
@@ -302,11 +302,11 @@ static const struct cli_option stop_options[] = {
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
-     .what = "Show, start, stop, reboot or forget a guest.",
-     .text =
-         "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
-         "keeps it there, also after `xl shutdown`: `violin guests` then shows it as off. GUEST "
-         "is its name or its UUID."},
+     .what = "Start, stop, change, back up or remove a guest.",
+     .text = "GUEST is a name or a UUID. The guest may be on any host: `violin guests --all` lists "
+             "them, also those that are off.\n"
+             "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
+             "keeps it there, also after `xl shutdown`."},
     {.name = "guest show",
      .args = "GUEST",
      .what = "Show where a guest is, its state and its addresses.",
@@ -329,8 +329,9 @@ const struct cli_command cli_guest_commands[] = {
      .text = "It starts as it last ran, with the same disks and MAC addresses. If its host has too "
              "little memory or is being drained, or a rule forbids it there, it first migrates "
              "to the host with the most free memory.\n"
-             "The "
-             "other hosts are asked first whether they have a guest of its name, or one with "
+             "If no host has room, it stays `starting`, and the command waits for three minutes. "
+             "`violin guest stop` ends that.\n"
+             "The other hosts are asked first whether they have a guest of its name, or one with "
              "a shared disk of it. One that doesn't answer isn't waited for.\n"
              "A protected guest whose host is absent is started on its standby: use the command on "
              "the host whose `violin status` names it.",
