@@ -160,13 +160,15 @@ static void test_pygrub_has_no_privileges(void **state)
 }
 
 /* This program stands in for violin, and a script for pygrub. */
+static struct backend lx = {.self = (char[]){"/proc/self/exe"}}; /* too large for a stack */
+
 static void test_pygrub_can_read_its_disk(void **state)
 {
     struct world *w = *state;
-    struct backend lx = {.xen = w->t->to->xen, .self = (char[]){"/proc/self/exe"}};
     char path[PATH_MAX], sector[513], command[3 * PATH_MAX];
     if (access("/dev/loop-control", W_OK))
         skip();
+    lx.xen = w->t->to->xen;
     memcpy(lx.root, w->t->to->root, sizeof lx.root);
     lx.state_folder = lx.root;
     snprintf(sector, sizeof sector, "%-512s", "boot me");
