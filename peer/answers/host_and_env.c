@@ -365,7 +365,7 @@ static void elsewhere(struct places_hosts *v)
     rpc_error(q->call, VI_ENOTFOUND,
               "there is no guest, environment or host `%s` on this host or on those of the domain "
               "that answered; see `violin guests`, `violin env list` and `violin members`. A guest "
-              "that is off is shown only by `violin guests` on its host",
+              "that is off is shown by `violin guest show`",
               q->name);
 }
 

@@ -41,7 +41,8 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
         rpc_error(call, VI_EAGAIN, "%s", NOT_YET);
     else if (!k)
         rpc_error(call, VI_ENOTFOUND,
-                  "there is no disk `%.64s` on this host: `violin disk list` shows those that are",
+                  "there is no disk `%.64s` on this host: `violin disk list` shows those that are. "
+                  "A guest's are named like GUEST-xvda",
                   text);
     return k;
 }

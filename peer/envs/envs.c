@@ -593,8 +593,8 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
             return VI_EREFUSED;
     } else if (e->local_guests || e->n_participants) {
         snprintf(why, cap,
-                 "%u host(s) have guests of %s, or had them a moment ago: shut these guests down, "
-                 "then try again",
+                 "%u host(s) have guests of %s, or had them a moment ago: stop those that `violin "
+                 "guests --all` shows, then try again",
                  e->n_participants + (e->local_guests ? 1 : 0), e->def.name);
         return VI_ESTATE;
     }

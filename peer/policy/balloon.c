@@ -37,7 +37,7 @@ static const char *why_no_balloon(struct daemon *d, const struct hv_guest *g,
 static const char *why_no_growth(const struct hv_guest *g, const struct policy_view *v)
 {
     if (g->target_kb + NEARLY_KB >= g->max_kb)
-        return "the guest has its maximum: start it with a larger `maxmem`";
+        return "the guest has its maximum: raise it with `violin guest set --max-memory`";
     return v->short_of_memory ? "this host has no memory left" : NULL;
 }
 

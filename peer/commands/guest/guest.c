@@ -8,7 +8,8 @@
 #define POLL_MS     250
 #define ENDED_POLLS (20000 / POLL_MS) /* until the peer knows that it doesn't reboot */
 #define STOP_POLLS  (180000 / POLL_MS)
-#define GONE_POLLS  (60000 / POLL_MS)  /* a boot loader runs before the new domain is there */
+#define GONE_POLLS  (60000 / POLL_MS) /* a boot loader runs before the new domain is there */
+#define WHY_MAX     256
 #define START_POLLS (180000 / POLL_MS) /* other hosts are asked first */
 
 static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
@@ -88,11 +89,23 @@ static int follow_to_host(struct cli_client *c, const struct args *a, msgpack_ob
     return cli_call(c, "guest.show", &p, r);
 }
 
+/* said: the last reason, which isn't repeated. */
+static void say_what_it_waits_for(const msgpack_object *guest, const char *name, char said[WHY_MAX])
+{
+    char why[WHY_MAX];
+
+    if (!cli_get_text(guest, "why_off", why, sizeof why) || !strcmp(why, said))
+        return;
+    fprintf(stderr, "%s waits: %s\n", name, why);
+    memcpy(said, why, sizeof why);
+}
+
 static int do_start(struct cli_client *c, struct args *a)
 {
     char name[80], state[32], why[256];
     struct cli_params p;
     msgpack_object r;
+    char said[WHY_MAX] = "";
     int err;
 
     cli_one_param(&p, "guest", a->arg[0]);
@@ -105,6 +118,8 @@ static int do_start(struct cli_client *c, struct args *a)
         err = follow_to_host(c, a, &r);
     cli_one_param(&p, "guest", a->arg[0]);
     for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
+        if (!a->json)
+            say_what_it_waits_for(&r, a->arg[0], said);
         cli_pause(POLL_MS);
         err = cli_call(c, "guest.show", &p, &r);
     }
