@@ -287,7 +287,7 @@ static int order(struct cli_client *c, const struct args *a, const char *method)
 {
     struct cli_params p;
     cli_one_param(&p, "image", a->arg[0]);
-    return cli_order(c, a, method, &p);
+    return a->all ? cli_image_everywhere(c, a, method, &p, NULL) : cli_order(c, a, method, &p);
 }
 
 static int do_cancel(struct cli_client *c, struct args *a)
@@ -302,12 +302,20 @@ static int do_remove(struct cli_client *c, struct args *a)
 
 static int do_list(struct cli_client *c, struct args *a)
 {
+    if (a->all)
+        return cli_image_everywhere(c, a, "image.list", NULL, list_fields);
     return cli_ask(c, a, "image.list", NULL, list_fields,
                    "no images: `violin image add FILE` adds one");
 }
 
 static const struct cli_option add_options[] = {
     CLI_VALUE("name", 'N', "NAME", name, "Call the image NAME; the default is the file's name."),
+    {0}};
+
+static const struct cli_option all_options[] = {
+    CLI_FLAG("all", 'a', all,
+             "Do it on every host of the domain, and name those that fail. With `--json`, each "
+             "host's name has its answer."),
     {0}};
 
 const struct cli_command cli_image_commands[] = {
@@ -325,7 +333,11 @@ const struct cli_command cli_image_commands[] = {
          "Files in `image-dirs` that the peer's user can read are given to other hosts, too. In "
          "a folder into which others than root may write, links are not images. Hosts of other "
          "domains get only the images of guests in whose environment they take part."},
-    {.name = "image list", .args = "", .what = "List the images on this host.", .ask = do_list},
+    {.name = "image list",
+     .args = "",
+     .what = "List the images on this host.",
+     .options = all_options,
+     .ask = do_list},
     {.name = "image add",
      .args = "FILE",
      .what = "Copy a file into this host's image cache.",
@@ -352,5 +364,6 @@ const struct cli_command cli_image_commands[] = {
      .args = "IMAGE",
      .what = "Remove an image that is not in use.",
      .text = "If it has several names and IMAGE is one of them, only that name goes.",
+     .options = all_options,
      .ask = do_remove},
     {.name = NULL}};

@@ -121,4 +121,9 @@ int cli_before_revoke(struct cli_client *c, const struct args *a);
 /* Has standbys start the environment's guests that are off on absent hosts, and waits for them. */
 void cli_env_take_over(struct cli_client *c, const char *env);
 
+/* image_all.c. fields: of the list that each host answers with; NULL: the method removes an image.
+ */
+int cli_image_everywhere(struct cli_client *c, const struct args *a, const char *method,
+                         const struct cli_params *p, const struct cli_field *fields);
+
 #endif

@@ -213,6 +213,26 @@ part("mode", form)
 
 
 @test
+def images_are_listed_and_removed_on_all_hosts():
+    """a host that lacks the image is passed over, and one that refuses is named"""
+    with open(path := f"{lab.dir}/kernel", "w") as f:
+        f.write("a kernel")
+    for h in h1, h2:
+        h.violin("image", "add", path)
+
+    def names():
+        return {host: [i["name"] for i in images] for host, images in h2.json("image", "list", "--all").items()}
+    assert names() == {"host1": ["kernel"], "host2": ["kernel"], "host3": []}
+    assert "host3:\nno images" in h2.violin("image", "list", "--all").stdout
+
+    r = h2.violin("image", "remove", "kernel", "--all", check=False)
+    assert r.returncode == 1 and r.stdout == "kernel is removed from host2\n" and "violin: host1: " in r.stderr, r
+    assert h3.violin("image", "remove", "kernel", "--all").stdout == "kernel is removed from host1\n"
+    assert not any(names().values())
+    assert "no host has" in h3.violin("image", "remove", "kernel", "--all", check=False).stderr
+
+
+@test
 def the_mode_of_the_domain_lasts():
     """through a restart, and for hosts that were away or join later"""
     def all_are(mode, hosts):
