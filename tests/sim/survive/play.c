@@ -187,7 +187,7 @@ static void set_stage(struct play *p, bool trace)
     w->first_witness = p->c->seed % story->hosts;
     if (p->c->rough)
         *world_net(w->engine) =
-            (struct world_net){VI_MSEC, 30 * VI_MSEC, 0.02, 0.02, 0.02, 3 * VI_SEC};
+            (struct world_net){VI_MSEC, 30 * VI_MSEC, 0.02, 0.02, 0.02, 3 * VI_SEC, 0};
     for (unsigned n = 0; n < story->hosts; n++) {
         w->host[n].no_hypervisor = story->no_hypervisor >> n & 1;
         w->host[n].released = story->released >> n & 1;

@@ -28,7 +28,7 @@ bool sv_soak(unsigned seed, unsigned minutes)
     unsigned restarts = 0, pauses = 0, looks = 0, held = 0;
     bool good;
     w->lives_apart = true;
-    *world_net(w->engine) = (struct world_net){VI_MSEC, 80 * VI_MSEC, LOSS, 0.02, 0.02, VI_SEC};
+    *world_net(w->engine) = (struct world_net){VI_MSEC, 80 * VI_MSEC, LOSS, 0.02, 0.02, VI_SEC, 0};
     for (unsigned g = 0; g < SV_GUESTS; g++) {
         sv_apply(&w->host[g % SV_HOSTS]);
         w->guest[g].wanted = true;

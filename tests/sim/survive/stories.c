@@ -208,7 +208,7 @@ static void do_to_guest(struct sv_world *w, unsigned g, const struct sv_act *act
 void sv_do(struct sv_world *w, const struct sv_act *act)
 {
     if (act->deed == SV_ECHO)
-        *world_net(w->engine) = (struct world_net){VI_MSEC, 10 * VI_MSEC, 0, 1, 0.3, 4 * VI_SEC};
+        *world_net(w->engine) = (struct world_net){VI_MSEC, 10 * VI_MSEC, 0, 1, 0.3, 4 * VI_SEC, 0};
     if (act->deed == SV_VOTER_FIVE || act->deed == SV_VOTER_THREE)
         w->witnesses = act->deed == SV_VOTER_FIVE ? 5 : 3;
     for (unsigned n = 0; n < w->n_hosts; n++)

@@ -27,11 +27,11 @@ static void say(const char *what, const char *system, const char *metric, double
 
 static void write_random(int fd, uint64_t *words, size_t len, size_t at)
 {
-    uint64_t x = (uint64_t)random();
+    uint64_t state = (uint64_t)random();
 
     for (size_t i = 0; i < len / sizeof *words; i++) {
-        x = x * 6364136223846793005U + 1442695040888963407U;
-        words[i] = x ^ x >> 32;
+        state = state * 6364136223846793005U + 1442695040888963407U;
+        words[i] = state ^ state >> 32;
     }
     must(!file_write_all_at(fd, words, len, at), "write", "");
 }
