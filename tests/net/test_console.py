@@ -279,6 +279,14 @@ def another_domain_is_refused():
 
 
 @test
+def one_that_is_being_built_is_waited_for():
+    """after a reboot, Xen lists it for a moment without its cards"""
+    add(h2, "half", unread="yes")
+    assert "still being started" in refusal(h2, "guest.console", guest="half")
+    h2.sim("destroy half")
+
+
+@test
 def which_guest_is_meant():
     """not one in no environment, and of two with one name the chosen one"""
     add(h2, "other", bridge="xenbr0")
