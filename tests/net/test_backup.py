@@ -346,7 +346,7 @@ def a_protected_guest():
     h3.violin("guest", "stop", "web", "--force", timeout=240)
     wait_for("it is forgotten", lambda: h3.violin("guest", "forget", "web"))
     wait_for("it is restored", lambda: h3.violin("guest", "restore", TAR), 120)
-    h3.violin("guest", "start", "web", timeout=240)
+    wait_for("the original's protection has ended", lambda: h3.violin("guest", "start", "web", timeout=240), 180)
     wait_for("it is protected", lambda: holds(h3), 180)
     h1.violin("env", "unprotect", "shop", timeout=180)
 
