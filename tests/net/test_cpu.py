@@ -53,11 +53,13 @@ def named_before():
 @test
 def planned_by_nobody():
     """neither a plan nor a drain sends the guest where it can't run"""
+    def is_about_the_cpu(why):
+        return "AVX512F" in why or "4.17" in why
+
     def stuck(h):
         return {s["guest"]: s["why"] for s in h.json("plan", "--without", "host1")["stuck"]}
     for h in (h1, h2):  # also asked on another host
-        wait_for(f"{h.name} knows what the others offer", lambda h=h: "new" in stuck(h), 60)
-        assert "AVX512F" in stuck(h)["new"] or "4.17" in stuck(h)["new"], stuck(h)
+        wait_for(f"{h.name} knows what the others offer", lambda h=h: is_about_the_cpu(stuck(h)["new"]), 60)
     failed = [e["text"] for e in h1.json("events") if e["kind"] == "failed"]
     h1.violin("drain", timeout=60)
     def why():
