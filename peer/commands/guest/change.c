@@ -151,7 +151,9 @@ static int remove_disk(struct cli_client *c, const char *id)
     cli_put_number(&p, "unused", 1);
     for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
         c->code = 0;
-        err = cli_call_quietly(c, "disk.remove", &p, &r);
+        c->quiet = true;
+        err = cli_call(c, "disk.remove", &p, &r);
+        c->quiet = false;
         if (c->code != VI_ESTATE || strstr(c->error, " has it"))
             break;
     }
