@@ -173,6 +173,18 @@ def started_there_while_this_one_was_off():
 
 
 @test
+def a_guest_that_is_off():
+    """isn't offered to the release before"""
+    lab.guest(old, "d", bridge=env["bridge"], memory=64, maxmem=64, used=16)
+    move("d", old, new)
+    new.violin("guest", "stop", "d", timeout=240)
+    r = new.violin("migrate", "d", old.name, check=False, timeout=120)
+    assert r.returncode == 1 and "older Violin, which takes no guest that is off" in r.stderr, r
+    new.violin("guest", "start", "d", timeout=240)
+    assert lab.where("d") == [new]
+
+
+@test
 def its_host_is_upgraded():
     """it goes on with the state and the guests of the release before"""
     old.stop()
@@ -185,18 +197,6 @@ def its_host_is_upgraded():
     old.sim("reboot b")
     wait_for("it runs again", lambda: lab.where("b") == [old], 30)
     assert old.sim_guest("b")["memory"] == "512"
-
-
-@test
-def a_guest_that_is_off():
-    """isn't offered to the release before"""
-    lab.guest(old, "d", bridge=env["bridge"], memory=64, maxmem=64, used=16)
-    move("d", old, new)
-    new.violin("guest", "stop", "d", timeout=240)
-    r = new.violin("migrate", "d", old.name, check=False, timeout=120)
-    assert r.returncode == 1 and "older Violin, which takes no guest that is off" in r.stderr, r
-    new.violin("guest", "start", "d", timeout=240)
-    assert lab.where("d") == [new]
 
 
 if __name__ == "__main__":
