@@ -14,7 +14,7 @@
 #define AGAIN      (100 * VI_MSEC)
 #define LONG_PAUSE VI_SEC /* from which an event announces it */
 
-struct steering {
+struct step_order {
     struct daemon *d;
     struct vi_id handover;
 };
@@ -34,7 +34,7 @@ static bool is_copied(const struct transit *t)
 /* The agent refuses requests while it has too many. After other errors the copy ends by itself. */
 static void on_steered(void *arg, int err, const char *detail)
 {
-    struct steering *s = arg;
+    struct step_order *s = arg;
     struct transit *t = err == VI_EAGAIN ? handover_transit(s->d, &s->handover) : NULL;
     (void)detail;
 
@@ -47,12 +47,12 @@ static void steer(struct daemon *d, struct transit *t, enum hv_step step)
 {
     struct hypervisor *h = host_hypervisor(d);
     struct copying *c = &t->copying;
-    struct steering *s = h->ops->steer ? malloc(sizeof *s) : NULL;
+    struct step_order *s = h->ops->steer ? malloc(sizeof *s) : NULL;
 
     c->step = step;
     c->again_at = 0;
     if (s)
-        *s = (struct steering){d, t->id};
+        *s = (struct step_order){d, t->id};
     if (s && !h->ops->steer(h, c->domid, &c->guest, step, c->rounds.cap, on_steered, s))
         return;
 
