@@ -29,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     (void)disk_table_below("mirror", text, &major_is, &minor_is);
     (void)disk_table_below("delay", text, &major_is, &minor_is);
+    (void)disk_area_parse(text, &handle, &handle);
     struct home_wish wish;
     if (home_wish_decode(&wish, text) &&
         (wish.home.path[0] != '/' || strstr(wish.home.path, "/../")))

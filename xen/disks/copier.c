@@ -30,6 +30,7 @@
 #define RUN_SECTORS   ((uint64_t)RUN_REGIONS * DISK_REGION)
 #define HOLE_REGIONS  (DISK_ZEROS_MAX / DISK_REGION_BYTES) /* the same in a hole */
 #define BLOCK_SECTORS (DISK_BLOCK / DISK_SECTOR)
+#define ALL_EQUAL     ((1U << DISK_REGION_BLOCKS) - 1)
 #define TAKEN_MOST    2048
 #define STEP_TURNS    32
 #define TELL_EVERY    (VI_SEC / 4)
@@ -56,6 +57,7 @@ struct copier {
     uint8_t *data;
 
     bool asks;     /* which blocks are equal */
+    bool resumes;  /* whole areas are marked for any write to them */
     uint64_t pass; /* regions in the pass under way; 0: the relay defers no writes */
     struct taken taken[TAKEN_MOST]; /* a ring */
     unsigned oldest, n_taken;
@@ -336,7 +338,7 @@ static int send_some(struct copier *c, struct taken *t, char *why, size_t cap)
     bool hole = zeros_hole_at(c->holes, run.first * DISK_SECTOR) >= run.sectors * DISK_SECTOR;
     if (run.sectors > RUN_SECTORS && !(hole && sender_knows_blocks(c->sender)))
         run.sectors = RUN_SECTORS;
-    if (hole || read_into(c, c->data, run.first, run.sectors))
+    if (hole || t->equal == ALL_EQUAL || read_into(c, c->data, run.first, run.sectors))
         count_sent(c, run.sectors);
     else
         err = read_in_pieces(c, run, why, cap);
@@ -380,8 +382,9 @@ static struct taken *add_taken(struct copier *c, uint64_t first, uint64_t sector
 static void take_more(struct copier *c)
 {
     struct disk_range run = take(c);
+    uint64_t asks_up_to = c->resumes ? RUN_SECTORS : RUN_SECTORS - 1;
 
-    if (!c->asks || run.sectors >= RUN_SECTORS || run.sectors % DISK_REGION ||
+    if (!c->asks || run.sectors > asks_up_to || run.sectors % DISK_REGION ||
         !read_into(c, c->data, run.first, run.sectors)) {
         (void)add_taken(c, run.first, run.sectors);
         return;
@@ -479,12 +482,22 @@ int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, i
 
     if (hashes >= 0) {
         err = compare(c, hashes, why, cap);
+    } else if (c->resumes) {
+        c->differed = marked_now(c);
+        c->asks = sender_knows_blocks(sender);
     } else {
         c->differed = c->regions;
         copier_wrote(c, 0, c->from->sectors * DISK_SECTOR);
     }
     c->lacking = (double)in_disk(c, sectors_left(c));
     return err ? err : check_write_back(c, why, cap);
+}
+
+int copier_resume(struct copier *c, struct sender *sender, struct relay *relay, char *why,
+                  size_t cap)
+{
+    c->resumes = true;
+    return copier_begin(c, sender, relay, -1, why, cap);
 }
 
 /* ---- passes */

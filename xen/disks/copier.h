@@ -24,6 +24,10 @@ int copier_open(struct copier *c, char *why, size_t cap);
  * if writes are reported. */
 int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, int hashes,
                  char *why, size_t cap);
+/* Takes the place of copier_begin() if the copies are equal but for what copier_wrote() was told.
+ * Most of that may be equal, too. */
+int copier_resume(struct copier *c, struct sender *sender, struct relay *relay, char *why,
+                  size_t cap);
 /* Sends some of the marked regions. */
 int copier_step(struct copier *c, enum disk_copy_state *state, char *why, size_t cap);
 

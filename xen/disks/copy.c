@@ -24,6 +24,7 @@
 #include "xen/disks/passes.h"
 #include "xen/disks/qemu_job.h"
 #include "xen/disks/user.h"
+#include "xen/disks/written.h"
 
 /* The relay's window: 256 KiB of bits, and a barrier for each GiB that is copied. */
 #define WINDOW_SECTORS ((1 << 30) / DISK_SECTOR)
@@ -36,6 +37,8 @@ struct disk_copy {
     struct routes routes;
     struct copier *copier;
     struct sender *sender;
+    struct written since;
+    uint32_t resumes; /* the standby's answer to DISK_FLAG_RESUME */
     /* The way of a real guest's writes until the copy ends or holds. */
     bool routed; /* the guest's device may have another table than `linear` */
     int pair[2];
@@ -228,6 +231,33 @@ static int greet(struct disk_copy *c, char *why, size_t cap)
     return sender_greet(c->sender) ? sender_error(c->sender, why, cap) : 0;
 }
 
+static int ask_to_resume(struct disk_copy *c, char *why, size_t cap)
+{
+    const struct disk_source *from = &c->from;
+
+    c->since = from->device ? written_since(from->device, from->sectors)
+                            : written_plain_since(from->written, from->sectors);
+    if (c->since.token && sender_question(c->sender, DISK_FLAG_RESUME, c->since.token, &c->resumes))
+        return sender_error(c->sender, why, cap);
+    return 0;
+}
+
+static void mark_area(void *copier, uint64_t at, size_t len)
+{
+    copier_wrote(copier, at, len);
+}
+
+/* Each write is counted by now, or comes to the relay. */
+static int resume(struct disk_copy *c, char *why, size_t cap)
+{
+    const struct disk_source *from = &c->from;
+
+    if (from->device ? !written_each(from->device, &c->since, mark_area, c->copier)
+                     : !written_plain_each(from->written, from->sectors, mark_area, c->copier))
+        copier_wrote(c->copier, 0, from->sectors * DISK_SECTOR);
+    return copier_resume(c->copier, c->sender, c->relay, why, cap);
+}
+
 int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 {
     int err = c->from.user ? jobs_of(c)->open(&c->qemu, &c->from, why, cap) : 0;
@@ -242,12 +272,16 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 
     if (!err)
         err = tell_sector_size(c, why, cap);
+    if (!err && c->from.standby && hashes >= 0)
+        err = ask_to_resume(c, why, cap);
     if (!err && c->from.user)
         err = passes_begin(&c->passes, &c->from, c->copier, why, cap);
     if (!err && c->from.device)
         err = route_writes(c, why, cap);
     if (!err)
         err = greet(c, why, cap);
+    if (!err && c->resumes)
+        return resume(c, why, cap);
     return err ? err : copier_begin(c->copier, c->sender, c->relay, hashes, why, cap);
 }
 
@@ -289,8 +323,9 @@ static int send_rest(struct disk_copy *c, char *why, size_t cap)
 
 int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
 {
-    const struct disk_request flush = {.command = DISK_FLUSH},
-                              whole = {.command = DISK_FLUSH, .flags = DISK_FLAG_WHOLE};
+    const struct disk_request flush = {.command = DISK_FLUSH}, whole = {.command = DISK_FLUSH,
+                                                                        .flags = DISK_FLAG_WHOLE,
+                                                                        .token = c->from.token};
     char ignored[WHY];
     int err;
     if (c->hold)
@@ -308,10 +343,12 @@ int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
     if (sender_retire(c->sender))
         return sender_error(c->sender, why, cap);
     stop_sending(c);
+    written_count(c->routes.name, c->routes.sectors);
     err = hold_begin(&c->hold, &c->routes, c->from.file, c->from.fd, why, cap);
     if (err)
         return err;
     c->routed = false;
+    written_name_hold(c->routes.name, c->from.token);
     (void)route_remove(c->routes.name, ROUTE_COPY, ignored, sizeof ignored);
     return 0;
 }

@@ -48,12 +48,16 @@ enum disk_command {
 };
 
 #define DISK_FLAG_FUA 0x0001
-/* Violin's own, on a flush: the copy has everything, so it may be read from now on. */
+/* Violin's own, on a flush: the copy has everything, so it may be read from now on. A standby
+ * notes the token, which names the hold that begins. */
 #define DISK_FLAG_WHOLE 0x8000
 /* Violin's own, on a flush: it asks what the other host knows, instead. An earlier release flushes,
  * and so answers 0. */
 #define DISK_FLAG_HELLO   0x4000
 #define DISK_KNOWS_BLOCKS 0x1
+/* Violin's own, on a flush before all other requests but DISK_SECTOR_SIZE: has the standby's copy
+ * followed the hold with this token last? If the answer is 1, it sends no hashes. */
+#define DISK_FLAG_RESUME 0x2000
 
 struct disk_request {
     enum disk_command command;
@@ -61,6 +65,7 @@ struct disk_request {
     uint64_t handle;
     uint64_t offset; /* in bytes; offset and length are inside the device */
     uint32_t length; /* a WRITE is followed by its bytes */
+    uint64_t token;  /* a FLUSH has it in the place of the offset */
 };
 
 /* data has DISK_REQUEST_SIZE bytes, and size is the device's size in bytes. VI_EPROTO: the request
@@ -91,6 +96,10 @@ int disk_mirror_status_parse(struct disk_mirror_status *s, const char *text);
 /* Finds the device below in the table of a `linear`, a `delay` or a `mirror` target: the one that
  * is read, or the first leg. VI_EPROTO: it is no such table. */
 int disk_table_below(const char *target, const char *table, unsigned *major_is, unsigned *minor_is);
+
+/* A line of the device mapper's statistics: an area's first sector, and how many sectors were
+ * written to it. VI_EPROTO: it is no such line. */
+int disk_area_parse(const char *line, uint64_t *first, uint64_t *written);
 
 uint64_t disk_regions(uint64_t sectors);
 
@@ -159,6 +168,8 @@ unsigned disk_sector_size(const char *path);
 
 /* ---- the destination of a copy: xen/disks/serve.c, signs.c and compare.c --------------------- */
 
+struct note;
+
 struct disk_target {
     const char *path; /* the file or the adopted device */
     bool thin;        /* zeros take no room there */
@@ -166,6 +177,7 @@ struct disk_target {
      * ends the copy. NULL: only 512 bytes are accepted. */
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);
     void *arg;
+    const struct note *note; /* a standby copy's */
 };
 
 /* Answers the requests that come over fd. Returns 0 when the source ends the copy, or VI_EIO when
@@ -184,7 +196,8 @@ int disk_tell_hashes(int fd, const char *path, char *why, size_t cap);
 
 /* The source's first step with a standby. cached: the guest sends flushes; otherwise the standby
  * must sync every write. *hashes: the standby has a copy to build on, whose hashes follow on
- * `signs`. After them a byte comes in each second in which the standby has worked. */
+ * `signs` unless it resumes. After them a byte comes in each second in which the standby has
+ * worked. */
 int disk_standby_greet(int fd, int signs, bool cached, bool *hashes, char *why, size_t cap);
 
 struct disk_user;
@@ -201,7 +214,9 @@ struct disk_source {
     uint64_t sectors;
     int fd; /* a connected stream socket to disk_serve(); it stays the caller's */
     bool standby;
-    bool salvage; /* damage doesn't end the copy: what can't be read is sent as zeros */
+    uint64_t token;      /* for a standby: names the hold that this copy leads to (written.h) */
+    const char *written; /* for a simulated guest's standby: the file of written.h */
+    bool salvage;        /* damage doesn't end the copy: what can't be read is sent as zeros */
     /* What an earlier copy of the disk has found, or zeros. It becomes what this one finds. */
     struct disk_damage *damage;
     /* Sectors that are equal on both hosts, and how many weren't at the beginning. While the disk

@@ -2,9 +2,11 @@
  * without waiting for udev. See disk.h. */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <linux/dm-ioctl.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -252,6 +254,46 @@ int dm_status(const char *name, bool table, char *out, size_t size, char *why, s
     if (!err)
         snprintf(out, size, "%s", text);
     return err;
+}
+
+int dm_message(const char *name, char *answer, size_t size, const char *format, ...)
+{
+    const size_t text_at = sizeof(struct dm_target_msg);
+    union {
+        struct request r;
+        char bytes[sizeof(struct dm_ioctl) + DM_ANSWER];
+    } all;
+    va_list args;
+
+    if (!begin(&all.r, name))
+        return VI_EINVAL;
+    all.r.head.data_size = sizeof all;
+    va_start(args, format);
+    vsnprintf(all.r.data + text_at, sizeof all.r.data - text_at, format, args);
+    va_end(args);
+
+    int err = control(DM_TARGET_MSG, &all.r, NULL, 0);
+    if (err || !size)
+        return err;
+    const char *said = all.r.head.flags & DM_DATA_OUT_FLAG ? all.bytes + all.r.head.data_start : "";
+    if (all.r.head.flags & DM_BUFFER_FULL_FLAG || strlen(said) >= size)
+        return VI_EFULL;
+    strcpy(answer, said);
+    return 0;
+}
+
+/* Linux's Documentation/block/stat.rst has the fields. */
+bool dm_writes_of(const char *name, struct dm_writes *w)
+{
+    char path[64], line[DM_TEXT];
+    struct dm_info info;
+
+    if (dm_info(name, &info, NULL, 0))
+        return false;
+    snprintf(path, sizeof path, "/sys/block/dm-%u/stat", minor(info.number));
+    return disk_read_line(path, line, sizeof line) &&
+           sscanf(line, "%*s %*s %*s %*s %" SCNu64 " %*s %" SCNu64 " %" SCNu64, &w->requests,
+                  &w->sectors, &w->ms) == 3;
 }
 
 int dm_events_open(void)

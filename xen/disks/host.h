@@ -54,7 +54,7 @@ int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t c
  * way includes it. Call both from the loop. */
 bool disk_host_named(struct disks *s, const char *name, struct vi_id *id);
 void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len);
-/* The same before each write, for a backup under way. */
+/* The same before each write, for a backup under way and for a standby that is lost. */
 void disk_host_will_write(struct disks *s, const struct vi_id *id, uint64_t at, size_t len);
 /* For plain files, too: the size that the guest sees, which may grow. 0: there is no such disk. */
 uint64_t disk_host_sectors(struct disks *s, const struct vi_id *id);

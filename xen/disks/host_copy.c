@@ -13,6 +13,7 @@
  *
  * After a failure the thread takes the copy down and ends. To give a copy up, `stop` is set and
  * both sockets are shut down, which ends whatever the thread is waiting for, except its disk. */
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -268,6 +269,7 @@ static int look_up_standby(struct disk_job *j, const struct disk_record *r)
         return VI_ESTATE;
     }
     disk_device_name(r->name, j->way->device);
+    disk_store_note_of(j->host->store, r, &j->way->note);
     return 0;
 }
 
@@ -316,6 +318,7 @@ static void look_up(struct disk_job *j)
     j->err = VI_ESTATE;
     if (r) {
         memcpy(w->name, r->name, sizeof w->name);
+        w->writes = disk_store_written(j->host->store, &w->id);
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);
         w->thin =
@@ -347,6 +350,10 @@ static int new_copy(struct disk_way *w)
 {
     const struct disk_ailing *before = *ailing_of(w->host, &w->id);
     bool real = !w->host->files;
+
+    randombytes_buf(&w->token, sizeof w->token);
+    w->token |= 1;
+
     const struct disk_source from = {.device = real && !w->user.of ? w->device : NULL,
                                      .user = w->user.of ? &w->user : NULL,
                                      .below = real ? w->below : w->bytes,
@@ -354,6 +361,8 @@ static int new_copy(struct disk_way *w)
                                      .sectors = w->sectors,
                                      .fd = w->fd,
                                      .standby = w->standby,
+                                     .token = w->token,
+                                     .written = w->writes.path,
                                      .salvage = w->job->lost != NULL,
                                      .damage = &w->damage,
                                      .told = disk_way_told,

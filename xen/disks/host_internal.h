@@ -44,7 +44,8 @@ struct disk_job {
     struct disk_set_work *set; /* backup, restore */
     struct disk_way *way;      /* mirror, serve */
     uint64_t deadline;         /* complete: as uv_now(); 0: none */
-    int fd;                    /* lend */
+    int fd;                    /* lend; a release has the disk's file here, or -1 */
+    uint64_t token;            /* release: see written_restart() */
 };
 
 /* One side of a copy. After it has ended, its result is remembered until something else is done to
@@ -62,6 +63,9 @@ struct disk_way {
     char name[DISK_NAME], device[DISK_NAME], below[DISK_PATH], path[DISK_PATH];
     char bytes[DISK_PATH * 2]; /* see disk_store_bytes() */
     struct disk_user user;     /* of a disk that its guest uses directly */
+    struct note note;          /* a standby copy's */
+    struct disk_file writes;   /* where a simulated guest notes them */
+    uint64_t token;            /* of the hold that such a mirror leads to */
     bool in_file, thin;
     unsigned sector_size;
     uint64_t sectors;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include "xen/disks/written.h"
 
 #define LOOK_MS      1000
 #define SILENCE_MOST (10 * VI_MIN) /* a command that was stopped must not keep a guest for good */
@@ -42,6 +43,8 @@ void disk_host_will_write(struct disks *s, const struct vi_id *id, uint64_t at, 
 {
     unsigned place;
     struct disk_set_work *w = find((struct disk_host *)s, id, &place);
+
+    written_plain_add(disk_store_written(((struct disk_host *)s)->store, id).path, at, len);
     if (!w)
         return;
 

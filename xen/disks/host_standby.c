@@ -1,8 +1,12 @@
 /* The agent's operations on standby copies, other than moving their bytes. See disks.h. */
+#include <fcntl.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/written.h"
 
 static unsigned other_copies(const struct disk_job *j)
 {
@@ -41,12 +45,67 @@ int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi
     return 0;
 }
 
+/* The file is opened first, so that it hears of each write that is lost from the release on. */
+static void restart_counts(struct disk_job *j, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+
+    disk_device_name(r->name, j->name);
+    disk_store_bytes(j->host->store, r, bytes);
+    bool in_file = disk_store_in_file(j->host->store, r);
+    j->fd = in_file ? open(bytes, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
+
+    j->token = written_restart(j->name, r->sectors);
+    if ((in_file && j->fd < 0) || disk_below(j->name, j->path, NULL, 0))
+        j->token = 0;
+}
+
+static void release_work(struct disk_job *j)
+{
+    struct disk_store *s = j->host->store;
+    enum disk_hold hold;
+
+    if (!j->host->files && !disk_store_holds(s, &j->id, &hold, NULL, 0) && hold != DISK_FREE)
+        restart_counts(j, disk_store_find(s, &j->id));
+    j->err = disk_store_unhold(s, &j->id, j->why, sizeof j->why);
+}
+
+/* A write that the file's cache loses is still on the standby, in an area that isn't counted. The
+ * storage isn't flushed: it reports a failure only once, and that is for the guest. */
+static void confirm_work(struct disk_job *j)
+{
+    const unsigned stored =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+
+    if (j->fd >= 0 && sync_file_range(j->fd, 0, 0, stored)) {
+        loop_note_loss(j->path);
+        return;
+    }
+    pthread_mutex_lock(&j->host->store_lock);
+    written_confirm(j->name, j->token);
+    pthread_mutex_unlock(&j->host->store_lock);
+}
+
+static void release_done(struct disk_job *j)
+{
+    if (j->fd >= 0)
+        close(j->fd);
+    disk_job_done(j);
+}
+
+/* The releases of other disks must not wait for this one's storage. */
+static void released(struct disk_job *j)
+{
+    if (j->token && !j->err)
+        disk_job_apart(j, confirm_work, release_done);
+    else
+        release_done(j);
+}
+
 static void step_work(struct disk_job *j)
 {
     struct disk_store *s = j->host->store;
-    if (j->step == DISK_STEP_RELEASE)
-        j->err = disk_store_unhold(s, &j->id, j->why, sizeof j->why);
-    else if (j->step == DISK_STEP_PROMOTE)
+    if (j->step == DISK_STEP_PROMOTE)
         j->err = disk_store_promote(s, &j->handover, &j->id, j->why, sizeof j->why);
     else
         j->err =
@@ -62,6 +121,8 @@ static void cut_and_step(struct disk_job *j)
         disk_way_of_standby(j->host, &j->id, promotes || j->step == DISK_STEP_DISCARD);
     if (w && (!promotes || vi_id_equal(&w->handover, &j->handover)))
         disk_way_stop_then(w, j, cut_and_step);
+    else if (j->step == DISK_STEP_RELEASE)
+        disk_job_submit(j, release_work, released);
     else
         disk_job_submit(j, step_work, NULL);
 }
@@ -74,6 +135,7 @@ int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi
     if (!j)
         return err;
     j->step = step;
+    j->fd = -1;
     if (step == DISK_STEP_HOLD)
         disk_way_conclude(j, true);
     else
@@ -102,8 +164,11 @@ bool disk_host_waits(struct disks *s, const struct vi_id *id)
     struct disk_host *h = (struct disk_host *)s;
     struct disk_way *w = disk_way_of_standby(h, id, false);
     enum disk_hold hold = disk_store_file_hold(h->store, id);
-    return hold == DISK_OWN_FAILED ||
-           (hold == DISK_HELD && !(w && w->copy && disk_copy_answered(w->copy)));
+    bool answered = hold == DISK_HELD && w && w->copy && disk_copy_answered(w->copy);
+
+    if (answered)
+        written_plain_restart(w->writes.path);
+    return hold != DISK_FREE && !answered;
 }
 
 bool disk_host_write_failed(struct disks *s, const struct vi_id *id)

@@ -2,9 +2,11 @@
 #include <stdio.h>
 #include <sys/socket.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "xen/disks/host_internal.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/written.h"
 
 #define LOOK_MS 250
 
@@ -70,6 +72,9 @@ static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
 static int begin(struct disk_way *w, char *why, size_t cap)
 {
     bool compares = true;
+
+    if (w->standby && w->host->files)
+        written_plain_count(w->writes.path);
     if (w->standby && disk_standby_greet(w->fd, w->hashes, w->host->files || dm_caches(w->path),
                                          &compares, why, cap))
         return VI_EIO;
@@ -89,7 +94,8 @@ static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size
 
 static int hold(struct disk_way *w, char *why, size_t cap)
 {
-    if (w->host->files && disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD)) {
+    if (w->host->files && (!written_plain_name_hold(w->writes.path, w->sectors, w->token) ||
+                           disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD))) {
         snprintf(why, cap, "disk-folder can't be written to");
         return VI_EIO;
     }
@@ -150,11 +156,17 @@ static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
 void *disk_way_run_serve(void *way)
 {
     struct disk_way *w = way;
-    const struct disk_target to = {.path = w->bytes, .thin = w->thin, .sized = on_sized, .arg = w};
+    const struct disk_target to = {
+        .path = w->bytes, .thin = w->thin, .sized = on_sized, .arg = w, .note = &w->note};
     char why[DISK_WHY] = "";
     pthread_t hashes;
     bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;
     int err = VI_ENOMEM;
+
+    if (w->host->files)
+        unlink(w->writes.path);
+    else
+        written_forget(w->device);
 
     if (w->standby)
         err = disk_serve_standby(w->fd, w->hashes, &to, &w->disk_failed, why, sizeof why);

@@ -19,8 +19,9 @@
 
 /* ---- dm.c: the device mapper */
 
-#define DM_TARGET 16  /* a target's name, with its NUL */
-#define DM_TEXT   256 /* its table or status */
+#define DM_TARGET 16         /* a target's name, with its NUL */
+#define DM_TEXT   256        /* its table or status */
+#define DM_ANSWER (32 << 10) /* the answer to a message */
 
 struct dm_info {
     dev_t number;
@@ -58,6 +59,16 @@ int dm_status(const char *name, bool table, char *out, size_t size, char *why, s
 /* The same, with the target's name. */
 int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM_TEXT], char *why,
               size_t cap);
+/* Sends a message to the device, and gives its answer unless `size` is 0. VI_EFULL: the answer is
+ * too long. */
+__attribute__((format(printf, 4, 5))) int dm_message(const char *name, char *answer, size_t size,
+                                                     const char *format, ...);
+/* What a device has been asked to write since it was made. A flush counts as a request. */
+struct dm_writes {
+    uint64_t requests, sectors;
+    uint64_t ms; /* that they have taken, in the kernel's ticks */
+};
+bool dm_writes_of(const char *name, struct dm_writes *w);
 /* Returns a descriptor that becomes readable when any device has an event, or -1. dm_events_seen()
  * makes it wait for the next one. */
 int dm_events_open(void);
@@ -112,12 +123,19 @@ void nbd_add(unsigned number);
 
 /* ---- serve.c */
 
+/* How a standby's copy catches up. The first thread that knows it decides. */
+enum nbd_start { NBD_UNDECIDED, NBD_RESUMES, NBD_TELLS_HASHES };
+
 /* What a standby's server shares with the thread that sends its signs of life. */
 struct nbd_watch {
     bool sync;         /* every write is synced before it is answered */
     bool failed;       /* the disk has failed */
     atomic_uint steps; /* grows before and after each request; odd while the disk works */
+    uint64_t token;    /* in the copy's note; 0: it has none */
+    atomic_int start;  /* enum nbd_start */
 };
+/* Returns what is decided afterwards. */
+enum nbd_start nbd_watch_decide(struct nbd_watch *watch, enum nbd_start wish);
 /* disk_serve(). watch is NULL for a migration. */
 int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, char *why, size_t cap);
 

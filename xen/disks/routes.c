@@ -22,14 +22,10 @@ static const char *const route_names[ROUTES] = {
     [ROUTE_COPY] = "copy",       [ROUTE_NOWHERE] = "nowhere", [ROUTE_OWN_FLUSHES] = "own",
     [ROUTE_FLUSHES] = "flushes", [ROUTE_WRITES] = "writes",   [ROUTE_READS] = "reads"};
 
-struct inner {
-    char name[DISK_NAME + 16]; /* dm.c refuses one that is too long; those of disks fit */
-};
-
 /* No disk's name has a plus. */
-static struct inner inner_of(const char *name, enum route route)
+struct route_name route_name(const char *name, enum route route)
 {
-    struct inner in;
+    struct route_name in;
     snprintf(in.name, sizeof in.name, "%.*s+%s", DISK_NAME, name, route_names[route]);
     return in;
 }
@@ -38,7 +34,7 @@ static struct inner inner_of(const char *name, enum route route)
 
 int route_remove(const char *name, enum route route, char *why, size_t cap)
 {
-    int err = dm_remove(inner_of(name, route).name, why, cap);
+    int err = dm_remove(route_name(name, route).name, why, cap);
     return err == VI_ENOTFOUND ? 0 : err;
 }
 
@@ -66,14 +62,14 @@ static int load_mirror(const struct routes *r, enum route route, dev_t first, de
         region /= 2;
     snprintf(params, sizeof params, "core 2 %u nosync 2 %u:%u 0 %u:%u 0 1 handle_errors", region,
              major(first), minor(first), major(second), minor(second));
-    return dm_table(inner_of(r->name, route).name, "mirror", r->sectors, params, true, why, cap);
+    return dm_table(route_name(r->name, route).name, "mirror", r->sectors, params, true, why, cap);
 }
 
 /* The target `error` has no cache, so a flush of it succeeds. */
 static int make_route(const struct routes *r, enum route route, dev_t first, dev_t second,
                       dev_t *number, char *why, size_t cap)
 {
-    struct inner in = inner_of(r->name, route);
+    struct route_name in = route_name(r->name, route);
     struct dm_info info = {0};
     int err = dm_create(in.name, why, cap);
     if (!err && route == ROUTE_NOWHERE)
@@ -162,7 +158,7 @@ static int state_of(const char *device, struct route_state *s, char *why, size_t
 /* The events are read after the legs, since a mirror raises one before it forgets. */
 int route_state(const char *name, enum route route, struct route_state *s, char *why, size_t cap)
 {
-    struct inner in = inner_of(name, route);
+    struct route_name in = route_name(name, route);
     struct dm_info info;
     int err = state_of(in.name, s, why, cap);
     if (err || route != ROUTE_OWN_FLUSHES)
@@ -198,7 +194,7 @@ static int layout_of(const char *name, enum layout *layout, dev_t *first, char *
         *layout = HOLDING_ALONE;
     if (strcmp(target, "delay") != 0)
         return 0;
-    err = dm_info(inner_of(name, ROUTE_READS).name, &reads, why, cap);
+    err = dm_info(route_name(name, ROUTE_READS).name, &reads, why, cap);
     if (!err && reads.number == *first)
         *layout = HOLDING;
     return err == VI_ENOTFOUND ? 0 : err;
@@ -213,7 +209,7 @@ int disk_below(const char *name, char path[DISK_PATH], char *why, size_t cap)
     ssize_t n;
     int err = layout_of(name, &layout, &below, why, cap);
     if (!err && layout == HOLDING)
-        err = layout_of(inner_of(name, ROUTE_READS).name, &layout, &below, why, cap);
+        err = layout_of(route_name(name, ROUTE_READS).name, &layout, &below, why, cap);
     if (err)
         return err;
 
@@ -250,17 +246,17 @@ int disk_holds(const char *name, enum disk_hold *hold, char *why, size_t cap)
 
 int route_bypass(const struct routes *r, enum route route, bool fail, char *why, size_t cap)
 {
-    return disk_linear(inner_of(r->name, route).name, r->below, r->sectors, !fail, why, cap);
+    return disk_linear(route_name(r->name, route).name, r->below, r->sectors, !fail, why, cap);
 }
 
 int route_mark_failed(const char *name, enum route route, char *why, size_t cap)
 {
-    return dm_mark(inner_of(name, route).name, why, cap);
+    return dm_mark(route_name(name, route).name, why, cap);
 }
 
 int route_stop(const char *name, enum route route, char *why, size_t cap)
 {
-    return dm_suspend(inner_of(name, route).name, false, why, cap);
+    return dm_suspend(route_name(name, route).name, false, why, cap);
 }
 
 int routes_lose_standby(const char *name, uint64_t sectors, char *why, size_t cap)

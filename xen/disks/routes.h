@@ -25,6 +25,13 @@ struct routes {
     uint64_t sectors;
 };
 
+struct route_name {
+    char name[DISK_NAME + 16]; /* dm.c refuses one that is too long; those of disks fit */
+};
+
+/* The name of an inner device. */
+struct route_name route_name(const char *name, enum route route);
+
 struct route_state {
     bool mirrors; /* otherwise it leads to this host's disk alone */
     bool suspended;

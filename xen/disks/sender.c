@@ -430,11 +430,16 @@ int sender_ask(struct sender *s, struct disk_request q)
     return handle ? sender_await(s, handle) : VI_EIO;
 }
 
+int sender_question(struct sender *s, uint16_t flags, uint64_t token, uint32_t *answer)
+{
+    const struct disk_request q = {.command = DISK_FLUSH, .flags = flags, .token = token};
+    uint64_t handle = enqueue(s, SENDER_COPIER, q, NULL, answer);
+    return handle ? sender_await(s, handle) : VI_EIO;
+}
+
 int sender_greet(struct sender *s)
 {
-    const struct disk_request hello = {.command = DISK_FLUSH, .flags = DISK_FLAG_HELLO};
-    uint64_t handle = enqueue(s, SENDER_COPIER, hello, NULL, &s->known);
-    return handle ? sender_await(s, handle) : VI_EIO;
+    return sender_question(s, DISK_FLAG_HELLO, 0, &s->known);
 }
 
 bool sender_knows_blocks(struct sender *s)

@@ -25,6 +25,10 @@ void sender_free(struct sender *s);
 int sender_greet(struct sender *s);
 bool sender_knows_blocks(struct sender *s);
 
+/* Asks a question by a flush with these flags, and waits for the answer. *answer must last as long
+ * as the sender. */
+int sender_question(struct sender *s, uint16_t flags, uint64_t token, uint32_t *answer);
+
 /* Waits until the lane has room. That grows with the line's rate and round trip. */
 int sender_room(struct sender *s, enum sender_lane lane);
 /* Would sender_room() return at once? */

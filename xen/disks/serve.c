@@ -12,6 +12,7 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/note.h"
 #include "xen/disks/zeros.h"
 
 /* Bytes that may wait to be written to the disk. With more, a slow disk could not answer a flush in
@@ -23,6 +24,7 @@ struct server {
     const struct disk_target *to;
     uint64_t size, behind;
     bool begun;              /* the first request has come */
+    bool decided;            /* how a standby's copy catches up */
     bool whole;              /* the source has said that the copy has everything */
     int failure;             /* errno of the disk's first error; the copy isn't complete then */
     uint8_t *data, *scratch; /* of DISK_IO_MAX bytes each */
@@ -108,6 +110,48 @@ static int take_sector_size(struct server *s, const struct disk_request *q, char
     return s->to->sized(s->to->arg, says ? q->length : DISK_SECTOR, why, cap);
 }
 
+static bool asks_to_resume(const struct disk_request *q)
+{
+    return q->command == DISK_FLUSH && q->flags & DISK_FLAG_RESUME;
+}
+
+enum nbd_start nbd_watch_decide(struct nbd_watch *watch, enum nbd_start wish)
+{
+    int was = NBD_UNDECIDED;
+    return atomic_compare_exchange_strong(&watch->start, &was, (int)wish) ? wish
+                                                                          : (enum nbd_start)was;
+}
+
+/* A source that doesn't know the note's token may write anywhere, so the note must go first. */
+static int decide_start(struct server *s, const struct disk_request *q, char *why, size_t cap)
+{
+    if (!s->watch || s->decided || q->command == DISK_SECTOR_SIZE)
+        return 0;
+    s->decided = true;
+
+    bool knows = asks_to_resume(q) && q->token == s->watch->token;
+    if (nbd_watch_decide(s->watch, knows ? NBD_RESUMES : NBD_TELLS_HASHES) == NBD_RESUMES ||
+        note_remove(s->to->note) || !s->watch->token)
+        return 0;
+    snprintf(why, cap, "the note of the standby copy can't be removed: %s", strerror(errno));
+    return VI_EIO;
+}
+
+/* Writes that an earlier agent has answered must be on the disk before the copy resumes. */
+static bool flush(struct server *s, const struct disk_request *q, uint32_t *resumes)
+{
+    if (fdatasync(s->disk))
+        return false;
+    *resumes = s->watch && atomic_load(&s->watch->start) == NBD_RESUMES;
+    if (!(q->flags & DISK_FLAG_WHOLE))
+        return true;
+
+    s->whole = true;
+    if (s->watch)
+        note_write(s->to->note, q->token);
+    return true;
+}
+
 /* What an incomplete copy holds must never reach the source. An earlier release would give it to
  * the guest, or write it over the true copy, when its own disk fails. A ping reads the first
  * sector. */
@@ -144,10 +188,10 @@ static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
     return equal;
 }
 
-static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *equal)
+static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *found)
 {
     switch (q->command) {
-    case DISK_FLUSH: s->whole |= (q->flags & DISK_FLAG_WHOLE) != 0; return fdatasync(s->disk) == 0;
+    case DISK_FLUSH: return flush(s, q, found);
     case DISK_WRITE:
         return (s->to->thin ? write_thinly(s, q)
                             : file_write_all_at(s->disk, s->data, q->length, q->offset)) &&
@@ -155,7 +199,7 @@ static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *
     case DISK_ZEROS:
         return zeros_write(s->disk, s->to->thin, q->offset, q->length, s->scratch) &&
                go_behind(s, q->length);
-    case DISK_COMPARE: *equal = equal_blocks(s, q); return true;
+    case DISK_COMPARE: *found = equal_blocks(s, q); return true;
     case DISK_READ: return file_read_all_at(s->disk, s->data, q->length, q->offset);
     default: return true;
     }
@@ -166,7 +210,7 @@ static int serve_one(struct server *s, char *why, size_t cap)
 {
     uint8_t head[DISK_REQUEST_SIZE];
     struct disk_request q;
-    uint32_t equal = 0;
+    uint32_t found = 0;
     bool well;
     int err;
 
@@ -176,7 +220,8 @@ static int serve_one(struct server *s, char *why, size_t cap)
         snprintf(why, cap, "the disk's stream has an invalid request");
         return VI_EPROTO;
     }
-    if ((err = take_sector_size(s, &q, why, cap)) != 0)
+    if ((err = take_sector_size(s, &q, why, cap)) != 0 ||
+        (err = decide_start(s, &q, why, cap)) != 0)
         return err;
     if (disk_request_brings(&q) ? !receive(s, s->data, disk_request_brings(&q)) : !send_replies(s))
         return VI_EIO;
@@ -189,12 +234,12 @@ static int serve_one(struct server *s, char *why, size_t cap)
 
     step(s);
     errno = 0;
-    well = carry_out(s, &q, &equal);
+    well = carry_out(s, &q, &found);
     if (!well)
         s->failure = errno ? errno : EIO;
     step(s);
-    if (q.command == DISK_COMPARE)
-        return answer(s, &q, equal) ? 1 : VI_EIO;
+    if (well && (q.command == DISK_COMPARE || asks_to_resume(&q)))
+        return answer(s, &q, found) ? 1 : VI_EIO;
     return reply(s, &q, well) && well ? 1 : VI_EIO;
 }
 
@@ -228,6 +273,8 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
         s.failure = errno;
     if (watch)
         watch->failed = s.failure != 0;
+    if (watch && s.failure)
+        (void)note_remove(to->note);
     if (s.failure) {
         snprintf(why, cap, "the storage of the receiving host has failed: %s", strerror(s.failure));
         err = VI_EIO;

@@ -13,8 +13,12 @@
 #include "peer/base/file.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/note.h"
 
 #define SIGN_MS 1000
+/* An earlier release may wait for the hashes before its first request. The peer allows 8 s. */
+#define QUESTION_MS 3000
+#define LOOK_MS     10
 
 static bool say(int fd, bool yes)
 {
@@ -54,14 +58,27 @@ static bool has_data(const char *path)
     return has;
 }
 
+static bool resumes(struct signs *s)
+{
+    struct pollfd ended = {.fd = s->fd};
+
+    for (unsigned ms = 0; ms < QUESTION_MS && atomic_load(&s->watch.start) == NBD_UNDECIDED;
+         ms += LOOK_MS)
+        if (poll(&ended, 1, LOOK_MS) > 0)
+            return true; /* nobody wants hashes any more */
+    return nbd_watch_decide(&s->watch, NBD_TELLS_HASHES) == NBD_RESUMES;
+}
+
 static void *run_signs(void *arg)
 {
     struct signs *s = arg;
     struct pollfd ended = {.fd = s->fd};
     char why[128];
     unsigned before = 0;
-    bool base = has_data(s->path),
-         well = say(s->fd, base) && !(base && disk_tell_hashes(s->fd, s->path, why, sizeof why));
+    bool base = s->watch.token || has_data(s->path), well = say(s->fd, base);
+
+    if (well && base && !resumes(s))
+        well = !disk_tell_hashes(s->fd, s->path, why, sizeof why);
     while (well && poll(&ended, 1, SIGN_MS) <= 0) {
         unsigned steps = atomic_load(&s->watch.steps);
         if (steps != before || steps % 2)
@@ -77,6 +94,9 @@ int disk_serve_standby(int fd, int signs, const struct disk_target *to, bool *fa
 {
     struct signs s = {.fd = signs, .path = to->path};
     pthread_t thread;
+
+    s.watch.token = note_read(to->note);
+    s.watch.start = s.watch.token ? NBD_UNDECIDED : NBD_TELLS_HASHES;
     int err = hear(fd, &s.watch.sync) ? vi_thread_start(&thread, run_signs, &s) : VI_EIO;
     *failed = false;
     if (err) {

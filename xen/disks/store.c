@@ -88,6 +88,7 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
 void store_forget(struct disk_store *s, const struct disk_record *r)
 {
     struct file record = file_of(&r->id, ".disk"), bytes = file_of(&r->id, ".img");
+    store_remove_note(s, r);
     if (!r->below[0])
         unlinkat(s->fd, bytes.name, 0);
     unlinkat(s->fd, record.name, 0);
@@ -639,10 +640,15 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     const struct disk_record as = {
         .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
     const struct disk_record *r = disk_store_find(s, id);
+    struct note note;
+    uint64_t token = r ? store_pass_note_on(s, r, copy, &note) : 0;
+
     int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), NULL, why, cap);
     r = disk_store_find(s, id);
     if (err && r && r->kind == DISK_STANDBY && !has_bytes(s, r))
         store_forget(s, r);
+    if (!err && token)
+        note_write(&note, token);
     return err;
 }
 
@@ -673,6 +679,7 @@ int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const str
     r = *there;
     if (!has_bytes(s, &r) || !synced(s, &r))
         return store_said(why, cap, VI_EIO, &r, "its standby copy is damaged, or can't be synced");
+    store_remove_note(s, &r);
     r.kind = DISK_TRUE;
     r.generation++;
     return store_put_record(s, &r, why, cap);

@@ -12,6 +12,7 @@
 
 #include "peer/base/id.h"
 #include "xen/disks/home.h"
+#include "xen/disks/note.h"
 #include "xen/disks/user.h"
 
 #define DISKS_MAX       1024 /* copies of disks on one host */
@@ -179,6 +180,13 @@ int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_ki
 int disk_store_holds(struct disk_store *s, const struct vi_id *id, enum disk_hold *hold, char *why,
                      size_t cap);
 int disk_store_unhold(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
+/* Where a standby copy's note is, and what it must be about. */
+void disk_store_note_of(const struct disk_store *s, const struct disk_record *r, struct note *out);
+/* The file of written.h for a plain file. Any thread may ask. */
+struct disk_file {
+    char path[DISK_PATH * 2];
+};
+struct disk_file disk_store_written(const struct disk_store *s, const struct vi_id *id);
 /* Plain files have no table in the kernel, so a file in the folder says whether they hold. Any
  * thread may read and set it at any time. */
 enum disk_hold disk_store_file_hold(const struct disk_store *s, const struct vi_id *id);

@@ -135,6 +135,8 @@ int store_release(const struct disk_store *s, const struct disk_record *r, char 
     bool known;
     disk_store_bytes(s, r, bytes);
     if (s->plain)
+        unlink(disk_store_written(s, &r->id).path);
+    if (s->plain)
         return locked(bytes) ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it")
                              : disk_store_set_file_hold(s, &r->id, DISK_FREE);
     disk_device_name(r->name, name);

@@ -1,4 +1,5 @@
-/* Whether a disk's writes wait for its standby. See store.h. */
+/* Whether a disk's writes wait for its standby, and what the next mirror may rely on. See store.h.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -52,8 +53,54 @@ int disk_store_unhold(struct disk_store *s, const struct vi_id *id, char *why, s
     int err = disk_store_holds(s, id, &hold, why, cap);
     if (err || hold == DISK_FREE)
         return err;
+    if (s->plain && hold == DISK_OWN_FAILED)
+        unlink(disk_store_written(s, id).path);
     if (s->plain)
         return disk_store_set_file_hold(s, id, DISK_FREE);
     disk_device_name(r->name, name);
     return disk_settle(name, r->sectors, why, cap);
+}
+
+struct disk_file disk_store_written(const struct disk_store *s, const struct vi_id *id)
+{
+    struct disk_file f;
+    snprintf(f.path, sizeof f.path, "%s/%s", s->folder, file_of(id, ".written").name);
+    return f;
+}
+
+/* A note must go when its disk fails, and the folder may not allow that then. */
+void disk_store_note_of(const struct disk_store *s, const struct disk_record *r, struct note *out)
+{
+    char bytes[DISK_PATH * 2];
+
+    snprintf(out->path, sizeof out->path, "%s/%s%s", s->plain ? s->folder : "/run",
+             s->plain ? "" : "violin-", file_of(&r->id, ".note").name);
+    disk_store_bytes(s, r, bytes);
+    note_about(out, &r->by, bytes);
+}
+
+void store_remove_note(const struct disk_store *s, const struct disk_record *r)
+{
+    struct note note;
+
+    disk_store_note_of(s, r, &note);
+    (void)note_remove(&note);
+}
+
+uint64_t store_pass_note_on(const struct disk_store *s, const struct disk_record *r,
+                            const struct vi_id *copy, struct note *next)
+{
+    /* An old copy on the operator's own volume or file is the operator's to write to. */
+    bool untouched = r->kind == DISK_STANDBY || (r->kind == DISK_OLD && (!r->below[0] || r->made));
+    struct disk_record becomes = *r;
+    struct note note;
+
+    disk_store_note_of(s, r, &note);
+    if (r->kind == DISK_STANDBY && vi_id_equal(&r->by, copy) && note.subject[0])
+        return 0; /* it stays what it is, and its server may be using the note */
+
+    uint64_t token = untouched ? note_read(&note) : 0;
+    becomes.by = *copy;
+    disk_store_note_of(s, &becomes, next);
+    return note_remove(&note) ? token : 0;
 }

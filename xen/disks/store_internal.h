@@ -19,7 +19,7 @@ struct disk_store {
 };
 
 struct file {
-    char name[VI_ID_TEXT + 8];
+    char name[VI_ID_TEXT + 12];
 };
 
 static inline struct file file_of(const struct vi_id *id, const char *suffix)
@@ -42,6 +42,14 @@ int store_name(const struct disk_store *s, struct disk_record *r, char *why, siz
 /* Removes old copies until the folder has so many free sectors for r. That moves the records. */
 int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
                     size_t cap);
+
+/* ---- store_hold.c */
+
+void store_remove_note(const struct disk_store *s, const struct disk_record *r);
+/* Call it before r becomes the standby copy `copy`. Returns a token that is to be written to *next
+ * afterwards, or 0. */
+uint64_t store_pass_note_on(const struct disk_store *s, const struct disk_record *r,
+                            const struct vi_id *copy, struct note *next);
 
 /* ---- store_grow.c */
 

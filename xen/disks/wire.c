@@ -47,6 +47,8 @@ int disk_request_decode(struct disk_request *q, const uint8_t *data, uint64_t si
     q->command = (enum disk_command)type;
     q->flags = (uint16_t)(be32(data + 4) >> 16);
     memcpy(&q->handle, data + 8, sizeof q->handle);
+    if (type == DISK_FLUSH)
+        q->token = be64(data + 16);
     if (type == DISK_DISCONNECT || type == DISK_FLUSH)
         return 0;
     if (type == DISK_SECTOR_SIZE) {
@@ -89,7 +91,7 @@ void disk_request_encode(uint8_t out[DISK_REQUEST_SIZE], const struct disk_reque
 {
     uint32_t head[2] = {htobe32(REQUEST_MAGIC), htobe32((uint32_t)q->flags << 16 | q->command)},
              length = htobe32(q->length);
-    uint64_t offset = htobe64(q->offset);
+    uint64_t offset = htobe64(q->command == DISK_FLUSH ? q->token : q->offset);
     memcpy(out, head, sizeof head);
     memcpy(out + 8, &q->handle, sizeof q->handle);
     memcpy(out + 16, &offset, sizeof offset);
@@ -147,6 +149,16 @@ int disk_table_below(const char *target, const char *table, unsigned *major_is, 
     else if (strcmp(target, "linear") != 0 && strcmp(target, "delay") != 0)
         return VI_EPROTO;
     return table && sscanf(table, "%9u:%9u", major_is, minor_is) == 2 ? 0 : VI_EPROTO;
+}
+
+/* For example "128+64 1 0 8 0 2 0 16 4 0 4 4 0 4". The counts are those of a block device's `stat`,
+ * and discards count as writes. */
+int disk_area_parse(const char *line, uint64_t *first, uint64_t *written)
+{
+    char next;
+    int got = sscanf(line, "%" SCNu64 "+%*[0-9] %*s %*s %*s %*s %*s %*s %" SCNu64 "%c", first,
+                     written, &next);
+    return got == 3 && next == ' ' ? 0 : VI_EPROTO;
 }
 
 uint64_t disk_regions(uint64_t sectors)

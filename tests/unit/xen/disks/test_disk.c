@@ -170,6 +170,28 @@ static void any_table_gives_its_first_leg(void **state)
     }
 }
 
+static void any_area_gives_its_written_sectors(void **state)
+{
+    const uint64_t seed = 30;
+    struct vi_rng rng;
+    (void)state;
+    print_message("seed %llu\n", (unsigned long long)seed);
+    vi_rng_seed(&rng, seed);
+
+    for (int i = 0; i < 2000; i++) {
+        unsigned long long at = vi_rng_u64(&rng) >> 32, sectors = vi_rng_u64(&rng) >> i % 64;
+        uint64_t first, written;
+        char line[160];
+        int n = snprintf(line, sizeof line, "%llu+64 1 2 3 4 5 6 %llu", at, sectors);
+
+        strcpy(line + n, " 8 9 10 11 12 13");
+        assert_int_equal(disk_area_parse(line, &first, &written), 0);
+        assert_true(first == at && written == sectors);
+        line[vi_rng_below(&rng, (uint32_t)n + 1)] = '\0';
+        assert_int_equal(disk_area_parse(line, &first, &written), VI_EPROTO);
+    }
+}
+
 static void only_real_sector_sizes_are_taken(void **state)
 {
     struct disk_request q;
@@ -355,6 +377,7 @@ int main(void)
         cmocka_unit_test(the_kernels_word_on_a_mirror),
         cmocka_unit_test(the_device_below_is_not_the_log),
         cmocka_unit_test(any_table_gives_its_first_leg),
+        cmocka_unit_test(any_area_gives_its_written_sectors),
         cmocka_unit_test(only_real_sector_sizes_are_taken),
         cmocka_unit_test(zeros_and_questions_stay_inside_of_the_disk),
         cmocka_unit_test(damage_is_what_was_added),

@@ -75,6 +75,7 @@ static void guest_writes(int host, unsigned region, uint8_t value)
 {
     char path[160];
     file_of(host, &disk, path);
+    disk_host_will_write(hosts[host], &disk, region * 32768ULL, 4096);
     write_at(path, region * 32768ULL, value);
     disk_host_wrote(hosts[host], &disk, region * 32768ULL, 4096);
 }
@@ -142,6 +143,71 @@ static void only_a_release_ends_the_hold(void **state)
     assert_false(disk_host_waits(hosts[0], &disk));
     in_sync(&p, 0, &second);
     assert_int_equal(p.mirror.to_copy, DISK_REGION);
+    assert_true(copies_equal());
+    cut(&p);
+}
+
+/* Only the hashes find this difference. */
+static void change_in_secret(int host)
+{
+    char path[160];
+    file_of(host, &disk, path);
+    write_at(path, 9 * 32768ULL, 9);
+}
+
+static void lose_standby(struct pairing *p)
+{
+    whole(p);
+    cut(p);
+    guest_writes(0, 3, 7);
+    assert_int_equal(step(0, &first, DISK_STEP_RELEASE), 0);
+    assert_int_equal(step(1, &first, DISK_STEP_DISCARD), 0);
+    guest_writes(0, 4, 7);
+    change_in_secret(1);
+}
+
+static void only_what_was_written_meanwhile_is_compared(void **state)
+{
+    struct pairing p;
+    (void)state;
+    lose_standby(&p);
+    for (int host = 0; host < 2; host++) {
+        close_host(host);
+        open_host(host);
+    }
+    in_sync(&p, 0, &second);
+    assert_int_equal(p.mirror.to_copy, 2 * DISK_REGION);
+    assert_false(copies_equal());
+    change_in_secret(0);
+    assert_true(copies_equal());
+    cut(&p);
+}
+
+static void a_copy_that_was_another_one_meanwhile_is_hashed(void **state)
+{
+    struct disks *b = hosts[1];
+    struct pairing p;
+    struct result r;
+    (void)state;
+    lose_standby(&p);
+    assert_int_equal(ASK(r, b->ops->make(b, &out, &disk, "data", SECTORS, true, on_done, &r)), 0);
+    assert_int_equal(ASK(r, b->ops->own(b, &out, &disk, 1, on_done, &r)), 0);
+    assert_int_equal(ASK(r, b->ops->retire(b, &back, &disk, 1, on_done, &r)), 0);
+    in_sync(&p, 0, &second);
+    assert_true(copies_equal());
+    cut(&p);
+}
+
+static void after_a_failure_of_the_own_disk_all_is_hashed(void **state)
+{
+    struct pairing p;
+    (void)state;
+    whole(&p);
+    assert_true(disk_host_write_failed(hosts[0], &disk));
+    change_in_secret(0);
+    cut(&p);
+    assert_int_equal(step(0, &first, DISK_STEP_RELEASE), 0);
+    in_sync(&p, 0, &second);
     assert_true(copies_equal());
     cut(&p);
 }
@@ -262,6 +328,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_write_is_done_when_both_have_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_break_before_the_hold_holds_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_a_release_ends_the_hold, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_what_was_written_meanwhile_is_compared, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_that_was_another_one_meanwhile_is_hashed, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(after_a_failure_of_the_own_disk_all_is_hashed, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(the_hosts_change_places, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nobody_else_gets_a_standby_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_standby_whose_disk_fails_is_given_up, set_up, tear_down),
