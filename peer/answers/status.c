@@ -17,7 +17,7 @@ static void write_hypervisor(struct daemon *d, struct vi_writer *w)
 {
     vi_write_str(w, "hypervisor");
     vi_open_map(w);
-    put_text(w, "state", host_witness_only(d) || host_hypervisor_there(d) ? "there" : "not there");
+    put_text(w, "state", host_witness_only(d) || !host_guests_unknown(d) ? "there" : "not there");
     if (host_witness_only(d)) {
         put_text(w, "kind", "none");
     } else if (host_machine(d)->kind[0]) {
