@@ -149,6 +149,9 @@ struct provision_hooks {
     /* The environment's rules, and where its guests are; NULL: it has none. The pointer is valid
      * until the next call. The hook may be NULL. */
     const struct policy_rules *(*rules)(void *arg, const struct vi_id *env);
+    /* The next guest that runs here and keeps the environment from being removed, from *pos = 0 on;
+     * NULL is the end. The hook may be NULL. */
+    const struct hv_guest *(*next_user)(void *arg, const struct vi_id *env, unsigned *pos);
     /* A host's name, valid until the next call. May be NULL. */
     const char *(*name)(void *arg, const struct vi_id *host);
 };

@@ -67,8 +67,8 @@ struct provision_listed {
 
 struct provision_answer {
     enum provision_state state;
-    bool more; /* LIST: there are more guests than fit */
-    char why[PROVISION_WHY];
+    bool more;               /* LIST: there are more guests than fit */
+    char why[PROVISION_WHY]; /* LIST: the name of a running guest that Violin hasn't made */
     unsigned n;
     struct provision_listed listed[PROVISION_LISTED];
 };
@@ -132,9 +132,10 @@ struct provision_job_host {
     unsigned planned; /* guests of this job that are to run there */
     bool refused;     /* it has no room for another guest */
     /* JOB_LOOKING */
-    bool other;     /* it isn't known to take part */
-    bool listed;    /* it has told of all its guests */
-    unsigned after; /* else: the number from which it is to go on */
+    bool other;               /* it isn't known to take part */
+    bool listed;              /* it has told of all its guests */
+    unsigned after;           /* else: the number from which it is to go on */
+    char unmade[HV_NAME_MAX]; /* a guest that runs there, and that Violin hasn't made */
     uint64_t token;
     vi_time again, since;
 };

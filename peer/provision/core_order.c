@@ -12,9 +12,10 @@
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 
-#define SOON       (300 * VI_MSEC) /* until the next question to the same host */
-#define LOOK_MOST  (8 * VI_SEC)    /* then a host counts as silent */
-#define START_MOST (180 * VI_SEC)  /* that guests may take to start */
+#define SOON        (300 * VI_MSEC) /* until the next question to the same host */
+#define UNMADE_MOST (2 * VI_MIN)    /* for a guest that Violin hasn't made to end */
+#define LOOK_MOST   (8 * VI_SEC)    /* then a host counts as silent */
+#define START_MOST  (180 * VI_SEC)  /* that guests may take to start */
 
 /* A REMOVE ends a MAKE of the same environment: one that isn't committed is dropped, and one that
  * is committed stops waiting for its hosts. Returns false for jobs of other kinds. */
@@ -160,6 +161,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
     }
     for (unsigned i = 0; i < a->n; i++)
         take(j, h, &a->listed[i], now);
+    snprintf(h->unmade, sizeof h->unmade, "%.*s", (int)sizeof h->unmade - 1, a->why);
     h->listed = !a->more || a->n == 0;
     if (!h->listed)
         h->after = a->listed[a->n - 1].number + 1;
@@ -209,6 +211,11 @@ static const struct provision_item *next_running(const struct provision_job *j,
     return best;
 }
 
+static const char *name_of(const struct provision *m, const struct vi_id *host)
+{
+    return m->cfg.hooks.name ? m->cfg.hooks.name(m->cfg.hooks.arg, host) : "a host";
+}
+
 #define NAMED 3 /* running guests that the message names; it only counts the others */
 
 static void they_run(struct provision *m, struct provision_job *j)
@@ -228,10 +235,42 @@ static void they_run(struct provision *m, struct provision_job *j)
     provision_job_over(m, j, VI_ESTATE, why);
 }
 
+/* Such a guest would keep the environment after the others were removed. */
+static struct provision_job_host *host_of_unmade(struct provision_job *j)
+{
+    for (unsigned i = 0; j->kind == PROVISION_REMOVE && !j->least && j->n && i < j->n_hosts; i++)
+        if (j->host[i].unmade[0])
+            return &j->host[i];
+    return NULL;
+}
+
+/* It may be shutting down, so its host is asked again for a while. */
+static void unmade_runs(struct provision *m, vi_time now, struct provision_job *j,
+                        struct provision_job_host *h)
+{
+    bool waits = now - j->began < UNMADE_MOST;
+    char why[PROVISION_WHY];
+
+    snprintf(why, sizeof why, "%.40s runs on %.40s, and Violin hasn't made it: stop it; %s",
+             h->unmade, name_of(m, &h->h.id),
+             waits ? "nothing is removed until then" : "nothing was removed");
+    if (!waits) {
+        provision_job_over(m, j, VI_ESTATE, why);
+        return;
+    }
+
+    provision_say(j->why, why);
+    j->since = now;
+    h->listed = false;
+    h->again = now + SOON;
+}
+
 static void all_listed(struct provision *m, vi_time now, struct provision_job *j)
 {
     if (j->kind == PROVISION_REMOVE && !j->force && any_runs(j))
         they_run(m, j);
+    else if (host_of_unmade(j))
+        unmade_runs(m, now, j, host_of_unmade(j));
     else if (j->kind == PROVISION_LOOK || (j->n == 0 && j->err))
         provision_job_over(m, j, j->err, j->why);
     else if (j->n == 0 && j->kind != PROVISION_REMOVE)
@@ -239,6 +278,8 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
             m, j, VI_ENOTFOUND,
             "Violin has made no guest of it; use `xl` for guests that were made with `xl create`");
     else {
+        if (!j->err)
+            j->why[0] = 0;
         j->phase = JOB_SETTING;
         j->wave = 0;
         j->wave_since = now;
@@ -250,10 +291,9 @@ static void give_up_on(struct provision *m, vi_time now, struct provision_job *j
 {
     bool ends = j->kind == PROVISION_REMOVE || j->kind == PROVISION_LOOK;
     char why[PROVISION_WHY];
-    snprintf(why, sizeof why, "%.40s may have guests of it and doesn't answer%s",
-             m->cfg.hooks.name ? m->cfg.hooks.name(m->cfg.hooks.arg, silent) : "a host",
-             ends ? ", so nothing was done; see `violin members`"
-                  : "; its guests are left as they are");
+    snprintf(
+        why, sizeof why, "%.40s may have guests of it and doesn't answer%s", name_of(m, silent),
+        ends ? ", so nothing was done; see `violin members`" : "; its guests are left as they are");
     if (ends) {
         provision_job_over(m, j, VI_ETIMEDOUT, why);
         return;

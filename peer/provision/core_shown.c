@@ -91,10 +91,32 @@ static bool lowest(const struct provision *m, const struct vi_id *env, unsigned 
     return out->is != NULL;
 }
 
+static bool has_made(const struct provision *m, const struct vi_id *guest)
+{
+    struct written g;
+    for (unsigned pos = 0; next_written(m, &pos, &g);)
+        if (vi_id_equal(&g.is->uuid, guest))
+            return true;
+    return false;
+}
+
+static void name_unmade(const struct provision *m, const struct vi_id *env, char *name)
+{
+    const struct provision_hooks *hooks = &m->cfg.hooks;
+    const struct hv_guest *g;
+    unsigned pos = 0;
+
+    while (!name[0] && hooks->next_user && (g = hooks->next_user(hooks->arg, env, &pos)))
+        if (!has_made(m, &g->uuid))
+            provision_say(name, g->name);
+}
+
 void provision_list(const struct provision *m, const struct provision_question *q,
                     struct provision_answer *a)
 {
     struct written g;
+
+    name_unmade(m, &q->env, a->why);
     for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {
         a->more = a->n == PROVISION_LISTED;
         if (a->more)

@@ -173,6 +173,19 @@ static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, uns
     return n;
 }
 
+static const struct hv_guest *next_user(void *arg, const struct vi_id *env, unsigned *pos)
+{
+    struct daemon *d = arg;
+    const struct env *e = envs_by_id(d, env);
+
+    while (e && !e->def.bridge[0] && *pos < host_guests(d)->n) {
+        const struct hv_guest *g = &host_guests(d)->guest[(*pos)++];
+        if (!g->incoming && envs_has_guest(d, e, g))
+            return g;
+    }
+    return NULL;
+}
+
 static const char *host_name(void *arg, const struct vi_id *host)
 {
     return net_member_name(arg, host);
@@ -206,6 +219,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .rules = places_rules_of,
                                        .hosts = hosts,
                                        .others = others,
+                                       .next_user = next_user,
                                        .name = host_name,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);
