@@ -202,7 +202,7 @@ static const struct cli_option guests_options[] = {
     CLI_FLAG("unmanaged", 0, unmanaged,
              "With `--json`, also list the guests that are in no environment. The table always has "
              "them."),
-    CLI_FLAG("off", 0, off, "With `--json`, also list the migrated guests that are off."),
+    CLI_FLAG("off", 0, off, "With `--json`, also list the guests that are off."),
     {0}};
 
 static const struct cli_option status_options[] = {

@@ -63,7 +63,9 @@ int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t
 
 /* NULL unless exactly one guest of this name is kept here, and has no domain. */
 struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid);
-/* Adds the migrated guests that are off to the answer of `guests`. */
+/* Xen lists such a domain before it has its network cards. */
+bool guests_is_being_built(struct daemon *d, const struct hv_guest *g);
+/* Adds the guests that are off to the answer of `guests`. */
 void guests_write_off(struct daemon *d, struct vi_writer *w);
 void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params);
 void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params);

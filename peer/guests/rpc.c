@@ -122,7 +122,7 @@ void guests_write_off(struct daemon *d, struct vi_writer *w)
     struct kept_guest *g;
     unsigned pos = 0;
     while (!host_guests_unknown(d) && (g = keeper_next(d->keeper, &pos)))
-        if (is_migrated(g) && !host_guest(d, &g->is.uuid))
+        if (is_migrated(g) ? !host_guest(d, &g->is.uuid) : guests_is_unlisted(d, g))
             write_guest(d, w, &(struct meant){.kept = g, .name = g->is.name});
 }
 
@@ -223,10 +223,18 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
         on_stopped(s, err, "");
 }
 
+bool guests_is_being_built(struct daemon *d, const struct hv_guest *g)
+{
+    return !envs_of_guest(d, g) &&
+           (g->unread || (g->state != HV_RUNNING && keeper_find(d->keeper, &g->uuid)));
+}
+
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          const char *xl_command)
 {
-    if (!is_made(m) && !envs_of_guest(d, m->listed))
+    if (!is_made(m) && guests_is_being_built(d, m->listed))
+        rpc_error(call, VI_EAGAIN, "%s is still being started on %s", m->name, d->me.name);
+    else if (!is_made(m) && !envs_of_guest(d, m->listed))
         rpc_error(call, VI_EREFUSED,
                   "%s is in no environment, so Violin leaves it alone: use `xl %s` on %s", m->name,
                   xl_command, d->me.name);

@@ -6,6 +6,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/guests/guests.h"
 
 struct opening {
     struct daemon *d;
@@ -35,12 +36,6 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
     free(o);
 }
 
-/* Xen lists such a domain before it has its network cards. */
-static bool is_being_built(const struct daemon *d, const struct hv_guest *g)
-{
-    return g->unread || (g->state != HV_RUNNING && keeper_find(d->keeper, &g->uuid));
-}
-
 /* NULL: the call has its error. */
 static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *call,
                                             struct vi_reader params)
@@ -56,7 +51,7 @@ static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *c
         rpc_error(call, VI_ENOTFOUND, "no guest `%s` runs on %s", name, d->me.name);
     else if (g->incoming)
         rpc_error(call, VI_EAGAIN, "%s is still arriving on %s", g->name, d->me.name);
-    else if (!envs_of_guest(d, g) && is_being_built(d, g))
+    else if (guests_is_being_built(d, g))
         rpc_error(call, VI_EAGAIN, "%s is still being started on %s", g->name, d->me.name);
     else if (!envs_of_guest(d, g))
         rpc_error(call, VI_EREFUSED,

@@ -2,7 +2,7 @@
 """Environments made from images by real peers: one command makes a head and four guests over three hosts, all reachable on
 their virtual Ethernet; whatever is killed midway, all of them come to be, or none; start, stop and remove; a host's reboot
 starts what it owns, and only that."""
-import glob, json, os, time
+import glob, json, os, subprocess, time
 
 from harness import main, part, test
 from lab import Lab, run, wait_for
@@ -120,6 +120,7 @@ def stop_and_start():
     assert not guests(), guests()
     kept = [k for h in lab.hosts for k in h.json("env", "show", "web")["kept"]]
     assert sorted(k["name"] for k in kept) == WHOLE and all(k["state"] == "stopped" and not k["run"] for k in kept), kept
+    assert sorted(g["name"] for h in lab.hosts for g in h.json("guests", "--off") if g["state"] == "off") == WHOLE
     h2.violin("env", "start", "web", timeout=120)
     assert run_whole()
     reachable()
@@ -184,6 +185,24 @@ def a_file():
 
 
 part("refused")
+
+
+@test
+def nothing_is_removed_while_another_guest_runs():
+    """`xl` has made it, and it would keep the environment"""
+    clean()
+    h1.violin(*CREATE, timeout=120)
+    bridge = h2.json("env", "show", "web")["bridge"]
+    lab.guest(h2, "by-hand", bridge=bridge)
+    wait_for("it is listed", lambda: any(g["name"] == "by-hand" for g in h2.json("guests")))
+
+    order = lab.spawn(h3.ns, h3.program, "-c", h3.conf, "env", "remove", "web", "--force", stderr=subprocess.PIPE,
+                      stdout=subprocess.DEVNULL, text=True)
+    assert any("by-hand runs on host2" in line for line in order.stderr)
+    assert all(lab.where(name) for name in WHOLE)
+    h2.sim("destroy by-hand")
+    assert order.wait(120) == 0
+    wait_for("nothing is left", nothing_left, 60)
 
 
 @test
