@@ -50,12 +50,6 @@ static void on_handle_closed(uv_handle_t *h)
     free(b);
 }
 
-static void close_connection(struct bulk *b)
-{
-    uv_close((uv_handle_t *)&b->tcp, on_handle_closed);
-    uv_close((uv_handle_t *)&b->timer, on_handle_closed);
-}
-
 /* why NULL: the thread has ended by itself, and says how. */
 void bulk_finish(struct bulk *b, int err, const char *why)
 {
@@ -67,8 +61,9 @@ void bulk_finish(struct bulk *b, int err, const char *why)
         close(b->carrier.tcp);
         uv_close((uv_handle_t *)&b->over, on_handle_closed);
     } else {
-        close_connection(b);
+        uv_close((uv_handle_t *)&b->tcp, on_handle_closed);
     }
+    uv_close((uv_handle_t *)&b->timer, on_handle_closed);
     b->err = why ? err : b->carrier.err;
     snprintf(b->why, sizeof b->why, "%s", why ? why : b->carrier.why);
     if (b->fd >= 0)
@@ -85,6 +80,19 @@ static void on_over(uv_async_t *a)
         bulk_finish(b, 0, NULL);
     else if (b->carrier.broken && b->broken)
         b->broken(b->arg);
+}
+
+static void on_rate_timer(uv_timer_t *t)
+{
+    struct bulk *b = t->data;
+    if (!buffers_follow(&b->buffers, b->carrier.tcp, vi_clock_boottime()))
+        uv_timer_stop(t);
+}
+
+void bulk_follow_rate(struct bulk *b)
+{
+    b->buffers = (struct buffers){0};
+    uv_timer_start(&b->timer, on_rate_timer, 0, BUFFERS_LOOK / VI_MSEC);
 }
 
 int bulk_copy_socket(const struct bulk *b)
@@ -111,7 +119,8 @@ static void carry(struct bulk *b)
     c->over = &b->over;
     if (c->tcp >= 0 && !carrier_start(c)) {
         b->carried = true;
-        close_connection(b);
+        uv_close((uv_handle_t *)&b->tcp, on_handle_closed);
+        bulk_follow_rate(b);
         return;
     }
     if (c->tcp >= 0)

@@ -8,13 +8,25 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-vi_time connection_round_trip(int tcp)
+static struct tcp_info info_of(int tcp)
 {
     struct tcp_info info = {0};
     socklen_t len = sizeof info;
 
     (void)getsockopt(tcp, IPPROTO_TCP, TCP_INFO, &info, &len);
+    return info;
+}
+
+vi_time connection_round_trip(int tcp)
+{
+    struct tcp_info info = info_of(tcp);
     return info.tcpi_min_rtt == UINT32_MAX ? 0 : info.tcpi_min_rtt;
+}
+
+uint64_t connection_carried(int tcp)
+{
+    struct tcp_info info = info_of(tcp);
+    return info.tcpi_bytes_acked + info.tcpi_bytes_received;
 }
 
 size_t connection_waiting(int tcp)

@@ -8,6 +8,8 @@
 
 /* The shortest one that was seen; 0: not known. */
 vi_time connection_round_trip(int tcp);
+/* Bytes that have arrived, at either end. */
+uint64_t connection_carried(int tcp);
 /* Bytes that were written and that the other side hasn't acknowledged. */
 size_t connection_waiting(int tcp);
 /* It takes no more while so many bytes haven't been sent once. */

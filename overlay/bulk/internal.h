@@ -4,6 +4,7 @@
 
 #include <sys/queue.h>
 
+#include "overlay/bulk/buffers.h"
 #include "overlay/bulk/bulk.h"
 #include "overlay/bulk/carrier.h"
 
@@ -13,7 +14,7 @@ struct bulk {
     LIST_ENTRY(bulk) link;
     struct bulk_server *server; /* NULL: we are the sender */
     struct bulk_server *awaits; /* sender: the server to which the receiver will connect */
-    uv_tcp_t tcp;               /* until the stream is open, as is the timer */
+    uv_tcp_t tcp;               /* until the stream is open */
     uv_timer_t timer;
     uv_connect_t connect;
     struct stream *stream;
@@ -33,6 +34,7 @@ struct bulk {
     uint8_t in[HAND_BYTES];
     bool carried; /* the carrier has its thread */
     struct carrier carrier;
+    struct buffers buffers;
     uv_async_t over; /* the thread has ended, or its connection is broken */
     void (*broken)(void *arg);
     uint8_t token[STREAM_TOKEN]; /* of the stream's first connection */
@@ -64,6 +66,8 @@ struct bulk *bulk_make_sender(uv_loop_t *loop, const struct mesh_config *cfg, st
                               bulk_done *done, void *arg);
 void bulk_connect(struct bulk *b, const struct mesh_addr *to, unsigned segment);
 void bulk_connected(struct bulk *b);
+/* The carrier has got a connection. */
+void bulk_follow_rate(struct bulk *b);
 /* A duplicate of the connection's descriptor, or -1 if there are no more descriptors. */
 int bulk_copy_socket(const struct bulk *b);
 /* Gives the stream up, or ends it after a failure. When this returns, nothing is sent or written

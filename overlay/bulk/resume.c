@@ -64,6 +64,7 @@ static bool hand_over(struct bulk *b, struct bulk *old)
     }
     old->stream = b->stream;
     b->stream = NULL;
+    bulk_follow_rate(old);
     return true;
 }
 

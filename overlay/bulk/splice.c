@@ -21,6 +21,7 @@ struct side {
     bool there, reading, writing, ended; /* ended: it has sent everything */
     size_t len; /* bytes from this side that the other hasn't accepted yet */
     double tokens;
+    struct buffers buffers;
     uint8_t buf[READ_BYTES];
 };
 
@@ -165,6 +166,13 @@ static void refill(struct splice *p, vi_time now)
         p->side[i].tokens = p->side[i].tokens + add < most ? p->side[i].tokens + add : most;
 }
 
+static void follow_rate(struct side *a, vi_time now)
+{
+    uv_os_fd_t fd;
+    if (a->there && !uv_fileno((uv_handle_t *)&a->tcp, &fd))
+        (void)buffers_follow(&a->buffers, fd, now);
+}
+
 static void on_timer(uv_timer_t *t)
 {
     struct splice *p = t->data;
@@ -175,6 +183,8 @@ static void on_timer(uv_timer_t *t)
         return;
     }
     refill(p, now);
+    follow_rate(&p->side[0], now);
+    follow_rate(&p->side[1], now);
     go_on(&p->side[0]);
     go_on(&p->side[1]);
 }

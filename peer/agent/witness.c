@@ -10,7 +10,7 @@
 bool agent_witness_serve(struct agent_job *j)
 {
     enum agent_method m = j->q.method;
-    if (m == AGENT_FACTS || m == AGENT_UDP_BUFFERS || m == AGENT_POWER_ON)
+    if (m == AGENT_FACTS || m == AGENT_UDP_BUFFERS || m == AGENT_TCP_BUFFERS || m == AGENT_POWER_ON)
         return false;
 
     if (m == AGENT_FENCE && !j->q.n_tenures)

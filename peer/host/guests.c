@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "overlay/bulk/buffers.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/doctor/doctor.h"
@@ -167,6 +168,19 @@ static void on_lost(void *arg, const char *why)
     daemon_stop(d, 1);
 }
 
+static void on_enlarged(void *arg, int err, const char *detail)
+{
+    (void)arg;
+    if (err)
+        vi_log(VI_LOG_INFO, "agent", "the buffers for a long line can't be enlarged: %s %s",
+               vi_strerror(err), detail);
+}
+
+static void enlarge_buffers(void *agent, int tcp, size_t bytes)
+{
+    (void)agent_tcp_buffers(agent, tcp, bytes, on_enlarged, NULL);
+}
+
 int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
 {
     d->host->agent = agent_client_open(&d->loop, link_fd, on_lost, d);
@@ -177,6 +191,7 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
         return VI_EINVAL;
     }
     host_standstill_open(d);
+    buffers_are_enlarged_by(enlarge_buffers, d->host->agent);
     d->host->hv = agent_client_hypervisor(d->host->agent);
     d->host->hv->on_event = on_hv_event;
     d->host->hv->event_arg = d;
@@ -303,6 +318,7 @@ struct host *host_new(const struct host_hooks *hooks)
 
 void host_close(struct daemon *d)
 {
+    buffers_are_enlarged_by(NULL, NULL);
     agent_client_close(d->host->agent);
 }
 

@@ -112,6 +112,9 @@ int agent_power_card(struct agent_client *c, const char *iface, agent_card_done 
 /* Gives a UDP socket send and receive buffers of 4 MiB, regardless of net.core.rmem_max. fd stays
  * the caller's. At most 16 sockets get them; one more is VI_EFULL. */
 int agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg);
+/* Lets so many bytes be on their way, in each direction of a TCP connection. fd stays the caller's.
+ */
+int agent_tcp_buffers(struct agent_client *c, int fd, size_t bytes, hv_done *done, void *arg);
 int agent_facts(struct agent_client *c, agent_facts_done *done, void *arg);
 
 #endif

@@ -287,6 +287,12 @@ int agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg)
     return agent_call(c, &q, DONE_CALL(done, arg), fd);
 }
 
+int agent_tcp_buffers(struct agent_client *c, int fd, size_t bytes, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_TCP_BUFFERS, .value = bytes};
+    return agent_call(c, &q, DONE_CALL(done, arg), fd);
+}
+
 int agent_facts(struct agent_client *c, agent_facts_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_FACTS};

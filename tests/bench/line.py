@@ -23,6 +23,7 @@ class Shape:
 
 
 WAN = Shape("100 Mbit/s, 40 ms", 100, 40, queue_ms=40)
+FAR = Shape("1 Gbit/s, 100 ms", 1000, 100, queue_ms=100)
 LAN = Shape("1 Gbit/s", 1000, queue_ms=5)
 FAST = Shape("no limit")
 

@@ -1,7 +1,7 @@
 """migrate_cases.py: the cases of bench_migrate.py, and what Violin aims at in each."""
 import dataclasses
 
-from line import FAST, LAN, WAN, Shape
+from line import FAR, FAST, LAN, WAN, Shape
 
 RELEASED = "violin-7f67843"
 SYSTEMS = ["violin", RELEASED, "ssh", "zstd"]
@@ -41,6 +41,7 @@ CASES = {
     "wan-environment": Case(WAN, SIBLINGS),
     "wan-busy": Case(WAN, (BUSY,), max_pause_ms=500),
     "wan-random": Case(WAN, (Guest("random", (RANDOM,)),)),
+    "far-random": Case(FAR, (Guest("random", (RANDOM,)),)),
     "lan-guest": Case(LAN, (IDLE,)),
     "fast-guest": Case(FAST, (IDLE,)),
     "wan-cut": Case(WAN, (IDLE,), cut_half_of="wan-guest"),

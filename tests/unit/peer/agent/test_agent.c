@@ -63,6 +63,21 @@ static void environments_have_bridge_and_tap(void **state)
         until(&r.done);
         assert_int_equal(r.err, i < 16 ? 0 : VI_EFULL);
     }
+    const struct {
+        int fd, err;
+        size_t bytes;
+    } asked[] = {{udp, VI_EINVAL, 8 << 20}, {tcp, 0, 8 << 20}, {tcp, 0, 1 << 20}};
+    for (unsigned i = 0; i < 3; i++) {
+        r = (struct result){.done = false};
+        assert_int_equal(
+            agent_tcp_buffers(hosts[0].client, asked[i].fd, asked[i].bytes, on_done, &r), 0);
+        until(&r.done);
+        assert_int_equal(r.err, asked[i].err);
+    }
+    assert_int_equal(getsockopt(tcp, SOL_SOCKET, SO_SNDBUF, &bytes, &size), 0);
+    assert_int_equal(bytes, 16 << 20);
+    assert_int_equal(getsockopt(tcp, SOL_SOCKET, SO_RCVBUF, &bytes, &size), 0);
+    assert_int_equal(bytes, 16 << 20);
     close(udp);
     close(tcp);
     r = (struct result){.done = false};
