@@ -23,6 +23,9 @@
 static const size_t least_room[SENDER_LANES] = {
     [SENDER_GUEST] = 1 << 20, [SENDER_EARLY] = 4 << 20, [SENDER_COPIER] = 4 << 20};
 
+/* On a packed stream a block takes longer than the shortest answer: its name goes there and back
+ * first, and it waits for those that are being compressed. */
+#define COPIER_WINDOWS 3
 /* The copier's zeros take no room on the line, but a slow disk may have to write them. */
 #define ZEROS_ROOM   (8 * (uint64_t)DISK_ZEROS_MAX)
 #define SENT_AT_ONCE 64 /* requests */
@@ -341,8 +344,9 @@ void sender_free(struct sender *s)
 /* With the lock. */
 static bool is_full(const struct sender *s, enum sender_lane lane)
 {
-    size_t bytes = s->lane_bytes[lane];
-    return !s->failed && ((bytes >= least_room[lane] && bytes >= s->window.bytes) ||
+    size_t bytes = s->lane_bytes[lane],
+           room = s->window.bytes * (lane == SENDER_COPIER ? COPIER_WINDOWS : 1);
+    return !s->failed && ((bytes >= least_room[lane] && (bytes >= room || bytes >= WINDOW_MOST)) ||
                           (lane == SENDER_COPIER && s->zeros >= ZEROS_ROOM));
 }
 
