@@ -1,5 +1,7 @@
 #include "overlay/bulk/outbox.h"
 
+#include "overlay/pack/spares.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,7 +42,7 @@ static void drop_first(struct outbox *b)
     b->first = m->next;
     b->first_at += m->len;
     b->delivered = m->brings;
-    free(m);
+    spares_give(m);
 }
 
 bool outbox_confirm(struct outbox *b, uint64_t count)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "overlay/bulk/connection.h"
+#include "overlay/pack/spares.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 
@@ -25,6 +26,7 @@ int packed_open(struct carrier *c)
 
     if (!p)
         return VI_ENOMEM;
+    spares_open();
     p->told = p->heard = p->since = vi_clock_boottime();
     effort_init(&p->effort, p->since, connection_round_trip(c->tcp), (double)c->bandwidth * 1024);
     p->starving = 1;
@@ -46,6 +48,7 @@ void packed_close(struct carrier *c)
     unpacker_free(p->unpacker);
     stream_free(p->former);
     free(p);
+    spares_close();
     c->packed = NULL;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "overlay/pack/block.h"
+#include "overlay/pack/spares.h"
 
 #define STEPS_ROOM ((size_t)PACK_STEPS * PACK_STEP)
 /* With more of its words changed, a page's own bytes compress better than the difference. */
@@ -29,7 +30,7 @@ void frame_free(struct frame *f)
         return;
     if (f->budgeted)
         pack_budget_return(PACK_FRAME);
-    free(f->raw);
+    spares_give(f->raw);
     free(f);
 }
 

@@ -11,6 +11,7 @@
 
 #include "overlay/pack/block.h"
 #include "overlay/pack/catalog.h"
+#include "overlay/pack/spares.h"
 #include "peer/base/thread.h"
 
 #define ON_ITS_WAY                                                                                 \
@@ -80,7 +81,7 @@ static bool has_room(struct lookup *k)
 {
     size_t bytes = (size_t)k->n * VI_BLOCK;
 
-    if (!k->blocks && pack_budget_take(bytes) && !(k->blocks = malloc(bytes)))
+    if (!k->blocks && pack_budget_take(bytes) && !(k->blocks = spares_take(bytes)))
         pack_budget_return(bytes);
     return k->blocks != NULL;
 }
@@ -156,7 +157,7 @@ static void lookup_free(struct lookup *k)
 {
     if (k->blocks)
         pack_budget_return((size_t)k->n * VI_BLOCK);
-    free(k->blocks);
+    spares_give(k->blocks);
     free(k);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "overlay/pack/spares.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 
@@ -36,7 +37,7 @@ static const struct codec body_codec = CODEC(pack_body, PACK_BODY_MAX, F_TUPLE(
 
 struct pack_message *pack_message_new(size_t room)
 {
-    struct pack_message *m = malloc(sizeof *m + PACK_HEAD + room);
+    struct pack_message *m = spares_take(sizeof *m + PACK_HEAD + room);
     if (m)
         memset(m, 0, sizeof *m);
     return m;
