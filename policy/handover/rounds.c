@@ -10,6 +10,9 @@
 #define SHRINKS 0.8
 /* The part of the time within the limit that a prediction may fill. */
 #define MARGIN 0.8
+/* Some pages pack ten times better than others, and a short round has only some. So a round that
+ * was cheaper than those before it lowers the prediction only to this part. */
+#define COST_FADES 0.85
 /* Pages go as differences only from their second repetition on. So no guest is slowed before this
  * round has ended. */
 #define WARM_ROUNDS 3
@@ -105,7 +108,7 @@ static void measure(struct rounds *r, vi_time now)
     if (r->number == 1)
         r->first_took = now - r->began;
     if (taken && sent) {
-        r->cost = busy / (double)taken;
+        r->cost = fmax(busy / (double)taken, r->number > WARM_ROUNDS ? COST_FADES * r->cost : 0);
         r->line_cost = busy / (double)sent;
     }
 }
