@@ -94,6 +94,8 @@ static bool has_ended(const msgpack_object *h)
            cli_get_number(h, "undecided", 0) > 0;
 }
 
+#define LOOK_MS 50
+
 int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
                         msgpack_object *h)
 {
@@ -101,7 +103,7 @@ int cli_follow_handover(struct cli_client *c, const struct args *a, const char *
     char state[48], why[256];
     struct cli_migration shown = cli_migration_new();
     cli_one_param(&p, "id", id);
-    for (;; cli_pause(200)) {
+    for (;; cli_pause(LOOK_MS)) {
         int err = cli_call(c, "handover.show", &p, h);
         if (err)
             return err;
