@@ -80,7 +80,7 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
         j->spec = *spec;
     j->fresh = kind == PROVISION_LOOK && spec;
     j->least = least;
-    j->since = now;
+    j->since = j->began = now;
     choose_hosts(m, j);
     return 0;
 }

@@ -201,7 +201,7 @@ def nothing_is_removed_while_another_guest_runs():
     assert any("by-hand runs on host2" in line for line in order.stderr)
     assert all(lab.where(name) for name in WHOLE)
     h2.sim("destroy by-hand")
-    assert order.wait(120) == 0
+    assert order.wait(120) == 0, order.stderr.read()
     wait_for("nothing is left", nothing_left, 60)
 
 

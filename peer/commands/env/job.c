@@ -38,6 +38,11 @@ static void describe(const msgpack_object *job, char line[LINE])
     char phase[32] = "", why[256] = "";
     unsigned left_out = 0;
     (void)cli_get_text(job, "phase", phase, sizeof phase);
+    if (!strcmp(phase, "looking") && cli_get_text(job, "why", why, sizeof why) && why[0]) {
+        snprintf(line, LINE, "%s", why);
+        return;
+    }
+
     snprintf(line, LINE, "%s", phase);
     if (cli_get_number(job, "total", 0) > 0)
         vi_text_add(line, LINE, ": %.0f of %.0f guests", cli_get_number(job, "done", 0),
