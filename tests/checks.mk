@@ -140,7 +140,7 @@ check-long: need-all
 	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
 	$(Q)$(MAKE) check-xen-as-is
-	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
+	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-pause check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 
 # The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
 .PHONY: scenarios

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """check_mishaps.py PROGRAM [FACT…]: what Violin does on real Xen when a guest that it has made or received doesn't boot, crashes,
-hangs, suspends too late or changes its memory too fast,
-and when an agent ends amid its work on one. Facts and figures: build/xen/mishaps.json."""
-import json, re, sys
+hangs or suspends too late, and when an agent ends amid its work on one. Facts and figures: build/xen/mishaps.json."""
+import re, sys
 
 sys.dont_write_bytecode = True
 import facts
@@ -205,60 +204,6 @@ def hangs():
     """its watchdog runs out, and it is started again, as `on_watchdog` says"""
     said = starts_again(h2, "frail", "modprobe xen_wdt timeout=5; echo >/dev/watchdog")
     assert "frail: watchdog, so it is started again" in said, said
-
-
-def cap_of(host, name):
-    """As Xen has it."""
-    return int(host.sh(f"xl sched-credit2 -d {name}").split()[-1])
-
-
-@fact
-def too_busy():
-    """a guest rewrites its memory faster than the line carries it: it is slowed, and has its speed back after the agent is killed"""
-    h1.violin("env migration web --packing no --max-pause 0.5")
-    h1.sh("echo 'migration-bandwidth = 4' >>/etc/violin/violin.conf; violin config reload")
-    h1.xl_create("busy", f'name = "busy"\ntype = "pvh"\nkernel = "/mnt/images/vmlinux.gz"\nramdisk = "/mnt/images/domu.cpio"\n'
-                         f'extra = "{CMDLINE} {SELDOM}"\nmemory = 96\ncap = 90\nvif = [ "bridge={bridge(h1, "web")}" ]\n')
-    booted(h1, "busy")
-    h1.type("busy", "while :; do dd if=/dev/zero of=/tmp/hot bs=1M count=6 conv=notrunc 2>/dev/null; done &")
-    h1.sh("(setsid violin migrate busy host2 --force &) </dev/null >/root/migrate.log 2>&1")
-    slowed = wait_for("it is slowed", lambda: (cap := cap_of(h1, "busy")) < 90 and cap, every=0.5)
-    h1.sh("kill -KILL $(pidof violin-agent)")
-    wait_for("it has its own cap again", lambda: cap_of(h1, "busy") == 90)
-    facts.know_each_other(lab.hosts)
-    wait_for("both are done with it", lambda: facts.settled(lab.hosts))
-    assert facts.copies(lab.hosts, "busy") == [h1.name] and not h1.sh("xenstore-list /tool/violin/slowed").strip()
-    alive_inside(h1, "busy")
-    return {"slowed_to_pct": slowed, "said": h1.sh("cat /root/migrate.log")}
-
-
-@fact
-def slowed_and_moved():
-    """it is slowed and arrives, or stays; either way it runs with its own cap"""
-    said = h1.violin("migrate busy host2 --force --json 2>/dev/null", check=False)
-    h = json.loads(said)
-    assert h["round"] > 3 and 0 < h["slowed_pct"] < 90, h
-    assert h["state"] == "done" or "changes its memory too fast" in h["why"], h
-    host = h2 if h["state"] == "done" else h1
-    wait_for("both are done with it", lambda: facts.settled(lab.hosts))
-    assert facts.copies(lab.hosts, "busy") == [host.name] and cap_of(host, "busy") == 90
-    alive_inside(host, "busy")
-    return {k: h.get(k) for k in ("state", "round", "slowed_pct", "pause_s", "why")}
-
-
-@fact
-def without_the_hook():
-    """Xen suspends it after five rounds, and a pause that runs over the limit ends with the guest going on at home"""
-    host = maker("busy")
-    host.stop()
-    host.sh("rm /usr/lib/violin/rounds.so")
-    host.start()
-    facts.know_each_other(lab.hosts)
-    said = host.violin(f"migrate busy {(h2 if host is h1 else h1).name} --force --max-pause 100ms 2>&1", check=False)
-    assert "stood still for longer than the limit of 0.1 s" in said, said
-    wait_for("both are done with it", lambda: facts.settled(lab.hosts))
-    assert facts.copies(lab.hosts, "busy") == [host.name]
-    alive_inside(host, "busy")
 
 
 def main():

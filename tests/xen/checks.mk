@@ -59,6 +59,12 @@ check-xen-mishaps: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-mishaps "$(PYTHON) tests/xen/check_mishaps.py $(BUILD)/violin"
 
+# Two real Xen hosts: a migration is packed, and a guest that is too busy for its max-pause is slowed.
+.PHONY: check-xen-pause
+check-xen-pause: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-pause "$(PYTHON) tests/xen/check_pause.py $(BUILD)/violin $(FACTS)"
+
 # Two real Xen hosts: five guests that `xl create` started before Violin are drained, with their bridges and disks.
 .PHONY: check-xen-as-is
 check-xen-as-is: need-xen
