@@ -2,7 +2,9 @@
 #ifndef OVERLAY_OVERLAY_H
 #define OVERLAY_OVERLAY_H
 
+#include "overlay/bulk/buffers.h"
 #include "overlay/bulk/bulk.h"
+#include "overlay/bulk/connection.h"
 #include "overlay/bulk/stream.h"
 #include "overlay/datapath/datapath.h"
 #include "overlay/datapath/udp.h"

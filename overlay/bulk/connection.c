@@ -8,6 +8,8 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "peer/base/err.h"
+
 static struct tcp_info info_of(int tcp)
 {
     struct tcp_info info = {0};
@@ -33,6 +35,34 @@ size_t connection_waiting(int tcp)
 {
     int bytes = 0;
     return ioctl(tcp, SIOCOUTQ, &bytes) == 0 && bytes > 0 ? (size_t)bytes : 0;
+}
+
+static int option_of(int fd, int name)
+{
+    int value = -1;
+    socklen_t size = sizeof value;
+
+    (void)getsockopt(fd, SOL_SOCKET, name, &value, &size);
+    return value;
+}
+
+/* The kernel doubles what is set, for its own bookkeeping. It no longer tunes a buffer that was
+ * set, nor the window that belongs to it. All connections together stay within net.ipv4.tcp_mem. */
+int connection_enlarge(int tcp, int bytes)
+{
+    int family = option_of(tcp, SO_DOMAIN);
+    if ((family != AF_INET && family != AF_INET6) || option_of(tcp, SO_PROTOCOL) != IPPROTO_TCP ||
+        option_of(tcp, SO_ACCEPTCONN))
+        return VI_EINVAL;
+
+    if (option_of(tcp, SO_SNDBUF) / 2 < bytes &&
+        setsockopt(tcp, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes))
+        return VI_EIO;
+    if (option_of(tcp, SO_RCVBUF) / 2 < bytes &&
+        (setsockopt(tcp, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof bytes) ||
+         setsockopt(tcp, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof bytes)))
+        return VI_EIO;
+    return 0;
 }
 
 void connection_limit_unsent(int tcp, size_t bytes)

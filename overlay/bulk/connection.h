@@ -12,6 +12,9 @@ vi_time connection_round_trip(int tcp);
 uint64_t connection_carried(int tcp);
 /* Bytes that were written and that the other side hasn't acknowledged. */
 size_t connection_waiting(int tcp);
+/* For root: lets so many bytes be on their way in each direction. No buffer gets smaller. Returns
+ * 0, VI_EINVAL if it is no TCP connection, or VI_EIO. */
+int connection_enlarge(int tcp, int bytes);
 /* It takes no more while so many bytes haven't been sent once. */
 void connection_limit_unsent(int tcp, size_t bytes);
 

@@ -229,10 +229,6 @@ void agent_declared_forget(struct agent *a, const struct agent_env *e);
 /* Removes the pair of interfaces. e may be NULL, if the environment isn't open. */
 void agent_declared_end(struct agent *a, const struct vi_id *id, struct agent_env *e);
 
-/* buffers.c */
-void agent_udp_buffers_serve(struct agent_job *j);
-void agent_tcp_buffers_serve(struct agent_job *j);
-
 /* repair.c: looks at the environments' bridges, TAPs, LANs and vifs, and puts back what others have
  * changed. */
 void agent_repair_all(struct agent *a);

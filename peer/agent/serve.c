@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "overlay/overlay.h"
 #include "peer/base/log.h"
 #include "peer/link/wire.h"
 
@@ -484,6 +485,31 @@ static void go_env_attach(struct agent_job *j)
     agent_answer(j, err, why);
 }
 
+/* Frames come in bursts that don't fit into the system's default buffers (208 KiB), and only root
+ * may set larger ones. */
+static void go_udp_buffers(struct agent_job *j)
+{
+    int type = 0, family = 0, bytes = AGENT_UDP_BUFFER, err = 0;
+    socklen_t size = sizeof type;
+    if (j->fd < 0 || getsockopt(j->fd, SOL_SOCKET, SO_TYPE, &type, &size) ||
+        getsockopt(j->fd, SOL_SOCKET, SO_DOMAIN, &family, &size) || type != SOCK_DGRAM ||
+        (family != AF_INET && family != AF_INET6))
+        err = VI_EINVAL;
+    else if (j->a->udp_buffers >= AGENT_UDP_SOCKETS)
+        err = VI_EFULL;
+    else if (setsockopt(j->fd, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof bytes) ||
+             setsockopt(j->fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes))
+        err = VI_EIO;
+    else
+        j->a->udp_buffers++;
+    agent_answer(j, err, "");
+}
+
+static void go_tcp_buffers(struct agent_job *j)
+{
+    agent_answer(j, connection_enlarge(j->fd, (int)j->q.value), "");
+}
+
 static void go_announce(struct agent_job *j)
 {
     char why[AGENT_WHY] = "";
@@ -524,8 +550,8 @@ static void go(struct agent_job *j)
     case AGENT_ENV_ATTACH:
     case AGENT_ENV_DETACH: go_env_attach(j); return;
     case AGENT_ENV_BRIDGE: agent_declare(j); return;
-    case AGENT_UDP_BUFFERS: agent_udp_buffers_serve(j); return;
-    case AGENT_TCP_BUFFERS: agent_tcp_buffers_serve(j); return;
+    case AGENT_UDP_BUFFERS: go_udp_buffers(j); return;
+    case AGENT_TCP_BUFFERS: go_tcp_buffers(j); return;
     case AGENT_ENV_CLOSE: go_env_close(j); return;
     case AGENT_ANNOUNCE: go_announce(j); return;
     case AGENT_FENCE: agent_fence_serve(j); return;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "overlay/bulk/buffers.h"
+#include "overlay/overlay.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/doctor/doctor.h"

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "overlay/bulk/buffers.h"
 #include "overlay/overlay.h"
 #include "peer/base/err.h"
 #include "peer/link/iface.h"
@@ -107,7 +106,8 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_LIST] = {"list", 0, NO_PARAMS},
     [AGENT_FACTS] = {"facts", 0, NO_PARAMS},
     [AGENT_UDP_BUFFERS] = {"udp.buffers", HAS_STREAM, NO_PARAMS},
-    [AGENT_TCP_BUFFERS] = {"tcp.buffers", HAS_STREAM, PARAMS(F_RANGE(agent_request, value, 1, BUFFERS_MAX))},
+    [AGENT_TCP_BUFFERS] = {"tcp.buffers", HAS_STREAM, PARAMS(
+        F_RANGE(agent_request, value, 1, BUFFERS_MAX))},
     [AGENT_IMAGE] = {"image", 0, PARAMS(F_NAME(agent_request, image, image_name_ok))},
     [AGENT_FENCE] = {"fence", 0, PARAMS(
         F_ANY(agent_request, life),

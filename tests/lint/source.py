@@ -8,7 +8,7 @@ PURE_FORBIDDEN = re.compile(
     r"|randombytes_random|vi_clock_boottime|vi_clock_wall|fopen|printf|fprintf|getenv)\s*\(")
 
 # gossip/, overlay/, policy/ and xen/ are pure but for these; of peer/ only PURE is.
-SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "overlay/pack/library", "xen/images", "xen/disks/", "xen/libxl/", "xen/simulated/",
+SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "overlay/pack/library", "overlay/pack/spares", "xen/images", "xen/disks/", "xen/libxl/", "xen/simulated/",
           "xen/stream/check_main", "xen/xl_file_find", "xen/shared/", "xen/anchors", "xen/walk", "xen/consoles"]
 PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/backlog",
         "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "overlay/bulk/outbox", "xen/disks/blocks",

@@ -63,12 +63,29 @@ static void environments_have_bridge_and_tap(void **state)
         until(&r.done);
         assert_int_equal(r.err, i < 16 ? 0 : VI_EFULL);
     }
+    close(udp);
+    close(tcp);
+    r = (struct result){.done = false};
+    assert_int_equal(
+        agent_announce(hosts[0].client, &e, (uint8_t[6]){0, 22, 62, 1, 2, 3}, on_done, &r), 0);
+    until(&r.done);
+    assert_string_equal(r.detail, "");
+    assert_int_equal(r.err, 0);
+}
+
+static void tcp_buffers_only_grow(void **state)
+{
+    int udp = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0),
+        tcp = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), bytes = 0;
+    socklen_t size = sizeof bytes;
+    (void)state;
+
     const struct {
         int fd, err;
         size_t bytes;
     } asked[] = {{udp, VI_EINVAL, 8 << 20}, {tcp, 0, 8 << 20}, {tcp, 0, 1 << 20}};
     for (unsigned i = 0; i < 3; i++) {
-        r = (struct result){.done = false};
+        struct result r = {.done = false};
         assert_int_equal(
             agent_tcp_buffers(hosts[0].client, asked[i].fd, asked[i].bytes, on_done, &r), 0);
         until(&r.done);
@@ -80,12 +97,6 @@ static void environments_have_bridge_and_tap(void **state)
     assert_int_equal(bytes, 16 << 20);
     close(udp);
     close(tcp);
-    r = (struct result){.done = false};
-    assert_int_equal(
-        agent_announce(hosts[0].client, &e, (uint8_t[6]){0, 22, 62, 1, 2, 3}, on_done, &r), 0);
-    until(&r.done);
-    assert_string_equal(r.detail, "");
-    assert_int_equal(r.err, 0);
 }
 
 static int asked_lan(int (*ask)(struct agent_client *, const struct vi_id *, const char *,
@@ -489,6 +500,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(environments_have_bridge_and_tap),
+        cmocka_unit_test(tcp_buffers_only_grow),
         cmocka_unit_test(lans_are_attached_with_checks),
         cmocka_unit_test(only_beacons_reach_a_lan),
         cmocka_unit_test(a_guest_is_seen_and_given_memory),
