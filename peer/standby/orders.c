@@ -76,14 +76,10 @@ static void asked(struct order *o, int err)
     note(o, err, STANDBY_NO_AGENT);
 }
 
-static void step_all(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
-                     enum disk_step step, hv_done *done, void *arg)
+static void ask_all(struct order *o, const struct standby_disks *disks, const struct vi_id *copy,
+                    enum disk_step step)
 {
-    struct disks *s = host_disks(d)->ops;
-    struct order *o = order_new(d, disks, done, arg);
-
-    if (!o)
-        return;
+    struct disks *s = host_disks(o->d)->ops;
 
     for (unsigned i = 0; i < disks->n; i++) {
         const struct vi_id *id = &disks->disk[i].id;
@@ -91,6 +87,31 @@ static void step_all(struct daemon *d, const struct standby_disks *disks, const 
                                       on_answer, o));
     }
     on_answer(o, 0, "");
+}
+
+static void step_all(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
+                     enum disk_step step, hv_done *done, void *arg)
+{
+    struct order *o = order_new(d, disks, done, arg);
+    if (o)
+        ask_all(o, disks, copy, step);
+}
+
+void standby_stay(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
+                  const struct vi_id *owner, bool equal, hv_done *done, void *arg)
+{
+    struct order *o = order_new(d, disks, done, arg);
+
+    if (!o)
+        return;
+
+    mirror_forget(mirror_of_guest(d, &disks->guest, true));
+    o->prepares = mirror_new(d, disks, copy, owner, false);
+    if (o->prepares)
+        o->prepares->refs++;
+    else
+        note(o, VI_ENOMEM, "out of memory");
+    ask_all(o, disks, copy, equal ? DISK_STEP_STAY_EQUAL : DISK_STEP_STAY);
 }
 
 void standby_unmirror(struct daemon *d, const struct standby_disks *disks, hv_done *done, void *arg)

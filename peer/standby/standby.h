@@ -47,6 +47,11 @@ void standby_unmirror(struct daemon *d, const struct standby_disks *disks, hv_do
                       void *arg);
 /* The guest is another host's, and has been destroyed here: true copies become old ones. */
 void standby_retire(struct daemon *d, const struct standby_disks *disks, hv_done *done, void *arg);
+/* The guest has migrated to `owner`, and is suspended or gone here. Its mirror ends, its disks
+ * become the standby copy `copy`, and one mirror of `owner` is accepted for that. With `equal` that
+ * mirror looks for no differences. VI_EREFUSED: a disk can't stay. */
+void standby_stay(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
+                  const struct vi_id *owner, bool equal, hv_done *done, void *arg);
 
 /* ---- at the standby ---- */
 

@@ -85,6 +85,11 @@ WANTED = {"disk_probe": [
     "the promoted copy has every write",
     "the former owner needs only the differences",
     "without a write cache the standby syncs each write",
+    "a guest that migrates to its standby finds every write",
+    "nothing is written through the device that it has left",
+    "its former copy isn't compared",
+    "that loses its device",
+    "and follows as the standby",
     "64 mirrors leave migrations their devices",
 )]}
 

@@ -485,7 +485,7 @@ int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, i
     } else if (c->resumes) {
         c->differed = marked_now(c);
         c->asks = sender_knows_blocks(sender);
-    } else {
+    } else if (hashes != DISK_NOTHING_DIFFERS) {
         c->differed = c->regions;
         copier_wrote(c, 0, c->from->sectors * DISK_SECTOR);
     }

@@ -173,6 +173,7 @@ struct note;
 struct disk_target {
     const char *path; /* the file or the adopted device */
     bool thin;        /* zeros take no room there */
+    bool equal;       /* a standby copy that has all of the true one already */
     /* Called before the first write, with the size of the disk's sectors at the source. An error
      * ends the copy. NULL: only 512 bytes are accepted. */
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);
@@ -194,11 +195,17 @@ int disk_tell_hashes(int fd, const char *path, char *why, size_t cap);
 
 /* ---- the source of a copy: xen/disks/copy.c -------------------------------------------------- */
 
+/* What a standby has to build on. The numbers are sent. */
+enum disk_base {
+    DISK_BASE_NONE,
+    DISK_BASE_HASHES, /* a copy whose hashes follow, unless it resumes */
+    DISK_BASE_EQUAL   /* the copy that a guest has left, which hasn't run at the source yet */
+};
+
 /* The source's first step with a standby. cached: the guest sends flushes; otherwise the standby
- * must sync every write. *hashes: the standby has a copy to build on, whose hashes follow on
- * `signs` unless it resumes. After them a byte comes in each second in which the standby has
- * worked. */
-int disk_standby_greet(int fd, int signs, bool cached, bool *hashes, char *why, size_t cap);
+ * must sync every write. After any hashes, a byte comes over `signs` in each second in which the
+ * standby has worked. */
+int disk_standby_greet(int fd, int signs, bool cached, enum disk_base *base, char *why, size_t cap);
 
 struct disk_user;
 
@@ -245,6 +252,7 @@ bool disk_copy_answered(struct disk_copy *c);
 
 /* From now on the guest's writes go to the other host, too. hashes is a descriptor from which the
  * hashes of that host's old copy are read, or -1 to copy everything. It stays the caller's. */
+#define DISK_NOTHING_DIFFERS (-2) /* in its place: only further writes are sent */
 int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap);
 /* Sends some more, and checks that all is well. Call it a few times a second even when the copy is
  * whole, or holds. */

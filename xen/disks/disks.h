@@ -34,7 +34,10 @@ enum disk_step {
     DISK_STEP_RELEASE,
     DISK_STEP_RETIRE,  /* a true copy becomes an old one; VI_ESTATE while a guest uses it */
     DISK_STEP_PROMOTE, /* cuts the stream of `copy`, and then see disk_store_promote() */
-    DISK_STEP_DISCARD  /* a standby copy becomes an old one */
+    DISK_STEP_DISCARD, /* a standby copy becomes an old one */
+    /* Both end any mirror to a standby, and then see disk_store_stay(). */
+    DISK_STEP_STAY,
+    DISK_STEP_STAY_EQUAL
 };
 
 #define DISK_SETS_MAX 8 /* backups and restores at once; one more gets VI_EFULL */
@@ -156,7 +159,10 @@ struct disks_ops {
     int (*make)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                 const char *name, uint64_t sectors, bool base, hv_done *done, void *arg);
     /* As make(), for a disk that has a home at its source: it gets a volume or file of the same
-     * kind and name if `disk-adopt` allows that here. VI_EEXIST: something has that name. */
+     * kind and name if `disk-adopt` allows that here. VI_EEXIST: something has that name.
+     *
+     * With the id of a standby copy as `handover`, that copy stays as it is, with its stream, and
+     * gets a device until discard(). */
     int (*place)(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                  const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done,
                  void *arg);

@@ -155,7 +155,7 @@ static bool wants_device(const struct disk_host *h, const struct disk_record *r)
     char name[DISK_NAME], below[DISK_PATH], why[DISK_WHY];
 
     if (r->kind != DISK_TRUE || !disk_is_at_home(r) || h->files)
-        return disk_kind_has_device(r->kind);
+        return disk_has_device(r);
     disk_device_name(r->name, name);
     return !disk_below(name, below, why, sizeof why);
 }
@@ -168,7 +168,7 @@ static void look_at_store(struct disk_host *h)
     for (unsigned i = 0; i < n; i++) {
         const struct disk_record *r = disk_store_at(h->store, i);
         char device[DISK_PATH] = "", below[DISK_PATH], why[DISK_WHY] = "";
-        if (disk_kind_has_device(r->kind) && !h->files)
+        if (disk_has_device(r) && !h->files)
             snprintf(device, sizeof device, "%s", seen_before(h, n_before, &r->id));
         if (!device[0] && wants_device(h, r) &&
             disk_store_device(h->store, &r->id, device, below, why, sizeof why)) {
@@ -458,7 +458,7 @@ static int op_retire(struct disks *s, const struct vi_id *handover, const struct
     if (!j)
         return err;
     j->generation = generation;
-    disk_way_end_then(j, true, retire_go);
+    disk_way_end_then(j, !disk_way_of_standby(j->host, id, true), retire_go);
     return 0;
 }
 
@@ -487,8 +487,7 @@ int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, cha
             d = &h->seen[i];
     if (!d)
         err = VI_ENOTFOUND;
-    else if (!disk_kind_has_device(d->record.kind) ||
-             (d->record.kind == DISK_ARRIVING && !arriving))
+    else if (!disk_has_device(&d->record) || (d->record.kind != DISK_TRUE && !arriving))
         err = VI_ESTATE;
     else if (!d->device[0])
         err = VI_EIO;

@@ -57,6 +57,12 @@ struct disk_way *disk_way_of_standby(struct disk_host *h, const struct vi_id *id
     return w && w->running && w->standby && w->serves == serves ? w : NULL;
 }
 
+struct disk_way *disk_way_of_source(struct disk_host *h, const struct vi_id *id)
+{
+    struct disk_way *w = find(h, id);
+    return w && w->running && !w->serves ? w : NULL;
+}
+
 /* Migrations, mirrors to standbys and standby copies each have places of their own. */
 static bool has_place(const struct disk_way *new)
 {
@@ -270,6 +276,7 @@ static int look_up_standby(struct disk_job *j, const struct disk_record *r)
     }
     disk_device_name(r->name, j->way->device);
     disk_store_note_of(j->host->store, r, &j->way->note);
+    j->way->equal = disk_store_take_equal(j->host->store, &r->id);
     return 0;
 }
 

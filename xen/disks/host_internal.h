@@ -67,6 +67,7 @@ struct disk_way {
     struct disk_file writes;   /* where a simulated guest notes them */
     uint64_t token;            /* of the hold that such a mirror leads to */
     bool in_file, thin;
+    bool equal; /* a standby copy that has all of the true one already */
     unsigned sector_size;
     uint64_t sectors;
     struct disk_copy *copy;    /* a mirror's, while it runs */
@@ -199,6 +200,8 @@ int disk_way_standby_serve(struct disks *s, const struct vi_id *copy, const stru
                            int fd, int signs, hv_done *done, void *arg);
 /* Asks the job's mirror to finish, or to hold if it is a standby's. */
 void disk_way_conclude(struct disk_job *j, bool standby);
+/* Returns the running mirror of any kind, or NULL. */
+struct disk_way *disk_way_of_source(struct disk_host *h, const struct vi_id *id);
 /* Returns the running mirror or serve of a standby copy, or NULL. */
 struct disk_way *disk_way_of_standby(struct disk_host *h, const struct vi_id *id, bool serves);
 /* Ends a running copy, and then calls go. */

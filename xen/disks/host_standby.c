@@ -107,6 +107,9 @@ static void step_work(struct disk_job *j)
     struct disk_store *s = j->host->store;
     if (j->step == DISK_STEP_PROMOTE)
         j->err = disk_store_promote(s, &j->handover, &j->id, j->why, sizeof j->why);
+    else if (j->step == DISK_STEP_STAY || j->step == DISK_STEP_STAY_EQUAL)
+        j->err = disk_store_stay(s, &j->handover, &j->id, j->step == DISK_STEP_STAY_EQUAL, j->why,
+                                 sizeof j->why);
     else
         j->err =
             disk_store_demote(s, &j->id, j->step == DISK_STEP_RETIRE ? DISK_TRUE : DISK_STANDBY,
@@ -119,6 +122,8 @@ static void cut_and_step(struct disk_job *j)
     bool promotes = j->step == DISK_STEP_PROMOTE;
     struct disk_way *w =
         disk_way_of_standby(j->host, &j->id, promotes || j->step == DISK_STEP_DISCARD);
+    if (j->step >= DISK_STEP_STAY && !w) /* a migration's mirror, which is being taken down */
+        w = disk_way_of_source(j->host, &j->id);
     if (w && (!promotes || vi_id_equal(&w->handover, &j->handover)))
         disk_way_stop_then(w, j, cut_and_step);
     else if (j->step == DISK_STEP_RELEASE)

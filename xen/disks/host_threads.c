@@ -71,14 +71,16 @@ static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
 
 static int begin(struct disk_way *w, char *why, size_t cap)
 {
-    bool compares = true;
+    enum disk_base base = DISK_BASE_HASHES;
 
     if (w->standby && w->host->files)
         written_plain_count(w->writes.path);
-    if (w->standby && disk_standby_greet(w->fd, w->hashes, w->host->files || dm_caches(w->path),
-                                         &compares, why, cap))
+    if (w->standby &&
+        disk_standby_greet(w->fd, w->hashes, w->host->files || dm_caches(w->path), &base, why, cap))
         return VI_EIO;
-    return disk_copy_begin(w->copy, compares ? w->hashes : -1, why, cap);
+    if (base == DISK_BASE_EQUAL)
+        return disk_copy_begin(w->copy, DISK_NOTHING_DIFFERS, why, cap);
+    return disk_copy_begin(w->copy, base == DISK_BASE_HASHES ? w->hashes : -1, why, cap);
 }
 
 static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size_t cap)
@@ -156,8 +158,12 @@ static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
 void *disk_way_run_serve(void *way)
 {
     struct disk_way *w = way;
-    const struct disk_target to = {
-        .path = w->bytes, .thin = w->thin, .sized = on_sized, .arg = w, .note = &w->note};
+    const struct disk_target to = {.path = w->bytes,
+                                   .thin = w->thin,
+                                   .equal = w->equal,
+                                   .sized = on_sized,
+                                   .arg = w,
+                                   .note = &w->note};
     char why[DISK_WHY] = "";
     pthread_t hashes;
     bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;

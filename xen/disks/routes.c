@@ -136,6 +136,15 @@ int routes_hold(const struct routes *r, const char *other, char *why, size_t cap
     return err ? err : divide(r, to[ROUTE_READS], to[ROUTE_WRITES], to[ROUTE_FLUSHES], why, cap);
 }
 
+int routes_seal(const struct routes *r, char *why, size_t cap)
+{
+    dev_t own, nowhere;
+    int err = dm_number(r->below, &own, why, cap);
+    if (!err)
+        err = make_route(r, ROUTE_NOWHERE, own, own, &nowhere, why, cap);
+    return err ? err : divide(r, own, nowhere, own, why, cap);
+}
+
 /* ---- reading them */
 
 static int state_of(const char *device, struct route_state *s, char *why, size_t cap)

@@ -44,6 +44,8 @@ struct route_state {
  * They end a suspension. After an error, call disk_settle() unless the device holds. */
 int routes_copy(const struct routes *r, const char *other, char *why, size_t cap);
 int routes_hold(const struct routes *r, const char *other, char *why, size_t cap);
+/* For a device at rest: its writes fail from now on, and those that were under way are done. */
+int routes_seal(const struct routes *r, char *why, size_t cap);
 
 /* Gives a copy a new mirror. What the former one has held back gets an error. */
 int routes_renew_copy(const struct routes *r, const char *other, char *why, size_t cap);

@@ -20,9 +20,8 @@
 #define QUESTION_MS 3000
 #define LOOK_MS     10
 
-static bool say(int fd, bool yes)
+static bool say(int fd, uint8_t byte)
 {
-    uint8_t byte = yes;
     return file_send_all(fd, &byte, 1);
 }
 
@@ -34,10 +33,14 @@ static bool hear(int fd, bool *yes)
     return well;
 }
 
-int disk_standby_greet(int fd, int signs, bool cached, bool *hashes, char *why, size_t cap)
+int disk_standby_greet(int fd, int signs, bool cached, enum disk_base *base, char *why, size_t cap)
 {
-    if (say(fd, !cached) && hear(signs, hashes))
+    uint8_t byte;
+
+    if (say(fd, !cached) && file_read_all(signs, &byte, 1) && byte <= DISK_BASE_EQUAL) {
+        *base = (enum disk_base)byte;
         return 0;
+    }
     snprintf(why, cap, "the standby didn't accept the mirror");
     return VI_EIO;
 }
@@ -45,6 +48,7 @@ int disk_standby_greet(int fd, int signs, bool cached, bool *hashes, char *why, 
 struct signs {
     int fd;
     const char *path;
+    bool equal;
     struct nbd_watch watch;
 };
 
@@ -75,9 +79,11 @@ static void *run_signs(void *arg)
     struct pollfd ended = {.fd = s->fd};
     char why[128];
     unsigned before = 0;
-    bool base = s->watch.token || has_data(s->path), well = say(s->fd, base);
+    bool builds = s->watch.token || has_data(s->path);
+    enum disk_base base = s->equal ? DISK_BASE_EQUAL : builds ? DISK_BASE_HASHES : DISK_BASE_NONE;
+    bool well = say(s->fd, (uint8_t)base);
 
-    if (well && base && !resumes(s))
+    if (well && base == DISK_BASE_HASHES && !resumes(s))
         well = !disk_tell_hashes(s->fd, s->path, why, sizeof why);
     while (well && poll(&ended, 1, SIGN_MS) <= 0) {
         unsigned steps = atomic_load(&s->watch.steps);
@@ -92,7 +98,7 @@ static void *run_signs(void *arg)
 int disk_serve_standby(int fd, int signs, const struct disk_target *to, bool *failed, char *why,
                        size_t cap)
 {
-    struct signs s = {.fd = signs, .path = to->path};
+    struct signs s = {.fd = signs, .path = to->path, .equal = to->equal};
     pthread_t thread;
 
     s.watch.token = note_read(to->note);

@@ -78,11 +78,16 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
         return store_said(why, cap, VI_EFULL, r, "this host can't have more disks");
     s->untidy |= disk_is_misnamed(r);
     err = save(s, r, why, cap);
-    if (!err)
-        s->disks[there ? (size_t)(there - s->disks) : s->n++] = *r;
-    else if (!there) /* it may have got its name, without being synced */
+    if (err && !there) /* it may have got its name, without being synced */
         unlinkat(s->fd, file_of(&r->id, ".disk").name, 0);
-    return err;
+    if (err)
+        return err;
+
+    struct disk_record is = *r;
+    if (!there || there->kind != r->kind || !vi_id_equal(&there->by, &r->by))
+        is.swap = DISK_NO_SWAP;
+    s->disks[there ? (size_t)(there - s->disks) : s->n++] = is;
+    return 0;
 }
 
 void store_forget(struct disk_store *s, const struct disk_record *r)
@@ -539,6 +544,10 @@ int disk_store_place(struct disk_store *s, const struct vi_id *handover, const s
 {
     const struct disk_record as = {
         .id = *id, .kind = DISK_ARRIVING, .sectors = sectors, .generation = 1, .by = *handover};
+    const struct disk_record *there = disk_store_find(s, id);
+
+    if (there && !disk_kind_has_device(there->kind) && vi_id_equal(&there->by, handover))
+        return store_await_guest(s, there, sectors, placing, why, cap);
     return make(s, as, name, base, placing, why, cap);
 }
 
@@ -594,6 +603,8 @@ int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const 
     const struct disk_record *there = disk_store_find(s, id);
     struct disk_record r;
     int err = 0;
+    if (there && there->kind == DISK_STANDBY)
+        return there->swap == DISK_AWAITS_GUEST ? 0 : store_end_swap(s, there, why, cap);
     if (!there || there->generation != generation)
         return 0; /* the disk is gone, or has a later generation by now */
     r = *there;
@@ -615,6 +626,8 @@ int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const
 {
     const struct disk_record *r = disk_store_find(s, id);
     int err;
+    if (r && r->kind == DISK_STANDBY)
+        return store_end_swap(s, r, why, cap);
     if (!r || !disk_kind_has_device(r->kind) || !vi_id_equal(&r->by, handover))
         return 0;
     err = store_let_go(s, r, why, cap);
@@ -682,7 +695,8 @@ int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const str
     store_remove_note(s, &r);
     r.kind = DISK_TRUE;
     r.generation++;
-    return store_put_record(s, &r, why, cap);
+    int err = store_renew_device(s, &r, why, cap);
+    return err ? err : store_put_record(s, &r, why, cap);
 }
 
 int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,

@@ -28,6 +28,13 @@ enum disk_kind {
     DISK_STANDBY
 };
 
+/* What a migration has done to a standby copy. It isn't stored, and ends with the copy's kind. */
+enum disk_swap {
+    DISK_NO_SWAP,
+    DISK_AWAITS_GUEST, /* it has a device, for the guest that is being received */
+    DISK_IS_EQUAL      /* it was the true copy, and its next mirror needn't look for differences */
+};
+
 struct disk_record {
     struct vi_id id;
     /* [A-Za-z0-9_.-], beginning with a letter or digit; also names the device */
@@ -45,6 +52,7 @@ struct disk_record {
      * place for them. Adopted disks have none. */
     struct disk_home home;
     bool made; /* Violin has made `below`, and may remove it */
+    enum disk_swap swap;
 };
 
 /* Where an arriving copy wants to be, and what root allows. */
@@ -175,6 +183,19 @@ int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const str
                        char *why, size_t cap);
 int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,
                       size_t cap);
+
+/* For a guest that migrates to its standby, in xen/disks/store_swap.c. disk_store_place() with the
+ * id of a standby copy gives that a device, and discard or retire take the device away.
+ *
+ * stay makes the true copy, whose guest has migrated, the standby copy `copy`. Its hold ends, and
+ * nothing is written through its device any more. VI_EREFUSED: it has failed, or can't stay. */
+int disk_store_stay(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
+                    bool equal, char *why, size_t cap);
+/* True once, after stay with `equal`. */
+bool disk_store_take_equal(struct disk_store *s, const struct vi_id *id);
+/* Both are pure. */
+bool disk_can_stay(const struct disk_record *r);
+bool disk_has_device(const struct disk_record *r);
 
 /* Do the disk's writes wait for a standby? unhold lets them go on without it. */
 int disk_store_holds(struct disk_store *s, const struct vi_id *id, enum disk_hold *hold, char *why,

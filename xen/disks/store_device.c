@@ -92,7 +92,7 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     char name[DISK_NAME], bytes[DISK_PATH * 2];
     bool file;
     int err;
-    if (r && r->kind == DISK_STANDBY)
+    if (r && r->kind == DISK_STANDBY && !disk_has_device(r))
         return store_said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
     if (!r || r->kind == DISK_OLD) {
         snprintf(why, cap,

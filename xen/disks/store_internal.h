@@ -69,6 +69,16 @@ int store_release(const struct disk_store *s, const struct disk_record *r, char 
 /* The same, but also VI_ESTATE while a guest uses its bytes directly. */
 int store_let_go(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 
+/* ---- store_swap.c: for a standby copy */
+
+/* Lets it have a device for a guest that is being received. placing may be NULL. */
+int store_await_guest(struct disk_store *s, const struct disk_record *there, uint64_t sectors,
+                      const struct disk_placing *placing, char *why, size_t cap);
+/* Removes the device that a migration has left on it. */
+int store_end_swap(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* Makes such a device fit for a true copy. */
+int store_renew_device(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
 /* ---- store_home.c */
 
 /* Gives the record of a new copy its home, and the name under which it arrives there. */

@@ -239,6 +239,101 @@ static void the_hosts_change_places(void **state)
     cut(&p);
 }
 
+static int await_guest(const struct vi_id *copy)
+{
+    struct result r;
+    return ASK(r, hosts[1]->ops->make(hosts[1], copy, &disk, "data", SECTORS, true, on_done, &r));
+}
+
+static void a_guest_comes_to_its_standby_in_vain(void **state)
+{
+    struct disks *b = hosts[1];
+    struct pairing p;
+    struct result r;
+    char path[DISK_PATH];
+    (void)state;
+    whole(&p);
+    assert_int_equal(await_guest(&first), 0);
+    assert_int_equal(disk_host_device(b, &disk, true, path, r.why, sizeof r.why), 0);
+    assert_int_equal(disk_host_device(b, &disk, false, path, r.why, sizeof r.why), VI_ESTATE);
+
+    assert_int_equal(ASK(r, b->ops->discard(b, &out, &disk, on_done, &r)), 0);
+    assert_int_equal(disk_host_device(b, &disk, true, path, r.why, sizeof r.why), VI_ESTATE);
+    guest_writes(0, 5, 5);
+    assert_int_equal(step(0, &first, DISK_STEP_HOLD), 0);
+    assert_true(copies_equal());
+
+    cut(&p);
+    assert_int_equal(step(0, &first, DISK_STEP_HOLD), VI_EIO);
+    assert_int_equal(step(1, &first, DISK_STEP_DISCARD), 0);
+    assert_int_equal(await_guest(&first), VI_EINVAL);
+}
+
+/* Returns how much the new owner's mirror has copied, after one region was made to differ. */
+static uint64_t swapped(enum disk_step stay, bool restarts)
+{
+    struct pairing p;
+    struct result r;
+
+    whole(&p);
+    assert_int_equal(await_guest(&first), 0);
+    assert_int_equal(step(1, &first, DISK_STEP_PROMOTE), 0);
+    cut(&p);
+    for (int twice = 0; twice < 2; twice++)
+        assert_int_equal(step(0, &second, stay), 0);
+    assert_false(disk_host_waits(hosts[0], &disk));
+    if (restarts) {
+        close_host(0);
+        open_host(0);
+    }
+
+    guest_writes(1, 6, 6);
+    join(&p, 1, &second, &disk);
+    assert_int_equal(p.mirror.err, 0);
+    assert_int_equal(ASK(r, hosts[0]->ops->retire(hosts[0], &out, &disk, 1, on_done, &r)), 0);
+    assert_int_equal(step(1, &second, DISK_STEP_HOLD), 0);
+    assert_int_equal(kind_at(0, &disk), DISK_STANDBY);
+    cut(&p);
+    return p.mirror.to_copy;
+}
+
+static void a_copy_that_stays_is_compared_only_by_its_second_mirror(void **state)
+{
+    struct pairing p;
+    (void)state;
+    assert_int_equal(swapped(DISK_STEP_STAY_EQUAL, false), 0);
+    assert_false(copies_equal());
+
+    assert_int_equal(step(1, &second, DISK_STEP_RELEASE), 0);
+    guest_writes(1, 6, 7);
+    join(&p, 1, &second, &disk);
+    assert_true(copies_equal());
+    cut(&p);
+}
+
+static void a_copy_that_stays_after_a_reboot_is_compared(void **state)
+{
+    (void)state;
+    assert_int_equal(swapped(DISK_STEP_STAY, false), DISK_REGION);
+}
+
+static void a_copy_that_stays_is_compared_by_the_next_agent(void **state)
+{
+    (void)state;
+    assert_int_equal(swapped(DISK_STEP_STAY_EQUAL, true), DISK_REGION);
+}
+
+static void a_copy_that_has_failed_does_not_stay(void **state)
+{
+    struct pairing p;
+    (void)state;
+    whole(&p);
+    assert_true(disk_host_write_failed(hosts[0], &disk));
+    assert_int_equal(step(0, &second, DISK_STEP_STAY_EQUAL), VI_EREFUSED);
+    assert_int_equal(step(1, &second, DISK_STEP_STAY_EQUAL), VI_EREFUSED);
+    cut(&p);
+}
+
 static void nobody_else_gets_a_standby_copy(void **state)
 {
     struct disks *b = hosts[1];
@@ -335,6 +430,14 @@ int main(void)
         cmocka_unit_test_setup_teardown(after_a_failure_of_the_own_disk_all_is_hashed, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(the_hosts_change_places, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_guest_comes_to_its_standby_in_vain, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_that_stays_is_compared_only_by_its_second_mirror,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_that_stays_after_a_reboot_is_compared, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_that_stays_is_compared_by_the_next_agent, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_copy_that_has_failed_does_not_stay, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nobody_else_gets_a_standby_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_standby_whose_disk_fails_is_given_up, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failure_of_the_own_disk_is_listed, set_up, tear_down),

@@ -298,6 +298,50 @@ static void without_a_cache(void)
     release(1);
 }
 
+/* Host 1 has the guest, which migrates to host 0. An open device stands for its suspended domain.
+ */
+static void the_hosts_swap(void)
+{
+    char arrives[DISK_PATH];
+    struct result r;
+    struct request q;
+
+    mirror_from(1);
+    DO(ASK(r, hosts[0]->ops->make(hosts[0], &copy, &disk, "", sectors, true, on_done, &r)));
+    device(0, true, arrives);
+    start_writer(guests);
+    DO(!goes_on());
+    stop_writer();
+    int suspended = open(guests, O_RDWR | O_CLOEXEC);
+    DO(step(1, &copy, &disk, DISK_STEP_HOLD) || step(0, &copy, &disk, DISK_STEP_PROMOTE));
+    cut();
+    said("a guest that migrates to its standby finds every write", !bad_blocks(arrives), "");
+
+    struct vi_id next = copy;
+    next.b[1]++;
+    for (int twice = 0; twice < 2; twice++)
+        DO(step(1, &next, &disk, DISK_STEP_STAY_EQUAL));
+    ask(&q, WRITE);
+    said("nothing is written through the device that it has left", !succeeds(&q), "");
+
+    uint64_t copied = mirror_from(0);
+    snprintf(WHY, "%llu sectors, %llu bytes of signs", (unsigned long long)copied,
+             (unsigned long long)signs.bytes);
+    said("its former copy isn't compared", !copied && signs.bytes < disk_regions(sectors), trouble);
+
+    DO(close(suspended) || ASK(r, hosts[1]->ops->retire(hosts[1], &disk, &disk, 1, on_done, &r)));
+    said("that loses its device", access(guests, F_OK) && listed(1).record.kind == DISK_STANDBY,
+         "");
+    memcpy(guests, arrives, sizeof guests);
+    start_writer(guests);
+    DO(!goes_on());
+    cut();
+    said("and follows as the standby", waits() && !bad_blocks(below[1]), "");
+    writer.stop = true;
+    release(0);
+    stop_writer();
+}
+
 static void as_many_as_allowed(void)
 {
     struct result r;
@@ -331,6 +375,7 @@ int main(int argc, char **argv)
     slow_or_silent();
     disks_fail();
     without_a_cache();
+    the_hosts_swap();
     remove_both(&disk);
     as_many_as_allowed();
     for (int i = 0; i < 2; i++)
