@@ -10,6 +10,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/handover/old_copies.h"
+#include "policy/survive/survive.h"
 
 #define STREAMS_ELSE 8 /* of the BULK_STREAMS_MAX, kept free for streams that aren't a disk's */
 
@@ -289,12 +290,36 @@ static int ask(struct daemon *d, const struct handover_effect *fx, const struct 
     }
 }
 
-static void ask_all(struct daemon *d, const struct handover_effect *fx, struct disk_op *op)
+/* The standby's mirror has brought all writes, and goes on if the guest stays. To hold once more
+ * proves that it is unbroken, and syncs the copy. */
+static int ask_for_standby(struct daemon *d, const struct handover_effect *fx,
+                           const struct vi_id *copy, const struct handover_disk *k,
+                           struct disk_op *op)
+{
+    struct disks *s = host_disks(d)->ops;
+
+    switch (fx->op) {
+    case HANDOVER_OP_MAKE:
+        return s->ops->place(s, copy, &k->id, k->name, k->sectors, true, k->wish, on_part, op);
+    case HANDOVER_OP_FINISH:
+        return s->ops->standby_step(s, copy, &k->id, DISK_STEP_HOLD, on_part, op);
+    case HANDOVER_OP_OWN:
+        return s->ops->standby_step(s, copy, &k->id, DISK_STEP_PROMOTE, on_part, op);
+    case HANDOVER_OP_MIRROR:
+    case HANDOVER_OP_COMPLETE: disk_op_part(op, 0, ""); return 0;
+    default: return ask(d, fx, k, op);
+    }
+}
+
+/* copy: the standby copy that the handover uses, or NULL. */
+static void ask_all(struct daemon *d, const struct handover_effect *fx, const struct vi_id *copy,
+                    struct disk_op *op)
 {
     for (unsigned i = 0; i < fx->guest->n_disks; i++) {
         int err;
         op->left++;
-        err = ask(d, fx, &fx->guest->disks[i], op);
+        err = copy ? ask_for_standby(d, fx, copy, &fx->guest->disks[i], op)
+                   : ask(d, fx, &fx->guest->disks[i], op);
         if (err)
             disk_op_part(op, err, "disk management is not available on this host");
     }
@@ -303,6 +328,8 @@ static void ask_all(struct daemon *d, const struct handover_effect *fx, struct d
 void handover_disk_do(struct daemon *d, const struct handover_effect *fx, hv_done *done, void *arg)
 {
     struct disk_op *op = calloc(1, sizeof *op);
+    struct vi_id copy;
+    bool rides = survive_rides(d->survive, &fx->id, &fx->guest->uuid, &copy);
     if (!op || !host_disks(d)->ops) {
         done(arg, op ? VI_EUNSUPPORTED : VI_ENOMEM,
              op ? "this host has no disks" : "out of memory");
@@ -321,9 +348,9 @@ void handover_disk_do(struct daemon *d, const struct handover_effect *fx, hv_don
         disk_move_settle(d, &fx->id);
     if (fx->op == HANDOVER_OP_UNMIRROR || fx->op == HANDOVER_OP_DISCARD)
         handover_disk_end(d, &fx->id);
-    if (fx->op == HANDOVER_OP_MIRROR)
+    if (fx->op == HANDOVER_OP_MIRROR && !rides)
         disk_move_mirror(d, fx, op);
     else
-        ask_all(d, fx, op);
+        ask_all(d, fx, rides ? &copy : NULL, op);
     disk_op_part(op, 0, "");
 }

@@ -80,6 +80,10 @@ int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
                             const struct hv_description *desc, uint8_t *out, size_t cap,
                             const char **why);
 
+/* salvage.c */
+/* May the guest's present migration leave behind what its disks can't give? */
+bool handover_salvages(const struct daemon *d, const struct vi_id *guest);
+
 /* handover.c */
 struct handover_streams *handover_streams_new(const struct handover_hooks *hooks);
 int handover_open(struct daemon *d, char *why, size_t cap);

@@ -232,13 +232,14 @@ void handover_rounds_begin(struct daemon *d, struct transit *t, const struct han
 {
     const struct hv_guest *g = host_guest(d, &fx->guest->uuid);
     struct copying *c = &t->copying;
-    struct rounds_config cfg = {.beside =
-                                    paces_beside(&d->streams->paces, vi_clock_wall(), &fx->peer),
-                                .has_disks = fx->guest->n_disks > 0,
-                                .memory = (g ? g->current_kb : fx->guest->kb) * 1024,
-                                .vcpus = g ? g->vcpus : 1,
-                                .cap = g ? g->cap : 0,
-                                .used_pct = fx->guest->pct};
+    struct rounds_config cfg = {
+        .beside = paces_beside(&d->streams->paces, vi_clock_wall(), &fx->peer),
+        .has_disks = fx->guest->n_disks > 0,
+        .swaps = fx->guest->n_disks && host_guest_protected(d, &fx->guest->uuid),
+        .memory = (g ? g->current_kb : fx->guest->kb) * 1024,
+        .vcpus = g ? g->vcpus : 1,
+        .cap = g ? g->cap : 0,
+        .used_pct = fx->guest->pct};
 
     set_limit(d, &t->wish, !g || !g->pauses, &fx->guest->env, &cfg);
     c->guest = fx->guest->uuid;

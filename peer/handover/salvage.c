@@ -62,6 +62,18 @@ bool salvage_is_ordered(const struct daemon *d, const struct vi_id *handover)
     return find(d, handover) != NULL;
 }
 
+bool handover_salvages(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct salvage *s;
+    struct handover_view v;
+
+    LIST_FOREACH (s, &d->streams->salvages, link)
+        if (handover_find(d->handovers, &s->handover, &v) && !v.over &&
+            vi_id_equal(&v.guest->uuid, guest))
+            return true;
+    return false;
+}
+
 /* ---- what is lost */
 
 static void record(struct daemon *d, const struct handover_view *v, const char *disk,

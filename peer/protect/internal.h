@@ -30,6 +30,7 @@ struct protected_guest {
     uint32_t domid; /* that was described; 0: none by this process */
     bool ends;      /* its present protection must end */
     bool said_holds;
+    uint64_t fits_also; /* a `made_of` for which the recipe is good enough; see take_recipe() */
 
     /* fitness.c */
     struct vi_id copy;
@@ -47,7 +48,8 @@ struct protected_guest {
     enum survive_effect_kind work;
     uint64_t ticket; /* its place in the queue; 0: it has begun */
     vi_time work_began;
-    struct vi_id peer, start_from;
+    struct vi_id peer, start_from; /* or the copy that stays */
+    bool equal;
     uint64_t epoch;
     vi_time step_due; /* a standby's agent should have answered then; 0: it wasn't asked */
 };

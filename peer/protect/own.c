@@ -141,6 +141,30 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
     return desc->n_vifs == g->n_vifs;
 }
 
+static bool has_standby(const struct protected_guest *pg)
+{
+    struct survive_view v;
+    return survive_find(pg->d->survive, &pg->guest, &v) && survive_has_standby(v.entry);
+}
+
+/* Does it differ from the present recipe only in what each host has its own way? */
+static bool starts_the_same(const struct protected_guest *pg, const struct recipe *r)
+{
+    struct recipe same = *r;
+    uint8_t bytes[RECIPE_MAX];
+
+    same.kb = pg->recipe.kb;
+    same.made_of = pg->recipe.made_of;
+    for (unsigned i = 0; i < same.n_disks; i++) {
+        same.disk[i].generation = pg->recipe.disk[i].generation;
+        memcpy(same.disk[i].name, pg->recipe.disk[i].name, sizeof same.disk[i].name);
+    }
+
+    int len = recipe_encode(&same, bytes);
+    return len > 0 && recipe_hash(bytes, (size_t)len) == pg->hash;
+}
+
+/* A guest that has migrated keeps its recipe for as long as it keeps its standby copy. */
 static int take_recipe(struct protected_guest *pg, struct recipe *r)
 {
     uint8_t bytes[RECIPE_MAX];
@@ -155,6 +179,10 @@ static int take_recipe(struct protected_guest *pg, struct recipe *r)
         /* The policy changes it all the time, and another recipe needs other standby copies. */
         r->description.weight = pg->recipe.description.weight;
     }
+    pg->fits_also = r->n_disks && has_standby(pg) && starts_the_same(pg, r) ? r->made_of : 0;
+    if (pg->fits_also)
+        return 0;
+
     len = recipe_encode(r, bytes);
     if (len < 0)
         return len;
@@ -298,7 +326,8 @@ static void look_at(struct daemon *d, const struct hv_guest *g, const struct env
     char why[PROTECT_WHY];
     if (!pg || g->state != HV_RUNNING || (has_replica && v.role != SURVIVE_OWNER))
         return;
-    fits = pg->hash && pg->recipe.made_of == made_of(d, g);
+    fits = pg->hash && (pg->recipe.made_of == made_of(d, g) ||
+                        (pg->fits_also == made_of(d, g) && has_standby(pg)));
     impossible = protect_impossible(d, g, e->protection.disks, why);
     pg->ends = device_against(d, g, e->protection.disks) || has_other_disks(pg, g) ||
                (!fits && (pg->refused || impossible));
@@ -386,6 +415,27 @@ static bool lacks_disk(const struct protected_guest *pg)
     return false;
 }
 
+/* A standby copy whose disk fails becomes an old one. */
+static bool has_lost_disk(const struct protected_guest *pg)
+{
+    for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
+        const struct disk_info *disk = host_disk(pg->d, &pg->recipe.disk[i].id);
+        if (disk && disk->record.kind == DISK_OLD)
+            return true;
+    }
+    return false;
+}
+
+static bool can_stay(const struct protected_guest *pg)
+{
+    for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
+        const struct disk_info *disk = host_disk(pg->d, &pg->recipe.disk[i].id);
+        if (!disk || !disk_can_stay(&disk->record))
+            return false;
+    }
+    return true;
+}
+
 /* Environments by their priority, and in each the head first. */
 static unsigned start_order(const struct env *e, const struct hv_description *desc)
 {
@@ -431,7 +481,10 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->wanted = e->protection.on && !pg->ends && !host_copy(d, guest) &&
                   (!g || !g->n_vifs || envs_of_guest(d, g) == e);
     add_keeping(pg, out);
-    out->disk_failed = g ? standby_own_failed(d, guest) : lacks_disk(pg);
+    out->disk_failed =
+        g ? standby_own_failed(d, guest) || (g->incoming && has_lost_disk(pg)) : lacks_disk(pg);
+    out->salvaged = handover_salvages(d, guest);
+    out->cannot_stay = !can_stay(pg);
     out->disk_grows = !out->disk_failed && (protected_has_disk(pg, &host_disks(d)->growing) ||
                                             has_other_sizes(pg, NULL));
     out->env = e->def.id;

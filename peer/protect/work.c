@@ -2,6 +2,7 @@
  *
  *   start   promote the disks → look for the guest → make it → announce it → let it run
  *   evict   end its mirror → look for the guest → destroy it → retire its disks
+ *   stay    end its mirror, and make its disks the standby copy; its handover destroys it
  *
  * An error ends the chain, and the core asks again. */
 #include "peer/protect/internal.h"
@@ -244,6 +245,21 @@ static void evict(struct protected_guest *pg)
     with_disks(pg, standby_unmirror, on_unmirrored);
 }
 
+/* ---- stay ---- */
+
+static void stay(struct protected_guest *pg)
+{
+    struct standby_disks disks = protected_disks(pg);
+
+    if (host_owns(pg->d, &pg->guest)) { /* the destination has gone on without this host's word */
+        guests_given(pg->d, &pg->guest);
+        host_owner_learn(pg->d, &pg->guest, &pg->peer, pg->epoch);
+    }
+
+    pg->said_holds = pg->ends = false;
+    standby_stay(pg->d, &disks, &pg->start_from, &pg->peer, pg->equal, on_work_done, pg);
+}
+
 /* ---- discard ---- */
 
 static void discard(struct protected_guest *pg)
@@ -298,6 +314,7 @@ static void begin_work(struct protected_guest *pg)
     case SURVIVE_FX_START: start_if_it_may(pg); break;
     case SURVIVE_FX_EVICT: evict(pg); break;
     case SURVIVE_FX_UNMIRROR: with_disks(pg, standby_unmirror, on_work_done); break;
+    case SURVIVE_FX_STAY: stay(pg); break;
     default: discard(pg); break;
     }
 }
@@ -337,6 +354,7 @@ void protect_work(struct daemon *d, const struct survive_effect *fx)
     pg->peer = fx->peer;
     pg->start_from = fx->copy;
     pg->epoch = fx->epoch;
-    if (fx->kind == SURVIVE_FX_UNMIRROR) /* the guest's writes wait for it */
+    pg->equal = fx->equal;
+    if (fx->kind == SURVIVE_FX_UNMIRROR || fx->kind == SURVIVE_FX_STAY) /* the guest waits */
         begin_work(pg);
 }

@@ -121,9 +121,13 @@ void dest_abort(struct handovers *s, vi_time now, struct handover *h, const char
     }
 }
 
-static enum handover_op last_step(const struct handover *h)
+/* If the gate is closed, the tick asks again. */
+static void last_step(struct handovers *s, struct handover *h)
 {
-    return h->guest.off ? HANDOVER_OP_KEEP : HANDOVER_OP_UNPAUSE;
+    if (h->guest.off)
+        handover_hv(s, h, HANDOVER_OP_KEEP);
+    else if (!h->guest.n_disks || handover_passes(s, h, HANDOVER_GATE_WRITE))
+        handover_hv(s, h, HANDOVER_OP_UNPAUSE);
 }
 
 /* The disks here must be the true ones before the guest runs on them. */
@@ -132,7 +136,10 @@ static void owned(struct handovers *s, struct handover *h)
     if (!handover_passes(s, h, HANDOVER_GATE_RUN))
         return; /* the tick asks again */
     activate(s, h);
-    handover_hv(s, h, h->guest.n_disks ? HANDOVER_OP_OWN : last_step(h));
+    if (h->guest.n_disks)
+        handover_hv(s, h, HANDOVER_OP_OWN);
+    else
+        last_step(s, h);
 }
 
 /* Removes everything of the guest here, its disks too. */
@@ -314,8 +321,10 @@ void dest_message(struct handovers *s, vi_time now, struct handover *h, const st
             dest_abort(s, now, h, "given up by the source");
         break;
     case MSG_DONE:
-        if (h->state == HANDOVER_DEST_LOST && h->wait != WAIT_HV)
-            /* The source's copy is gone, so these disks are the only ones. */
+        /* The source's copy is gone, so these disks are the only ones, unless witnesses disagree.
+         */
+        if (h->state == HANDOVER_DEST_LOST && h->wait != WAIT_HV &&
+            handover_passes(s, h, HANDOVER_GATE_RUN))
             dest_decided(s, now, h, true, "decided by an operator at the source");
         else if (h->state == HANDOVER_DEST_RUNNING) {
             handover_enter(s, now, h, HANDOVER_DEST_DONE, "");
@@ -529,7 +538,7 @@ static void looked(struct handovers *s, vi_time now, struct handover *h,
             snprintf(h->why, sizeof h->why, "decided by an operator: given up here");
             handover_persist(s, h, HANDOVER_DEST_LOST);
         } else if (ours && d->paused)
-            handover_hv(s, h, HANDOVER_OP_UNPAUSE);
+            last_step(s, h);
         else if (d->there && d->paused)
             h->wait = WAIT_NONE; /* it is rebooting, and being built; the tick looks again */
         else { /* the guest is ours, and it ended: the source's copy must not be resumed */
@@ -602,7 +611,7 @@ static void disks_done(struct handovers *s, vi_time now, struct handover *h,
         if (h->let_go_then)
             let_go(s, now, h, NULL);
         else
-            handover_hv(s, h, last_step(h));
+            last_step(s, h);
         break;
     default: /* DISCARD */
         h->disks_done = true;
@@ -663,7 +672,9 @@ void dest_tick(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_DEST_ABORTING: handover_persist(s, h, HANDOVER_DEST_ABORTED); break;
     case HANDOVER_DEST_CHECKING:
     case HANDOVER_DEST_OWNED:
-        if (h->held)
+        if (h->held && h->disks_done)
+            last_step(s, h);
+        else if (h->held)
             owned(s, h);
         else
             handover_hv(s, h, HANDOVER_OP_QUERY);

@@ -78,7 +78,8 @@ enum handover_gate {
     HANDOVER_GATE_OFFER,
     HANDOVER_GATE_GO,
     HANDOVER_GATE_RESUME, /* the source resumes the guest, and says ABORT */
-    HANDOVER_GATE_RUN     /* the destination, with OWNED on its disk, takes the guest */
+    HANDOVER_GATE_RUN,    /* the destination, with OWNED on its disk, takes the guest */
+    HANDOVER_GATE_WRITE   /* it has made the disks the true ones, and unpauses the guest */
 };
 
 struct handover_config {

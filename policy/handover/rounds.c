@@ -21,6 +21,7 @@
 #define IN_VAIN_MAX 2
 
 #define USUAL_BESIDE (100 * VI_MSEC) /* the journals, and the hypervisors' own work */
+#define SWAP_TRIPS   16 /* for the witnesses, and for the streams and greetings of a new mirror */
 /* A prediction may be wrong. Once the guest stands still, waiting is better than beginning anew. */
 #define GRACE (30 * VI_SEC)
 
@@ -83,6 +84,8 @@ static vi_time beside(const struct rounds *r)
 {
     vi_time least = (r->cfg.has_disks ? 4 : 2) * r->line.round_trip;
 
+    if (r->cfg.swaps)
+        least += SWAP_TRIPS * r->line.round_trip + USUAL_BESIDE;
     if (!r->cfg.beside)
         return least + USUAL_BESIDE;
     return r->cfg.beside > least ? r->cfg.beside : least;

@@ -24,6 +24,7 @@ struct rounds_config {
     vi_time beside; /* what a pause takes beside the copy; 0: it hasn't been measured */
     bool copy_only; /* the limit isn't for that part */
     bool has_disks;
+    bool swaps;      /* the guest also waits until its disks here follow as its standby copy */
     uint64_t memory; /* bytes */
     uint32_t vcpus;
     uint32_t cap;    /* the guest's own, in percent of one CPU; 0: none */

@@ -27,7 +27,12 @@ static vi_time tenure_of(const struct replica *r)
 {
     if (is_owner(r) && !r->note.free && r->note.off)
         return 0;
-    return (is_owner(r) && !r->note.free) || r->note.role == SURVIVE_EVICTED ? r->until : UNFENCED;
+    if (is_owner(r))
+        return r->note.free ? UNFENCED : r->until;
+
+    /* A source that is the standby now has its domain until the handover ends. */
+    return r->note.role == SURVIVE_EVICTED || !vi_id_is_zero(&r->note.target.id) ? r->until
+                                                                                 : UNFENCED;
 }
 
 unsigned survive_tenures(const struct survive *s, struct survive_tenure *out)

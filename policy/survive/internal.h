@@ -66,6 +66,10 @@ struct invitation {
     bool listed; /* in an entry that a quorum has */
     bool doomed; /* it goes when a quorum has answered since doomed_at */
     vi_time doomed_at;
+    bool swaps; /* its host knows the rules of swap.c */
+    /* Not 0: it is a migration's source, listed before it has a mirror. The guest waits for that.
+     */
+    vi_time awaited_until;
     char why[SURVIVE_WHY];
 };
 
@@ -121,6 +125,11 @@ struct replica {
     struct vi_id waiter;
     enum handover_gate gate;
     vi_time next_overrule;
+
+    /* swap.c */
+    struct vi_id ridden; /* the target's standby copy, if the migration uses it */
+    bool offers_to_stay, cannot_stay;
+    bool has_disks; /* the incoming handover has made its disks the true ones */
 
     /* taker.c */
     vi_time owner_heard;
@@ -331,6 +340,26 @@ vi_time taker_delay(const struct survive *s, const struct replica *r);
 /* May this host take the guest of note.entry? Then *e is the entry that says so. */
 bool taker_claims(struct survive *s, struct replica *r, struct survive_entry *e);
 void taker_settled(struct survive *s, struct replica *r);
+
+/* swap.c */
+/* The standby that the guest can migrate to without a copy of its disks, or NULL. */
+const struct invitation *swap_partner(const struct replica *r);
+/* Decides how that handover, whose target has just been named, treats the disks. */
+void swap_plan(struct survive *s, struct replica *r, const struct handover_view *v);
+/* Does this standby of disks outlast the migration that is open? Does any? */
+bool swap_keeps(const struct replica *r, const struct invitation *v);
+bool swap_has_copy(const struct replica *r);
+/* A JOIN has come, perhaps from the target, which has taken the guest. */
+void swap_invited(struct survive *s, struct replica *r, const struct survive_item *q);
+/* Is this host the source, and has it yet to make its disks the copy that the entry lists? */
+bool swap_is_due(const struct survive *s, const struct replica *r);
+void swap_stayed(struct survive *s, struct replica *r);
+/* For the entry *e by which the target takes the guest, and for the host that holds it. */
+void swap_list_source(const struct survive *s, const struct replica *r, const struct vi_id *source,
+                      struct survive_entry *e);
+void swap_adopt(struct survive *s, struct replica *r, const struct survive_entry *e);
+/* Is a copy listed that would miss the guest's writes? */
+bool swap_holds_guest(const struct replica *r);
 
 /* migration.c */
 void migration_tend(struct survive *s, struct replica *r);

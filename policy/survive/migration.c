@@ -52,8 +52,9 @@ static bool is_open(const struct survive *s, const struct replica *r, const stru
 
     switch (gate) {
     case HANDOVER_GATE_OFFER:
-        return !registered || (has_chosen_target(r, handover) && !standbys_mirrored(r) &&
-                               r->target.fitness >= SURVIVE_CROWDED);
+        return !registered ||
+               (has_chosen_target(r, handover) && (swap_has_copy(r) || !standbys_mirrored(r)) &&
+                r->target.fitness >= SURVIVE_CROWDED);
     case HANDOVER_GATE_GO:
         return !registered || (has_chosen_target(r, handover) && e->state == SURVIVE_GIVEN &&
                                r->accepted && r->target.fitness >= SURVIVE_CROWDED);
@@ -61,6 +62,9 @@ static bool is_open(const struct survive *s, const struct replica *r, const stru
     case HANDOVER_GATE_RUN:
         return !vi_id_equal(&r->note.incoming, handover) ||
                (owns_by_migration(s, r) && fencing_lets_run(s, r));
+    case HANDOVER_GATE_WRITE:
+        return !vi_id_equal(&r->note.incoming, handover) ||
+               (is_owner(r) && !swap_holds_guest(r) && !r->mirror_left);
     }
     return false;
 }
@@ -74,6 +78,7 @@ bool survive_allows(struct survive *s, const struct vi_id *handover, const struc
         return true;
 
     r->yielding |= gate == HANDOVER_GATE_GO && vi_id_equal(&r->note.target.id, handover);
+    r->has_disks |= gate == HANDOVER_GATE_WRITE;
     r->waits = true;
     r->waiter = *handover;
     r->gate = gate;
@@ -102,6 +107,8 @@ static void set_target(struct survive *s, struct replica *r, const struct surviv
     r->note.target = *target;
     r->dirty = true;
     r->accepted = r->yielding = r->withdrawing = false;
+    r->offers_to_stay = false;
+    r->ridden = (struct vi_id){0};
     invitation_begin(s, &r->target, target);
     wake_at(s, s->now);
 }
@@ -111,8 +118,10 @@ static void name_target(struct survive *s, struct replica *r)
     struct handover_view v;
     if (r->waits && r->note.role == SURVIVE_OWNER && r->chosen &&
         r->note.entry.state == SURVIVE_RUNS && r->note.entry.epoch >= r->facts.epoch &&
-        !owner_parks(s, r) && state_of(s, &r->waiter, &v) == HANDOVER_SOURCE_OFFERED)
+        !owner_parks(s, r) && state_of(s, &r->waiter, &v) == HANDOVER_SOURCE_OFFERED) {
         set_target(s, r, &(struct survive_copy){v.peer, v.id});
+        swap_plan(s, r, &v);
+    }
 }
 
 /* The guest is suspended or gone, and the handover waits for the target's word. A target that has
@@ -142,6 +151,8 @@ static const char *reason_to_stay(const struct survive *s, const struct replica 
         return "Violin is being stopped here or on the guest's witnesses";
     if (r->target.fitness == SURVIVE_UNFIT)
         return "the guest is protected, and the destination could not start it again";
+    if (!vi_id_is_zero(&r->ridden) && !swap_has_copy(r) && v->state != HANDOVER_SOURCE_GO)
+        return "the mirror to its standby copy at the destination has ended";
     if (r->chosen && r->quorum_at - r->target.heard > patience)
         return "the destination does not answer";
     if (r->withdrawing || (endless && s->now - v->since > patience))
@@ -176,15 +187,18 @@ static void tend_target(struct survive *s, struct replica *r)
         invitation_repeat(s, r, &r->target);
 }
 
-/* Another host has the guest. If it is the target, it says RUNNING in a moment. */
+/* Another host has the guest. If it is the target, it says RUNNING in a moment. The handover's end
+ * would make old copies of disks that have yet to become the standby's. */
 static void let_go(struct survive *s, struct replica *r)
 {
     struct handover_view v = {.over = true};
     enum handover_state state = state_of(s, &r->note.target.id, &v);
+    bool in_vain = s->now - r->since > PATIENCE_TENURES * s->cfg.tenure ||
+                   (r->note.role == SURVIVE_STANDBY && r->open_at != VI_NEVER);
 
     if (v.over || state == HANDOVER_SOURCE_ABORTED)
         set_target(s, r, &(struct survive_copy){0});
-    else if (state != HANDOVER_SOURCE_GO || s->now - r->since > PATIENCE_TENURES * s->cfg.tenure)
+    else if ((state != HANDOVER_SOURCE_GO || in_vain) && !swap_is_due(s, r))
         overrule(s, r, &v.id, false, "the guest's witnesses have given it to another host");
 }
 
@@ -202,7 +216,7 @@ bool migration_has_guest(const struct survive *s, const struct replica *r)
 static void end_incoming(struct survive *s, struct replica *r, bool runs)
 {
     r->note.incoming = (struct vi_id){0};
-    r->target_dropped = false;
+    r->target_dropped = r->has_disks = r->note.rides = r->note.source_stays = false;
     r->dirty = true;
     wake_at(s, s->now);
     if (runs && r->note.role == SURVIVE_TAKING && vi_id_equal(&r->note.boot, &s->boot))

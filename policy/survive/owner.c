@@ -99,7 +99,9 @@ static bool wants_standbys(const struct survive *s, const struct replica *r)
 
     if (state == SURVIVE_ENDED || r->facts.disk_grows)
         return false;
-    if (migration_is_open(r) || r->note.role == SURVIVE_TAKING || state == SURVIVE_KEPT)
+    if (migration_is_open(r))
+        return true; /* but of disks only those that swap_keeps() */
+    if (r->note.role == SURVIVE_TAKING || state == SURVIVE_KEPT)
         return !e->disks;
     return !r->facts.known || (r->facts.recipe == e->recipe && r->facts.disks == e->disks);
 }
@@ -121,7 +123,8 @@ static bool may_start(const struct survive *s, const struct replica *r)
 {
     return r->note.role == SURVIVE_TAKING && s->stay != STAY_STOPPING &&
            (r->note.free || (r->chosen && fencing_lets_run(s, r))) && !migration_is_open(r) &&
-           !handover_has_guest(s->cfg.handovers, &r->note.entry.guest) && !waits_for_another(s, r);
+           !swap_holds_guest(r) && !handover_has_guest(s->cfg.handovers, &r->note.entry.guest) &&
+           !waits_for_another(s, r);
 }
 
 /* A free guest is taken by nobody, and the next entry that lets anybody lists no broken copy. */
@@ -227,8 +230,10 @@ static bool resigns(struct survive *s, struct replica *r)
         r->resigns_until = s->now + RESIGNED_LEASES * e->lease;
     }
 
+    /* The disks of a guest that is still arriving aren't the true ones yet. */
     return s->now < r->resigns_until || fencing_hangs(s) ||
-           (r->facts.known && r->facts.disk_failed);
+           (r->facts.known && r->facts.disk_failed &&
+            (r->facts.here || vi_id_is_zero(&r->note.incoming)));
 }
 
 static enum survive_lack lack_of(const struct survive *s, const struct replica *r)
@@ -246,7 +251,7 @@ static enum survive_lack lack_of(const struct survive *s, const struct replica *
         return SURVIVE_LACKS_TENURE;
     if (!needs_fence(e->state) || r->note.role == SURVIVE_TAKING)
         return SURVIVE_LACKS_ENTRY;
-    if (e->disks && migration_is_open(r))
+    if (e->disks && migration_is_open(r) && !swap_has_copy(r))
         return SURVIVE_LACKS_MIGRATES;
     if (!best || best->doomed)
         return SURVIVE_LACKS_STANDBY;

@@ -42,7 +42,7 @@ static int load_replica(struct survive *s, const struct survive_event *ev)
     if (r->dirty && note.stamp.serial > 1)
         r->note.free = false;
     r->role_saved = true;
-    r->mirror_left = is_owner(r);
+    r->mirror_left = is_owner(r) || note.role == SURVIVE_EVICTED;
     invitation_begin(s, &r->target, &note.target);
     return 0;
 }

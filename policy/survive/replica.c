@@ -43,7 +43,8 @@ struct replica *replica_add(struct survive *s, const struct survive_note *note)
 void replica_enter(struct survive *s, struct replica *r, enum survive_role role,
                    enum survive_phase phase)
 {
-    static const char *const points[] = {[SURVIVE_TAKING] = "survive.taken",
+    static const char *const points[] = {[SURVIVE_STANDBY] = "survive.stayed",
+                                         [SURVIVE_TAKING] = "survive.taken",
                                          [SURVIVE_OWNER] = "survive.started",
                                          [SURVIVE_EVICTED] = "survive.evicted",
                                          [SURVIVE_DISMISSED] = "survive.dismissed"};
@@ -62,6 +63,7 @@ void replica_enter(struct survive *s, struct replica *r, enum survive_role role,
 
     /* A restart fences the guest for either role of an owner. */
     r->role_saved &= is_owner(r) && role != SURVIVE_EVICTED;
+    r->mirror_left |= role == SURVIVE_EVICTED && standbys_mirrored(r);
     r->note.role = role;
     r->note.off = false;
     r->note.whole_at = r->order.until = 0;
@@ -81,8 +83,9 @@ void replica_work(struct survive *s, struct replica *r, enum survive_effect_kind
         return;
 
     fx->guest = r->note.entry.guest;
-    fx->peer = work == SURVIVE_FX_EVICT ? r->note.entry.owner.host : r->note.before;
-    fx->copy = r->note.entry.owner.id;
+    fx->peer = r->note.role == SURVIVE_EVICTED ? r->note.entry.owner.host : r->note.before;
+    fx->copy = work == SURVIVE_FX_STAY ? r->note.entry.standby[0].id : r->note.entry.owner.id;
+    fx->equal = vi_id_equal(&r->note.boot, &s->boot); /* else what wasn't flushed may be lost */
     fx->epoch = r->note.entry.epoch;
     r->working = true;
     r->work = work;
@@ -95,12 +98,16 @@ void replica_worked(struct survive *s, struct replica *r, int err, const char *w
 
     r->working = false;
     r->failures = err ? r->failures + 1 : 0;
-    if (err) {
+    if (r->work == SURVIVE_FX_STAY && err == VI_EREFUSED) {
+        r->cannot_stay = true;
+    } else if (err) {
         r->work_at = s->now + s->beat;
         snprintf(r->why, sizeof r->why, "%s", why && why[0] ? why : vi_strerror(err));
     } else if (r->work == SURVIVE_FX_UNMIRROR) {
         r->mirror_left = false;
         reach(s, "survive.unmirrored");
+    } else if (r->work == SURVIVE_FX_STAY) {
+        swap_stayed(s, r);
     } else if (r->work != SURVIVE_FX_START) {
         r->over = true;
     } else if (r->note.role == SURVIVE_TAKING) {
@@ -112,6 +119,7 @@ void replica_worked(struct survive *s, struct replica *r, int err, const char *w
 void replica_view(const struct survive *s, const struct replica *r, struct survive_view *out)
 {
     const struct invitation *best = r->failures ? NULL : standbys_best(r);
+    const struct invitation *partner = r->lack ? NULL : swap_partner(r);
     bool standby = r->note.role == SURVIVE_STANDBY;
 
     *out = (struct survive_view){
@@ -124,6 +132,7 @@ void replica_view(const struct survive *s, const struct replica *r, struct survi
         .free = r->note.free,
         .resigned = r->resigned,
         .until = r->until,
+        .swaps_with = partner ? partner->copy.host : (struct vi_id){0},
         .lack = r->lack,
         .since = r->since,
         .answering = voters_answering(s, r, STAY_STOPPING),

@@ -8,6 +8,7 @@
 #define CROWDED_TENURES 10 /* for so long a host without room isn't invited again */
 /* If the next standby is slow as well, the cause is probably here. */
 #define EXCHANGE_EVERY VI_HOUR
+#define HURRY          16 /* a host for which the guest stands still is asked so much more often */
 #define FITNESSES      (SURVIVE_FIT + 1U)
 
 static bool is_used(const struct invitation *v)
@@ -39,7 +40,9 @@ void invitation_repeat(struct survive *s, struct replica *r, struct invitation *
                              .stamp = r->note.stamp,
                              .copy = v->copy.id,
                              .off = r->note.off,
-                             .leaves = off_is_awaited(s, r, s->now)};
+                             .leaves = off_is_awaited(s, r, s->now),
+                             .rides = v == &r->target && !vi_id_is_zero(&r->ridden),
+                             .swaps = v == &r->target && r->offers_to_stay};
 
     if (v->sent == q.stamp.serial && v->sent_off == q.off && !is_due(s, v->next))
         return;
@@ -49,7 +52,7 @@ void invitation_repeat(struct survive *s, struct replica *r, struct invitation *
     outbox_put(s, &v->copy.host, &q, false);
     v->sent = q.stamp.serial;
     v->sent_off = q.off;
-    v->next = s->now + s->retry;
+    v->next = s->now + (v->awaited_until ? s->retry / HURRY : s->retry);
     wake_at(s, v->next);
 }
 
@@ -73,6 +76,7 @@ void invitation_answered(struct survive *s, const struct vi_id *from, const stru
         v->fitness = a->fitness;
         v->knows = a->stamp;
         v->off = a->off;
+        v->swaps = a->swaps;
         v->heard = s->now;
         memcpy(v->why, a->why, sizeof v->why);
         if (v->fitness >= SURVIVE_CROWDED)
@@ -119,6 +123,12 @@ static void check(struct survive *s, struct replica *r, struct invitation *v)
         fail(s, r, v, "it doesn't answer");
     } else if (mirror == SURVIVE_MIRROR_BROKEN) {
         fail(s, r, v, why);
+    } else if (v->awaited_until && mirror >= SURVIVE_MIRROR_WHOLE) {
+        v->awaited_until = 0;
+        wake_at(s, s->now);
+        reach(s, "survive.swapped");
+    } else if (v->awaited_until && is_due(s, v->awaited_until)) {
+        fail(s, r, v, "its copy wasn't ready in time after the guest had come from there");
     } else if (r->note.off && !v->off && is_ready(v) && v->heard - r->off_since > s->cfg.tenure) {
         v->whole = false;
         fail(s, r, v, "it has an older Violin, which would start a guest that is off");
@@ -263,7 +273,9 @@ void standbys_tend(struct survive *s, struct replica *r, bool wanted)
     const struct survive_entry *e = &r->note.entry;
     /* Nothing is written any more, so the copies stay whole when their hosts go down, too. */
     bool frozen = wanted && off_rests(r) && (s->leaving || s->stay == STAY_STOPPING);
-    bool grows = wanted && !frozen && e->state == SURVIVE_RUNS && r->note.role == SURVIVE_OWNER;
+    bool moves = e->disks && migration_is_open(r);
+    bool grows =
+        wanted && !frozen && !moves && e->state == SURVIVE_RUNS && r->note.role == SURVIVE_OWNER;
 
     for (unsigned i = 0; i < INVITATIONS; i++) {
         struct invitation *v = &r->invited[i];
@@ -272,19 +284,20 @@ void standbys_tend(struct survive *s, struct replica *r, bool wanted)
             continue;
 
         v->listed = survive_rank(e, &v->copy.host, &v->copy.id) >= 0;
-        if (!v->doomed && wanted && !frozen)
-            check(s, r, v);
-        else if (!v->doomed && !wanted)
+        if (!v->doomed && (!wanted || (moves && !swap_keeps(r, v))))
             doom(s, r, v, 0);
+        else if (!v->doomed && !frozen)
+            check(s, r, v);
 
         if (v->doomed && (!v->listed || r->quorum_at >= v->doomed_at)) {
-            r->mirror_left |= v->mirrored;
+            r->mirror_left |= v->mirrored || v->awaited_until;
             *v = (struct invitation){0};
         } else if (!v->doomed) {
             invitation_repeat(s, r, v);
         }
 
-        if (grows && e->disks && is_ready(v) && !standbys_mirrored(r))
+        if ((v->awaited_until ? r->has_disks : grows) && e->disks && is_ready(v) &&
+            !standbys_mirrored(r))
             begin_mirror(s, r, v);
     }
 
@@ -310,6 +323,7 @@ void standbys_adopt(struct survive *s, struct replica *r, const struct survive_e
             r->invited[i] = (struct invitation){0}; /* of an earlier attempt to take the guest */
     }
 
+    swap_adopt(s, r, e);
     for (unsigned i = 0; i < SURVIVE_STANDBYS && !e->disks; i++) {
         struct invitation *v = invitation_of(r, &(struct vi_id){0});
         if (!v || invitation_of(r, &e->standby[i].host))

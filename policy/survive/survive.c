@@ -19,7 +19,9 @@ const char *const survive_fault_points[] = {
     "survive.standby.whole", "survive.standby.doomed", "survive.unmirrored", "survive.evicted",
     /* a standby or a target */
     "survive.joined", "survive.inherits", "survive.taken", "survive.started", "survive.dismissed",
-    "survive.gate.opened", NULL};
+    "survive.gate.opened",
+    /* a migration's source that is the standby now, and the new owner when its mirror holds */
+    "survive.stayed", "survive.swapped", NULL};
 
 struct survive *survive_new(const struct survive_config *cfg, struct vi_rng *rng)
 {
@@ -66,8 +68,12 @@ static void tend(struct survive *s, struct replica *r)
     case SURVIVE_TAKING:
     case SURVIVE_OWNER: owner_tend(s, r); break;
     case SURVIVE_EVICTED:
-        if (!migration_is_open(r))
+        if (swap_is_due(s, r))
+            replica_work(s, r, SURVIVE_FX_STAY);
+        else if (!migration_is_open(r))
             replica_work(s, r, SURVIVE_FX_EVICT);
+        else if (r->mirror_left) /* the handover can't destroy a domain whose writes wait */
+            replica_work(s, r, SURVIVE_FX_UNMIRROR);
         break;
     case SURVIVE_DISMISSED:
         if (r->role_saved)
@@ -195,7 +201,8 @@ bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id 
 {
     const struct replica *r = replica_of_guest(s, guest);
     return !r || (r->note.role == SURVIVE_OWNER &&
-                  (r->note.free || (r->fenced > now && !r->mirror_left && !migration_is_open(r))));
+                  (r->note.free || (r->fenced > now && !r->mirror_left && !migration_is_open(r) &&
+                                    !swap_holds_guest(r))));
 }
 
 bool survive_is_counted_on(const struct survive *s)

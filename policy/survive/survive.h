@@ -108,6 +108,8 @@ struct survive_view {
     bool free;     /* the guest needs no tenure */
     bool resigned; /* it doesn't renew, so that a standby takes over */
     vi_time until; /* of the tenure */
+    /* The host to which it can migrate and keep its second copy; zero: there is none. */
+    struct vi_id swaps_with;
     enum survive_lack lack;
     vi_time since;              /* when `lack` became NOTHING, or ceased to be */
     unsigned answering, ailing; /* masks of entry->voter */
@@ -130,6 +132,8 @@ struct survive_facts {
     bool disks;
     bool disk_failed; /* a writable disk of it has failed on this host, or is missing */
     bool disk_grows;  /* a mirror has a fixed size, so the guest can have no standby for now */
+    bool salvaged;    /* its migration leaves behind what its disks can't give */
+    bool cannot_stay; /* a disk of it here can't become a standby copy as it is */
     struct vi_id env;
     unsigned witnesses; /* 3 or 5 */
     unsigned order;     /* up to SURVIVE_ORDER_LAST */
@@ -240,13 +244,18 @@ enum survive_effect_kind {
     /* The guest is peer's, with `epoch`. Destroy it here without letting a write that waits
      * succeed, and make its disks old copies. */
     SURVIVE_FX_EVICT,
-    SURVIVE_FX_DISCARD /* make the guest's standby copies here old ones */
+    SURVIVE_FX_DISCARD, /* make the guest's standby copies here old ones */
+    /* The guest has migrated to peer, with `epoch`, and is suspended or gone here. End its mirror,
+     * make its disks the standby copy `copy`, and accept one mirror of peer for that. With `equal`
+     * that mirror needn't look for differences. VI_EREFUSED: they can't be that. */
+    SURVIVE_FX_STAY
 };
 
 struct survive_effect {
     enum survive_effect_kind kind;
     struct vi_id guest, peer, copy;
     uint64_t epoch;
+    bool equal;
     struct handover_event handover;
     size_t len;
     uint8_t data[SURVIVE_MESSAGE_MAX];
@@ -285,6 +294,10 @@ const struct survive_entry *survive_witnessed(const struct survive *s, unsigned 
 bool survive_lists(const struct survive_entry *e, const struct vi_id *host,
                    const struct vi_id *copy);
 bool survive_has_standby(const struct survive_entry *e);
+/* Does that handover use the standby copy at its destination, instead of copying the disks? Then
+ * *copy is the id of that. */
+bool survive_rides(const struct survive *s, const struct vi_id *handover, const struct vi_id *guest,
+                   struct vi_id *copy);
 /* May another part of Violin start the guest here? */
 bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id *guest);
 /* After SURVIVE_EV_STOP: can this host's guests, and those that it witnesses, run on without it? */

@@ -88,6 +88,8 @@ static void join(struct survive *s, struct replica *r, const struct survive_item
                  struct survive_item *a)
 {
     if (vi_id_is_zero(&q->copy) && q->token != r->note.invitation) {
+        if (r->note.rides) /* the handover that was given up still names the present copy */
+            return;
         vi_rng_id(s->rng, &r->note.copy);
         r->note.invitation = q->token;
         r->note.whole_at = 0;
@@ -107,13 +109,21 @@ static void join(struct survive *s, struct replica *r, const struct survive_item
         say(a, fitness(s, r), r->why);
 }
 
-static void become_target(struct survive *s, struct replica *r, struct survive_item *a)
+static void become_target(struct survive *s, struct replica *r, const struct survive_item *q,
+                          struct survive_item *a)
 {
     const struct survive_entry *e = &r->note.entry;
+    bool rides = is_target(s, r) ? r->note.rides
+                                 : q->rides && survive_rank(e, &s->cfg.self, &r->note.copy) >= 0;
 
-    if (r->target_dropped || !is_self(s, &e->target.host))
+    if (r->target_dropped || !is_self(s, &e->target.host) || !vi_id_is_zero(&r->note.target.id))
         return;
-    if (e->disks && !vi_id_is_zero(&r->note.copy)) { /* the migration builds on it as an old copy */
+    if (q->rides && !rides) {
+        say(a, SURVIVE_UNFIT, "it has given its copy up");
+        return;
+    }
+    if (e->disks && !rides && !vi_id_is_zero(&r->note.copy)) {
+        /* The migration builds on it as an old copy. */
         if (!survive_lists(e, &s->cfg.self, &r->note.copy))
             replica_enter(s, r, SURVIVE_DISMISSED, SURVIVE_WATCHING);
         return;
@@ -121,12 +131,17 @@ static void become_target(struct survive *s, struct replica *r, struct survive_i
 
     if (!is_target(s, r)) {
         r->note.incoming = e->target.id;
+        r->note.rides = rides;
+        r->note.source_stays = q->swaps;
         r->dirty = true;
         reach(s, "survive.inherits");
     }
 
     a->copy = r->note.incoming;
-    say(a, fitness(s, r), r->why);
+    if (rides) /* it has the recipe, and answers JOIN for its copy */
+        say(a, SURVIVE_FIT, "");
+    else
+        say(a, fitness(s, r), r->why);
 }
 
 /* For a register that this host has no replica in. Returns NULL if *a says why there is none. */
@@ -181,7 +196,8 @@ static bool hear_owner(struct survive *s, struct replica *r, const struct vi_id 
 
 void taker_invited(struct survive *s, const struct vi_id *from, const struct survive_item *q)
 {
-    struct survive_item a = {.kind = ITEM_JOINED, .name = q->name, .token = q->token};
+    struct survive_item a = {
+        .kind = ITEM_JOINED, .name = q->name, .token = q->token, .swaps = true};
     struct replica *r = replica_named(s, &q->name);
 
     if (!s->booted || is_self(s, from) ||
@@ -191,13 +207,18 @@ void taker_invited(struct survive *s, const struct vi_id *from, const struct sur
     say(&a, SURVIVE_GETTING_READY, "it clears away what it had of the guest");
     if (!r)
         r = new_replica(s, q, &a);
+    else
+        swap_invited(s, r, q);
+
+    if (r && r->note.role == SURVIVE_EVICTED && !swap_is_due(s, r) && !vi_id_is_zero(&q->copy))
+        say(&a, SURVIVE_UNFIT, "its disks can't stay as the standby copy");
 
     if (r && hear_owner(s, r, from, q)) {
         a.stamp = q->stamp;
         if (q->kind == ITEM_JOIN)
             join(s, r, q, &a);
         else
-            become_target(s, r, &a);
+            become_target(s, r, q, &a);
     }
     outbox_put(s, from, &a, r && r->dirty);
 }
@@ -246,20 +267,24 @@ bool taker_claims(struct survive *s, struct replica *r, struct survive_entry *e)
 {
     bool ordered = off_is_ordered(s, r), forced = ordered && r->order.force;
     bool listed = survive_rank(e, &s->cfg.self, &r->note.copy) >= 0;
+    struct vi_id owner = e->owner.host;
 
     if (e->state == SURVIVE_ENDED || (e->state == SURVIVE_KEPT && !has_taken(s, r) && !forced))
         return false;
-
-    if (is_target(s, r) && migration_has_guest(s, r))
-        take(s, e, &r->note.incoming, 1);
-
-    /* The witnesses let the target of a GIVEN entry in while the owner lives. */
-    else if ((listed || forced) && s->stay != STAY_STOPPING &&
-             (!is_self(s, &e->target.host) || is_due(s, r->owner_heard + e->lease)) &&
-             !fencing_hangs(s) && fitness(s, r) == SURVIVE_FIT && (ordered || !r->note.off))
-        take(s, e, &r->note.copy, EPOCH_LEAP);
-    else if (!has_taken(s, r))
+    if (!vi_id_is_zero(&r->note.target.id)) /* its own handover must end first */
         return false;
+
+    if (is_target(s, r) && migration_has_guest(s, r)) {
+        take(s, e, &r->note.incoming, 1);
+        swap_list_source(s, r, &owner, e);
+    } else if ((listed || forced) && s->stay != STAY_STOPPING &&
+               (!is_self(s, &e->target.host) || is_due(s, r->owner_heard + e->lease)) &&
+               !fencing_hangs(s) && fitness(s, r) == SURVIVE_FIT && (ordered || !r->note.off)) {
+        /* It has waited: the witnesses let the target of a GIVEN entry in while the owner lives. */
+        take(s, e, &r->note.copy, EPOCH_LEAP);
+    } else if (!has_taken(s, r)) {
+        return false;
+    }
     e->lease = survive_lease(s->cfg.tenure, s->fence.watchdog);
     return true;
 }

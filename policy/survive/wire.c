@@ -68,7 +68,10 @@ static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TU
         F_TEXT(survive_item, why)),
     IN(IS(ITEM_WRITE) | IS(ITEM_JOIN) | IS(ITEM_TARGET) | IS(ITEM_JOINED), F_OPTIONAL(
         F_BOOL(survive_item, off),
-        F_BOOL(survive_item, leaves))),
+        F_BOOL(survive_item, leaves),
+        IN(IS(ITEM_TARGET) | IS(ITEM_JOINED), F_OPTIONAL(
+            F_BOOL(survive_item, rides),
+            F_BOOL(survive_item, swaps))))),
     IN(IS(ITEM_HERE) | IS(ITEM_ANSWER), F_OPTIONAL(F_BOOL(survive_item, ails))),
     F_LATER));
 
@@ -95,7 +98,10 @@ static const struct codec note_codec = CODEC(survive_note, CODEC_UNBOUNDED,
     F_BYTES(survive_note, before),
     F_OPTIONAL(
         F_BOOL(survive_note, off),
-        F_UINT(survive_note, whole_at, COUNT_MOST)));
+        F_UINT(survive_note, whole_at, COUNT_MOST),
+        F_OPTIONAL(
+            F_BOOL(survive_note, rides),
+            F_BOOL(survive_note, source_stays))));
 /* clang-format on */
 
 static bool voters_ok(const struct survive_entry *e)

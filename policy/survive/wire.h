@@ -49,6 +49,8 @@ struct survive_item {
     bool off;    /* JOIN: the guest is off. JOINED: the standby has stored that. */
     bool leaves; /* WRITE and JOIN: the owner shuts down, and needs the receiver until it is done */
     bool ails;   /* ANSWER and HERE: the witness renews, but can't store a takeover */
+    bool rides;  /* TARGET: the migration uses the receiver's standby copy */
+    bool swaps;  /* TARGET: the sender's copy may stay as the standby. JOINED: it knows both. */
 };
 
 /* What a witness stores of a register. */
@@ -73,8 +75,9 @@ struct survive_note {
     struct vi_id before;        /* the host that last had a copy: an owner or a standby */
     struct survive_stamp stamp;
     struct survive_entry entry;
-    bool off;         /* the guest is */
-    vi_time whole_at; /* as in a view */
+    bool off;                 /* the guest is */
+    vi_time whole_at;         /* as in a view */
+    bool rides, source_stays; /* what the source of `incoming` has said */
 };
 
 void survive_item_write(struct vi_writer *w, const struct survive_item *item);

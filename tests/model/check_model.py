@@ -56,6 +56,7 @@ RUNS = [
     ("tenure", "kept over a restart", "-DBALLOTS=3 -DCHANGES=1", False),
     ("takeover", "two hosts", "-DHOSTS=2 -DCOPIES=3 -DFAULTS=3", False),
     ("takeover", "three hosts", "-DHOSTS=3 -DCOPIES=2 -DFAULTS=1", False),
+    ("takeover", "the hosts swap", "-DHOSTS=2 -DCOPIES=2 -DFAULTS=2 -DSWAPS=1", False),
 ]
 # A variant: model, macro, the bounds it is looked at with, kind, what must be seen.
 VARIANTS = [
@@ -121,6 +122,9 @@ VARIANTS = [
     ("takeover", "BREAK_TAKEN_IN_TENURE", "-DMIGRATES=0 -DFAULTS=0", False, "two copies run"),
     ("takeover", "BREAK_TARGET_NOT_IN_ENTRY", "", False, "its disk lacks a write"),
     ("takeover", "BREAK_TARGET_RUNS_AT_GO", "", False, "its disk lacks a write"),
+    ("takeover", "BREAK_RIDES_A_BROKEN_MIRROR", "-DSWAPS=1", False, "its disk lacks a write"),
+    ("takeover", "BREAK_RUNS_BEFORE_MIRROR", "-DSWAPS=1", False, "its disk lacks a write"),
+    ("takeover", "BREAK_EQUAL_AFTER_REBOOT", "-DSWAPS=1", False, "its disk lacks a write"),
 ]
 # A table of transitions, and the models whose runs together must make exactly these.
 TABLES = {"transitions": ["handover"], "survive-transitions": ["register", "takeover"]}

@@ -1,11 +1,12 @@
-/* Takeovers, standby copies and one migration of a protected guest with a disk: policy/survive/owner.c, standbys.c, taker.c
- * and migration.c. It builds on what the other two models show:
+/* Takeovers, standby copies and one migration of a protected guest with a disk: policy/survive/owner.c, standbys.c, taker.c,
+ * migration.c and swap.c. It builds on what the other two models show:
  *
  *   register  One entry counts. What a host has written may come to count at any later time, also unknown to that host,
  *             until another write has (register.pml).
  *   tenure    It may end at any time, which covers hangs and cuts. Only then a standby is let in (tenure.pml).
  *   faults    A mirror breaks at any time. FAULTS counts crashes of peers, reboots and lost disks.
- *   bounds    HOSTS hosts make COPIES standby copies. With MIGRATES, host 0 may hand the guest over to host 1.
+ *   bounds    HOSTS hosts make COPIES standby copies. With MIGRATES, host 0 may hand the guest over to host 1. With
+ *             SWAPS, that may use host 1's standby copy, and host 0's copy may stay as the next one.
  *
  * It must hold that the guest runs once at most, on a disk that has every acknowledged write, and never goes on from memory
  * that is out of date. Every variant BREAK_... takes one rule away. */
@@ -28,16 +29,20 @@
 #ifndef MIGRATES
 #define MIGRATES 1
 #endif
+#ifndef SWAPS
+#define SWAPS 0
+#endif
 
 #include "steps.pml"
 
 /* An entry is one byte: its owner, the id of the listed copy, and flags. 0 is no entry. */
 #define OF(h) (h + 1)
 #define OWNS(e, h) (((e) & 3) == OF(h))
-#define LISTED(e) ((e) >> 2 & 3)
-#define LISTING 12
-#define TARGET 16
-#define GIVEN 32
+#define LISTED(e) ((e) >> 2 & 7)
+#define LISTING 28
+#define TARGET 32
+#define GIVEN 64
+#define STAYS 7 /* the id of the source's copy */
 
 /* domains */
 #define LIVE 1
@@ -61,6 +66,7 @@ byte entry = OF(0), holder = OF(0);
 byte role[3], view[3], written[3], dom[3], copy[3], mirror[3], target[3];
 bit sure[3], tenure[3], has_writes[3], disk_failed[3], old_memory[3];
 byte source, dest, copies, faults;
+bit rides, equal, lost_cache; /* the last two are about host 0's copy */
 
 #define RUNS(h) (dom[h] == LIVE && tenure[h])
 #define IN_CHARGE(h) (role[h] == SURVIVE_OWNER || role[h] == SURVIVE_TAKING)
@@ -123,6 +129,21 @@ byte source, dest, copies, faults;
 #else
 #define LEASE_OVER (!tenure[(entry & 3) - 1])
 #endif
+#ifdef BREAK_RIDES_A_BROKEN_MIRROR
+#define MAY_FINISH true
+#else
+#define MAY_FINISH (!rides || mirror[0] == WHOLE && CONNECTED(0, 1))
+#endif
+#ifdef BREAK_RUNS_BEFORE_MIRROR
+#define MAY_UNPAUSE true
+#else
+#define MAY_UNPAUSE (mirror[1] >= WHOLE || !LISTED(view[1]))
+#endif
+#ifdef BREAK_EQUAL_AFTER_REBOOT
+#define IS_EQUAL true
+#else
+#define IS_EQUAL (!lost_cache)
+#endif
 
 /* ---- the guest ---- */
 
@@ -161,6 +182,10 @@ inline crash(h)
 inline reboot(h)
 {
 	crash(h);
+#if SWAPS
+	lost_cache = lost_cache || h == 0 && source >= SUSPENDED && MIGRATING(0);
+	equal = equal && h != 0;
+#endif
 	dom[h] = 0; old_memory[h] = 0; tenure[h] = 0; mirror[h] = 0;
 	dest = (RECEIVES(h) -> OVER : dest);
 	if
@@ -193,7 +218,7 @@ inline remove_all(h)
 	:: d_step { IN_CHARGE(h) && mirror[h] && MAY_UNMIRROR(h) -> UNMIRROR(h) }
 
 #define AS_STANDBY(h) \
-	:: d_step { role[h] == SURVIVE_STANDBY && HAS_LISTED(h) && LEASE_OVER -> PREPARE(h, OF(h)) } \
+	:: d_step { role[h] == SURVIVE_STANDBY && HAS_LISTED(h) && LEASE_OVER && !RECEIVES(h) -> PREPARE(h, OF(h)) } \
 	:: d_step { role[h] == SURVIVE_STANDBY && OWNS(entry, h) && !RECEIVES(h) -> copy[h] = 0; BECOME(h, SURVIVE_TAKING) } \
 	:: d_step { role[h] == SURVIVE_STANDBY && !OWNS(entry, h) && !written[h] && !HAS_LISTED(h) && !(RECEIVES(h) && IS_TARGET) -> \
 		    BECOME(h, SURVIVE_DISMISSED) } \
@@ -222,21 +247,36 @@ end:	do
 #endif
 #if MIGRATES
 	:: d_step { !source && MAY_WRITE(0) -> source = WISHED; WRITE(0, OF(0) | TARGET) }
-	:: d_step { source == WISHED && sure[0] && view[0] & TARGET && !mirror[0] && !role[1] ->
+	:: d_step { source == WISHED && sure[0] && view[0] & TARGET && !rides && !mirror[0] && !role[1] ->
 		    source = OFFERED; dest = JOINED; role[1] = SURVIVE_STANDBY }
 	:: d_step { source == OFFERED && dom[0] == LIVE -> source = SUSPENDED; dom[0] = FROZEN }
-	:: d_step { source == SUSPENDED && dest == JOINED && dom[0] == FROZEN && !disk_failed[0] ->
-		    dest = COMPLETE; dom[1] = FROZEN; has_writes[1] = has_writes[0] }
+	:: d_step { source == SUSPENDED && dest == JOINED && dom[0] == FROZEN && !disk_failed[0] && MAY_FINISH ->
+		    dest = COMPLETE; dom[1] = FROZEN; has_writes[1] = (rides -> has_writes[1] : has_writes[0]) }
 	:: d_step { MAY_GIVE && sure[0] && view[0] & TARGET -> WRITE(0, view[0] | GIVEN) }
 	:: d_step { source == SUSPENDED && dest == COMPLETE && sure[0] && view[0] & GIVEN -> source = GO }
 	:: d_step { source == GO && dest == COMPLETE -> dest = OWNED }
 	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && IS_TARGET && (entry & GIVEN || LEASE_OVER && dest != JOINED) -> PREPARE(1, OF(1)) }
-	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && OWNS(entry, 1) -> dest = OWNED; BECOME(1, SURVIVE_TAKING) }
-	:: d_step { role[1] == SURVIVE_TAKING && dest == OWNED && sure[1] -> dest = OVER; dom[1] = LIVE; BECOME(1, SURVIVE_OWNER) }
+	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && OWNS(entry, 1) -> dest = OWNED; copy[1] = 0; BECOME(1, SURVIVE_TAKING) }
+	:: d_step { role[1] == SURVIVE_TAKING && dest == OWNED && sure[1] && MAY_UNPAUSE ->
+		    dest = OVER; dom[1] = LIVE; BECOME(1, SURVIVE_OWNER) }
 	/* The source may give up at any step, even after GO, if it gets the target out of the entry. */
 	:: d_step { MIGRATING(0) -> source = ABORTED }
-	:: d_step { source == ABORTED && sure[0] && view[0] & TARGET -> WRITE(0, OF(0)) }
+	:: d_step { source == ABORTED && sure[0] && view[0] & TARGET -> WRITE(0, view[0] & ~(TARGET | GIVEN)) }
 	:: d_step { source == ABORTED && MAY_RESUME -> source = OVER; dom[0] = (dom[0] -> LIVE : 0) }
+#endif
+#if SWAPS
+	:: d_step { !source && MAY_WRITE(0) && LISTED(view[0]) -> source = WISHED; rides = 1; WRITE(0, view[0] | TARGET) }
+	:: d_step { source == WISHED && rides && sure[0] && view[0] & TARGET && copy[1] && LISTED(view[0]) == copy[1] ->
+		    source = OFFERED; dest = JOINED }
+	/* The destination gives the handover up, and is a standby like any other. */
+	:: d_step { rides && RECEIVES(1) && role[1] == SURVIVE_STANDBY -> dest = OVER; dom[1] = 0; old_memory[1] = 0 }
+	:: d_step { role[1] == SURVIVE_STANDBY && HAS_GUEST && IS_TARGET && (entry & GIVEN || LEASE_OVER) -> PREPARE(1, OF(1) | STAYS << 2) }
+	:: d_step { role[0] == SURVIVE_EVICTED && MIGRATING(0) && LISTED(entry) == STAYS && !disk_failed[0] ->
+		    UNMIRROR(0); source = OVER; dom[0] = 0; old_memory[0] = 0; tenure[0] = 0;
+		    copy[0] = STAYS; equal = IS_EQUAL; BECOME(0, SURVIVE_STANDBY) }
+	:: d_step { role[1] == SURVIVE_TAKING && dest == OWNED && sure[1] && LISTED(view[1]) == STAYS && !mirror[1] && copy[0] == STAYS ->
+		    target[1] = STAYS; mirror[1] = (equal -> WHOLE : COPYING);
+		    has_writes[0] = has_writes[0] && !(equal && lost_cache); equal = 0 }
 #endif
 #ifdef BREAK_TARGET_RUNS_AT_GO
 	:: d_step { dest == OWNED -> dom[1] = LIVE; tenure[1] = 1 }

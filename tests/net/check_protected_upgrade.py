@@ -45,17 +45,27 @@ def protected_by_the_release():
     roles()[0].sim("load shop-1 writes=50")
 
 
+def there_and_back():
+    """To its standby, whichever of the two has the release."""
+    owner, standby, _ = roles()
+    for a, b in ((owner, standby), (standby, owner)):
+        a.violin("migrate", "shop-1", b.name, timeout=180)
+        wait_for("it is protected there", lambda: roles()[0] is b, 180)
+        assert "bad=0 errors=0" in b.sim("verify shop-1")
+
+
 @test
 def host_by_host():
-    """first its host, then its standby: it runs on, and is protected again after each"""
+    """first its host, then its standby: it runs on, is protected again after each, and migrates"""
     owner = roles()[0]
-    domid = guests_of(owner)["shop-1"]["domid"]
     for h in roles():
+        domid = guests_of(owner)["shop-1"]["domid"]
         h.stop(seconds=60)
         h.program = lab.program
         h.start()
         lab.wait_members(3)
         assert roles()[0] is owner and guests_of(owner)["shop-1"]["domid"] == domid
+        there_and_back()
 
 
 @test

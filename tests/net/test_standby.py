@@ -154,17 +154,61 @@ def the_standby_dies():
     standby.start()
 
 
+def migrate(h, to):
+    """The source is the standby when the guest runs again, without a comparison. Returns the bytes that were sent for the disks."""
+    lines = len(events(to))
+    wait_for("its image is there", lambda: "being fetched" not in h.violin("migrate", GUEST, to.name, timeout=240, check=False).stderr, 120)
+    assert owner() is to and standby_of(to) is h and kinds(h) == {"standby"}
+    assert re.findall(r"is in sync on (\w+), after (\d+) KiB", "\n".join(events(to)[lines:])) == [(h.name, "0")] * 2
+    numbers = [e for e in h.json("history", GUEST)["records"] if e["kind"] == "moved"][-1]["numbers"]
+    print(f"      it stood still for {numbers['pause_s']:.2f} s")
+    return numbers["disk_bytes"]
+
+
 @test
 def migrations():
-    """to the standby, which needs only the differences, and to the third host"""
-    h, standby, _ = protected(writes=4)
-    h.violin("migrate", GUEST, standby.name, timeout=240)
-    now, _, third = protected(writes=4)
-    sent = [e for e in h.json("history", GUEST)["records"] if e["kind"] == "moved"][-1]["numbers"]["disk_bytes"]
-    assert now is standby and sent < MIB << 20, sent
-    now.violin("migrate", GUEST, third.name, timeout=240)
-    h, standby, _ = protected()
-    assert h is third and not Writes(h).missing_on(standby)
+    """to the third host, and back to the standby with no copy at all; then its new host dies at once"""
+    h, _, third = protected()
+    assert migrate(h, third)
+    stays("its description is taken anew, and it keeps the copy", lambda: standby_of(third) is h, 3)
+    protected()
+    assert not migrate(third, h)
+    h.sim(f"load {GUEST} writes=100")
+    writes = Writes(h)
+    writes.go_on()
+    kill(h)
+    taken_over(writes, third)
+    h.start()
+
+
+def dies_in_a_migration(side, point):
+    """The guest is on its way to its standby, and runs on the other one of the two afterwards."""
+    h, _, third = protected()
+    victim = (h, third)[side]
+    victim.stop(seconds=60)
+    if os.path.exists(done := os.path.join(victim.dir, "state", "fault-done")):
+        os.unlink(done)
+    victim.start({"VIOLIN_FAULT": f"{point}:stop"})
+    if (hosts := protected())[side] is not victim:
+        hosts[1].stop(seconds=60)
+        wait_for("the victim stands by", lambda: standby_of(h) is victim, 180)
+        hosts[1].start()
+        hosts = protected()
+
+    writes = Writes(hosts[0])
+    client = lab.spawn(hosts[0].ns, hosts[0].program, "-c", hosts[0].conf, "migrate", GUEST, hosts[1].name, stdout=victim.log, stderr=victim.log)
+    wait_for(f"{victim.name} reaches {point}", lambda: os.path.exists(done), 120)
+    kill(victim)
+    client.kill()
+    taken_over(writes, hosts[1 - side])
+    victim.start()
+
+
+@long_test
+def a_host_dies_in_a_migration():
+    """the source while the memory is copied, and the standby when the witnesses have just given it the guest"""
+    dies_in_a_migration(0, "handover.streaming.journalled")
+    dies_in_a_migration(1, "survive.taken")
 
 
 @long_test

@@ -3,7 +3,8 @@
 #include "tests/sim/survive/world.h"
 
 #define COPYING_FOR (1500 * VI_MSEC)
-#define STALLED_FOR (5 * VI_SEC) /* then a mirror breaks */
+#define JOINING_FOR (50 * VI_MSEC) /* of copies that are equal */
+#define STALLED_FOR (5 * VI_SEC)   /* then a mirror breaks */
 
 bool sv_runs(const struct sv_place *p)
 {
@@ -15,8 +16,14 @@ void sv_mirror_begin(struct sv_host *h, unsigned g, struct sv_host *to, const st
 {
     struct sv_mirror *m = &h->place[g].mirror;
     vi_time now = sv_now(h->w);
-    if (m->flow == SV_NO_MIRROR && h->place[g].disk.mark == SV_TRUE)
-        *m = (struct sv_mirror){SV_COPYING, migrates, to, *id, now + COPYING_FOR, now};
+    struct sv_disk *far = &to->place[g].disk;
+    bool equal = far->equal && vi_id_equal(&far->id, id);
+    if (m->flow != SV_NO_MIRROR || h->place[g].disk.mark != SV_TRUE)
+        return;
+
+    far->equal &= !equal;
+    *m = (struct sv_mirror){
+        SV_COPYING, migrates, equal, to, *id, now + (equal ? JOINING_FOR : COPYING_FOR), now};
 }
 
 void sv_mirror_break(struct sv_mirror *m)
@@ -46,9 +53,13 @@ static struct sv_disk *far_end(struct sv_host *h, unsigned g)
     if (!connected)
         return NULL;
     m->passed_at = now;
-    if (m->flow == SV_COPYING) {
-        m->flow = now >= m->whole_at ? SV_WHOLE : SV_COPYING;
-        far->writes = m->flow == SV_WHOLE ? p->disk.writes : SV_TORN;
+    if (m->flow == SV_COPYING && now >= m->whole_at) {
+        if (m->equal && (far->writes != p->disk.writes || far->lost_cache || p->disk.lost_cache))
+            sv_broken(h->w, "the copies of guest %u count as equal, and aren't", g);
+        m->flow = SV_WHOLE;
+        far->writes = p->disk.writes;
+        far->lost_cache = false;
+        h->has_news = true;
     }
     return far;
 }

@@ -102,8 +102,10 @@ void sv_machine_off(struct sv_host *h)
     h->powered = false;
     h->fires_at = 0;
     for (struct sv_place *p = h->place; p < h->place + h->w->n_guests; p++) {
-        sv_destroy(p);
+        p->disk.lost_cache |= p->domain == SV_LIVE || p->domain == SV_SUSPENDED;
+        p->disk.equal = false;
         p->mirror.flow = SV_NO_MIRROR;
+        sv_destroy(p);
     }
 }
 
@@ -139,7 +141,7 @@ int sv_boot_guest(struct sv_host *h, unsigned g)
     p->memory = guest->steps;
     if (sv_let_run(h, g))
         return VI_EAGAIN;
-    guest->ended = guest->off = false;
+    guest->ended = guest->off = p->disk.lost_cache = false;
     guest->starts++;
     guest->started_at = sv_now(h->w);
     return 0;
@@ -248,14 +250,35 @@ static bool discard(struct sv_host *h, struct sv_job *job)
     return true;
 }
 
+static bool stay(struct sv_host *h, struct sv_job *job)
+{
+    struct sv_place *p = &h->place[job->guest];
+
+    p->home = false;
+    p->mirror.flow = SV_NO_MIRROR;
+    if (p->disk.mark == SV_TRUE && !p->disk.failed) {
+        p->disk.mark = SV_STANDBY;
+        p->disk.id = job->id;
+        p->disk.equal = job->equal;
+    }
+
+    if (p->disk.mark == SV_STANDBY && vi_id_equal(&p->disk.id, &job->id))
+        p->disk.accepts = !job->unheard;
+    else
+        job->answer.err = VI_EREFUSED;
+    return true;
+}
+
 void sv_work(struct sv_host *h, const struct survive_effect *fx)
 {
     struct sv_job *job = fx->kind == SURVIVE_FX_START      ? sv_job(h, STARTS_FOR, start)
                          : fx->kind == SURVIVE_FX_UNMIRROR ? sv_job(h, WORKS_FOR, unmirror)
+                         : fx->kind == SURVIVE_FX_STAY     ? sv_job(h, WORKS_FOR, stay)
                          : fx->kind == SURVIVE_FX_EVICT    ? sv_job(h, WORKS_FOR, evict)
                                                            : sv_job(h, WORKS_FOR, discard);
     job->guest = sv_guest_of(&fx->guest);
     job->id = fx->copy;
     job->epoch = fx->epoch;
+    job->equal = fx->equal;
     job->answer = (struct survive_event){.kind = SURVIVE_EV_DONE, .id = fx->guest};
 }

@@ -77,6 +77,8 @@ static int on_domain(struct sv_host *h, struct sv_job *job)
         return VI_ENOTFOUND;
     if (job->op == HANDOVER_OP_SUSPEND)
         return suspend(h, job);
+    if (job->op == HANDOVER_OP_DESTROY && p->mirror.flow == SV_HOLDS)
+        return VI_ETIMEDOUT; /* its writes wait */
     if (job->op == HANDOVER_OP_DESTROY) {
         sv_destroy(p);
         return 0;
@@ -98,8 +100,13 @@ static int on_source_disk(struct sv_host *h, const struct sv_job *job)
         p->mirror.flow = SV_NO_MIRROR;
     if (job->op == HANDOVER_OP_FINISH)
         return whole && sv_connected(h, job->other) ? 0 : VI_EIO;
-    if (job->op == HANDOVER_OP_RETIRE && p->disk.mark == SV_TRUE)
-        p->disk = (struct sv_disk){.mark = SV_OLD};
+    if (job->op != HANDOVER_OP_RETIRE || p->disk.mark != SV_TRUE)
+        return 0;
+    if (p->mirror.flow == SV_COPYING || p->mirror.flow == SV_WHOLE)
+        return VI_ESTATE;
+
+    p->mirror.flow = SV_NO_MIRROR;
+    p->disk = (struct sv_disk){.mark = SV_OLD};
     return 0;
 }
 
@@ -122,11 +129,35 @@ static int on_arriving_disk(struct sv_disk *disk, const struct sv_job *job)
     return 0;
 }
 
+static int on_standby_copy(struct sv_host *h, const struct sv_job *job)
+{
+    struct sv_place *p = &h->place[job->guest];
+    const struct sv_disk *far = &job->other->place[job->guest].disk;
+    bool has_copy = p->disk.mark == SV_STANDBY && vi_id_equal(&p->disk.id, &job->ridden);
+
+    switch (job->op) {
+    case HANDOVER_OP_MAKE: return has_copy ? 0 : VI_EIO;
+    case HANDOVER_OP_FINISH:
+        return p->mirror.flow == SV_WHOLE && vi_id_equal(&p->mirror.id, &job->ridden) &&
+                       sv_connected(h, job->other) && far->accepts && !far->failed
+                   ? 0
+                   : VI_EIO;
+    case HANDOVER_OP_OWN:
+        p->disk.mark = has_copy ? SV_TRUE : p->disk.mark;
+        p->disk.accepts &= !has_copy;
+        return p->disk.mark == SV_TRUE ? 0 : VI_EIO;
+    case HANDOVER_OP_UNMIRROR:
+    case HANDOVER_OP_RETIRE: return on_source_disk(h, job);
+    default: return 0;
+    }
+}
+
 /* ---- effects ---- */
 
 static bool operate(struct sv_host *h, struct sv_job *job)
 {
-    job->handover.err = job->op < HANDOVER_OP_MIRROR ? on_domain(h, job)
+    job->handover.err = job->op < HANDOVER_OP_MIRROR   ? on_domain(h, job)
+                        : !vi_id_is_zero(&job->ridden) ? on_standby_copy(h, job)
                         : job->op < HANDOVER_OP_MAKE
                             ? on_source_disk(h, job)
                             : on_arriving_disk(&h->place[job->guest].disk, job);
@@ -145,7 +176,8 @@ static void begin_operation(struct sv_host *h, const struct handover_effect *fx,
     job->guest = g;
     job->other = other;
     job->domid = fx->domid;
-    if (fx->op == HANDOVER_OP_MIRROR)
+    if (!survive_rides(h->core, &fx->id, &fx->guest->uuid, &job->ridden) &&
+        fx->op == HANDOVER_OP_MIRROR)
         sv_mirror_begin(h, g, other, &fx->id, true);
     if (fx->op == HANDOVER_OP_SUSPEND && sv_connected(h, other) &&
         handover_expects_stream(other->handovers, &fx->id, &h->id)) {
@@ -153,6 +185,17 @@ static void begin_operation(struct sv_host *h, const struct handover_effect *fx,
         answer(other, fx, HANDOVER_EV_ARRIVING, 20 * VI_MSEC);
         sv_touch(other);
     }
+}
+
+/* As in policy_admit(), a former owner waits for the word of the witnesses first. */
+static bool admits(const struct sv_host *h, unsigned g)
+{
+    const struct sv_place *p = &h->place[g];
+    struct survive_view v;
+    bool waits = survive_find(h->core, &h->w->guest[g].id, &v) && !v.free &&
+                 v.role != SURVIVE_STANDBY && v.role != SURVIVE_DISMISSED;
+
+    return !waits && !h->crowded && !h->stop_by && !p->domain && p->disk.mark != SV_TRUE;
 }
 
 static void end_streams(struct sv_place *p, const struct vi_id *id)
@@ -179,7 +222,7 @@ void sv_handover_effect(struct sv_host *h, const struct handover_effect *fx)
     case HANDOVER_FX_HV: begin_operation(h, fx, g); break;
     case HANDOVER_FX_ADMIT:
         answer(h, fx, HANDOVER_EV_ADMITTED, 5 * VI_MSEC)->handover.err =
-            h->crowded || h->stop_by || p->domain || p->disk.mark == SV_TRUE ? VI_EREFUSED : 0;
+            admits(h, g) ? 0 : VI_EREFUSED;
         break;
     case HANDOVER_FX_END_STREAM: end_streams(p, &fx->id); break;
     case HANDOVER_FX_ACTIVATE:

@@ -1,6 +1,7 @@
 /* A host's peer: steps both cores, and carries their effects out, as the daemon does. */
 #include <string.h>
 
+#include "policy/survive/wire.h"
 #include "tests/sim/survive/world.h"
 
 #define STOPS_WITHIN  (10 * VI_SEC)
@@ -11,6 +12,26 @@ int __real_handovers_step(struct handovers *h, vi_time now, const struct handove
 
 enum channel { CHANNEL_SURVIVE, CHANNEL_HANDOVER };
 
+/* Leaves out what an older host neither says nor reads. Returns the new length. */
+static size_t make_older(uint8_t *data, size_t len)
+{
+    uint8_t whole[SURVIVE_MESSAGE_MAX];
+    struct survive_item item;
+    struct vi_reader r;
+    struct vi_writer w;
+
+    memcpy(whole, data, len);
+    vi_reader_init(&r, whole, len);
+    vi_writer_init(&w, data, len);
+    vi_write_uint(&w, vi_read_uint(&r, UINT8_MAX));
+    while (r.p < r.end && !r.err) {
+        survive_item_read(&r, &item);
+        item.rides = item.swaps = false;
+        survive_item_write(&w, &item);
+    }
+    return w.len;
+}
+
 static void send_to(struct sv_host *h, const struct vi_id *peer, enum channel channel,
                     const uint8_t *data, size_t len)
 {
@@ -18,6 +39,8 @@ static void send_to(struct sv_host *h, const struct vi_id *peer, enum channel ch
     uint8_t datagram[1 + HANDOVER_MESSAGE_MAX];
     datagram[0] = (uint8_t)channel;
     memcpy(datagram + 1, data, len);
+    if (channel == CHANNEL_SURVIVE && (h->older || to->older))
+        len = make_older(datagram + 1, len);
     h->w->datagrams++;
     if (sv_passes(h, to))
         world_send(h->w->engine, h->n, to->n, datagram, 1 + len);

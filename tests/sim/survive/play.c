@@ -23,6 +23,7 @@ struct play {
     bool mending;   /* a fault that strikes from now on ends by itself */
     bool promised;  /* the guests were called protected when the only fault struck */
     bool harmless;  /* the only fault struck a host that neither had the guest nor was getting it */
+    bool covered;   /* the story's `covered_from` is reached */
     bool destroyed; /* a store or a disk */
 };
 
@@ -51,7 +52,9 @@ static void strike(void *arg, struct world *engine, uint64_t i)
     struct sv_host *h = &p->w->host[f->host];
 
     p->stage[i] = STRUCK;
-    p->promised = !p->out->struck++ && p->story.steady && sv_is_protected(p->w, 0);
+    p->promised = !p->out->struck++ && ((p->story.steady && sv_is_protected(p->w, 0)) ||
+                                        (p->covered && f->kind == SV_POWER_CUT));
+    p->out->promised = p->promised;
     p->harmless = p->out->struck == 1 && p->story.ending == SV_UNDISTURBED && !h->place->domain &&
                   h->place->disk.mark != SV_ARRIVING;
     p->destroyed |= f->kind == SV_STORE_LOST || f->kind == SV_DISK_FAILS;
@@ -77,6 +80,7 @@ static void reached(void *arg, struct sv_host *h, const char *point)
     struct play *p = arg;
     struct sv_world *w = p->w;
     sv_trace(h, "  %u %s", p->out->n_points, point);
+    p->covered |= p->story.covered_from && !strcmp(point, p->story.covered_from);
     for (unsigned i = 0; i < 2; i++) {
         const struct sv_fault *f = &p->c->fault[i];
         vi_time at = sv_now(w) + f->delay_ms * VI_MSEC;
@@ -191,6 +195,7 @@ static void set_stage(struct play *p, bool trace)
     for (unsigned n = 0; n < story->hosts; n++) {
         w->host[n].no_hypervisor = story->no_hypervisor >> n & 1;
         w->host[n].released = story->released >> n & 1;
+        w->host[n].older = story->older >> n & 1;
         w->host[n].no_watchdog = story->no_watchdog >> n & 1;
         if (story->skewed)
             sv_set_clock(&w->host[n], n ? 1.1 : 0.9);

@@ -72,11 +72,13 @@ struct sv_story {
     unsigned ends_on; /* the host */
     struct sv_act act[SV_ACTS];
     unsigned more_guests;
-    unsigned no_hypervisor, no_watchdog, released; /* masks of hosts */
+    unsigned no_hypervisor, no_watchdog, released, older; /* masks of hosts */
     bool skewed; /* host 0 has the slowest clock, and all others the fastest */
     bool steady; /* it never takes protection away, so a guest must outlive any one fault */
     bool spared; /* no fault strikes in it, because one more would be beyond what is promised */
     const char *point[2]; /* for guests without and with disks */
+    /* From this point on, a guest with disks must run on whichever one host loses its power. */
+    const char *covered_from;
 };
 extern const struct sv_story sv_stories[];
 extern const unsigned sv_n_stories;
@@ -140,6 +142,7 @@ struct sv_case {
 struct sv_outcome {
     char broken[200]; /* "": all promises were kept */
     unsigned hosts, n_points, struck, takeovers, resets;
+    bool promised;    /* the guest had to outlive the fault */
     unsigned lost;    /* guests of which no whole copy or no majority was left */
     vi_time takeover; /* of SV_RESTARTED_IN_TIME: from the host's death to the last start */
     const char *point[SV_POINTS];

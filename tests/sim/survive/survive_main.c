@@ -2,7 +2,7 @@
  *
  *   SEEDS=100 SEED=1   how many pairs of faults, and the first seed
  *   PAIRS=all          every single fault at every named step in each story; PAIRS=0: only a sample
- *   ONLY=stories|singles|pairs|soak
+ *   ONLY=stories|singles|deaths|pairs|soak
  *   FAILURES=100       it ends after so many
  *   CASE="…"           plays one case as a failure has printed it, with a trace */
 #include <malloc.h>
@@ -187,6 +187,40 @@ static void singles(struct tally *t, unsigned seed, bool in_each_story, unsigned
     end_part(t, "single faults");
 }
 
+/* ---- deaths in a migration ---- */
+
+/* Each host loses its power at each step of the story, and stays off. */
+static unsigned deaths_in(struct tally *t, struct sv_case c)
+{
+    struct sv_outcome plain;
+    unsigned promised = 0;
+
+    sv_play(&c, false, &plain);
+    for (unsigned i = 0; i < plain.n_points * plain.hosts; i++) {
+        c.fault[0] = (struct sv_fault){SV_POWER_CUT, i % plain.hosts, .point = i / plain.hosts};
+        play(t, &c, false);
+        promised += t->outcome.promised;
+    }
+    return promised;
+}
+
+static void deaths(struct tally *t, unsigned first, unsigned seeds)
+{
+    unsigned promised = 0;
+
+    for (unsigned i = 0; i < sv_n_stories * seeds; i++) {
+        struct sv_case c = {.story = i % sv_n_stories,
+                            .seed = first + i / sv_n_stories,
+                            .disks = true,
+                            .rough = i >= sv_n_stories};
+        if (sv_stories[c.story].covered_from)
+            promised += deaths_in(t, c);
+    }
+    end_part(t, "deaths in a migration");
+    printf("the guest had to go on by itself after %u of them\n", promised);
+    count(t, promised > 0);
+}
+
 /* ---- pairs ---- */
 
 /* It strikes at or after the point `from` of the case that was played last. */
@@ -297,6 +331,8 @@ int main(void)
         stories(&t, first, 1 + (seeds < 1000 ? seeds / 50 : 19));
     if (plays("singles"))
         singles(&t, first, is_set_to("PAIRS", "all"), sample ? 20 : 1);
+    if (plays("deaths") && !sample)
+        deaths(&t, first, 1 + (seeds < 2000 ? seeds / 200 : 10));
     if (plays("pairs")) {
         for (unsigned seed = first; seed < first + seeds; seed++)
             pairs(&t, seed);

@@ -26,11 +26,13 @@ struct sv_disk {
     struct vi_id id; /* of the standby copy, or of the handover */
     uint64_t writes; /* it has all up to this number */
     bool failed, accepts;
+    bool equal;      /* its next mirror copies nothing */
+    bool lost_cache; /* a power cut has taken what the guest hadn't flushed */
 };
 
 struct sv_mirror {
     enum sv_flow flow;
-    bool migrates;
+    bool migrates, equal;
     struct sv_host *to;
     struct vi_id id;
     vi_time whole_at, passed_at;
@@ -71,6 +73,8 @@ struct sv_job {
     enum handover_op op;
     struct sv_host *other;
     struct vi_id id;
+    struct vi_id ridden; /* the standby copy that the handover uses; zero: none */
+    bool equal;
     uint64_t epoch;
     uint32_t domid;
     struct survive_event answer;
@@ -84,6 +88,7 @@ struct sv_host {
     struct vi_id id;
     bool no_hypervisor, no_watchdog,
         released; /* released: of the release that knows no protection */
+    bool older;   /* of the release that knows protection, but drops the standby for a migration */
     bool crowded, drained, starts_fail, killed, filled;
     /* These count what wants the host to be so. sv_apply() makes it so. */
     unsigned off, hung, agent_hung, crashed, paused, stopped, deaf, mute, store_full;

@@ -89,6 +89,8 @@ static void draw_item(struct survive_item *item, enum survive_item_kind kind)
         item->off = below(2);
         item->leaves = below(2);
     }
+    item->rides = kind == ITEM_TARGET && below(2);
+    item->swaps = kind >= ITEM_TARGET && below(2);
     if (kind == ITEM_JOINED) {
         item->fitness = below(SURVIVE_FIT + 1);
         memset(item->why, 'w', below(SURVIVE_WHY));
