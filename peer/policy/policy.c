@@ -15,6 +15,7 @@
 #include "peer/host/witness.h"
 #include "peer/images/images.h"
 #include "xen/storage_id.h"
+#include "policy/survive/survive.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -151,6 +152,8 @@ void policy_mode(struct daemon *d)
 static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_guest *g,
                       const struct env *e)
 {
+    struct survive_view protection;
+
     memset(p, 0, sizeof *p);
     p->uuid = g->uuid;
     p->env = e->def.id;
@@ -174,6 +177,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->frozen = host_is_moving(d, &g->uuid);
     p->disk_kb = host_disk_kb(d, g);
     p->has_standby = p->disk_kb && host_guest_protected(d, &g->uuid);
+    if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
+        p->swaps_with = protection.swaps_with;
     p->extra_kb = g->extra_kb;
     p->pause_s = host_standstill_of(d, g);
     p->max_pause = e->migration.max_pause_ms * VI_MSEC;

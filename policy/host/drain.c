@@ -87,9 +87,9 @@ static struct guest_state *largest(struct policy *p, vi_time now, const bool *se
     return best;
 }
 
-/* Returns the least utilised host whose summary has enough room, or -1 with the reason in `none`,
- * which is empty if the guest only has to wait for a host. Hosts chosen in this evaluation are left
- * out, because summaries are seconds old. */
+/* Returns its standby or the least utilised host whose summary has enough room, or -1 with the
+ * reason in `none`, which is empty if the guest only has to wait for a host. Hosts chosen in this
+ * evaluation are left out, because summaries are seconds old. */
 static int destination(struct policy *p, vi_time now, struct guest_state *g,
                        const struct policy_needs *needs, const bool *chosen,
                        char none[POLICY_REASON])
@@ -116,14 +116,16 @@ static int destination(struct policy *p, vi_time now, struct guest_state *g,
             waits |= why != NULL;
         }
         policy_note(g, &p->peers[i].id, why ? why : "it would fit, another is less utilised");
-        u = policy_utilisation(&p->peers[i].load, needs);
+        u = policy_order_rank(g, &p->peers[i], needs);
         if (!why && u < least) {
             least = u;
             best = (int)i;
         }
     }
     if (best >= 0)
-        policy_note(g, &p->peers[best].id, "chosen: the least utilised");
+        policy_note(g, &p->peers[best].id,
+                    policy_swaps(g, &p->peers[best].id) ? "chosen: it has the standby copy"
+                                                        : "chosen: the least utilised");
     if (waits)
         none[0] = 0;
     return best;

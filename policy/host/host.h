@@ -101,8 +101,10 @@ struct policy_guest {
     bool running;
     bool frozen; /* a handover is under way, so the policy must not touch it */
     bool movable;
-    /* Its disks have a standby copy, which a migration interrupts. Load is no reason for that. */
+    /* Its disks have a standby copy, which a migration interrupts, unless it goes to `swaps_with`.
+     * Load is no reason for that. Zero: there is no such host now. */
     bool has_standby;
+    struct vi_id swaps_with;
     uint64_t disk_kb;  /* size of its disks that migrate with it */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
     double pause_s;    /* it can't migrate live, and would stand still so long; 0: it can */

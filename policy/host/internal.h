@@ -342,6 +342,15 @@ void policy_refuse(struct policy *p, vi_time now, struct guest_state *g, const c
 const char *policy_stays(struct policy *p, vi_time now, const struct guest_state *g);
 /* The same for a guest that no rule and no order sends away, so its migration must pay. */
 const char *policy_rather_stays(struct policy *p, vi_time now, const struct guest_state *g);
+/* The one host to which such a guest may go; NULL: any. */
+const struct vi_id *policy_only_to(const struct guest_state *g);
+#define POLICY_NOT_STANDBY                                                                         \
+    "it is protected, and keeps its second copy only if it goes to its standby"
+/* For a drain or an order without a host, the lowest wins: its standby, or the least utilised. */
+double policy_order_rank(const struct guest_state *g, const struct policy_peer *q,
+                         const struct policy_needs *n);
+/* Would it find its disks on that host? NULL stands for the host to which balancing may send it. */
+bool policy_swaps(const struct guest_state *g, const struct vi_id *host);
 void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
                   const struct guest_state *hungry, const struct vi_id *only, const char *mends);
 void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev);

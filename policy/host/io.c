@@ -133,6 +133,8 @@ static double size_kb(const struct guest_state *g)
 static const char *stays(struct policy *p, vi_time now, const struct guest_state *g, unsigned k)
 {
     const char *why = policy_rather_stays(p, now, g);
+    if (!why && k == IO_DISK && g->in.has_standby)
+        why = "it is protected, and this host would go on storing its writes as its standby";
     if (!why && payoff_seconds(p, g, NULL) > p->io.lasted[k] * (double)p->cfg.period / 1e6)
         why = "migrating it would take longer than the saturation has lasted";
     return why;
@@ -184,7 +186,7 @@ void policy_consider_io(struct policy *p, vi_time now)
     }
     if (!best)
         return;
-    policy_probe(p, now, best, NULL, NULL, p->io.reason);
+    policy_probe(p, now, best, NULL, policy_only_to(best), p->io.reason);
     /* A host that only observes keeps to its suggestion, and doesn't name all guests in turn. */
     if (!p->choosing.active && !p->seeking)
         best->io.tried_at = now;

@@ -66,10 +66,20 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
     return policy_budget_refuses(p, now, &g->in.env);
 }
 
+bool policy_swaps(const struct guest_state *g, const struct vi_id *host)
+{
+    return !vi_id_is_zero(&g->in.swaps_with) && (!host || vi_id_equal(host, &g->in.swaps_with));
+}
+
+const struct vi_id *policy_only_to(const struct guest_state *g)
+{
+    return g->in.has_standby ? &g->in.swaps_with : NULL;
+}
+
 const char *policy_rather_stays(struct policy *p, vi_time now, const struct guest_state *g)
 {
     const char *why = policy_stays(p, now, g);
-    if (!why && g->in.has_standby)
+    if (!why && g->in.has_standby && !policy_swaps(g, NULL))
         why = "it is protected, and its disks would have no standby copy while it migrates";
     if (!why && payoff_disks_too_slow(p, g, NULL))
         why = "copying its disks would take longer than a move may take to pay off";
@@ -274,6 +284,12 @@ double policy_utilisation(const struct policy_load *l, const struct policy_needs
     return fmax(fmax(m, c), policy_saturated(l) ? 1 : 0); /* a drain goes there last */
 }
 
+double policy_order_rank(const struct guest_state *g, const struct policy_peer *q,
+                         const struct policy_needs *n)
+{
+    return policy_swaps(g, &q->id) ? -1 : policy_utilisation(&q->load, n);
+}
+
 static void encode_needs(struct policy_effect *fx, const struct policy_needs *n)
 {
     struct vi_writer w;
@@ -345,9 +361,10 @@ static unsigned fitting(struct policy *p, vi_time now, struct guest_state *g,
     unsigned n = 0;
     g->n_choices = 0;
     for (unsigned i = 0; i < p->n_peers; i++) {
-        const char *why = only && !vi_id_equal(only, &p->peers[i].id)
-                              ? "the rule wants it elsewhere"
-                              : policy_peer_unfit(p, now, g, &p->peers[i], &c->needs);
+        const char *why =
+            only == policy_only_to(g) ? POLICY_NOT_STANDBY : "the rule wants it elsewhere";
+        if (!only || vi_id_equal(only, &p->peers[i].id))
+            why = policy_peer_unfit(p, now, g, &p->peers[i], &c->needs);
         if (!why)
             why = pays_not(p, g, &p->peers[i].id, &p->peers[i].load);
         if (why)
@@ -444,7 +461,7 @@ static bool take_precaution(struct policy *p, vi_time now)
     p->choosing.precaution = true;
     p->choosing.gain = payoff_precaution_gain(p, g);
     p->choosing.cost = payoff_precaution_cost(p, g);
-    ask_hosts(p, now, g, NULL, "");
+    ask_hosts(p, now, g, policy_only_to(g), "");
     return p->choosing.active;
 }
 
@@ -463,7 +480,7 @@ static void say_pace(const struct policy *p, struct policy_decision *d, const st
 
     if (g->in.pause_s > 0 || pace.pause_measured)
         policy_number(d, "pause_s", g->in.pause_s > 0 ? g->in.pause_s : pace.pause_s);
-    if (g->in.disk_kb)
+    if (g->in.disk_kb && !policy_swaps(g, &d->peer))
         policy_number(d, "disk_mib", MIB(g->in.disk_kb));
     if (g->in.disk_kb || pace.speed_measured)
         policy_number(d, "takes_s", payoff_seconds(p, g, &d->peer));
@@ -604,7 +621,7 @@ void policy_consider_move(struct policy *p, vi_time now)
     if (!g && !hungry && !leaving && !p->cfg.pack && take_precaution(p, now))
         return;
     if (g)
-        policy_probe(p, now, g, hungry, NULL, "");
+        policy_probe(p, now, g, hungry, policy_only_to(g), "");
     else if (!hungry && !cpu_short) {
         policy_consider_mend(p, now);
         if (!p->choosing.active)
@@ -685,8 +702,8 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest,
             snprintf(forbids, sizeof forbids, "%s", against);
             continue;
         }
-        if (policy_utilisation(&q->load, &needs) < least) {
-            least = policy_utilisation(&q->load, &needs);
+        if (policy_order_rank(g, q, &needs) < least) {
+            least = policy_order_rank(g, q, &needs);
             *peer = q->id;
         }
     }

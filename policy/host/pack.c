@@ -269,6 +269,12 @@ static unsigned in_order(struct policy *p, struct guest_state **out)
     return n;
 }
 
+/* A guest with a standby copy would leave its disks here, and so keep this host awake. */
+static bool stays(struct policy *p, vi_time now, const struct guest_state *g)
+{
+    return g->awaited || !g->in.running || g->in.has_standby || policy_rather_stays(p, now, g);
+}
+
 /* May all guests leave, and would all find room now? */
 static bool all_fit(struct policy *p, vi_time now, struct guest_state **guests, unsigned n,
                     struct bins *bins)
@@ -276,7 +282,7 @@ static bool all_fit(struct policy *p, vi_time now, struct guest_state **guests, 
     for (unsigned i = 0; i < n; i++) {
         struct policy_needs needs;
         struct bin *to;
-        if (guests[i]->awaited || !guests[i]->in.running || policy_rather_stays(p, now, guests[i]))
+        if (stays(p, now, guests[i]))
             return false;
         policy_needs_of(guests[i], &needs);
         to = best_fit(p, now, guests[i], &needs, bins);
@@ -338,7 +344,7 @@ static void go_on(struct policy *p, vi_time now, struct guest_state **guests, un
     for (unsigned i = 0; i < n && leaving < AT_ONCE; i++) {
         struct policy_needs needs;
         struct bin *to;
-        if (guests[i]->awaited || !guests[i]->in.running || policy_rather_stays(p, now, guests[i]))
+        if (stays(p, now, guests[i]))
             continue;
         policy_needs_of(guests[i], &needs);
         to = destination(p, now, guests[i], &needs, &bins);

@@ -42,17 +42,22 @@ double policy_pace_seconds(const struct policy_pace *pace, uint64_t memory_kb, u
     return (double)memory_kb / pace->memory_kb_s + (double)disk_kb / pace->disk_kb_s;
 }
 
+static uint64_t copied_kb(const struct guest_state *g, const struct vi_id *host)
+{
+    return policy_swaps(g, host) ? 0 : g->in.disk_kb;
+}
+
 double payoff_seconds(const struct policy *p, const struct guest_state *g, const struct vi_id *host)
 {
     struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
 
-    return policy_pace_seconds(&pace, g->in.current_kb, g->in.disk_kb);
+    return policy_pace_seconds(&pace, g->in.current_kb, copied_kb(g, host));
 }
 
 bool payoff_disks_too_slow(const struct policy *p, const struct guest_state *g,
                            const struct vi_id *host)
 {
-    return g->in.disk_kb && payoff_seconds(p, g, host) > (double)p->cfg.horizon / 1e6;
+    return copied_kb(g, host) && payoff_seconds(p, g, host) > (double)p->cfg.horizon / 1e6;
 }
 
 static double unserved(double demand, double capacity)
@@ -122,7 +127,7 @@ double payoff_clock_loss(const struct policy *p, const struct guest_state *g,
 /* Returns the part of that time in which something is gained: not while its disks are copied. */
 static double gaining_part(const struct policy *p, const struct guest_state *g, double seconds)
 {
-    if (!g->in.disk_kb)
+    if (!copied_kb(g, NULL))
         return 1;
     return fmax(0,
                 1 - (double)g->in.disk_kb / policy_pace(p, &g->in.uuid, NULL).disk_kb_s / seconds);
@@ -143,7 +148,7 @@ static double lost_seconds(const struct policy *p, const struct guest_state *g,
 {
     struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
 
-    return policy_pace_seconds(&pace, g->in.current_kb, g->in.disk_kb) * 0.5 +
+    return policy_pace_seconds(&pace, g->in.current_kb, copied_kb(g, host)) * 0.5 +
            fmax(pace.pause_s, g->in.pause_s);
 }
 

@@ -207,7 +207,8 @@ static const struct policy_peer *better_place(struct policy *p, vi_time now,
         if (s <= *saves)
             continue;
         peer = policy_look_at(p, now, &q->host);
-        if (!peer || !no_worse_there(p, g, peer))
+        if (!peer || !no_worse_there(p, g, peer) ||
+            (g->in.has_standby && !policy_swaps(g, &peer->id)))
             continue;
         best = peer;
         *saves = s;

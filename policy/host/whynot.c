@@ -65,6 +65,8 @@ unsigned policy_send_reasons(struct policy *p, vi_time now, const struct vi_id *
     ample.load.capacity_pct = 1e9;
     ample.load.total_kb = ample.load.free_kb = UINT64_MAX / 4;
     n = add(out, n, most, policy_rather_stays(p, now, g));
+    if (policy_swaps(g, NULL) && !policy_swaps(g, peer))
+        n = add(out, n, most, POLICY_NOT_STANDBY);
     /* A host that is saturated already says so itself. */
     if (p->cfg.peer && p->cfg.peer(p->cfg.peers_arg, now, peer, &there) &&
         !policy_saturated(&there.load))

@@ -1,0 +1,86 @@
+/* Where a guest goes whose disks have a standby copy. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+#include <cmocka.h>
+
+#include "tests/sim/balance/policy_host.h"
+
+static struct policy_host h;
+static unsigned hungry;
+
+/* It wants more memory than its host has. */
+static int set_up(void **unused)
+{
+    (void)unused;
+    ph_init(&h);
+    hungry = ph_guest(&h, 768, 690, 1536);
+    h.s.total_kb = (512 + 128 + 768) * PH_MIB;
+    h.pct[hungry] = 60;
+    h.guest[hungry].has_standby = true;
+    return 0;
+}
+
+static int tear_down(void **unused)
+{
+    (void)unused;
+    ph_close(&h);
+    return 0;
+}
+
+/* Its disk would take too long to copy. */
+static void test_a_protected_guest_goes_only_to_its_standby(void **unused)
+{
+    unsigned idle = ph_peer(&h, 9000, 0), standby = ph_peer(&h, 4000, 0);
+    (void)unused;
+    h.guest[hungry].disk_kb = (uint64_t)(h.cfg.bandwidth_kbps * (double)h.cfg.horizon / 1e6);
+    ph_open(&h);
+    ph_run(&h, 3);
+    assert_int_equal(h.t.probes, 0);
+    assert_non_null(strstr(h.t.decision[POLICY_REFUSE].text, "it is protected"));
+
+    h.guest[hungry].swaps_with = h.peer[standby].id;
+    ph_evaluate(&h);
+    assert_int_equal(h.t.probes, 1);
+    assert_non_null(strstr(ph_choice(&h, hungry, idle), "only if it goes to its standby"));
+    ph_answer(&h, standby, true);
+    assert_int_equal(h.t.moves, 1);
+    assert_true(vi_id_equal(&h.t.move.peer, &h.peer[standby].id));
+}
+
+static void test_an_order_prefers_the_standby(void **unused)
+{
+    unsigned idle = ph_peer(&h, 9000, 0), standby = ph_peer(&h, 4000, 0);
+    char why[POLICY_REASON];
+    struct vi_id to;
+    (void)unused;
+    h.guest[hungry].swaps_with = h.peer[standby].id;
+    h.cfg.automatic = false;
+    ph_open(&h);
+    ph_run(&h, 1);
+
+    h.peer[standby].load.draining = true;
+    assert_int_equal(
+        policy_operator_choice(h.p, h.now, &h.guest[hungry].uuid, &to, why, sizeof why), 0);
+    assert_true(vi_id_equal(&to, &h.peer[idle].id));
+    h.peer[standby].load.draining = false;
+    assert_int_equal(
+        policy_operator_choice(h.p, h.now, &h.guest[hungry].uuid, &to, why, sizeof why), 0);
+    assert_true(vi_id_equal(&to, &h.peer[standby].id));
+
+    policy_set_draining(h.p, h.now, true);
+    ph_evaluate(&h);
+    assert_string_equal(ph_choice(&h, hungry, standby), "chosen: it has the standby copy");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_protected_guest_goes_only_to_its_standby, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_an_order_prefers_the_standby, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
