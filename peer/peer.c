@@ -288,6 +288,7 @@ static void free_all(struct daemon *d)
     answers_news_free(d);
     answers_load_free(d);
     answers_protection_free(d);
+    answers_whynot_free(d);
     envs_free(d);
     guests_free(d);
     host_free(d);

@@ -68,6 +68,7 @@ void answers_do_explain(void *arg, struct rpc_call *call, struct vi_reader *para
  * answer's length, an error, or CALL_LATER. */
 int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                           size_t len, uint8_t *out);
+void answers_whynot_free(struct daemon *d);
 /* todo.c: what the policy would do, as commands. */
 void answers_do_todo(void *arg, struct rpc_call *call, struct vi_reader *params);
 /* plan.c: what would happen if a guest grew, or a host were missing. */

@@ -112,6 +112,7 @@ void authority_free(struct daemon *d)
     if (d->authority->waiting)
         rpc_error(d->authority->waiting, VI_ECANCELED, "the peer is stopping");
     keyring_free(&d->authority->ring);
+    invites_free(d->authority->invites);
     free(d->authority);
     d->authority = NULL;
 }
