@@ -35,11 +35,36 @@ struct process *process_here(void)
     return machines_now->here->p;
 }
 
+/* ASan must know which stack is in use. It tells where the one is that was left. */
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/common_interface_defs.h>
+#define LEAVE(from, to)                                                                            \
+    __sanitizer_start_switch_fiber(&(from)->fake_stack, (to)->stack, (to)->stack_size)
+#define ARRIVE(at, from)                                                                           \
+    __sanitizer_finish_switch_fiber((at)->fake_stack, &(from)->stack, &(from)->stack_size)
+#else
+#define LEAVE(from, to)  ((void)0)
+#define ARRIVE(at, from) ((void)0)
+#endif
+
 /* swapcontext() would ask the kernel for the signal mask each time. */
 static void change(struct place *from, struct place *to)
 {
+    LEAVE(from, to);
     if (!_setjmp(from->jump))
         _longjmp(to->jump, 1);
+    ARRIVE(from, to);
+}
+
+static void enter(struct process *p)
+{
+    struct place *from = &p->m->all->main;
+
+    p->entered = true;
+    LEAVE(from, &p->here);
+    if (!_setjmp(from->jump))
+        setcontext(&p->first);
+    ARRIVE(from, &p->here);
 }
 
 static vi_time ahead(const struct machine *m)
@@ -76,14 +101,15 @@ static void resume(struct process *p)
     all->here = p->m;
     if (p->entered)
         change(&all->main, &p->here);
-    else if (p->entered = true, !_setjmp(all->main.jump))
-        setcontext(&p->first);
+    else
+        enter(p);
     all->here = before;
 }
 
 static void run(void)
 {
     struct process *p = process_here();
+    ARRIVE(&p->here, &p->m->all->main);
     p->status = daemon_main(&p->cfg, -1, -1);
     p->ended = true;
     change(&p->here, &p->m->all->main);
@@ -171,8 +197,8 @@ static void *start(void *arg, unsigned n, vi_time now)
         abort();
     configure(m, &p->cfg);
     getcontext(&p->first);
-    p->first.uc_stack.ss_sp = p->stack;
-    p->first.uc_stack.ss_size = STACK;
+    p->here.stack = p->first.uc_stack.ss_sp = p->stack;
+    p->here.stack_size = p->first.uc_stack.ss_size = STACK;
     p->first.uc_link = NULL;
     makecontext(&p->first, run, 0);
     all->here = m;

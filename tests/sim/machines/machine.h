@@ -72,6 +72,9 @@ struct datagram {
 /* Where a coroutine goes on. */
 struct place {
     jmp_buf jump;
+    const void *stack; /* its lowest address */
+    size_t stack_size;
+    void *fake_stack; /* ASan's, while another coroutine runs */
 };
 
 /* A running daemon. */
