@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "peer/base/rng.h"
+
 void *must_have(void *memory)
 {
     if (!memory) {
@@ -31,6 +33,31 @@ unsigned setting(const char *name, unsigned otherwise)
     const char *text = getenv(name);
 
     return text ? (unsigned)strtoul(text, NULL, 10) : otherwise;
+}
+
+static unsigned one_in(void)
+{
+    unsigned n = setting("SAMPLE", 1);
+
+    return n ? n : 1;
+}
+
+unsigned sample_of(unsigned all)
+{
+    return (all + one_in() - 1) / one_in();
+}
+
+/* Every nth case of nested loops could always leave out the same value of the inner one. */
+bool in_sample(void)
+{
+    static struct vi_rng rng;
+    static unsigned n;
+
+    if (!n) {
+        n = one_in();
+        vi_rng_seed(&rng, n);
+    }
+    return vi_rng_below(&rng, n) == 0;
 }
 
 void fail_once(char failure[FAILURE_TEXT], const char *format, ...)

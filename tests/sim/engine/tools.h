@@ -17,6 +17,11 @@ void *with_room(void *list, size_t n, size_t size);
 /* The number in an environment variable. */
 unsigned setting(const char *name, unsigned otherwise);
 
+/* With SAMPLE=n a long test plays only one in n of its seeds or cases, and the same ones each time.
+ * sample_of() says how many of `all` that is. in_sample() says whether to play the next case. */
+unsigned sample_of(unsigned all);
+bool in_sample(void);
+
 #define FAILURE_TEXT 200
 /* Says why a run has failed, unless `failure` has a reason already. */
 void fail_once(char failure[FAILURE_TEXT], const char *format, ...)

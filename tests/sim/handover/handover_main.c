@@ -42,6 +42,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/engine/tools.h"
 #include "tests/sim/handover/disks.h"
 #include "tests/sim/handover/world.h"
 
@@ -244,14 +245,17 @@ static int faults(void)
     return hw_options.disk ? HW_FAULTS : HW_FAULTS_DISKLESS;
 }
 
-#ifdef __SANITIZE_ADDRESS__ /* is slow: pairs without disks, and of these each fifth; single       \
-                               faults go through the same code */
-#define ALL_PAIRS  false
-#define PAIRS_EACH 5
-#else
-#define ALL_PAIRS  true
-#define PAIRS_EACH 1
-#endif
+/* SAMPLE= thins out the pairs, or with PAIRS=0 the single faults. */
+static void single_faults(unsigned points)
+{
+    const char *pairs = getenv("PAIRS");
+    bool all = !pairs || strcmp(pairs, "0") != 0;
+
+    for (unsigned a = 0; a <= points; a++)
+        for (int fa = HW_CRASH_S; fa < faults(); fa++)
+            if (all || in_sample())
+                run_case(a, (enum hw_fault)fa, 0, HW_NONE);
+}
 
 /* On the way back, pairs are of those that strike the old copy or what is put on it; ALL=1: of all.
  */
@@ -283,18 +287,14 @@ static unsigned undisturbed(const char *name, unsigned seed)
 
 static void all_cases(const char *name, bool pairs)
 {
-    unsigned points = 0, a, b, n = 0;
+    unsigned points = 0, a, b;
     for (unsigned seed = 0; seed < UNDISTURBED; seed++) {
         unsigned met = undisturbed(name, seed);
         points = met > points ? met : points;
     }
-    for (a = 0; a <= points; a++)
-        for (int fa = HW_CRASH_S; fa < faults(); fa++)
-            run_case(a, (enum hw_fault)fa, 0, HW_NONE);
+    single_faults(points);
     older = true;
-    for (a = 0; a <= points; a++)
-        for (int fa = HW_CRASH_S; fa < faults(); fa++)
-            run_case(a, (enum hw_fault)fa, 0, HW_NONE);
+    single_faults(points);
     older = false;
     for_destination = true;
     for (a = 0; hw_options.disk && a <= points; a++)
@@ -304,7 +304,7 @@ static void all_cases(const char *name, bool pairs)
         for (b = a; b <= points + 6; b++)
             for (int fa = HW_CRASH_S; fa < faults(); fa++)
                 for (int fb = HW_CRASH_S; fb < faults(); fb++)
-                    if (in_pairs(fa) && in_pairs(fb) && n++ % PAIRS_EACH == 0)
+                    if (in_pairs(fa) && in_pairs(fb) && in_sample())
                         run_case(a, (enum hw_fault)fa, b, (enum hw_fault)fb);
     printf("%s: %u fault points in one handover, %d faults\n", name, points, faults() - 1);
 }
@@ -347,10 +347,9 @@ int main(void)
         hw_options.stuck = parts[i].stuck;
         hw_options.large = parts[i].large;
         if (!only || strcmp(only, parts[i].name) == 0)
-            all_cases(parts[i].name,
-                      (parts[i].pairs || (parts[i].large && getenv("ALL"))) &&
-                          (!pairs || strcmp(pairs, "0") != 0) &&
-                          (!parts[i].disk || (ALL_PAIRS && (!pairs || strcmp(pairs, "plain")))));
+            all_cases(parts[i].name, (parts[i].pairs || (parts[i].large && getenv("ALL"))) &&
+                                         (!pairs || strcmp(pairs, "0") != 0) &&
+                                         (!parts[i].disk || !pairs || strcmp(pairs, "plain")));
     }
     printf("handover: %u passed, %u failed\n", passed, failed);
     return failed > 0;

@@ -36,7 +36,8 @@ static void look_at_cpu(struct hw *w, double *least)
 int main(void)
 {
     static struct hw w;
-    unsigned seeds = setting("SEEDS", 100), first = setting("SEED", 1), hours = setting("HOURS", 3);
+    unsigned seeds = setting("SEEDS", sample_of(100)), first = setting("SEED", 1),
+             hours = setting("HOURS", 3);
     unsigned failed = 0, moves = 0, most = 0, refused = 0;
     double least = 1;
     if (sodium_init() < 0)

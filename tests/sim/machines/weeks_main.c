@@ -21,6 +21,7 @@
 
 #include "peer/base/log.h"
 #include "tests/sim/engine/invariants.h"
+#include "tests/sim/engine/tools.h"
 #include "tests/sim/machines/week.h"
 
 #define DAY         (24 * VI_HOUR)
@@ -126,7 +127,7 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
 int main(void)
 {
     struct week *w = calloc(1, sizeof *w);
-    unsigned seeds = (unsigned)number("SEEDS", 10), first = (unsigned)number("SEED", 1), failed = 0;
+    unsigned seeds = setting("SEEDS", sample_of(10)), first = setting("SEED", 1), failed = 0;
     vi_time span = (vi_time)(number("DAYS", 1) * (double)DAY);
     char dir[] = "/tmp/violin-weeks-XXXXXX";
     if (!w || !mkdtemp(dir))

@@ -41,7 +41,7 @@ static bool one(uint64_t seed, struct soak_report *r)
 int main(void)
 {
     bool only = getenv("SEED"), many = getenv("SEEDS");
-    uint64_t first = setting("SEED", 1), n = only ? 1 : setting("SEEDS", 100);
+    uint64_t first = setting("SEED", 1), n = only ? 1 : setting("SEEDS", sample_of(100));
     unsigned passed = 0, failed = 0, crypto = 0, hostile = 0;
 
     for (uint64_t seed = first; seed < first + n; seed++) {

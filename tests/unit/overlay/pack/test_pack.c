@@ -19,6 +19,7 @@
 #include "overlay/pack/unpacker.h"
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "tests/sim/engine/tools.h"
 #include "tests/unit/overlay/pack/made_up.h"
 
 #define LEVELS 6
@@ -231,7 +232,7 @@ static void any_block(size_t i)
 static void the_same_bytes_come_out(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= 2 + sample_of(10); seed++) {
         struct pack_options o = {seed != 1, seed % 4 != 0, seed != 2 ? &made_up : NULL};
         struct library *l;
         struct pair p;
@@ -428,7 +429,7 @@ static void damaged_messages_do_no_harm(void **state)
 
     for (size_t i = 0; i < 8 * UNIT; i++)
         bytes[i] = (uint8_t)(i / 700);
-    for (unsigned run = 0; run < 600; run++) {
+    for (unsigned run = 0; run < sample_of(600); run++) {
         struct pack_message *m;
         struct pair p;
         size_t len;
@@ -443,7 +444,7 @@ static void damaged_messages_do_no_harm(void **state)
         refused += refusal_of(&p, m) != 0;
         end(&p);
     }
-    assert_true(refused > 100);
+    assert_true(refused > sample_of(100));
 }
 
 static void all_memory_is_given_back(void **state)

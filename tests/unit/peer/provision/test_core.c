@@ -3,6 +3,8 @@
  * environment is there whole or not at all. */
 #include "tests/unit/peer/provision/world.h"
 
+#include "tests/sim/engine/tools.h"
+
 static void test_whole_life(void **state)
 {
     unsigned here[HOSTS] = {0};
@@ -491,13 +493,16 @@ static void one_fault(bool message, unsigned at, enum fault kind, int victim)
 
 static void every_fault(bool message)
 {
-    unsigned n = count(message);
+    unsigned n = count(message), runs = 0;
     assert_true(n > 10);
     for (unsigned at = 1; at <= n; at++)
         for (int kind = F_KILL; kind < F_KINDS; kind++)
             for (int victim = -1; victim < 2; victim++)
-                one_fault(message, at, (enum fault)kind, victim);
-    print_message("%u runs\n", n * (F_KINDS - 1) * 3);
+                if (in_sample()) {
+                    one_fault(message, at, (enum fault)kind, victim);
+                    runs++;
+                }
+    print_message("%u runs\n", runs);
 }
 
 static void test_a_fault_at_every_point(void **state)
