@@ -6,7 +6,7 @@ ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr -
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"
-	$(Q)$(PYTHON) tests/lint/tools.py
+	$(Q)$(RUN) linters "$(PYTHON) tests/lint/tools.py"
 	$(Q)$(MAKE) -j2 linted
 	@mkdir -p $(BUILD)/lint/analysis
 	$(Q)$(ANALYSE) -j2 gossip overlay policy xen peer

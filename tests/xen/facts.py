@@ -260,9 +260,12 @@ def run(lab, file, only=(), needed=(), resumed=lambda: None):
     """Runs the facts (only these, if given), writes build/xen/FILE after each; how many failed. needed: without these, as
     without the first, there is nothing to try. resumed: waits until saved hosts are ready. If XEN_UNTIL is set, no fact
     begins after that time (seconds since 1970)."""
-    failed, until, scenes = 0, float(os.environ.get("XEN_UNTIL", "inf")), Scenes(lab, resumed)
+    failed, hopeless, until, scenes = 0, None, float(os.environ.get("XEN_UNTIL", "inf")), Scenes(lab, resumed)
     for f in facts:
         if only and f.__name__ not in only:
+            continue
+        if hopeless:
+            print(f"NOT RUN {f.__name__}: it needs {hopeless}", flush=True)
             continue
         if time.time() > until:
             print(f"NOT RUN {f.__name__}: this machine is too slow to reach it before XEN_UNTIL", flush=True)
@@ -274,7 +277,7 @@ def run(lab, file, only=(), needed=(), resumed=lambda: None):
         figures = ", ".join(f"{k} {v}" for k, v in entry.items() if k not in ("name", "what", "ok"))
         print(f"{'ok   ' if entry['ok'] else 'FAIL '} {entry['name']}: {entry['what']}\n      {figures}", flush=True)
         if not entry["ok"] and (f is facts[0] or f.__name__ in needed):
-            break
+            hopeless = f.__name__
     return failed
 
 
