@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_model.py [--build DIR] [--jobs N] [NAME...]: the models of this folder, exhaustively, with spin.
+"""check_model.py [--build DIR] [--jobs N] [--no-variants] [NAME...]: the models of this folder, exhaustively, with spin.
 
 A run is a model with bounds: it must hold. A variant is a model with one rule taken away (a macro BREAK_...): spin
 must find what comes of it. The models' transitions must be those of their tables, no more and no fewer.
@@ -128,7 +128,7 @@ VARIANTS = [
 ]
 # A table of transitions, and the models whose runs together must make exactly these.
 TABLES = {"transitions": ["handover"], "survive-transitions": ["register", "takeover"]}
-SECONDS = 170
+SECONDS = 170  # of a CPU, for one run
 
 
 class Outcome:
@@ -151,11 +151,8 @@ def run(folder, model, definitions, live, optimize):
     do(["spin", "-a", "-o3", *definitions.split(), "model.pml"])
     do(["gcc", optimize, "-w", "-DNOFAIR", *([] if live else ["-DSAFETY"]), "-o", "pan", "pan.c"])
     began = time.monotonic()
-    try:
-        out = subprocess.run(["./pan", "-m1000000", "-w25", *(["-a"] if live else [])], cwd=folder, text=True,
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=SECONDS).stdout
-    except subprocess.TimeoutExpired as late:
-        out = (late.stdout or b"").decode(errors="replace")
+    out = subprocess.run(["prlimit", f"--cpu={SECONDS}", "./pan", "-m1000000", "-w25", *(["-a"] if live else [])], cwd=folder,
+                         text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
     took = time.monotonic() - began
     with open(os.path.join(folder, "out"), "w") as f:
         f.write(out)
@@ -196,10 +193,11 @@ def main():
     ap = argparse.ArgumentParser()
     ap.add_argument("--build", default="build/model")
     ap.add_argument("--jobs", type=int, default=2)
+    ap.add_argument("--no-variants", action="store_true")
     ap.add_argument("names", nargs="*", help="only these models or variants")
     a = ap.parse_args()
     todo = [(m, n, d, live, None) for m, n, d, live in RUNS] + \
-           [(m, n, f"-D{n} {d}", live, must) for m, n, d, live, must in VARIANTS]
+           [(m, n, f"-D{n} {d}", live, must) for m, n, d, live, must in VARIANTS if not a.no_variants]
     todo = [t for t in todo if not a.names or t[0] in a.names or t[1] in a.names]
     for model in {t[0] for t in todo}:
         with open(os.path.join(HERE, model + ".pml")) as f:
