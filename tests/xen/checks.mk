@@ -1,9 +1,10 @@
 # Part of the Makefile: the checks on hosts that QEMU emulates.
 
 # Two real Xen hosts in QEMU; what they need beside Debian packages is downloaded below build/xen. COMPARE=1: beside `xl migrate`.
+# FACTS="NAMES" plays only those.
 check-xen: need-xen
 	$(Q)$(MAKE) faults
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin $(FACTS)"
 
 # Two real Xen hosts: an environment is made from images with one command, and removed without a trace.
 .PHONY: check-xen-create
