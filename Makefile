@@ -36,7 +36,6 @@ UNIT      := $(patsubst tests/unit/%.c,$(BUILD)/unit/%,$(foreach f,$(UNITSRC),$(
 TOOLSRC   := $(foreach f,$(UNITSRC),$(if $(filter tool_%,$(notdir $(f))),$(f)))
 TOOLS     := $(patsubst tool_%.c,$(BUILD)/tests/%,$(notdir $(TOOLSRC)))
 SIMS      := $(patsubst %_main.c,$(BUILD)/tests/%,$(notdir $(filter-out %/violin_sim_main.c,$(SIMMAIN))))
-NETTESTS   = $(shell $(PYTHON) tests/net/harness.py $(sort $(wildcard tests/net/test_*.py)))
 FUZZERS   := $(patsubst tests/fuzz/%.c,$(BUILD)/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 
 # Every test program calls these through tests/sim/engine/invariants_*.c, which ask after each step whether all holds that must.
@@ -50,9 +49,9 @@ all: need-build $(BUILD)/violin
 help:
 	@echo 'make            build $(BUILD)/violin'
 	@echo 'make demo       four simulated hosts adapt before your eyes (no Xen needed; KEEP=1 leaves it running)'
-	@echo 'make check      unit tests, simulator, real peers in network namespaces'
+	@echo 'make check      unit tests, simulator, real peers in network namespaces; WHOLE=1: all seeds and cases of long tests'
 	@echo 'make check-unit DIR=FOLDER  the unit tests of one folder'
-	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 25 minutes or more)'
+	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 45 minutes); FACTS="NAMES" plays only those'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
 	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'
@@ -70,18 +69,20 @@ help:
 	@echo 'make check-xen-pause  on real Xen, a migration is packed, and a guest that is too busy is slowed (20 minutes)'
 	@echo 'make check-xen-operate  guests on real Xen are run from any host; FACTS="NAMES" plays only those (half an hour)'
 	@echo 'make check-cloud  the cloud image of Debian, made from its packages, boots with the seed that Violin made; no Xen (15 minutes)'
+	@echo 'make check-lintian  make deb, and lintian finds nothing in the packages'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
-	@echo 'make check-upgrade  a domain of the release before, built from this repository, is upgraded host by host and keeps all it has (8 minutes)'
+	@echo 'make check-upgrade  a domain of each release, built from this repository, is upgraded host by host and keeps all it has (5 minutes)'
 	@echo 'make check-web  the status page in Chromium, with pictures of it in $(BUILD)/web/ (installs Chromium; one minute)'
 	@echo 'make check-openvswitch  a VLAN of a real Open vSwitch as an environment (installs it; seconds)'
 	@echo 'make check-address  guests on different hosts share an address by VRRP, as on one plain bridge (installs keepalived; two minutes)'
 	@echo 'make check-neighbours  hosts beside Docker, NetworkManager and firewalld, each as its Debian package starts it (some minutes)'
 	@echo 'make check-crowd  a real peer with 10,000 members in its tables, and what they cost it (two minutes)'
 	@echo 'make check-asan the unit tests and the simulator under ASan and UBSan, the threads under TSan'
-	@echo 'make check-long hours of it: a thousand seeds, 64 real peers, long fuzzing, real Xen XEN_RUNS=5 times'
+	@echo 'make check-asan-net  real peers under ASan and UBSan, in a part of the net tests (5 minutes)'
+	@echo 'make check-long every check there is, for days: a thousand seeds, 64 real peers, long fuzzing, real Xen XEN_RUNS=5 times'
 	@echo 'make mutants    broken variants of policy and handover that the simulators must catch (many minutes)'
-	@echo 'make model      handovers, environment moves and protected guests in Promela: all states with spin, and broken variants that it must catch'
+	@echo 'make model      handovers, environment moves and protected guests in Promela: all states with spin, and broken variants that it must catch (not with VARIANTS=0)'
 	@echo 'make scenarios  experiments of the paper, whole peers in the simulator, SEEDS=10: a table, build/scenarios/index.html'
 	@echo 'make soak       random mixed faults in the simulator, SECONDS=60 of them, JOBS=2; a failing seed is printed'
 	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, sleep, standby, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'

@@ -2,6 +2,8 @@
 
 RUN := $(PYTHON) tests/run.py --results $(BUILD)/results
 VECTORS := /usr/share/gocode/src/github.com/flynn/noise/vectors.txt
+# Long tests play one in so many of their seeds or cases (tests/sim/engine/tools.h). WHOLE=1 plays all, as check-long does.
+sample = SAMPLE=$(if $(WHOLE),1,$(1))
 
 # Side by side: the net tests mostly wait, so they begin first, and what computes without waiting is nice to them.
 check: need
@@ -10,17 +12,21 @@ check: need
 CHOSEN := $(filter $(BUILD)/unit/$(if $(DIR),$(DIR:/=)/)%,$(UNIT))
 check-unit: need $(BUILD)/violin $(CHOSEN) $(TOOLS)
 	$(if $(CHOSEN),,$(error there are no tests in tests/unit/$(DIR)))
-	$(Q)$(RUN) --jobs 3 unit $(CHOSEN)
+	$(Q)$(call sample,4) $(RUN) --jobs 3 unit $(CHOSEN)
 	$(Q)$(if $(DIR),true,$(RUN)) vectors "$(BUILD)/tests/noise_vectors $(VECTORS)" \
 	    "$(PYTHON) tests/unit/overlay/session/test_noise_json.py $(BUILD)/tests/noise_vectors $(VECTORS)"
 check-sim: need $(SIMS)
-	$(Q)PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs 2 sim $(SIMS)
+	$(Q)$(call sample,4) PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs 2 sim $(SIMS)
 # Pairs of faults during a migration with disks, which `make check` leaves out because they take a CPU for a minute.
 .PHONY: check-pairs
 check-pairs: need $(BUILD)/tests/handover
 	$(Q)$(RUN) pairs "env ONLY=disk $(BUILD)/tests/handover" "env ONLY=back $(BUILD)/tests/handover"
+# Long files begin first, and before them these short ones, which take long.
+NET_FIRST := $(patsubst %,tests/net/test_%.py,apart bridges_guests demo images_foreign protect_changes quota same_env unmanaged years)
+net_parts  = $(shell $(PYTHON) tests/net/harness.py $(1))
+NETTESTS   = $(call net_parts,$(NET_FIRST)) $(call net_parts,$(filter-out $(NET_FIRST),$(sort $(wildcard tests/net/test_*.py))))
 check-net: need $(BUILD)/faults/violin
-	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 16 --timeout 900 net $(NETTESTS)
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 20 --timeout 900 net $(NETTESTS)
 
 # Seeds of random mixed faults for as long as asked; one that fails is printed with what replays it.
 soak: need $(BUILD)/violin-sim $(BUILD)/tests/envmove $(BUILD)/tests/hostile
@@ -28,10 +34,11 @@ soak: need $(BUILD)/violin-sim $(BUILD)/tests/envmove $(BUILD)/tests/hostile
 	$(Q)SEEDS=$(or $(SEEDS),1000) $(BUILD)/tests/hostile
 	$(Q)$(BUILD)/violin-sim soak --seconds $(or $(SECONDS),60) --jobs $(or $(JOBS),2) --seed $(or $(SEED),1)
 
-# The models of tests/model/, all of their states, and variants that must be caught: at most 5 minutes.
+# The models of tests/model/, all of their states, and variants that must be caught: at most 5 minutes. VARIANTS=0: without these.
 .PHONY: model
 model: need-analysis
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 model "$(PYTHON) tests/model/check_model.py --build $(BUILD)/model"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 model \
+	    "$(PYTHON) tests/model/check_model.py --build $(BUILD)/model $(if $(filter 0,$(VARIANTS)),--no-variants)"
 
 # The status page in Chromium, and the metrics and alert rules by promtool.
 .PHONY: check-web
@@ -82,27 +89,25 @@ check-shared: need-disk-faults $(BUILD)/tests/shared_probe
 mutants: need $(SIMS)
 	$(Q)BUILD=$(abspath $(BUILD)) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 mutants "$(PYTHON) tests/sim/mutants.py"
 
-# The release before, built from this repository: what it accepts and answers, a domain of it that is upgraded host by host, and
-# guests that move between both releases.
-.PHONY: check-upgrade
-RELEASED := f6a4215
-check-upgrade: need-upgrade $(BUILD)/violin
-	$(Q)mkdir -p $(BUILD)/released/source
-	$(Q)git archive $(RELEASED) | tar x -C $(BUILD)/released/source
-	$(Q)$(MAKE) -C $(BUILD)/released/source BUILD=$(abspath $(BUILD))/released all
-	$(Q)RELEASED=$(BUILD)/released/violin VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 upgrade \
-	    "$(PYTHON) tests/net/check_interface.py" "$(PYTHON) tests/net/check_domain_upgrade.py" "$(PYTHON) tests/net/check_upgrade.py"
-	$(Q)$(MAKE) check-upgrade-protected
-# The second release has protected guests and standby copies.
-.PHONY: check-upgrade-protected
+# The two releases, built from this repository. Of the first: what it accepts and answers, a domain of it that is upgraded host by host,
+# and guests that move between it and this one. The second has protected guests and standby copies.
+.PHONY: check-upgrade check-upgrade-first check-upgrade-protected
+FIRST      := f6a4215
 PROTECTING := 7f67843
-$(BUILD)/$(PROTECTING)/violin: | need
+$(BUILD)/released/%/violin: | need-upgrade
 	$(Q)mkdir -p $(@D)/source
-	$(Q)git archive $(PROTECTING) | tar x -C $(@D)/source
-	$(Q)$(MAKE) -C $(@D)/source BUILD=$(abspath $(@D)) all
-check-upgrade-protected: need $(BUILD)/violin $(BUILD)/$(PROTECTING)/violin
-	$(Q)RELEASED=$(BUILD)/$(PROTECTING)/violin VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 \
-	    upgrade-protected "$(PYTHON) tests/net/check_protected_upgrade.py" "$(PYTHON) tests/net/check_domain_upgrade.py"
+	$(Q)git archive $* | tar x -C $(@D)/source
+	$(Q)$(MAKE) -C $(@D)/source BUILD=$(abspath $(@D)) CFLAGS=-O0 all
+# A release's program, if this clone has the commit; and the commands that run checks of tests/net/ with it.
+released = $(shell git cat-file -e $(1) 2>/dev/null && echo $(BUILD)/released/$(1)/violin)
+upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py", \
+    "echo NOT RUN $(check): this clone lacks the commit $(1)"))
+UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
+check-upgrade: check-upgrade-first check-upgrade-protected
+check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
+	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade)
+check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))
+	$(Q)$(UPGRADE) upgrade-protected $(call upgrades,$(PROTECTING),protected_upgrade domain_upgrade)
 
 # What takes hours: many more seeds, long fuzzing, real Xen again and again.
 XEN_RUNS ?= 5
@@ -114,32 +119,28 @@ check-many: faults
 check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 	$(Q)CROWD_TOOL=$(BUILD)/tests/crowd VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 crowd \
 	    "$(PYTHON) tests/net/check_crowd.py"
+# Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
+	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
+	    check-disk-backup check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants bench-sleep \
+	    check-disks check-disk-homes check-cloud check-shutdown check-xen-as-is long-sim long-net long-faults long-xen
+.PHONY: long-sim long-net long-faults long-xen
+long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
 	$(Q)$(MAKE) $(BUILD)/tests/weeks $(BUILD)/tests/survive
 	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
 	$(Q)$(RUN) --timeout 43200 weeks "env SEEDS=100 DAYS=7 $(BUILD)/tests/weeks"
-	$(Q)$(MAKE) bench-sleep
-	$(Q)$(MAKE) model
-	$(Q)$(MAKE) mutants
-	$(Q)$(MAKE) check-disks
-	$(Q)$(MAKE) check-disk-homes
-	$(Q)$(MAKE) check-shared
-	$(Q)$(MAKE) check-cloud
-	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
-	$(Q)$(MAKE) check-many
-	$(Q)$(MAKE) check-crowd
-	$(Q)$(MAKE) check-upgrade
-	$(Q)$(MAKE) check-neighbours
-	$(Q)$(MAKE) faults
+long-net: faults
 	$(Q)CUT=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --timeout 1800 federation "$(PYTHON) tests/net/test_federation.py"
 	$(Q)BYTES=1e9 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 transfer "$(PYTHON) tests/net/test_transfer.py"
 	$(Q)SIZE=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 images "$(PYTHON) tests/net/test_images.py"
 	$(Q)LONG=1 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 standby "$(PYTHON) tests/net/test_standby.py"
+long-faults:
+	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
 	$(Q)$(MAKE) fuzz SECONDS=600
+long-xen: need-xen faults
 	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
-	$(Q)$(MAKE) check-xen-as-is
 	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-pause check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 
 # The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
@@ -163,24 +164,40 @@ coverage: need-coverage
 	$(Q)gcovr --filter '$(or $(DIR:/=),(gossip|overlay|peer|policy|xen))/' --print-summary \
 	    --html-details $(BUILD)/coverage/report/index.html $(BUILD)/coverage/obj
 
-# Under sanitizers everything is built a second time, in build/asan.
-ASAN := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined
+# Under sanitizers everything is built a second time, in build/asan. Their reports need no more than the lines of -g1.
+ASAN := BUILD=$(BUILD)/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined"
 check-asan: need
-	$(Q)$(MAKE) BUILD=$(BUILD)/asan CFLAGS="$(ASAN)" check-asan-run
-	$(Q)$(MAKE) BUILD=$(BUILD)/tsan CFLAGS="-O1 -g -fsanitize=thread" check-tsan-run
-# The simulators play a few seeds, and no pairs of faults: check-sim plays all. policy/handover/test_model is such a simulation, too.
-# ASan does not know the coroutines of `weeks`, and its mlock(), which test_resident is about, does nothing.
-check-asan-run: $(UNIT) $(SIMS)
-	$(Q)ASAN_OPTIONS=detect_leaks=1 $(RUN) --jobs 3 asan $(filter-out %/policy/handover/test_model %/test_resident,$(UNIT))
-	$(Q)ASAN_OPTIONS=detect_leaks=1 SEEDS=20 PAIRS=0 $(RUN) --jobs 2 asan-sim \
-	    "env SEED=1 $(BUILD)/tests/trace" $(filter-out %/trace %/weeks,$(SIMS))
+	$(Q)$(MAKE) $(ASAN) check-asan-run
+	$(Q)$(MAKE) BUILD=$(BUILD)/tsan CFLAGS="-O1 -g1 -fsanitize=thread" check-tsan-run
+# ASan's mlock(), which test_resident is about, does nothing. The others are long simulations of cores that shorter ones run, too.
+NOT_ASAN  := %/test_resident $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/sim/test_scenario %/trace)
+ASAN_UNIT := $(filter-out $(NOT_ASAN),$(UNIT))
+ASAN_SIMS := $(filter-out $(NOT_ASAN),$(SIMS))
+# The simulators play a few seeds, and no pairs of faults. The weeks begin with a seed that check-sim hasn't played.
+check-asan-run: $(ASAN_UNIT) $(ASAN_SIMS)
+	$(Q)ASAN_OPTIONS=detect_leaks=1 $(call sample,16) $(RUN) --jobs 3 asan $(ASAN_UNIT)
+	$(Q)ASAN_OPTIONS=detect_leaks=1 $(call sample,8) SEEDS=$(if $(WHOLE),20,8) PAIRS=0 $(RUN) --jobs 2 --timeout 3600 asan-sim \
+	    "env SEED=11 SEEDS=$(if $(WHOLE),20,2) $(BUILD)/tests/weeks" $(filter-out %/weeks,$(ASAN_SIMS))
+
+# The whole program under ASan and UBSan, in net tests that go through each of the daemon's folders. With shared runtimes, gcc's UBSan
+# would not write its reports where run.py looks for them.
+.PHONY: check-asan-net check-asan-net-run
+ASAN_NET := domain commands rpc errors doctor move datapath hooks web homes real_memory packing senders standby stranger \
+    advice:guests anywhere:first backup:first console:first disks:first envcreate:first envmove:by_itself guest_set:first keys:first \
+    off:first pause:first shared:first survive:first survive:migrations
+check-asan-net: need
+	$(Q)$(MAKE) $(ASAN) LDFLAGS="-static-libasan -static-libubsan" check-asan-net-run
+check-asan-net-run: $(BUILD)/faults/violin
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) runner "$(PYTHON) tests/lint/test_run.py $(CFLAGS) $(LDFLAGS)"
+	$(Q)VIOLIN=$< PYTHONDONTWRITEBYTECODE=1 $(RUN) --sanitized --jobs 8 --timeout 900 asan-net \
+	    $(foreach t,$(ASAN_NET),"$(PYTHON) tests/net/test_$(subst :,.py part ,$(t))$(if $(findstring :,$(t)),,.py)")
 
 # What has threads of its own, under TSan.
 THREADED := $(patsubst %,$(BUILD)/unit/%,overlay/datapath/test_datapath overlay/datapath/test_paths overlay/datapath/test_via \
     overlay/datapath/test_isolation overlay/bulk/test_bulk overlay/bulk/test_ways overlay/bulk/test_resume overlay/pack/test_pack \
     peer/daemon/test_journal xen/disks/test_host xen/disks/test_relay xen/disks/test_copier xen/disks/test_qemu_server xen/simulated/test_disks)
 check-tsan-run: $(THREADED) $(BUILD)/violin
-	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) tsan $(THREADED) "$(PYTHON) tests/net/test_threads.py"
+	$(Q)$(call sample,8) VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) tsan $(THREADED) "$(PYTHON) tests/net/test_threads.py"
 
 # The program with named fault points, for the tests that kill it at one of them: only the sources that have them differ.
 FAULTY := $(patsubst %.c,$(BUILD)/faults/obj/%.o,$(shell grep -l VIOLIN_FAULTS $(SRC)))

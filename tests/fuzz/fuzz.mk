@@ -1,7 +1,7 @@
 # Part of the Makefile: the fuzz targets.
 
 SECONDS_EACH = $(or $(SECONDS),30)
-FUZZFLAGS := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=undefined
+FUZZFLAGS := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=undefined
 $(BUILD)/fuzz/obj/%.o: %.c
 	@echo '  CLANG  $<'
 	@mkdir -p $(@D)
