@@ -97,7 +97,7 @@ PROTECTING := 7f67843
 $(BUILD)/released/%/violin: | need-upgrade
 	$(Q)mkdir -p $(@D)/source
 	$(Q)git archive $* | tar x -C $(@D)/source
-	$(Q)$(MAKE) -C $(@D)/source BUILD=$(abspath $(@D)) CFLAGS=-O0 all
+	$(Q)$(MAKE) -C $(@D)/source BUILD=$(abspath $(@D)) CFLAGS="-O0 -w" all
 # A release's program, if this clone has the commit; and the commands that run checks of tests/net/ with it.
 released = $(shell git cat-file -e $(1) 2>/dev/null && echo $(BUILD)/released/$(1)/violin)
 upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py", \
@@ -122,7 +122,7 @@ check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants bench-sleep \
+	    check-disk-backup check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-shutdown check-xen-as-is long-sim long-net long-faults long-xen
 .PHONY: long-sim long-net long-faults long-xen
 long-sim:
@@ -176,7 +176,7 @@ ASAN_SIMS := $(filter-out $(NOT_ASAN),$(SIMS))
 # The simulators play a few seeds, and no pairs of faults. The weeks begin with a seed that check-sim hasn't played.
 check-asan-run: $(ASAN_UNIT) $(ASAN_SIMS)
 	$(Q)ASAN_OPTIONS=detect_leaks=1 $(call sample,16) $(RUN) --jobs 3 asan $(ASAN_UNIT)
-	$(Q)ASAN_OPTIONS=detect_leaks=1 $(call sample,8) SEEDS=$(if $(WHOLE),20,8) PAIRS=0 $(RUN) --jobs 2 --timeout 3600 asan-sim \
+	$(Q)ASAN_OPTIONS=detect_leaks=1 $(call sample,8) SEEDS=20 PAIRS=0 $(RUN) --jobs 2 --timeout 3600 asan-sim \
 	    "env SEED=11 SEEDS=$(if $(WHOLE),20,2) $(BUILD)/tests/weeks" $(filter-out %/weeks,$(ASAN_SIMS))
 
 # The whole program under ASan and UBSan, in net tests that go through each of the daemon's folders. With shared runtimes, gcc's UBSan
