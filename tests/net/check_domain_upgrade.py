@@ -158,7 +158,9 @@ def made_by_the_release_before():
     h1.violin("env", "limit", "physics", "500")
     h1.violin("env", "allow", "physics", "mars")
     h3.violin("env", "apply", os.path.join(lab.dir, "web.env"), timeout=180)
-    path = os.path.join(h1.dir, "images", "vmlinuz")
+    path = os.path.join(h1.dir, "kernel")  # not vmlinuz, which guests use: 7f67843 may list that twice after a restart
+    with open(path, "wb") as f:
+        f.write(hashlib.shake_128(b"kernel").digest(1 << 20))
     h1.violin("image", "add", path, "--name", "kernel")
     move("mover", h1, h3)
     h2.violin("pause", "--for", "1d")
