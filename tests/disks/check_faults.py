@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """check_faults.py BUILD [WORDS]: two agents copy a disk over real device mapper, loop and nbd while their storage ails.
 
-fault_probe plays each fault in each phase, and damage_probe what else may be wrong. resume_probe kills agents.
-Then faults are put into the program, most of which it once had, and the cases must find each. With WORDS, only the
-cases that have them in their name are played, and all that they say is shown.
-SEED=1 chooses what the guests do."""
+fault_probe plays each fault in each phase, and damage_probe what else may be wrong. flush_probe watches the
+caches under a hold, and resume_probe kills agents. Then faults are put into the program, most of which it once had,
+and the cases must find each. With WORDS, only the cases that have them in their name are played, and all that they say
+is shown. SEED=1 chooses what the guests do."""
 import concurrent.futures
 import json
 import os
@@ -146,8 +146,8 @@ def show(case):
 
 def play_some(lab, words):
     cases = []
-    for command in [lab.probe("fault"), SEED, 0, 1], [lab.probe("damage")], [lab.probe("resume"), SEED]:
-        played, lines = lab.play(0, *command, words)
+    for name, *arguments in ["fault", SEED, 0, 1], ["damage"], ["flush"], ["resume", SEED]:
+        played, lines = lab.play(0, lab.probe(name), *arguments, words)
         print("\n".join(lines))
         cases += played
     return cases
@@ -156,12 +156,13 @@ def play_some(lab, words):
 def play_all(lab):
     with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
         parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n, KERNELS) for n in range(KERNELS)]
-        damage = pool.submit(lab.play, 0, lab.probe("damage"))
-        resume = pool.submit(lab.play, 1, lab.probe("resume"), SEED)
+        probes = [pool.submit(lab.play, 0, lab.probe("damage")), pool.submit(lab.play, 0, lab.probe("flush")),
+                  pool.submit(lab.play, 1, lab.probe("resume"), SEED)]
         udev = [pool.submit(lab.keeps_udev_away), pool.submit(lab.keeps_udev_from_others)]
         old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS))]
         matrix = [case for part in parts for case in part.result()[0]]
-        others = damage.result()[0] + resume.result()[0] + [single.result() for single in [*udev, *old]]
+        others = [case for probe in probes for case in probe.result()[0]]
+        others += [single.result() for single in [*udev, *old]]
 
     # A fault that nothing meets proves nothing. Only a host that doesn't read can't meet its bad sectors.
     unmet = [c for c in matrix if NOT_MET in c["why"]]

@@ -342,9 +342,10 @@ int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
 
     if (sender_retire(c->sender))
         return sender_error(c->sender, why, cap);
+    bool has_switch = sender_knows_switch(c->sender);
     stop_sending(c);
     written_count(c->routes.name, c->routes.sectors);
-    err = hold_begin(&c->hold, &c->routes, c->from.file, c->from.fd, why, cap);
+    err = hold_begin(&c->hold, &c->routes, c->from.file, c->from.fd, has_switch, why, cap);
     if (err)
         return err;
     c->routed = false;

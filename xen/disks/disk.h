@@ -55,6 +55,9 @@ enum disk_command {
  * and so answers 0. */
 #define DISK_FLAG_HELLO   0x4000
 #define DISK_KNOWS_BLOCKS 0x1
+/* A standby has one more block behind its disk, since the kernel can only read and write. If a
+ * write there begins with 1, it syncs before it answers that and any later write. 0 ends that. */
+#define DISK_KNOWS_SWITCH 0x2
 /* Violin's own, on a flush before all other requests but DISK_SECTOR_SIZE: has the standby's copy
  * followed the hold with this token last? If the answer is 1, it sends no hashes. */
 #define DISK_FLAG_RESUME 0x2000

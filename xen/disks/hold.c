@@ -9,6 +9,7 @@
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "xen/disks/flushes.h"
 #include "xen/disks/guard.h"
 
 #define WHY 160
@@ -19,6 +20,8 @@ struct hold {
     struct nbd *nbd;
     struct guard *guard;
     vi_time pinged_at;
+    bool has_switch;
+    struct flushes flushes;
 };
 
 /* The guest waits for its standby to take over. It must not read what its disk may have lost. And
@@ -72,8 +75,8 @@ static void destroy(struct hold *h)
     free(h);
 }
 
-int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, char *why,
-               size_t cap)
+int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, bool has_switch,
+               char *why, size_t cap)
 {
     struct hold *h = calloc(1, sizeof *h);
     int err;
@@ -82,10 +85,12 @@ int hold_begin(struct hold **out, const struct routes *r, const char *file, int 
         return VI_ENOMEM;
     h->routes = *r;
     h->file = file ? open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
-    h->pinged_at = vi_clock_boottime();
+    h->has_switch = has_switch;
 
-    err =
-        file && h->file < 0 ? VI_ENOMEM : nbd_open(&h->nbd, fd, r->sectors, NBD_FOR_HOLD, why, cap);
+    err = file && h->file < 0
+              ? VI_ENOMEM
+              : nbd_open(&h->nbd, fd, r->sectors,
+                         has_switch ? NBD_FOR_HOLD_WITH_SWITCH : NBD_FOR_HOLD, why, cap);
     if (!err)
         err = routes_hold(r, nbd_path(h->nbd), why, cap);
     if (!err && !(h->guard = guard_start(fd, look, h)))
@@ -100,18 +105,27 @@ int hold_begin(struct hold **out, const struct routes *r, const char *file, int 
     return 0;
 }
 
-int hold_check(struct hold *h, char *why, size_t cap)
+static int ping_if_due(struct hold *h)
 {
     vi_time now = vi_clock_boottime();
+    if (h->pinged_at && now - h->pinged_at < DISK_QUIET_S * VI_SEC)
+        return 0;
+
+    int err = nbd_ping(h->nbd);
+    h->pinged_at = now;
+    flushes_note_round_trip(&h->flushes, vi_clock_boottime() - now);
+    return err;
+}
+
+int hold_check(struct hold *h, char *why, size_t cap)
+{
     struct route_state s = {0};
     for (enum route route = ROUTE_FLUSHES; route < ROUTES && !s.legs.other_failed; route++)
         if (route_state(h->routes.name, route, &s, why, cap))
             return VI_EIO;
 
-    if (!s.legs.other_failed && now - h->pinged_at < DISK_QUIET_S * VI_SEC)
-        return 0;
-    h->pinged_at = now;
-    if (!s.legs.other_failed && !nbd_ping(h->nbd))
+    if (!s.legs.other_failed && !ping_if_due(h) &&
+        !(h->has_switch && flushes_look(&h->flushes, h->routes.name, h->nbd)))
         return 0;
     snprintf(why, cap, DISK_LOST_TEXT);
     return VI_EIO;

@@ -9,9 +9,9 @@ struct hold;
 
 /* The guest's device is suspended, both copies are equal, and nobody else uses the stream fd. On
  * success the device holds and works again. What `r` points to must last as long as the hold.
- * file: see struct disk_source. */
-int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, char *why,
-               size_t cap);
+ * file: see struct disk_source. has_switch: the standby has DISK_KNOWS_SWITCH. */
+int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, bool has_switch,
+               char *why, size_t cap);
 /* Returns 0, or VI_EIO if the standby is lost. A failure of this host's disk is no error here:
  * disk_holds() tells of it. */
 int hold_check(struct hold *h, char *why, size_t cap);

@@ -102,7 +102,7 @@ bool qcow2_lies_on(const char *device, const char *file);
 
 /* ---- nbd.c: a kernel nbd device whose requests travel over fd, which stays the caller's */
 
-enum nbd_use { NBD_FOR_MIGRATION, NBD_FOR_STANDBY, NBD_FOR_HOLD };
+enum nbd_use { NBD_FOR_MIGRATION, NBD_FOR_STANDBY, NBD_FOR_HOLD, NBD_FOR_HOLD_WITH_SWITCH };
 
 struct nbd;
 int nbd_open(struct nbd **n, int fd, uint64_t sectors, enum nbd_use use, char *why, size_t cap);
@@ -111,6 +111,10 @@ const char *nbd_path(const struct nbd *n);
 int nbd_flush(struct nbd *n, char *why, size_t cap);
 /* Reads one sector from the other side. Returns 0 or VI_EIO. */
 int nbd_ping(struct nbd *n);
+/* For NBD_FOR_HOLD_WITH_SWITCH: see DISK_KNOWS_SWITCH. Returns 0 or VI_EIO. */
+int nbd_sync_writes(struct nbd *n, bool each);
+/* Without `send` the kernel answers flushes itself. False: nothing has changed. */
+bool nbd_send_flushes(struct nbd *n, bool send);
 /* Ends the stream abruptly, so that the other side doesn't take it for a proper end. I/O that waits
  * in the device fails. */
 void nbd_cut(struct nbd *n);

@@ -24,9 +24,10 @@
 #define COMES_UP_MS  20000
 
 struct nbd {
-    int fd;     /* the nbd device */
-    int socket; /* borrowed */
-    bool stopped;
+    int fd;           /* the nbd device */
+    int socket;       /* borrowed */
+    uint64_t sectors; /* of the disk */
+    bool stopped, skips_flushes;
     char path[DISK_PATH];
     pthread_t thread;
 };
@@ -48,11 +49,26 @@ static bool in_use(int number)
     return access(path, F_OK) == 0;
 }
 
+/* Linux's Documentation/ABI/stable/sysfs-block. Newer kernels keep this for the device's next user,
+ * and an agent may have died meanwhile. */
+static bool set_write_cache(const char *device, bool has)
+{
+    const char *text = has ? "write back" : "write through";
+    char path[64];
+
+    snprintf(path, sizeof path, "/sys/block/%.16s/queue/write_cache", device + strlen("/dev/"));
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool well = fd >= 0 && file_write_all(fd, text, strlen(text));
+    if (fd >= 0)
+        close(fd);
+    return well;
+}
+
 /* Takes a free device and gives it our socket. */
 static int take_device(struct nbd *n, int socket, uint64_t sectors, enum nbd_use use)
 {
     /* A copy's device leads to the relay, which answers in any case, and wants to see FUA. */
-    bool standby = use != NBD_FOR_MIGRATION, relayed = use != NBD_FOR_HOLD;
+    bool standby = use != NBD_FOR_MIGRATION, relayed = use < NBD_FOR_HOLD;
     unsigned long timeout = relayed ? 0 : DISK_PATIENCE_S(true),
                   flags =
                       NBD_FLAG_HAS_FLAGS | NBD_FLAG_SEND_FLUSH | (relayed ? NBD_FLAG_SEND_FUA : 0);
@@ -66,6 +82,7 @@ static int take_device(struct nbd *n, int socket, uint64_t sectors, enum nbd_use
         n->fd = open(n->path, O_RDWR | O_DIRECT | O_CLOEXEC);
         if (n->fd < 0)
             continue;
+        (void)set_write_cache(n->path, true);
         if (!ioctl(n->fd, NBD_SET_BLKSIZE, 512UL) &&
             !ioctl(n->fd, NBD_SET_SIZE_BLOCKS, (unsigned long)sectors) &&
             !ioctl(n->fd, NBD_SET_TIMEOUT, timeout) && !ioctl(n->fd, NBD_SET_FLAGS, flags) &&
@@ -100,6 +117,8 @@ static int connect_device(struct nbd **out, int fd, uint64_t sectors, enum nbd_u
     if (n) {
         n->fd = -1;
         n->socket = fd;
+        n->sectors = sectors;
+        sectors += use == NBD_FOR_HOLD_WITH_SWITCH ? DISK_BLOCK / DISK_SECTOR : 0;
         err = take_device(n, fd, sectors, use);
     }
     if (err)
@@ -147,8 +166,10 @@ int nbd_lend(int (*use)(void *arg, const char *device), void *arg, char device[D
         snprintf(device, DISK_PATH, "/dev/nbd%d", i);
         if (access(device, F_OK))
             nbd_add((unsigned)i);
-        if (!in_use(i) && !access(device, F_OK))
-            err = use(arg, device);
+        if (in_use(i) || access(device, F_OK))
+            continue;
+        (void)set_write_cache(device, true);
+        err = use(arg, device);
     }
     pthread_mutex_unlock(&choosing);
     return err;
@@ -158,6 +179,19 @@ int nbd_ping(struct nbd *n)
 {
     _Alignas(512) uint8_t sector[512];
     return file_read_all_at(n->fd, sector, sizeof sector, 0) ? 0 : VI_EIO;
+}
+
+int nbd_sync_writes(struct nbd *n, bool each)
+{
+    _Alignas(512) uint8_t sector[512] = {each};
+    return file_write_all_at(n->fd, sector, sizeof sector, n->sectors * DISK_SECTOR) ? 0 : VI_EIO;
+}
+
+bool nbd_send_flushes(struct nbd *n, bool send)
+{
+    if (n->skips_flushes == send && set_write_cache(n->path, send))
+        n->skips_flushes = !send;
+    return n->skips_flushes != send;
 }
 
 const char *nbd_path(const struct nbd *n)
@@ -195,6 +229,7 @@ void nbd_close(struct nbd *n)
     if (!n)
         return;
     nbd_stop(n);
+    (void)nbd_send_flushes(n, true);
     close(n->fd);
     free(n);
 }

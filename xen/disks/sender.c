@@ -446,12 +446,22 @@ int sender_greet(struct sender *s)
     return sender_question(s, DISK_FLAG_HELLO, 0, &s->known);
 }
 
-bool sender_knows_blocks(struct sender *s)
+static bool knows(struct sender *s, uint32_t what)
 {
     pthread_mutex_lock(&s->lock);
-    bool knows = s->known & DISK_KNOWS_BLOCKS;
+    bool it = s->known & what;
     pthread_mutex_unlock(&s->lock);
-    return knows;
+    return it;
+}
+
+bool sender_knows_blocks(struct sender *s)
+{
+    return knows(s, DISK_KNOWS_BLOCKS);
+}
+
+bool sender_knows_switch(struct sender *s)
+{
+    return knows(s, DISK_KNOWS_SWITCH);
 }
 
 int sender_retire(struct sender *s)

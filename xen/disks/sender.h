@@ -24,6 +24,7 @@ void sender_free(struct sender *s);
 /* Asks the other host what it knows. Until then it is taken for an earlier release. */
 int sender_greet(struct sender *s);
 bool sender_knows_blocks(struct sender *s);
+bool sender_knows_switch(struct sender *s);
 
 /* Asks a question by a flush with these flags, and waits for the answer. *answer must last as long
  * as the sender. */

@@ -26,6 +26,8 @@ struct server {
     bool begun;              /* the first request has come */
     bool decided;            /* how a standby's copy catches up */
     bool whole;              /* the source has said that the copy has everything */
+    bool syncs_writes;       /* see DISK_KNOWS_SWITCH */
+    bool unsynced;           /* a reply that is kept back may be that of such a write */
     int failure;             /* errno of the disk's first error; the copy isn't complete then */
     uint8_t *data, *scratch; /* of DISK_IO_MAX bytes each */
     struct nbd_watch *watch; /* NULL: a migration */
@@ -34,11 +36,28 @@ struct server {
     size_t in_from, in_to, out_len;
 };
 
+static void step(struct server *s)
+{
+    if (s->watch)
+        atomic_fetch_add(&s->watch->steps, 1);
+}
+
+/* Writes that have come together share one sync. */
+static bool sync_writes(struct server *s)
+{
+    step(s);
+    s->unsynced = fdatasync(s->disk) != 0;
+    if (s->unsynced && !s->failure)
+        s->failure = errno;
+    step(s);
+    return !s->unsynced;
+}
+
 static bool send_replies(struct server *s)
 {
     size_t len = s->out_len;
     s->out_len = 0;
-    return file_send_all(s->fd, s->out, len);
+    return (!s->unsynced || (!s->failure && sync_writes(s))) && file_send_all(s->fd, s->out, len);
 }
 
 /* No reply is kept back while this waits for the source. */
@@ -89,12 +108,6 @@ static bool go_behind(struct server *s, uint32_t length)
         return true;
     s->behind = 0;
     return sync_file_range(s->disk, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0;
-}
-
-static void step(struct server *s)
-{
-    if (s->watch)
-        atomic_fetch_add(&s->watch->steps, 1);
 }
 
 static int take_sector_size(struct server *s, const struct disk_request *q, char *why, size_t cap)
@@ -205,6 +218,27 @@ static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *
     }
 }
 
+/* A standby that syncs all writes anyway has no use for it. */
+static bool has_switch(const struct server *s)
+{
+    return s->watch && !s->watch->sync;
+}
+
+/* Whoever looks for partitions may read there, and gets zeros. */
+static int serve_switch(struct server *s, const struct disk_request *q, char *why, size_t cap)
+{
+    if (q->command == DISK_READ) {
+        memset(s->data, 0, q->length);
+    } else if (q->command == DISK_WRITE && q->offset == s->size) {
+        s->syncs_writes = s->data[0] == 1;
+        s->unsynced |= s->syncs_writes;
+    } else {
+        snprintf(why, cap, "the disk's stream has an invalid request");
+        return VI_EPROTO;
+    }
+    return reply(s, q, true) ? 1 : VI_EIO;
+}
+
 /* Returns 1 to continue, 0 when the source has ended the stream, or a vi_err. */
 static int serve_one(struct server *s, char *why, size_t cap)
 {
@@ -216,7 +250,7 @@ static int serve_one(struct server *s, char *why, size_t cap)
 
     if (!receive(s, head, sizeof head))
         return VI_EIO;
-    if (disk_request_decode(&q, head, s->size)) {
+    if (disk_request_decode(&q, head, s->size + (has_switch(s) ? DISK_BLOCK : 0))) {
         snprintf(why, cap, "the disk's stream has an invalid request");
         return VI_EPROTO;
     }
@@ -227,14 +261,18 @@ static int serve_one(struct server *s, char *why, size_t cap)
         return VI_EIO;
     if (q.command == DISK_DISCONNECT)
         return 0;
+    if (q.command != DISK_SECTOR_SIZE && q.offset + q.length > s->size)
+        return serve_switch(s, &q, why, cap);
     if (q.command == DISK_READ && !may_read(s, &q))
         return reply(s, &q, false) ? 1 : VI_EIO;
     if (q.command == DISK_FLUSH && q.flags & DISK_FLAG_HELLO)
-        return answer(s, &q, DISK_KNOWS_BLOCKS) ? 1 : VI_EIO;
+        return answer(s, &q, DISK_KNOWS_BLOCKS | (has_switch(s) ? DISK_KNOWS_SWITCH : 0)) ? 1
+                                                                                          : VI_EIO;
 
     step(s);
     errno = 0;
     well = carry_out(s, &q, &found);
+    s->unsynced |= s->syncs_writes && (q.command == DISK_WRITE || q.command == DISK_ZEROS);
     if (!well)
         s->failure = errno ? errno : EIO;
     step(s);

@@ -38,6 +38,7 @@ struct medium {
     atomic_bool lasting; /* otherwise the fault ends when it was met */
     atomic_uint met;
     atomic_bool read_failed[BLOCKS], write_failed[BLOCKS], any_write_failed, flush_failed;
+    atomic_bool unflushed; /* it has stored a write since its last flush */
     atomic_bool has_true_copy;
     atomic_uint foreign_writes; /* over a block of the true copy, and not its guest's */
 };
@@ -126,6 +127,8 @@ static inline void *run_medium(void *arg)
         bool failed = fails(m, &q, data);
         if (!failed && q.command == DISK_WRITE)
             store(m, &q, data);
+        if (!failed && q.command != DISK_READ)
+            m->unflushed = q.command == DISK_WRITE;
         disk_reply_encode(reply, q.handle, failed ? EIO : 0);
         (void)file_send_all(fd, reply, sizeof reply);
         if (!failed && q.command == DISK_READ)

@@ -4,9 +4,11 @@
  * run. */
 #include "tests/unit/xen/disks/real_streams.h"
 
-#define WRITERS 16
-#define WRITES  480
-#define SYSTEMS 4
+#define WRITERS  16
+#define WRITES   480
+#define SYSTEMS  4
+#define STANDBY  1
+#define ADAPTS_S 0.55 /* two of the agent's looks at a hold */
 
 static const struct load {
     const char *name;
@@ -37,6 +39,17 @@ static void *write_share(void *arg)
         s->took[i] = now() - began;
     }
     return NULL;
+}
+
+/* Whether a standby syncs each write follows what the guest does. */
+static void warm_up(int fd, const struct load *l, void *data)
+{
+    struct load few = *l;
+    double took[1];
+
+    few.writes = few.writers = 1;
+    for (double began = now(); now() - began < ADAPTS_S; nap(0.002))
+        write_share(&(struct share){.load = &few, .fd = fd, .data = data, .took = took});
 }
 
 static void measure(const char *system, int fd, const struct load *l, void *data)
@@ -93,8 +106,11 @@ int main(int argc, char **argv)
     fd[3] = open_filled(argv[5], bytes);
     for (int run = 0; run < atoi(argv[3]); run++)
         for (unsigned l = 0; l < sizeof loads / sizeof *loads; l++)
-            for (int i = 0; i < SYSTEMS; i++)
+            for (int i = 0; i < SYSTEMS; i++) {
+                if (i == STANDBY && l && loads[l].flushes != loads[l - 1].flushes)
+                    warm_up(fd[i], &loads[l], bytes);
                 measure(systems[i], fd[i], &loads[l], bytes);
+            }
     for (int i = 0; i < SYSTEMS; i++)
         close(fd[i]);
     free(bytes);
