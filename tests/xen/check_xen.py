@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_xen.py PROGRAM [FACT…]: the main job on real Xen, two hosts in QEMU (three at the end), nobody touching it.
+"""check_xen.py PROGRAM [FACT…]: the main job on real Xen, two hosts in QEMU (three for two facts), nobody touching it.
 
 PROGRAM is a build with fault points. Every fact, its figures and whether it held: build/xen/report.json.
 Emulated hosts are slow: times mean something only next to those of `xl migrate` in the same run, which COMPARE=1 adds.
@@ -7,10 +7,11 @@ MOVES=20: the fact `grows` moves its guest so often, there and back."""
 import os, re, sys, threading, time
 
 sys.dont_write_bytecode = True
+import blocks
 import facts
 from facts import (alive_inside, events, fact, follows, guest, know_each_other, last_seq, report, reported, state_of,
                    wait_for, xl_migrate)
-from xenlab import XenLab
+from xenlab import OBSERVE, XenLab
 
 PERIOD = 5
 SERVER, MOVER = "10.9.0.1", "10.9.0.2"
@@ -339,6 +340,65 @@ def reboots():
     assert started == CONFIGURED, started
     at.sh("xl destroy grower")
     return {"shrunk_to_mib": SMALL, "boots_with_mib": started}
+
+
+# ---- a guest with a disk; check_xen_disks.py and check_survive.py have the rest -----------------------
+
+DISK_MIB, PAGES_MIB = 16, 16
+PATIENT = {**OBSERVE, "settle_time": 3600, "protect_tenure": 40}  # a host that this machine keeps waiting must not count as dead
+
+
+def disk_copies():
+    return {h.name: d["kind"] for h in (h1, h2) if h.up for d in h.json("disk list")["disks"]}
+
+
+@fact
+@follows(joins)
+def moves_with_disk():
+    """a guest that writes to its disk moves live to a host that has nothing of it: no block and no page is wrong"""
+    for h in (h1, h2):
+        h.configure(**PATIENT)
+        h.stop()
+        h.start()
+    know_each_other((h1, h2), 240)
+    h1.violin(f"disk create books {DISK_MIB}M")
+    device = h1.json("disk list")["disks"][0]["device"]
+    h1.sh(f"dd if=/mnt/{blocks.full_disk(lab.images.share, DISK_MIB)} of={device} bs=1M conv=fsync")
+    h1.create("writer", bridge("web"), "00:16:3e:09:00:07", 128, 128, "writes=xvda:5", disks=[device])
+    wait_for("it writes", lambda: len(blocks.writes(h1)) > 2, 600)
+    h1.type("writer", f"pages {PAGES_MIB} &")
+    wait_for("its pages are being read", lambda: pages(h1, "writer") and guest(h1, "writer"))
+
+    h1.violin("migrate writer host2 --force")
+    wait_for("both agree", lambda: settled() and copies("writer") == ["host2"] and disk_copies() == {"host1": "old", "host2": "true"})
+    held, _, bad = wait_for("it has read all pages there", lambda: pages(h2, "writer")[1:])[-1]
+    assert held > 0 and bad == 0, f"{bad} pages of {held} MiB were wrong"
+    h2.type("writer", "killall pages")
+    blocks.goes_on_writing(h2)
+    assert blocks.verified(h2) == DISK_MIB * 256
+    return {"disk_mib": DISK_MIB, "pages_mib": held}
+
+
+@fact
+@follows(moves_with_disk)
+def takeover():
+    """that guest is protected, and its host loses power: the standby starts it, with all that it has written"""
+    lab.boot((h3,))
+    h3.configure(**PATIENT, **{"memory-reserve": 448})  # only a witness
+    h3.violin("join " + h1.json("invite")["token"])
+    h3.start()
+    know_each_other(lab.hosts, 240)
+    h1.violin("env protect web --disks")
+    protected = wait_for("it is protected", lambda: [g for g in h1.json("env protection")["guests"] if g["holds"]], 400, 5)
+    assert [(g["name"], g["host"], g["standbys"]) for g in protected] == [("writer", "host2", ["host1"])], protected
+
+    blocks.goes_on_writing(h2)
+    table, starts = blocks.rests(h2), h1.guest_log("writer").count("xvda: begins")
+    h2.kill()
+    wait_for("the standby starts it", lambda: h1.guest_log("writer").count("xvda: begins") > starts, 400, 5)
+    blocks.goes_on_writing(h1)
+    assert blocks.begun(h1, "writer") == (DISK_MIB * 256, 0, table), (blocks.begun(h1, "writer"), table)
+    assert facts.running(lab.hosts, "writer") == ["host1"] and disk_copies() == {"host1": "true"}, disk_copies()
 
 
 # ---- faults -------------------------------------------------------------------------------------
