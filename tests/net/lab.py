@@ -302,6 +302,13 @@ class Lab:
             if os.path.exists(path):
                 print(f"--- {h.name}\n" + "".join(open(path, errors="replace").readlines()[-60:]))
 
+    def keep_logs(self, folder):
+        os.makedirs(folder, exist_ok=True)
+        name = "-".join([os.path.basename(sys.argv[0]).removesuffix(".py"), *sys.argv[2:], self.prefix])
+        for h in self.made:
+            if os.path.exists(path := os.path.join(h.dir, "log")):
+                shutil.copy(path, os.path.join(folder, f"{name}-{h.name}.log"))
+
     def close(self):
         if self.closed:
             return
@@ -340,4 +347,6 @@ class Lab:
     def __exit__(self, kind, value, tb):
         if kind and kind is not SystemExit and not os.environ.get("QUIET"):
             self.logs()
+        if kind and getattr(value, "code", 1) and (kept := os.environ.get("LAB_LOGS")):
+            self.keep_logs(kept)
         self.close()
