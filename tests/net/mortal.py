@@ -1,6 +1,8 @@
 """mortal.py: kills a lab's hosts, and looks at those that can't answer."""
 import glob, os, signal, time
 
+from lab import wait_for
+
 
 def guests_of(h):
     """By name, from the simulated hypervisor's files, which are there without its agent."""
@@ -24,19 +26,36 @@ def events(h):
         return f.read().splitlines()
 
 
-def signal_all(h, sig):
-    for p in h.pids():
+def signal_each(pids, sig):
+    for p in pids:
         try:
             os.kill(p, sig)
         except ProcessLookupError:
             pass
 
 
-def kill(h):
-    """Its guests run on until its watchdog resets it."""
-    signal_all(h, signal.SIGSTOP)
-    signal_all(h, signal.SIGKILL)
-    h.stop()
+def signal_all(h, sig):
+    signal_each(h.pids(), sig)
+
+
+def has_ended(pid):
+    """With all of its threads: until then its ports and locks are taken."""
+    try:
+        with open(f"/proc/{pid}/status") as f:
+            status = f.read()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+    return "State:\tZ" in status and "Threads:\t1\n" in status
+
+
+def kill(*hosts):
+    """All processes at once, since who sees another die says good-bye. A host's guests run on until its watchdog resets it."""
+    signal_each([p for h in hosts for p in h.pids()], signal.SIGSTOP)
+    pids = [p for h in hosts for p in h.pids()]
+    signal_each(pids, signal.SIGKILL)
+    for h in hosts:
+        h.stop()
+    wait_for("the killed processes have ended", lambda: all(map(has_ended, pids)))
 
 
 def stays(what, state, seconds):

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """`violin doctor` finds nothing on a sound host, and each cause that is made here; `violin status --check` has its status."""
-import json, os, re, shlex, signal, sys
+import json, os, re, shlex, sys
 
 from harness import main, test
 from lab import Lab, run, wait_for
+from mortal import kill
 
 lab = Lab(hosts=3, settings={"mode": "observe", "hooks-dir": "/nonexistent"})
 lab.form()
@@ -154,11 +155,7 @@ def bridges_are_filtered():
 @test
 def peer_is_down():
     """without a peer the doctor finds out why, and says what it can't check"""
-    pids = h1.pids()
-    for sig in (signal.SIGSTOP, signal.SIGKILL):  # as if the power were cut: nobody says good-bye
-        for p in pids:
-            os.kill(p, sig)
-    h1.stop()
+    kill(h1)
     found, unchecked = doctor()
     assert list(found) == ["peer"] and found["peer"]["critical"], found
     assert any("only the running peer" in u for u in unchecked), unchecked

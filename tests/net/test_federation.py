@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Two domains and a stranger's: representatives, federation, an environment across both, cuts that heal, a
 revoked and an unfederated host. CUT=300 makes the cut last as long (default 25 s)."""
-import os, signal, subprocess, sys, time
+import os, subprocess, sys, time
 
 from harness import main, part, test
 from lab import Lab, empty, run, wait_for
+from mortal import kill
 
 CUT = int(os.environ.get("CUT", "25"))
 lab = Lab(hosts=7)
@@ -238,11 +239,7 @@ def another_represents():
     old = next(h for h in earth if h.name == name)
     if old is earth[1]:
         return  # it carries the guest of the test above: another time
-    pids = old.pids()
-    for sig in (signal.SIGSTOP, signal.SIGKILL):  # all at once: who sees another die says good-bye
-        for p in pids:
-            os.kill(p, sig)
-    old.stop()
+    kill(old)
     rest = [h for h in earth if h is not old]
     wait_for("another represents earth", lambda: settled(rest), 60)
     wait_for("venus knows it", lambda: {domain(h, "earth")["representative"] for h in venus} == {settled(rest)}, 120)

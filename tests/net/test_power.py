@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """A whole domain is switched off and on, in several ways: it comes back from what its hosts remember of each other."""
-import os, signal
+import os
 
 from harness import main, test
 from lab import Lab, empty, run, wait_for
+from mortal import kill
 
 lab = Lab(hosts=4)
 lab.form()
@@ -20,12 +21,7 @@ def incarnations():
 
 def power_cut():
     """All processes of all hosts at once, without a word."""
-    pids = [p for h in lab.hosts for p in h.pids()]
-    for sig in (signal.SIGSTOP, signal.SIGKILL):
-        for p in pids:
-            os.kill(p, sig)
-    for h in lab.hosts:
-        h.stop()
+    kill(*lab.hosts)
 
 
 def grown(before):
