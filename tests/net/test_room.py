@@ -6,7 +6,7 @@ import os
 from advice import Advice
 from harness import main, part, test
 from lab import Lab, run, wait_for
-from mortal import kill, running_on
+from mortal import events, kill, running_on
 
 lab = Lab(hosts=3, settings={"protect-tenure": 8, "settle-time": 0})
 h1, h2, h3 = lab.hosts
@@ -114,6 +114,8 @@ def a_standby_that_cannot_write():
     os.unlink(f"{h2.dir}/state/ballast")
     wait_for("the warnings go", lambda: guest()["holds"] and not warnings(h1) and not warnings(h2), 240)
     h1.violin("env", "unprotect", "shop")
+    wait_for("the protection has ended", lambda: all(k["kind"] != "standby" for k in h2.json("disk", "list")["disks"])
+             and all(any("no longer protected" in line for line in events(h)) for h in lab.hosts), 180)
 
 
 @test
