@@ -254,7 +254,8 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
             protected_fetch(pg, &pg->owner, v->entry->recipe);
         return under_way(pg, why, "it fetches the guest's description");
     }
-    if (vi_id_is_zero(&v->copy)) /* a target gets all else by the migration */
+    /* A target gets all else by the migration. A standby's check would wait for that to end. */
+    if (v->as_target || vi_id_is_zero(&v->copy))
         return SURVIVE_FIT;
 
     is = as_standby(pg, v, why);

@@ -155,6 +155,9 @@ static const char *reason_to_stay(const struct survive *s, const struct replica 
         return "the mirror to its standby copy at the destination has ended";
     if (r->chosen && r->quorum_at - r->target.heard > patience)
         return "the destination does not answer";
+    if (v->state == HANDOVER_SOURCE_CHECKING && r->target.fitness < SURVIVE_CROWDED &&
+        s->now - v->since > patience)
+        return "the guest is protected, and the destination doesn't get ready to start it again";
     if (r->withdrawing || (endless && s->now - v->since > patience))
         return "the destination has not taken the guest, and its witnesses have given it back";
     return NULL;

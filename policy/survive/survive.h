@@ -97,6 +97,7 @@ struct survive_view {
     enum survive_phase phase;
     const struct survive_entry *entry; /* the latest that is known; valid until the next step */
     struct vi_id copy;                 /* a standby's own copy; zero: it is only the target */
+    bool as_target;   /* the fitness hook is asked for a migration, and not for that copy */
     bool claiming;    /* a standby is taking the guest over, which needs its room */
     bool orphaned;    /* a standby: the owner's lease is over */
     bool off;         /* the guest is off, so only an order starts it */

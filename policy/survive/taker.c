@@ -18,16 +18,22 @@
 #define TARGET_RETRIES 3
 #define ORDER_RETRIES  2
 
-static enum survive_fitness fitness(struct survive *s, struct replica *r)
+static enum survive_fitness fitness_as(struct survive *s, struct replica *r, bool target)
 {
     char why[SURVIVE_WHY] = "";
     struct survive_view v;
     enum survive_fitness is;
 
     replica_view(s, r, &v);
+    v.as_target = target;
     is = s->cfg.hooks.fitness(s->cfg.hooks.arg, &v, why);
     memcpy(r->why, why, sizeof why);
     return is;
+}
+
+static enum survive_fitness fitness(struct survive *s, struct replica *r)
+{
+    return fitness_as(s, r, false);
 }
 
 static bool is_target(const struct survive *s, const struct replica *r)
@@ -141,7 +147,7 @@ static void become_target(struct survive *s, struct replica *r, const struct sur
     if (rides) /* it has the recipe, and answers JOIN for its copy */
         say(a, SURVIVE_FIT, "");
     else
-        say(a, fitness(s, r), r->why);
+        say(a, fitness_as(s, r, true), r->why);
 }
 
 /* For a register that this host has no replica in. Returns NULL if *a says why there is none. */

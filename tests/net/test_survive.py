@@ -2,7 +2,7 @@
 """Protected guests without writable disks, on real peers: their hosts die, hang, are cut off, stopped and drained.
 
 A thread reads all hosts' guests all the time, and every test fails if one of them has run twice."""
-import functools, glob, os, signal, threading, time
+import functools, glob, os, signal, subprocess, threading, time
 
 import harness
 from harness import main, part
@@ -215,8 +215,10 @@ def freeze_in_migration(victim, point, source, destination):
         os.unlink(done)
     victim.start({"VIOLIN_FAULT": f"{point}:stop"})
     all_is_well()
-    client = lab.spawn(source.ns, source.program, "-c", source.conf, "migrate", "web-1", destination.name, stdout=victim.log, stderr=victim.log)
-    wait_for(f"{victim.name} reaches {point}", lambda: os.path.exists(done), 120)
+    client = lab.spawn(source.ns, source.program, "-c", source.conf, "migrate", "web-1", destination.name,
+                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    wait_for(f"{victim.name} reaches {point}", lambda: os.path.exists(done) or client.poll() is not None, 120)
+    assert os.path.exists(done), client.stdout.read()
     kill(victim)
     client.kill()
 

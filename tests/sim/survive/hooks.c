@@ -91,6 +91,8 @@ static enum survive_fitness fitness(void *arg, const struct survive_view *v, cha
         snprintf(why, SURVIVE_WHY, "it can't have a copy");
         return SURVIVE_UNFIT;
     }
+    if (v->as_target ? h->unready_target : h->unready_standby)
+        return SURVIVE_GETTING_READY;
     return h->crowded || h->drained ? SURVIVE_CROWDED : SURVIVE_FIT;
 }
 

@@ -45,7 +45,9 @@ enum sv_deed {
     SV_RELEASE,
     SV_POWER_OFF, /* the guests */
     SV_POWER_ON,
-    SV_LEAVE /* the host shuts down, and stops Violin as soon as it may */
+    SV_LEAVE,           /* the host shuts down, and stops Violin as soon as it may */
+    SV_UNREADY_STANDBY, /* the host is still getting ready as a standby, for ever */
+    SV_UNREADY_TARGET
 };
 
 struct sv_act {

@@ -114,6 +114,12 @@ const struct sv_story sv_stories[] = {
      {{SV_MIGRATE, 1, 15}, {SV_MIGRATE, 0, 15}}, .older = 1 << 1},
     {"past an older standby and witness", 4, SV_UNDISTURBED, 0,
      {{SV_MIGRATE, 3, 15}, {SV_MIGRATE, 0, 15}}, .older = 1 << 1 | 1 << 2},
+    {"to a standby that isn't ready", 3, SV_UNDISTURBED, 1,
+     {{SV_AT_POINT, 0, 0}, {SV_UNREADY_STANDBY, 1, 0}, {SV_MIGRATE, 1, 15}},
+     .point = {"handover.reserve.sent", "handover.reserve.sent"}, .spared = true},
+    {"target ceases to be ready", 4, SV_KEEPS_MEMORY, 0,
+     {{SV_AT_POINT, 0, 0}, {SV_UNREADY_TARGET, 3, 0}, {SV_MIGRATE, 3, 45}},
+     .point = {"handover.reserve.sent", "handover.reserve.sent"}, .spared = true},
 };
 // clang-format on
 const unsigned sv_n_stories = sizeof sv_stories / sizeof *sv_stories;
@@ -160,6 +166,8 @@ static void do_to_host(struct sv_host *h, enum sv_deed deed)
     case SV_START: h->stopped = 0; break;
     case SV_CROWD: h->crowded = true; break;
     case SV_FAIL_STARTS: h->starts_fail = true; break;
+    case SV_UNREADY_STANDBY: h->unready_standby = true; break;
+    case SV_UNREADY_TARGET: h->unready_target = true; break;
     case SV_KILL:
     case SV_REVIVE:
         h->off = h->off - h->killed + (deed == SV_KILL);

@@ -89,7 +89,7 @@ struct sv_host {
     bool no_hypervisor, no_watchdog,
         released; /* released: of the release that knows no protection */
     bool older;   /* of the release that knows protection, but drops the standby for a migration */
-    bool crowded, drained, starts_fail, killed, filled;
+    bool crowded, drained, starts_fail, killed, filled, unready_standby, unready_target;
     /* These count what wants the host to be so. sv_apply() makes it so. */
     unsigned off, hung, agent_hung, crashed, paused, stopped, deaf, mute, store_full;
     unsigned line_cut; /* it does not hear the host before it */
