@@ -200,7 +200,8 @@ enum rounds_order rounds_step(struct rounds *r, vi_time now, const struct rounds
     r->line = *line;
     r->looked_at = now;
 
-    if (r->stage == ROUNDS_DRAINING && line->delivered >= line->written) {
+    /* A line that hasn't taken its first byte looks as empty as one that has delivered all. */
+    if (r->stage == ROUNDS_DRAINING && r->began && line->delivered >= line->written) {
         measure(r, now);
         r->stage = now - r->counted_at > STALE ? ROUNDS_COUNTING : ROUNDS_COUNTED;
         if (r->stage == ROUNDS_COUNTING)

@@ -206,6 +206,25 @@ static void test_a_pause_that_runs_over(void **unused)
     assert_int_equal(rounds_deadline(&r), VI_NEVER);
 }
 
+/* The hypervisor has written a small first round into the socket, and the stream is still opening.
+ */
+static void test_a_round_is_counted_before_its_first_byte_is_taken(void **unused)
+{
+    const struct rounds_config cfg = {.memory = 1 << 26, .vcpus = 1};
+    const struct rounds_line unopened = {0}, delivered = {9000, 9000, 9000, 9000, 0};
+    const vi_time booted = 3600 * VI_SEC;
+    struct rounds r;
+    (void)unused;
+
+    rounds_begin(&r, &cfg);
+    rounds_counted(&r, booted, 0);
+    assert_int_equal(rounds_step(&r, booted, &unopened), ROUNDS_WAIT);
+    assert_true(rounds_deadline(&r) < booted + VI_SEC);
+
+    assert_int_equal(rounds_step(&r, booted + VI_SEC, &delivered), ROUNDS_COUNT);
+    assert_int_equal(r.first_took, VI_SEC);
+}
+
 static double between(struct vi_rng *rng, double least, double most)
 {
     return least * pow(most / least, vi_rng_below(rng, 1001) / 1000.0);
@@ -242,14 +261,16 @@ static void test_any_guest_on_any_line(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_an_ordinary_guest_is_left_alone),
-                                       cmocka_unit_test(test_the_default_is_only_for_the_copy),
-                                       cmocka_unit_test(test_without_a_limit_it_always_goes),
-                                       cmocka_unit_test(test_slowed_until_it_fits),
-                                       cmocka_unit_test(test_differences_are_tried_before_slowing),
-                                       cmocka_unit_test(test_a_cheap_first_round_promises_nothing),
-                                       cmocka_unit_test(test_given_up_if_slowing_does_not_help),
-                                       cmocka_unit_test(test_a_pause_that_runs_over),
-                                       cmocka_unit_test(test_any_guest_on_any_line)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_an_ordinary_guest_is_left_alone),
+        cmocka_unit_test(test_the_default_is_only_for_the_copy),
+        cmocka_unit_test(test_without_a_limit_it_always_goes),
+        cmocka_unit_test(test_slowed_until_it_fits),
+        cmocka_unit_test(test_differences_are_tried_before_slowing),
+        cmocka_unit_test(test_a_cheap_first_round_promises_nothing),
+        cmocka_unit_test(test_given_up_if_slowing_does_not_help),
+        cmocka_unit_test(test_a_pause_that_runs_over),
+        cmocka_unit_test(test_a_round_is_counted_before_its_first_byte_is_taken),
+        cmocka_unit_test(test_any_guest_on_any_line)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
