@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """check_pause.py PROGRAM [FACT…]: on real Xen, a migration is packed, and its pause has a limit.
 
-Facts and figures: build/xen/pause.json."""
+RELEASE=13: the hosts have Debian 13 with Xen 4.20. Facts and figures: build/xen/pause.json."""
 import json
+import os
 import re
 import sys
 
@@ -126,7 +127,8 @@ def without_the_hook():
 
 def main():
     global lab, h1, h2
-    lab = XenLab(sys.argv[1], 2, "pause", calm=True, mtu=JUMBO)
+    release = int(os.environ.get("RELEASE", "12"))
+    lab = XenLab(sys.argv[1], [release] * 2, f"pause-{release}", calm=True, mtu=JUMBO)
     h1, h2 = lab.hosts
     failed = facts.run(lab, "pause.json", sys.argv[2:], resumed=lambda: facts.know_each_other(lab.hosts))
     facts.ends("check_pause", failed)

@@ -69,6 +69,9 @@ def files(debian, program, more):
         to = root + f.removeprefix(debian.pkgs)
         os.makedirs(os.path.dirname(to), exist_ok=True)
         shutil.copy(f, to)
+    plugins = f"lib/xen-{debian.xen}/ocaml/xsd_glue/xenctrl_plugin"  # oxenstored of Xen 4.20 doesn't start without them
+    if os.path.isdir(usr + plugins):
+        shutil.copytree(usr + plugins, f"{root}/usr/{plugins}")
     shutil.copytree(usr + "lib/xen-common/bin", root + "/usr/lib/xen-common/bin", symlinks=True)
     shutil.copy(usr + "sbin/xl", root + "/usr/sbin/xl", follow_symlinks=False)
     shutil.copytree(debian.pkgs + "/etc/xen", root + "/etc/xen", symlinks=True)
