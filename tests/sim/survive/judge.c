@@ -177,6 +177,20 @@ static void order_start(struct sv_host *h, unsigned g)
         sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_TAKE, .id = guest->id});
 }
 
+/* A guest that returns to a host within seconds after that host has lost its store meets the tenure
+ * of its former stay, and is paused at its end. The warning about that says to destroy it. */
+static void end_orphan(struct sv_host *h, unsigned g)
+{
+    struct sv_place *p = &h->place[g];
+    if (h->w->guest[g].at != h || !p->pauses)
+        return;
+    for (const struct tenure *e = h->tenures->of; e < h->tenures->of + h->tenures->n; e++)
+        if (e->kind == TENURE_ORPHAN && e->paused == p->domid) {
+            sv_destroy(p);
+            sv_touch(h);
+        }
+}
+
 void sv_act_as_operator(struct sv_world *w)
 {
     for (struct sv_host *h = w->host; h < w->host + w->n_hosts; h++)
@@ -187,6 +201,7 @@ void sv_act_as_operator(struct sv_world *w)
                 decide_handovers(h, g);
                 release(h, g);
                 order_start(h, g);
+                end_orphan(h, g);
             }
             if (p->forgotten && w->guest[g].at != h && (sv_serves(w, g) || w->guest[g].ended) &&
                 h->core && !has_handover(h, g) &&
