@@ -4,7 +4,7 @@
 PROGRAM is a build with fault points. Every fact, its figures and whether it held: build/xen/report.json.
 Emulated hosts are slow: times mean something only next to those of `xl migrate` in the same run, which COMPARE=1 adds.
 MOVES=20: the fact `grows` moves its guest so often, there and back."""
-import os, re, sys, threading, time
+import json, os, re, sys, threading, time
 
 sys.dont_write_bytecode = True
 import blocks
@@ -379,26 +379,50 @@ def moves_with_disk():
     return {"disk_mib": DISK_MIB, "pages_mib": held}
 
 
-@fact
-@follows(moves_with_disk)
-def takeover():
-    """that guest is protected, and its host loses power: the standby starts it, with all that it has written"""
+def protections():
+    return [(g["name"], g["host"], g["standbys"]) for g in h1.json("env protection")["guests"] if g["holds"]]
+
+
+def protect_writer():
     lab.boot((h3,))
     h3.configure(**PATIENT, **{"memory-reserve": 448})  # only a witness
     h3.violin("join " + h1.json("invite")["token"])
     h3.start()
     know_each_other(lab.hosts, 240)
     h1.violin("env protect web --disks")
-    protected = wait_for("it is protected", lambda: [g for g in h1.json("env protection")["guests"] if g["holds"]], 400, 5)
-    assert [(g["name"], g["host"], g["standbys"]) for g in protected] == [("writer", "host2", ["host1"])], protected
+    protected = wait_for("it is protected", protections, 400, 5)
+    assert protected == [("writer", "host2", ["host1"])], protected
 
-    blocks.goes_on_writing(h2)
-    table, starts = blocks.rests(h2), h1.guest_log("writer").count("xvda: begins")
-    h2.kill()
-    wait_for("the standby starts it", lambda: h1.guest_log("writer").count("xvda: begins") > starts, 400, 5)
-    blocks.goes_on_writing(h1)
-    assert blocks.begun(h1, "writer") == (DISK_MIB * 256, 0, table), (blocks.begun(h1, "writer"), table)
-    assert facts.running(lab.hosts, "writer") == ["host1"] and disk_copies() == {"host1": "true"}, disk_copies()
+
+def writer_outlives(owner, standby):
+    blocks.goes_on_writing(owner)
+    table, starts = blocks.rests(owner), standby.guest_log("writer").count("xvda: begins")
+    owner.kill()
+    wait_for("the standby starts it", lambda: standby.guest_log("writer").count("xvda: begins") > starts, 400, 5)
+    blocks.goes_on_writing(standby)
+    assert blocks.begun(standby, "writer") == (DISK_MIB * 256, 0, table), (blocks.begun(standby, "writer"), table)
+    assert facts.running(lab.hosts, "writer") == [standby.name] and disk_copies() == {standby.name: "true"}, disk_copies()
+
+
+@fact
+@follows(moves_with_disk)
+def takeover():
+    """that guest is protected, and its host loses power: the standby starts it, with all that it has written"""
+    protect_writer()
+    writer_outlives(h2, h1)
+
+
+@fact
+@follows(moves_with_disk)
+def swaps():
+    """it migrates to its standby instead, without a copy of its disk, and outlives that host at the one that it has left"""
+    protect_writer()
+    moved = json.loads(h2.violin("migrate writer host1 --force --json 2>/dev/null", timeout=900))
+    assert disk_copies() == {"host1": "true", "host2": "standby"}, disk_copies()
+    wait_for("they have changed parts", lambda: protections() == [("writer", "host1", ["host2"])])
+    assert moved["state"] == "done" and moved.get("disk_bytes", 0) < (DISK_MIB << 20) / 4, moved
+    writer_outlives(h1, h2)
+    return {"disk_bytes": moved.get("disk_bytes", 0)}
 
 
 # ---- faults -------------------------------------------------------------------------------------
