@@ -189,7 +189,8 @@ def uefi_starts():
     # Some time into OVMF, the QEMU that emulates the host fails an assertion in tcg_handle_interrupt(). So the guest is
     # paused before that, and check_cloud.py boots by UEFI without Xen.
     for h in lab.hosts:
-        h.sh("xl set-parameters guest_loglvl=all; (until xl dmesg | grep -q 'Invoking OVMF'; do sleep 1; done; xl pause efi-1) "
+        h.sh("xl set-parameters guest_loglvl=all; "
+             "(until xl dmesg | grep -q 'Invoking OVMF'; do sleep 1; done; xl pause efi-1) "
              ">/dev/null 2>&1 </dev/null &")
     create("efi --guests 1 --firmware uefi --disk 4M --memory 160")
     wait_for("Xen's loader starts OVMF", lambda: "Invoking OVMF" in host_of("efi-1").sh("xl dmesg"), 600)
