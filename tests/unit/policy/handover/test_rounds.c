@@ -206,8 +206,7 @@ static void test_a_pause_that_runs_over(void **unused)
     assert_int_equal(rounds_deadline(&r), VI_NEVER);
 }
 
-/* The hypervisor has written a small first round into the socket, and the stream is still opening.
- */
+/* The hypervisor has written a small first round into the socket before the stream is open. */
 static void test_a_round_is_counted_before_its_first_byte_is_taken(void **unused)
 {
     const struct rounds_config cfg = {.memory = 1 << 26, .vcpus = 1};
