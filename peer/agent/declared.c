@@ -14,6 +14,7 @@
 #include "peer/agent/lan.h"
 #include "peer/agent/links.h"
 #include "peer/agent/ovs.h"
+#include "peer/base/fail.h"
 
 /* As that of a guest's port. A bridge takes its ports' least address, and this is the greatest. */
 static const uint8_t port_mac[6] = {0xfe, 0xff, 0xff, 0xff, 0xff, 0xff};
@@ -132,10 +133,9 @@ static const struct agent_link *find_bridge(const struct agent_links *links, con
 static int make_pair(const struct pair *p, unsigned mtu, char *why, size_t cap)
 {
     int err = if_nametoindex(p->port) ? 0 : agent_link_pair(p->port, port_mac, p->end);
-    if (err) {
-        snprintf(why, cap, "%s: can't make it (modprobe veth): %s", p->port, strerror(err));
-        return VI_EIO;
-    }
+    if (err)
+        return vi_fail(VI_EIO, why, cap, "%s: can't make it (modprobe veth): %s", p->port,
+                       strerror(err));
     err = agent_port_up(p->port, mtu, why, cap);
     return err ? err : agent_port_up(p->end, mtu, why, cap);
 }

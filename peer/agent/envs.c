@@ -10,6 +10,7 @@
 #include "peer/agent/lan.h"
 #include "peer/agent/firewall.h"
 #include "peer/agent/tap_check.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 #define GUARDED 32 /* environments that one look is for; the next look goes on with others */
@@ -90,13 +91,11 @@ int agent_env_make(struct agent *a, const struct agent_request *q, struct agent_
     if (e)
         return 0;
     e = slot_for(a, id, &err);
-    if (!e) {
-        snprintf(why, why_size,
-                 err == VI_EEXIST
-                     ? "another environment here has an id with the same first 8 digits"
-                     : "this host can't take part in more environments");
-        return err;
-    }
+    if (!e)
+        return vi_fail(err, why, why_size,
+                       err == VI_EEXIST
+                           ? "another environment here has an id with the same first 8 digits"
+                           : "this host can't take part in more environments");
     memset(e, 0, sizeof *e);
     agent_bridge_name(id, e->bridge);
     agent_tap_name(id, e->tap);
@@ -145,14 +144,11 @@ static int may_attach(struct agent *a, const struct agent_request *q, struct age
                       char *why, size_t why_size)
 {
     struct agent_env *e = *env = agent_env_find(a, &q->uuid);
-    if (!e) {
-        snprintf(why, why_size, "this host doesn't take part in the environment");
-        return VI_ENOTFOUND;
-    }
-    if (e->lan[0] && strcmp(e->lan, q->iface) != 0) {
-        snprintf(why, why_size, "%s is attached already", e->lan);
-        return VI_EEXIST;
-    }
+    if (!e)
+        return vi_fail(VI_ENOTFOUND, why, why_size,
+                       "this host doesn't take part in the environment");
+    if (e->lan[0] && strcmp(e->lan, q->iface) != 0)
+        return vi_fail(VI_EEXIST, why, why_size, "%s is attached already", e->lan);
     return agent_iface_check(q->iface, why, why_size);
 }
 

@@ -8,12 +8,11 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define CHAIN    "to-host"
 #define PRIORITY (-500) /* before the host's own rules */
@@ -162,11 +161,11 @@ int agent_guard_set(const char *bridge, char *why, size_t why_size)
     err = ask(&b, end(&b), NULL);
     if (!err)
         return 0;
-    snprintf(why, why_size,
-             "%s: the kernel's nf_tables can't keep the guests from this host's own addresses: "
-             "%s (modprobe nf_tables)",
-             bridge, strerror(err));
-    return VI_EIO;
+    return vi_fail(
+        VI_EIO, why, why_size,
+        "%s: the kernel's nf_tables can't keep the guests from this host's own addresses: "
+        "%s (modprobe nf_tables)",
+        bridge, strerror(err));
 }
 
 bool agent_guard_stands(const char *bridge)

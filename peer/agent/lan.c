@@ -20,7 +20,7 @@
 
 #include "overlay/overlay.h"
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/link/iface.h"
 
 static void request(struct ifreq *r, const char *name)
@@ -31,8 +31,7 @@ static void request(struct ifreq *r, const char *name)
 
 static int say(char *why, size_t why_size, const char *iface, const char *what)
 {
-    snprintf(why, why_size, "%s: can't %s: %s", iface, what, strerror(errno));
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, why_size, "%s: can't %s: %s", iface, what, strerror(errno));
 }
 
 static int control_socket(void)
@@ -69,27 +68,21 @@ static int judge(int fd, const char *iface, char *why, size_t why_size)
 {
     char address[INET6_ADDRSTRLEN];
     struct ifreq r;
-    if (!iface_may_be_declared(iface) || !strncmp(iface, "vif", 3)) {
-        snprintf(why, why_size,
-                 "%s is an environment's or a guest's own: name an interface of the host", iface);
-        return VI_EINVAL;
-    }
+    if (!iface_may_be_declared(iface) || !strncmp(iface, "vif", 3))
+        return vi_fail(VI_EINVAL, why, why_size,
+                       "%s is an environment's or a guest's own: name an interface of the host",
+                       iface);
     request(&r, iface);
-    if (ioctl(fd, SIOCGIFHWADDR, &r)) {
-        snprintf(why, why_size, "there is no interface %s", iface);
-        return VI_ENOTFOUND;
-    }
-    if (r.ifr_hwaddr.sa_family != ARPHRD_ETHER) {
-        snprintf(why, why_size, "%s is no Ethernet interface", iface);
-        return VI_EINVAL;
-    }
-    if (has_address(iface, address, sizeof address)) {
-        snprintf(why, why_size,
-                 "%s has this host's address %s, but an attached interface may have none; use "
-                 "another interface",
-                 iface, address);
-        return VI_ESTATE;
-    }
+    if (ioctl(fd, SIOCGIFHWADDR, &r))
+        return vi_fail(VI_ENOTFOUND, why, why_size, "there is no interface %s", iface);
+    if (r.ifr_hwaddr.sa_family != ARPHRD_ETHER)
+        return vi_fail(VI_EINVAL, why, why_size, "%s is no Ethernet interface", iface);
+    if (has_address(iface, address, sizeof address))
+        return vi_fail(
+            VI_ESTATE, why, why_size,
+            "%s has this host's address %s, but an attached interface may have none; use "
+            "another interface",
+            iface, address);
     return 0;
 }
 
@@ -169,8 +162,7 @@ int agent_iface_join(const char *iface, const char *bridge, char *why, size_t wh
         return 0;
     if (errno != EBUSY)
         return say(why, why_size, iface, "put it into the bridge");
-    snprintf(why, why_size, "%s is in another bridge", iface);
-    return VI_ESTATE;
+    return vi_fail(VI_ESTATE, why, why_size, "%s is in another bridge", iface);
 }
 
 int agent_iface_part(const char *iface, const char *bridge, char *why, size_t why_size)

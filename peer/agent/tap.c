@@ -17,7 +17,7 @@
 
 #include "peer/agent/firewall.h"
 #include "peer/agent/links.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define PORTS_MAX 1024
 
@@ -33,8 +33,7 @@ void agent_tap_name(const struct vi_id *e, char out[AGENT_IFNAME])
 
 static int say_errno(char *why, size_t why_size, const char *name, const char *what)
 {
-    snprintf(why, why_size, "%s: can't %s: %s", name, what, strerror(errno));
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, why_size, "%s: can't %s: %s", name, what, strerror(errno));
 }
 
 static int control_socket(char *why, size_t why_size)

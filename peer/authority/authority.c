@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
 
@@ -81,10 +81,8 @@ int authority_open(struct daemon *d, char *why, size_t cap)
     d->keyring->kept = kept_cert;
     for (unsigned i = 0; i < 3; i++) {
         struct loading l = {d, order[i]};
-        if (store_each(d->store, STORE_STATEMENT, load_one, &l)) {
-            snprintf(why, cap, "%s", store_error(d->store));
-            return VI_EIO;
-        }
+        if (store_each(d->store, STORE_STATEMENT, load_one, &l))
+            return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
     }
     (void)keyring_tick(d->keyring, vi_clock_wall());
     /* The certificate names its authority. The file `authority.pub` may still be the older one's if

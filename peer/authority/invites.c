@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "peer/base/codec.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define CERT_LIFE (365 * 24 * VI_HOUR)
 
@@ -129,36 +129,29 @@ int invites_make(struct invites *v, struct vi_rng *rng, vi_time wall, unsigned u
 {
     struct token t = {.seeds = 1};
     struct invite *i;
-    if (!v->me->has_delegation || !(v->me->delegation.caps & CERT_ADMIT)) {
-        snprintf(why, cap,
-                 "this host may not admit others; run `violin invite` on one that may "
-                 "(`violin members` shows who has the capability `admit`)");
-        return VI_EAUTH;
-    }
-    if (cert_delegation_verify(&v->me->delegation, v->me->cert.domain, v->me->authority, wall)) {
-        snprintf(why, cap,
-                 "this host's right to admit has ended, or this host has no certificate of the new "
-                 "authority yet; `violin cert` says more");
-        return VI_EAUTH;
-    }
+    if (!v->me->has_delegation || !(v->me->delegation.caps & CERT_ADMIT))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "this host may not admit others; run `violin invite` on one that may "
+                       "(`violin members` shows who has the capability `admit`)");
+    if (cert_delegation_verify(&v->me->delegation, v->me->cert.domain, v->me->authority, wall))
+        return vi_fail(
+            VI_EAUTH, why, cap,
+            "this host's right to admit has ended, or this host has no certificate of the new "
+            "authority yet; `violin cert` says more");
     if (uses == 0 || uses > INVITE_USES_MAX || strlen(address) > SEED_ADDR_MAX)
         return VI_EINVAL;
     i = place(v, wall);
-    if (!i) {
-        snprintf(why, cap, "%d invitations are open; wait until one is used or expires",
-                 INVITES_MAX);
-        return VI_EFULL;
-    }
+    if (!i)
+        return vi_fail(VI_EFULL, why, cap,
+                       "%d invitations are open; wait until one is used or expires", INVITES_MAX);
     memset(i, 0, sizeof *i);
     vi_rng_id(rng, &i->id);
     vi_rng_bytes(rng, i->secret, sizeof i->secret);
     i->uses = uses;
     i->operates = operates;
     i->expires = wall + ttl;
-    if (save(v, i)) {
-        snprintf(why, cap, "%s", store_error(v->store));
-        return VI_EIO;
-    }
+    if (save(v, i))
+        return vi_fail(VI_EIO, why, cap, "%s", store_error(v->store));
     i->open = true;
     t.id = i->id;
     memcpy(t.domain, v->me->cert.domain, sizeof t.domain);

@@ -17,7 +17,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 static const char no_authority[] =
@@ -170,43 +170,36 @@ int authority_revoke(struct daemon *d, const char *who, const char *text, struct
     uint8_t secret[64];
     int err;
     if (!authority_authority(d, secret) &&
-        !keyring_mine(d->keyring, CERT_REVOKE, vi_clock_wall(), NULL)) {
-        snprintf(why, cap,
-                 "this host may not revoke: it has neither the authority's key nor the capability "
-                 "`revoke` (violin delegate)");
-        return VI_EAUTH;
-    }
+        !keyring_mine(d->keyring, CERT_REVOKE, vi_clock_wall(), NULL))
+        return vi_fail(
+            VI_EAUTH, why, cap,
+            "this host may not revoke: it has neither the authority's key nor the capability "
+            "`revoke` (violin delegate)");
     sodium_memzero(secret, sizeof secret);
-    if (strlen(text) > REVOKE_WHY_MAX) {
-        snprintf(why, cap, "the reason (--why) may have at most %d bytes", REVOKE_WHY_MAX);
-        return VI_EINVAL;
-    }
+    if (strlen(text) > REVOKE_WHY_MAX)
+        return vi_fail(VI_EINVAL, why, cap, "the reason (--why) may have at most %d bytes",
+                       REVOKE_WHY_MAX);
     err = find_member(d, who, &w, why, cap);
     if (err)
         return err;
-    if (vi_id_equal(&w.id, &d->me.id)) {
-        snprintf(why, cap, "`%.64s` is this host; revoke it from another host", who);
-        return VI_EINVAL;
-    }
-    if (d->keyring->revoked.n >= REVOKED_MAX) {
-        snprintf(why, cap,
-                 "%d keys are revoked already, and no more can be; begin anew with another "
-                 "authority (violin authority rollover)",
-                 REVOKED_MAX);
-        return VI_EFULL;
-    }
+    if (vi_id_equal(&w.id, &d->me.id))
+        return vi_fail(VI_EINVAL, why, cap, "`%.64s` is this host; revoke it from another host",
+                       who);
+    if (d->keyring->revoked.n >= REVOKED_MAX)
+        return vi_fail(VI_EFULL, why, cap,
+                       "%d keys are revoked already, and no more can be; begin anew with another "
+                       "authority (violin authority rollover)",
+                       REVOKED_MAX);
     memcpy(r.domain, d->me.cert.domain, sizeof r.domain);
     memcpy(r.host, w.host, sizeof r.host);
     memcpy(r.key, w.ed, CERT_KEY);
     memcpy(r.why, text, strlen(text));
     err = say_revocation(d, &r);
-    if (err) {
-        snprintf(why, cap,
-                 err == VI_EINVAL ? "the reason must be text without control characters"
-                                  : "the statement can't be published: %s",
-                 vi_strerror(err));
-        return err;
-    }
+    if (err)
+        return vi_fail(err, why, cap,
+                       err == VI_EINVAL ? "the reason must be text without control characters"
+                                        : "the statement can't be published: %s",
+                       vi_strerror(err));
     *peer = w.id;
     sign_revocations_again(d);
     d->authority->hooks->sign_again(d, false);
@@ -243,10 +236,8 @@ int authority_delegate(struct daemon *d, const char *who, uint32_t caps, vi_time
     struct wanted w;
     uint8_t secret[64];
     int err;
-    if (!authority_authority(d, secret)) {
-        snprintf(why, cap, "%s", no_authority);
-        return VI_EAUTH;
-    }
+    if (!authority_authority(d, secret))
+        return vi_fail(VI_EAUTH, why, cap, "%s", no_authority);
     err = find_member(d, who, &w, why, cap);
     if (caps && ttl == DELEGATION_YEAR)
         caps |= DELEGATION_RENEWS;
@@ -424,16 +415,13 @@ int authority_rollover(struct daemon *d, vi_time overlap, char *why, size_t cap)
     struct rollover r = {.at = vi_clock_wall()};
     uint8_t old[64], next[64], pk[CERT_KEY];
     int err;
-    if (latest(d)) {
-        snprintf(why, cap,
-                 "the last rollover isn't over: retire the old authority first (violin authority "
-                 "retire)");
-        return VI_ESTATE;
-    }
-    if (!authority_authority(d, old)) {
-        snprintf(why, cap, "%s", no_authority);
-        return VI_EAUTH;
-    }
+    if (latest(d))
+        return vi_fail(
+            VI_ESTATE, why, cap,
+            "the last rollover isn't over: retire the old authority first (violin authority "
+            "retire)");
+    if (!authority_authority(d, old))
+        return vi_fail(VI_EAUTH, why, cap, "%s", no_authority);
     memcpy(before, d->keyring->delegations, sizeof before);
     memcpy(r.domain, d->me.cert.domain, sizeof r.domain);
     r.until = r.at + overlap;
@@ -499,28 +487,20 @@ int authority_retire(struct daemon *d, bool force, char *why, size_t cap)
     uint8_t secret[64];
     struct behind x;
     int err;
-    if (!now) {
-        snprintf(
-            why, cap,
+    if (!now)
+        return vi_fail(
+            VI_ESTATE, why, cap,
             "there is no old authority to retire: violin authority rollover makes a new one first");
-        return VI_ESTATE;
-    }
-    if (left_behind(d, &x)) {
-        snprintf(why, cap, "%s", store_error(d->store));
-        return VI_EIO;
-    }
-    if (x.n && !force) {
-        snprintf(
-            why, cap,
+    if (left_behind(d, &x))
+        return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
+    if (x.n && !force)
+        return vi_fail(
+            VI_ESTATE, why, cap,
             "%u member(s) have no certificate of the new authority yet: %s%s; wait, or use --force "
             "(members that are away can still come back)",
             x.n, x.names, x.n > 5 ? ", …" : "");
-        return VI_ESTATE;
-    }
-    if (!authority_authority(d, secret)) {
-        snprintf(why, cap, "%s", no_authority);
-        return VI_EAUTH;
-    }
+    if (!authority_authority(d, secret))
+        return vi_fail(VI_EAUTH, why, cap, "%s", no_authority);
     sign_revocations_again(d);
     r = *now;
     err = rollover_retire(&r, vi_clock_wall(), secret);

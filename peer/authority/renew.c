@@ -15,7 +15,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
 
@@ -89,10 +89,8 @@ static int store_cert(struct daemon *d, const struct cert *c, const uint8_t *byt
                       const uint8_t *authority, char *why, size_t cap)
 {
     (void)c;
-    if (store_would_stall(d->store)) {
-        snprintf(why, cap, "%s", store_error(d->store));
-        return VI_EIO;
-    }
+    if (store_would_stall(d->store))
+        return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
 
     int err = identity_write_file(d->cfg.state_dir, "cert", bytes, len, why, cap);
     if (!err && memcmp(authority, d->me.authority, CERT_KEY))
@@ -371,14 +369,10 @@ void authority_renew_turn(struct daemon *d, vi_time now)
 
 int authority_renew_now(struct daemon *d, struct rpc_call *call, char *why, size_t cap)
 {
-    if (d->authority->waiting) {
-        snprintf(why, cap, "a renewal is already under way; wait for its end");
-        return VI_EEXIST;
-    }
-    if (keyring_revoked(d->keyring, &d->me.id)) {
-        snprintf(why, cap, "this host was revoked; `violin status` says more");
-        return VI_EREFUSED;
-    }
+    if (d->authority->waiting)
+        return vi_fail(VI_EEXIST, why, cap, "a renewal is already under way; wait for its end");
+    if (keyring_revoked(d->keyring, &d->me.id))
+        return vi_fail(VI_EREFUSED, why, cap, "this host was revoked; `violin status` says more");
     d->authority->waiting = call;
     d->authority->forced = true;
     if (!d->authority->asking)

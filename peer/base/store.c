@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/stall.h"
 
 #define BUSY_MS      5000          /* that the other connection's write may take */
@@ -387,10 +387,8 @@ static int open_with(int (*how)(struct store *), struct store **out, const char 
     struct store *s = calloc(1, sizeof *s);
     int err;
     *out = NULL;
-    if (!s) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!s)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     if ((size_t)snprintf(s->path, sizeof s->path, "%s/violin.db", dir) >= sizeof s->path) {
         snprintf(why, cap, "state-dir: the path is too long");
         free(s);

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/daemon/rpc_fields.h"
 
 #define WHY         400
@@ -27,11 +27,10 @@ static int check_state(struct daemon *d, const struct disk_info *k, char why[WHY
     const char *name = k->record.name;
     const struct hv_guest *guest = host_disk_guest(d, &k->record.id);
 
-    if (!host_recovered(d)) {
-        snprintf(why, WHY,
-                 "this host doesn't know yet which migrations aren't over: try again in a moment");
-        return VI_EAGAIN;
-    }
+    if (!host_recovered(d))
+        return vi_fail(
+            VI_EAGAIN, why, WHY,
+            "this host doesn't know yet which migrations aren't over: try again in a moment");
     if (handover_has_disk(d->handovers, &k->record.id))
         snprintf(why, WHY,
                  "%s is migrating: wait until it has arrived (see `violin handover list`)", name);
@@ -56,34 +55,28 @@ static int check_size(struct daemon *d, const struct disk_info *k, uint64_t sect
     char advice[DISK_ADVICE];
 
     room = room > promised ? room - promised : 0;
-    if (sectors < r->sectors) {
-        snprintf(why, WHY, "%s has %llu MiB, and a disk never shrinks: give its new, larger size",
-                 r->name, (unsigned long long)r->sectors / SECTORS_MIB);
-        return VI_EINVAL;
-    }
-    if (sectors > r->sectors && (k->direct || (!k->in_file && sectors > k->capacity))) {
-        snprintf(why, WHY, "Violin can't enlarge %s%s: %s, and %s", r->name,
-                 k->direct ? ", which its guest uses directly" : "",
-                 disk_growth_advice(r, sectors, advice),
-                 k->direct || disk_is_qcow2(r) ? "Violin notices the new size"
-                                               : "then repeat this command");
-        return VI_EUNSUPPORTED;
-    }
-    if (!r->below[0] && sectors > k->capacity + room) {
-        snprintf(why, WHY, "%s needs %llu MiB more, and `disk-folder` has room for %llu MiB",
-                 r->name, (unsigned long long)(sectors - k->capacity) / SECTORS_MIB,
-                 (unsigned long long)room / SECTORS_MIB);
-        return VI_EFULL;
-    }
+    if (sectors < r->sectors)
+        return vi_fail(VI_EINVAL, why, WHY,
+                       "%s has %llu MiB, and a disk never shrinks: give its new, larger size",
+                       r->name, (unsigned long long)r->sectors / SECTORS_MIB);
+    if (sectors > r->sectors && (k->direct || (!k->in_file && sectors > k->capacity)))
+        return vi_fail(VI_EUNSUPPORTED, why, WHY, "Violin can't enlarge %s%s: %s, and %s", r->name,
+                       k->direct ? ", which its guest uses directly" : "",
+                       disk_growth_advice(r, sectors, advice),
+                       k->direct || disk_is_qcow2(r) ? "Violin notices the new size"
+                                                     : "then repeat this command");
+    if (!r->below[0] && sectors > k->capacity + room)
+        return vi_fail(VI_EFULL, why, WHY,
+                       "%s needs %llu MiB more, and `disk-folder` has room for %llu MiB", r->name,
+                       (unsigned long long)(sectors - k->capacity) / SECTORS_MIB,
+                       (unsigned long long)room / SECTORS_MIB);
     return 0;
 }
 
 static int check(struct daemon *d, const struct disk_info *k, uint64_t sectors, char why[WHY])
 {
-    if (!k) {
-        snprintf(why, WHY, "the disk was removed meanwhile");
-        return VI_ENOTFOUND;
-    }
+    if (!k)
+        return vi_fail(VI_ENOTFOUND, why, WHY, "the disk was removed meanwhile");
     int err = check_state(d, k, why);
     return err ? err : check_size(d, k, sectors, why);
 }

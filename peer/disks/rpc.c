@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/standby/standby.h"
@@ -20,8 +20,7 @@ int disks_rpc_open(struct daemon *d, char *why, size_t cap)
     d->disk_orders = calloc(1, sizeof *d->disk_orders);
     if (d->disk_orders)
         return 0;
-    snprintf(why, cap, "out of memory");
-    return VI_ENOMEM;
+    return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 }
 
 void disks_rpc_free(struct daemon *d)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/envmove/quota.h"
 #include "peer/base/log.h"
 
@@ -223,10 +223,8 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, doub
     struct policy_needs needs = {.kb = kb, .pct = pct};
     uint64_t promised_kb;
     double promised_pct;
-    if (!host_hypervisor_there(d) || !host_recovered(d)) {
-        snprintf(why, cap, "this host's hypervisor can't be reached");
-        return VI_EAGAIN;
-    }
+    if (!host_hypervisor_there(d) || !host_recovered(d))
+        return vi_fail(VI_EAGAIN, why, cap, "this host's hypervisor can't be reached");
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &promised_kb, &promised_pct);
     return policy_can_take(d->policy, &needs, promised_kb + leased_kb, promised_pct + leased_pct, 0,
                            why, cap);
@@ -287,10 +285,8 @@ int envmove_open(struct daemon *d, char *why, size_t cap)
         d->envmove->core = envmoves_new(&c, &d->rng, daemon_now());
         d->envmove->quotas = quotas_new();
     }
-    if (!d->envmove || !d->envmove->core || !d->envmove->quotas) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->envmove || !d->envmove->core || !d->envmove->quotas)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     return 0;
 }
 

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "peer/base/codec.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/allowed.h"
 
 /* What the store has, once this host knows more than the definition says. */
@@ -116,34 +116,29 @@ void envs_pin_apart(struct daemon *d, struct hv_guest *guests, unsigned n)
 int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap)
 {
     const struct env *had = envs_by_declared(d, bridge);
-    if (!iface_may_be_declared(bridge)) {
-        snprintf(why, cap,
-                 "`%.40s` can't be declared: name a bridge as the guests' files do, without "
-                 "quotes, but none of "
-                 "Violin's own, and no trunk of several VLANs",
-                 bridge);
-        return VI_EINVAL;
-    }
-    if (!envs_bridge_allowed(d, bridge)) {
-        snprintf(why, cap,
-                 "`%s` isn't in this host's `lan-bridges`: add it in violin.conf, and use `violin "
-                 "config reload`",
-                 bridge);
-        return VI_EREFUSED;
-    }
-    if (had && had->lan.proved) {
-        snprintf(why, cap, "the guests on `%s` are the environment %s already", bridge,
-                 had->def.name);
-        return VI_ESTATE;
-    }
+    if (!iface_may_be_declared(bridge))
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`%.40s` can't be declared: name a bridge as the guests' files do, without "
+                       "quotes, but none of "
+                       "Violin's own, and no trunk of several VLANs",
+                       bridge);
+    if (!envs_bridge_allowed(d, bridge))
+        return vi_fail(
+            VI_EREFUSED, why, cap,
+            "`%s` isn't in this host's `lan-bridges`: add it in violin.conf, and use `violin "
+            "config reload`",
+            bridge);
+    if (had && had->lan.proved)
+        return vi_fail(VI_ESTATE, why, cap, "the guests on `%s` are the environment %s already",
+                       bridge, had->def.name);
     if (strcmp(bridge, IFACE_NO_BRIDGE) != 0 && !iface_may_be_bridge(bridge)) {
         char there[64];
         iface_list_bridges(there, sizeof there);
-        snprintf(why, cap,
-                 "this host has no bridge `%s`%s%s: use a bridge that `violin guests` names, or "
-                 "give the command on a host that has it",
-                 bridge, there[0] ? ", but " : "", there);
-        return VI_ENOTFOUND;
+        return vi_fail(
+            VI_ENOTFOUND, why, cap,
+            "this host has no bridge `%s`%s%s: use a bridge that `violin guests` names, or "
+            "give the command on a host that has it",
+            bridge, there[0] ? ", but " : "", there);
     }
     return 0;
 }

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/host/witness.h"
 
@@ -340,10 +340,9 @@ int envs_may_sign(const struct daemon *d, char *why, size_t cap)
 {
     if (d->me.cert.caps & CERT_ENV)
         return 0;
-    snprintf(why, cap,
-             "this host may not change environments: use one whose certificate has the "
-             "capability `env`");
-    return VI_EAUTH;
+    return vi_fail(VI_EAUTH, why, cap,
+                   "this host may not change environments: use one whose certificate has the "
+                   "capability `env`");
 }
 
 /* Signs a new version of a definition, stores it and gives it to the gossip. */
@@ -355,34 +354,27 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
     int n, err = envs_may_sign(d, why, cap);
     if (err)
         return err;
-    if (e && e->removed) {
-        snprintf(why, cap, "%s was removed, and stays only until its guests on this host are gone",
-                 def->name);
-        return VI_ESTATE;
-    }
-    if (bridge_is_taken(d, def)) {
-        snprintf(why, cap, "its bridge would have the name of another one: choose another name");
-        return VI_EEXIST;
-    }
+    if (e && e->removed)
+        return vi_fail(VI_ESTATE, why, cap,
+                       "%s was removed, and stays only until its guests on this host are gone",
+                       def->name);
+    if (bridge_is_taken(d, def))
+        return vi_fail(VI_EEXIST, why, cap,
+                       "its bridge would have the name of another one: choose another name");
     if (cert_encode(&d->me.cert, def->cert, sizeof def->cert, &len))
         return VI_EINVAL;
     def->cert_len = (unsigned)len;
     def->version += CHANGE_COUNTS;
     n = env_definition_encode(def, d->me.ed_sk, b, sizeof b);
-    if (n < 0) {
-        snprintf(why, cap, "the environment's definition is too long: %s", vi_strerror(n));
-        return n;
-    }
-    if (store_put(d->store, STORE_RECORD, &def->id, b, (size_t)n)) {
-        snprintf(why, cap, "%s", store_error(d->store));
-        return VI_EIO;
-    }
+    if (n < 0)
+        return vi_fail(n, why, cap, "the environment's definition is too long: %s", vi_strerror(n));
+    if (store_put(d->store, STORE_RECORD, &def->id, b, (size_t)n))
+        return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
     err = net_gossip_record(d, ENV_RECORD_DEFINITION, &def->id, &d->me.id, def->version, b,
                             (size_t)n);
-    if (err) {
-        snprintf(why, cap, "the environment's definition can't be published: %s", vi_strerror(err));
-        return err;
-    }
+    if (err)
+        return vi_fail(err, why, cap, "the environment's definition can't be published: %s",
+                       vi_strerror(err));
     take_definition(d, def);
     return 0;
 }
@@ -444,25 +436,22 @@ static int check_new(struct daemon *d, const char *name, unsigned shares, char *
 {
     const struct env *e;
     char bridge[ENV_BRIDGE_MAX];
-    if (!env_name_valid(name)) {
-        snprintf(why, cap,
-                 "`%.40s` can't be an environment's name: use 1 to %d letters, digits, `.`, `_` "
-                 "and `-`, and begin with a letter or digit",
-                 name, ENV_NAME_MAX - 1);
-        return VI_EINVAL;
-    }
-    if (shares == 0 || shares > ENV_SHARES_MAX) {
-        snprintf(why, cap, "%u is not a number of CPU shares: use 1 to %d", shares, ENV_SHARES_MAX);
-        return VI_EINVAL;
-    }
+    if (!env_name_valid(name))
+        return vi_fail(
+            VI_EINVAL, why, cap,
+            "`%.40s` can't be an environment's name: use 1 to %d letters, digits, `.`, `_` "
+            "and `-`, and begin with a letter or digit",
+            name, ENV_NAME_MAX - 1);
+    if (shares == 0 || shares > ENV_SHARES_MAX)
+        return vi_fail(VI_EINVAL, why, cap, "%u is not a number of CPU shares: use 1 to %d", shares,
+                       ENV_SHARES_MAX);
     e = envs_by_name(d, name);
-    if (e && !e->removed && !strcmp(e->def.home, d->me.cert.domain)) {
-        snprintf(why, cap,
-                 "there is an environment `%s` already, with the bridge %s: use that one, or "
-                 "another name",
-                 name, e->def.bridge[0] ? e->def.bridge : env_bridge_name(&e->def.id, bridge));
-        return VI_EEXIST;
-    }
+    if (e && !e->removed && !strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(VI_EEXIST, why, cap,
+                       "there is an environment `%s` already, with the bridge %s: use that one, or "
+                       "another name",
+                       name,
+                       e->def.bridge[0] ? e->def.bridge : env_bridge_name(&e->def.id, bridge));
     return has_room(d, why, cap) ? 0 : VI_EFULL;
 }
 
@@ -471,10 +460,9 @@ static int create(struct daemon *d, const char *name, unsigned shares, bool stri
 {
     static struct env_definition def;
     int err = check_new(d, name, shares, why, cap);
-    if (!err && bridge[0] && strict) {
-        snprintf(why, cap, "an existing bridge can't be strict: Violin doesn't see its frames");
-        err = VI_EINVAL;
-    }
+    if (!err && bridge[0] && strict)
+        err = vi_fail(VI_EINVAL, why, cap,
+                      "an existing bridge can't be strict: Violin doesn't see its frames");
     if (!err && bridge[0])
         err = envs_may_declare(d, bridge, why, cap);
     if (err)
@@ -515,40 +503,33 @@ int envs_allow(struct daemon *d, const char *name, const char *domain, bool allo
     struct env *e = envs_by_name(d, name);
     static struct env_definition def;
     unsigned at;
-    if (!e) {
-        snprintf(why, cap, "there is no environment `%.40s`: `violin env list` shows them", name);
-        return VI_ENOTFOUND;
-    }
-    if (!cert_name_ok(domain) || !strcmp(domain, e->def.home)) {
-        snprintf(why, cap, "`%.64s` is not the name of another domain: `violin domains` shows them",
-                 domain);
-        return VI_EINVAL;
-    }
-    if (strcmp(e->def.home, d->me.cert.domain)) {
-        snprintf(why, cap,
-                 "%s belongs to the domain %s: only that domain allows and denies it others",
-                 e->def.name, e->def.home);
-        return VI_EAUTH;
-    }
-    if (allow && env_is_cardless(&e->def)) {
-        snprintf(why, cap,
-                 "the guests of %s stay in this domain: without a network card, another one "
-                 "couldn't tell them from its own",
-                 e->def.name);
-        return VI_EUNSUPPORTED;
-    }
+    if (!e)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no environment `%.40s`: `violin env list` shows them", name);
+    if (!cert_name_ok(domain) || !strcmp(domain, e->def.home))
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`%.64s` is not the name of another domain: `violin domains` shows them",
+                       domain);
+    if (strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s belongs to the domain %s: only that domain allows and denies it others",
+                       e->def.name, e->def.home);
+    if (allow && env_is_cardless(&e->def))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "the guests of %s stay in this domain: without a network card, another one "
+                       "couldn't tell them from its own",
+                       e->def.name);
     def = e->def;
     for (at = 0; at < def.n_allowed && strcmp(def.allowed[at], domain); at++)
         ;
     if (allow == (at < def.n_allowed))
         return 0; /* nothing changes */
-    if (allow && def.n_allowed == ENV_ALLOWED) {
-        snprintf(why, cap,
-                 "%s is allowed in %d other domains already, which is the most: use `violin env "
-                 "deny` first",
-                 e->def.name, ENV_ALLOWED);
-        return VI_EFULL;
-    }
+    if (allow && def.n_allowed == ENV_ALLOWED)
+        return vi_fail(
+            VI_EFULL, why, cap,
+            "%s is allowed in %d other domains already, which is the most: use `violin env "
+            "deny` first",
+            e->def.name, ENV_ALLOWED);
     if (allow)
         snprintf(def.allowed[def.n_allowed++], sizeof def.allowed[0], "%s", domain);
     else
@@ -561,15 +542,13 @@ int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why
 {
     struct env *e = envs_by_name(d, name);
     static struct env_definition def;
-    if (!e) {
-        snprintf(why, cap, "there is no environment `%.40s`: `violin env list` shows them", name);
-        return VI_ENOTFOUND;
-    }
-    if (strcmp(e->def.home, d->me.cert.domain)) {
-        snprintf(why, cap, "%s belongs to the domain %s: only that domain limits it", e->def.name,
-                 e->def.home);
-        return VI_EAUTH;
-    }
+    if (!e)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no environment `%.40s`: `violin env list` shows them", name);
+    if (strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s belongs to the domain %s: only that domain limits it", e->def.name,
+                       e->def.home);
     def = e->def;
     def.bandwidth = bandwidth;
     return def.bandwidth == e->def.bandwidth ? 0 : publish(d, &def, why, cap);
@@ -579,24 +558,22 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
 {
     const struct env *e = envs_to_remove(d, name);
     static struct env_definition def;
-    if (!e) {
-        snprintf(why, cap, "there is no environment `%.40s`: `violin env list` shows them", name);
-        return VI_ENOTFOUND;
-    }
-    if (strcmp(e->def.home, d->me.cert.domain) && d->envs->hooks->foreign.known(d, e->def.home)) {
-        snprintf(why, cap, "%s belongs to the domain %s: only that domain removes it", e->def.name,
-                 e->def.home);
-        return VI_EAUTH;
-    }
+    if (!e)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no environment `%.40s`: `violin env list` shows them", name);
+    if (strcmp(e->def.home, d->me.cert.domain) && d->envs->hooks->foreign.known(d, e->def.home))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s belongs to the domain %s: only that domain removes it", e->def.name,
+                       e->def.home);
     if (e->def.bridge[0] && !e->kept) {
         if (envs_may_undeclare(d, e, why, cap))
             return VI_EREFUSED;
     } else if (e->local_guests || e->n_participants) {
-        snprintf(why, cap,
-                 "%u host(s) have guests of %s, or had them a moment ago: stop those that `violin "
-                 "guests --all` shows, then try again",
-                 e->n_participants + (e->local_guests ? 1 : 0), e->def.name);
-        return VI_ESTATE;
+        return vi_fail(
+            VI_ESTATE, why, cap,
+            "%u host(s) have guests of %s, or had them a moment ago: stop those that `violin "
+            "guests --all` shows, then try again",
+            e->n_participants + (e->local_guests ? 1 : 0), e->def.name);
     }
     def = e->def;
     def.removed = true;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 void envs_migration_came(struct daemon *d, const struct gossip_record *r)
 {
@@ -43,11 +43,10 @@ int envs_set_migration(struct daemon *d, struct env *e, const struct env_migrati
                        size_t cap)
 {
     int err;
-    if (strcmp(e->def.home, d->me.cert.domain)) {
-        snprintf(why, cap, "%s belongs to the domain %s: only that domain says how it migrates",
-                 e->def.name, e->def.home);
-        return VI_EAUTH;
-    }
+    if (strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s belongs to the domain %s: only that domain says how it migrates",
+                       e->def.name, e->def.home);
     err = envs_may_sign(d, why, cap);
     if (err)
         return err;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 static bool same(const struct env_protection *a, const struct env_protection *b)
 {
@@ -64,11 +64,10 @@ static int publish(struct daemon *d, struct env *e, const struct env_protection 
 
 int envs_may_protect(const struct daemon *d, const struct env *e, char *why, size_t cap)
 {
-    if (strcmp(e->def.home, d->me.cert.domain)) {
-        snprintf(why, cap, "%s belongs to the domain %s: only that domain protects it", e->def.name,
-                 e->def.home);
-        return VI_EAUTH;
-    }
+    if (strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s belongs to the domain %s: only that domain protects it", e->def.name,
+                       e->def.home);
     return envs_may_sign(d, why, cap);
 }
 

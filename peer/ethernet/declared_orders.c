@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/daemon/rpc_fields.h"
 
 static const char *state_of(const struct declared *b, const struct env *e)
@@ -77,11 +77,10 @@ static int leave_bridge(struct daemon *d, struct env *e, char *why, size_t cap)
 {
     if (envs_say_migrating(d, e, why, cap))
         return VI_ESTATE;
-    if (e->expecting || (e->protection.on && e->lan.proved && e->lan.guests)) {
-        snprintf(why, cap, "guests on %s are protected or arriving: %s", e->lan.bridge,
-                 e->expecting ? "try again later" : "use `violin env unprotect` first");
-        return VI_ESTATE;
-    }
+    if (e->expecting || (e->protection.on && e->lan.proved && e->lan.guests))
+        return vi_fail(VI_ESTATE, why, cap, "guests on %s are protected or arriving: %s",
+                       e->lan.bridge,
+                       e->expecting ? "try again later" : "use `violin env unprotect` first");
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         if (envs_has_guest(d, e, &host_guests(d)->guest[i]))
             ethernet_withdraw(d, &host_guests(d)->guest[i]);
@@ -93,19 +92,15 @@ static int name_bridge(struct daemon *d, struct env *e, const char *bridge, char
     /* If no other host has the LAN, none can prove it. */
     bool alone = vi_id_equal(&e->def.origin, &d->me.id) && !e->lan.others_have;
     int err;
-    if (!env_is_lan(&e->def) || strcmp(e->def.home, d->me.cert.domain) != 0) {
-        snprintf(why, cap, "%s %s", e->def.name,
-                 env_is_lan(&e->def) ? "is another domain's LAN, and comes over the overlay"
-                                     : "is for guests without a network card");
-        return VI_ESTATE;
-    }
+    if (!env_is_lan(&e->def) || strcmp(e->def.home, d->me.cert.domain) != 0)
+        return vi_fail(VI_ESTATE, why, cap, "%s %s", e->def.name,
+                       env_is_lan(&e->def) ? "is another domain's LAN, and comes over the overlay"
+                                           : "is for guests without a network card");
     if (!strcmp(bridge, e->lan.bridge))
         return 0;
-    if (!strcmp(bridge, IFACE_NO_BRIDGE)) {
-        snprintf(why, cap, "if this host has no bridge for %s, use `violin env detach`",
-                 e->def.name);
-        return VI_EINVAL;
-    }
+    if (!strcmp(bridge, IFACE_NO_BRIDGE))
+        return vi_fail(VI_EINVAL, why, cap,
+                       "if this host has no bridge for %s, use `violin env detach`", e->def.name);
 
     err = bridge[0] ? envs_may_declare(d, bridge, why, cap) : 0;
     if (!err)

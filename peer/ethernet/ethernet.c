@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
 
@@ -116,11 +116,10 @@ int ethernet_open(struct daemon *d, char *why, size_t cap)
     d->ethernet->datapath_wake.data = d;
     d->vswitch = switch_new(&c, daemon_now());
     d->datapath = datapath_start(&p);
-    if (!d->vswitch || !d->datapath) {
-        snprintf(why, cap,
-                 "the data path can't be started: there is not enough memory, or no more threads");
-        return VI_ENOMEM;
-    }
+    if (!d->vswitch || !d->datapath)
+        return vi_fail(
+            VI_ENOMEM, why, cap,
+            "the data path can't be started: there is not enough memory, or no more threads");
     datapath_state(d->datapath, &state);
     if (state.gro)
         mesh_io_joined(d->mesh);

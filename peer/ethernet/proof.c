@@ -11,10 +11,9 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define EVERYBODY     0
 #define OFTEN         (500 * VI_MSEC)
@@ -216,9 +215,9 @@ int ethernet_may_take(struct daemon *d, const struct env *e, const struct vi_id 
         ask(b, e, short_id(from), now);
         declared_send(b, from, &(struct carry_message){.kind = CARRY_ASK, .env = b->env});
     }
-    snprintf(why, cap,
-             "%.24s doesn't answer on %s here: check the cables, or use `violin env detach` on the "
-             "host with the wrong LAN",
-             net_member_name(d, from), b->is.name);
-    return VI_EAGAIN;
+    return vi_fail(
+        VI_EAGAIN, why, cap,
+        "%.24s doesn't answer on %s here: check the cables, or use `violin env detach` on the "
+        "host with the wrong LAN",
+        net_member_name(d, from), b->is.name);
 }

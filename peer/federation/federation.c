@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 /* ---- tables ---- */
@@ -496,10 +496,8 @@ static bool load_view(void *arg, const struct vi_id *key, const void *value, siz
 int federation_open(struct daemon *d, char *why, size_t cap)
 {
     d->federation = calloc(1, sizeof *d->federation);
-    if (!d->federation) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->federation)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     represent_open(d);
     return 0;
 }

@@ -1,11 +1,10 @@
 /* Which domains this one trusts, and what those say about their keys: revocations and rollovers. */
 #include "peer/federation/internal.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 /* How many rollovers of another domain, one after the other, a start can follow. A host that may
@@ -309,13 +308,11 @@ static int state(struct daemon *d, struct federation_trust *t, char *why, size_t
     struct vi_id key;
     size_t len;
     int n, err;
-    if (!may_federate(d)) {
-        snprintf(
-            why, cap,
+    if (!may_federate(d))
+        return vi_fail(
+            VI_EAUTH, why, cap,
             "this host may not speak for the domain; run this on a host that has the capability "
             "`federate`, or give it to this one (violin delegate)");
-        return VI_EAUTH;
-    }
     t->version = (uint64_t)vi_clock_wall();
     if (f && f->used && !strcmp(f->trust.with.domain, t->with.domain) &&
         t->version <= f->trust.version)
@@ -327,16 +324,12 @@ static int state(struct daemon *d, struct federation_trust *t, char *why, size_t
         n = federation_trust_encode(t, d->me.ed_sk, b, sizeof b);
     } while (n < 0 && t->with.seeds > 1 &&
              t->with.seeds--); /* leave out an address if the record is too long; one is enough */
-    if (n < 0) {
-        snprintf(why, cap, "the trust record is too long: %s", vi_strerror(n));
-        return n;
-    }
+    if (n < 0)
+        return vi_fail(n, why, cap, "the trust record is too long: %s", vi_strerror(n));
     federation_domain_key(&key, t->with.domain);
     err = net_gossip_record(d, FEDERATION_RECORD_TRUST, &key, &d->me.id, t->version, b, (size_t)n);
-    if (err) {
-        snprintf(why, cap, "the trust record can't be published: %s", vi_strerror(err));
-        return err;
-    }
+    if (err)
+        return vi_fail(err, why, cap, "the trust record can't be published: %s", vi_strerror(err));
     federation_take_trust(d, b, (size_t)n);
     return 0;
 }
@@ -345,21 +338,17 @@ int federation_federate(struct daemon *d, const struct federation_card *card,
                         const struct federation_limits *limits, char *why, size_t cap)
 {
     struct federation_trust t = {.with = *card, .limits = *limits};
-    if (!strcmp(card->domain, d->me.cert.domain)) {
-        snprintf(
-            why, cap,
+    if (!strcmp(card->domain, d->me.cert.domain))
+        return vi_fail(
+            VI_EINVAL, why, cap,
             "that is this domain's own card, or that of another domain named `%s`; two domains of "
             "one name can't be federated",
             card->domain);
-        return VI_EINVAL;
-    }
-    if (!slot_of(d, card->domain)) {
-        snprintf(why, cap,
-                 "this domain is federated with %d others already; end one of them first "
-                 "(violin unfederate)",
-                 FEDERATION_DOMAINS);
-        return VI_EFULL;
-    }
+    if (!slot_of(d, card->domain))
+        return vi_fail(VI_EFULL, why, cap,
+                       "this domain is federated with %d others already; end one of them first "
+                       "(violin unfederate)",
+                       FEDERATION_DOMAINS);
     return state(d, &t, why, cap);
 }
 
@@ -367,14 +356,12 @@ int federation_unfederate(struct daemon *d, const char *domain, char *why, size_
 {
     struct federation_domain *f = federation_find(d, domain);
     struct federation_trust t;
-    if (!f) {
-        snprintf(
-            why, cap,
+    if (!f)
+        return vi_fail(
+            VI_ENOTFOUND, why, cap,
             "this domain is not federated with `%.64s`; `violin domains` lists those that it is "
             "federated with",
             domain);
-        return VI_ENOTFOUND;
-    }
     t = f->trust;
     t.withdrawn = true;
     memset(&t.limits, 0, sizeof t.limits);

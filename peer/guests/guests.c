@@ -1,11 +1,10 @@
 /* Answers the keeper's questions, and carries out what it decides. */
 #include "peer/guests/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/shared/shared.h"
 #include "policy/survive/survive.h"
 
@@ -90,8 +89,7 @@ int guests_open(struct daemon *d, char *why, size_t cap)
     if (d->guests && d->keeper)
         return 0;
 
-    snprintf(why, cap, "out of memory");
-    return VI_ENOMEM;
+    return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 }
 
 void guests_free(struct daemon *d)

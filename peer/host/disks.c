@@ -1,21 +1,18 @@
 /* Keeps the list of this host's disks up to date by asking the agent for it again and again. */
 #include "peer/host/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define LOOK_EVERY (5 * VI_SEC)
 
 int host_disks_open(struct daemon *d, struct disks *ops, char *why, size_t cap)
 {
     d->host->disks = calloc(1, sizeof *d->host->disks);
-    if (!d->host->disks) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->host->disks)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     d->host->disks->ops = ops;
     return 0;
 }

@@ -2,12 +2,11 @@
  * less often while it answers slowly. Its events only make the next question come sooner. */
 #include "peer/host/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "overlay/overlay.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/doctor/doctor.h"
 #include "policy/survive/survive.h"
@@ -184,12 +183,10 @@ static void enlarge_buffers(void *agent, int tcp, size_t bytes)
 int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
 {
     d->host->agent = agent_client_open(&d->loop, link_fd, on_lost, d);
-    if (!d->host->agent) {
-        snprintf(why, cap,
-                 "there is no connection to the agent: use `violin peer`, which starts this "
-                 "process itself");
-        return VI_EINVAL;
-    }
+    if (!d->host->agent)
+        return vi_fail(VI_EINVAL, why, cap,
+                       "there is no connection to the agent: use `violin peer`, which starts this "
+                       "process itself");
     host_standstill_open(d);
     buffers_are_enlarged_by(enlarge_buffers, d->host->agent);
     d->host->hv = agent_client_hypervisor(d->host->agent);

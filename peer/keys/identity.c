@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 
 static const char key_magic[8] = "violin1";
@@ -22,8 +22,7 @@ struct key_file {
 
 static int complain(char *why, size_t cap, const char *dir, const char *name, const char *what)
 {
-    snprintf(why, cap, "%s/%s: %s", dir, name, what);
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap, "%s/%s: %s", dir, name, what);
 }
 
 int identity_write_file(const char *dir, const char *name, const void *data, size_t len, char *why,
@@ -76,11 +75,12 @@ bool identity_exists(const char *dir)
 
 int identity_bad_cert(const char *dir, const char *name, const char *what, char *why, size_t cap)
 {
-    snprintf(why, cap, "%s/%s: %s; remove `cert` from that folder and use %s, which keeps the keys",
-             dir, name, what,
-             lacks(dir, "authority", F_OK) ? "`violin join TOKEN`"
-                                           : "`violin init --domain NAME` with the domain's name");
-    return VI_EINVAL;
+    return vi_fail(VI_EINVAL, why, cap,
+                   "%s/%s: %s; remove `cert` from that folder and use %s, which keeps the keys",
+                   dir, name, what,
+                   lacks(dir, "authority", F_OK)
+                       ? "`violin join TOKEN`"
+                       : "`violin init --domain NAME` with the domain's name");
 }
 
 /* A file that was copied back as root isn't damaged. */
@@ -213,13 +213,12 @@ int identity_load(struct identity *me, const char *dir, char *why, size_t cap)
     memset(me, 0, sizeof *me);
     if (check_rights(dir, why, cap))
         return VI_EIO;
-    if (!identity_exists(dir)) {
-        snprintf(why, cap,
-                 "%s: this host is in no domain yet; run `violin init --domain NAME` on the first "
-                 "host, `violin join TOKEN` on every other",
-                 dir);
-        return VI_ENOTFOUND;
-    }
+    if (!identity_exists(dir))
+        return vi_fail(
+            VI_ENOTFOUND, why, cap,
+            "%s: this host is in no domain yet; run `violin init --domain NAME` on the first "
+            "host, `violin join TOKEN` on every other",
+            dir);
     err = identity_load_key(me, dir);
     if (err)
         return complain(why, cap, dir, "key",

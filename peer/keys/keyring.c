@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 void keyring_init(struct keyring *k, const struct identity *me, struct trust *trust)
 {
@@ -379,10 +379,8 @@ static int judge_old(const struct keyring *k, const struct cert *old, vi_time wa
     struct cert kept;
     int err;
     cert_peer_id(&peer, old->ed);
-    if (blocklist_find(&k->revoked, &peer)) {
-        snprintf(why, cap, "that host was revoked");
-        return VI_EREFUSED;
-    }
+    if (blocklist_find(&k->revoked, &peer))
+        return vi_fail(VI_EREFUSED, why, cap, "that host was revoked");
     /* A host that may renew others needs nobody's word for itself. */
     if (!memcmp(old->ed, k->me->ed_pk, CERT_KEY) ||
         (excused(k, old, wall) && is_kept(k, &peer, old, &kept)))
@@ -393,12 +391,10 @@ static int judge_old(const struct keyring *k, const struct cert *old, vi_time wa
     else if (err)
         snprintf(why, cap, "that certificate wasn't signed by this domain's authority");
     if (!err && (trust_check(k->trust, old, wall) || issuer_blocked(k, old)) &&
-        !is_kept(k, &peer, old, &kept)) {
-        snprintf(
-            why, cap,
+        !is_kept(k, &peer, old, &kept))
+        err = vi_fail(
+            VI_EAUTH, why, cap,
             "its issuer is no longer trusted, and this host doesn't know the host from before");
-        err = VI_EAUTH;
-    }
     return err;
 }
 
@@ -417,10 +413,8 @@ int keyring_renew(const struct keyring *k, const uint8_t *secret, const struct c
         return cert_issue(out, secret);
     }
     mine = keyring_mine(k, CERT_RENEW, wall, &authority);
-    if (!mine) {
-        snprintf(why, cap, "this host may not renew certificates");
-        return VI_EAUTH;
-    }
+    if (!mine)
+        return vi_fail(VI_EAUTH, why, cap, "this host may not renew certificates");
     memset(out, 0, sizeof *out);
     out->not_before = wall;
     out->not_after = wall + life;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 /* ---- addresses: family, port, IP ---- */
@@ -84,10 +84,8 @@ int net_gossip_open(struct daemon *d, char *why, size_t cap)
     memcpy(c.key, d->me.ed_pk, 32);
     net_gossip_encode_addr(&c.addr, &d->net->own_addr);
     snprintf(c.name, sizeof c.name, "%.*s", GOSSIP_NAME_MAX, d->me.name);
-    if (cert_encode(&d->me.cert, c.cert, sizeof c.cert, &len)) {
-        snprintf(why, cap, "this host's certificate can't be encoded");
-        return VI_EINVAL;
-    }
+    if (cert_encode(&d->me.cert, c.cert, sizeof c.cert, &len))
+        return vi_fail(VI_EINVAL, why, cap, "this host's certificate can't be encoded");
     c.cert_len = (uint16_t)len;
     d->net->hooks->foreign.own_word(d, c.meta);
     c.meta_len = REPRESENTATIVE_META;
@@ -102,11 +100,10 @@ int net_gossip_open(struct daemon *d, char *why, size_t cap)
     c.accept = d->net->hooks->accept;
     c.spent = d->net->hooks->spent;
     d->gossip = gossip_new(&c, &d->rng, daemon_now());
-    if (!d->gossip) {
-        snprintf(why, cap,
-                 "the gossip can't start: out of memory, or `probe-interval` is out of range");
-        return VI_ENOMEM;
-    }
+    if (!d->gossip)
+        return vi_fail(
+            VI_ENOMEM, why, cap,
+            "the gossip can't start: out of memory, or `probe-interval` is out of range");
     return 0;
 }
 

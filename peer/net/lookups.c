@@ -5,7 +5,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 static void on_found(uv_poll_t *p, int status, int events)
 {
@@ -21,10 +21,8 @@ int net_names_open(struct daemon *d, char *why, size_t cap)
 {
     d->net->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     d->net->names = d->net->wake < 0 ? NULL : names_new(netaddr_lookup, d->net->wake);
-    if (!d->net->names || uv_poll_init(&d->loop, &d->net->woken, d->net->wake) < 0) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->net->names || uv_poll_init(&d->loop, &d->net->woken, d->net->wake) < 0)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     d->net->woken.data = d;
     uv_poll_start(&d->net->woken, UV_READABLE, on_found);
     return 0;

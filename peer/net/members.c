@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/base/text.h"
 #include "peer/daemon/rpc_fields.h"
@@ -19,8 +19,7 @@ int net_members_open(struct daemon *d, char *why, size_t cap)
     d->net->doubts = doubts_new(DOUBTED_MOST);
     if (d->net->doubts)
         return 0;
-    snprintf(why, cap, "out of memory");
-    return VI_ENOMEM;
+    return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 }
 
 const char *net_member_name(struct daemon *d, const struct vi_id *peer)

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/net/dial.h"
 #include "peer/config/config.h"
@@ -151,10 +151,8 @@ int net_mesh_open(struct daemon *d, char *why, size_t cap)
     d->mesh = mesh_io_open(&d->loop, d->net->udp.control, d->net->udp.first, &cfg, &d->rng, &hooks);
     d->calls = calls_new(&call_hooks, &d->rng);
     d->gathers = gathers_new(d->calls);
-    if (!d->mesh || !d->calls || !d->gathers) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->mesh || !d->calls || !d->gathers)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     if (net_is_copy(d))
         mesh_io_mute(d->mesh);
     return 0;

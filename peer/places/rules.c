@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/daemon/rpc_fields.h"
 
 #define ORDER_HOLDS VI_MIN /* how long an order to accept a guest against a rule is valid */
@@ -294,10 +294,8 @@ static int publish(struct daemon *d, struct env *e, struct env_rules *page, char
     if (n < 0)
         return n;
     err = net_gossip_record(d, ENV_RECORD_RULES, &key, &d->me.id, page->version, b, (size_t)n);
-    if (err) {
-        snprintf(why, cap, "the rules can't be published: %s", vi_strerror(err));
-        return err;
-    }
+    if (err)
+        return vi_fail(err, why, cap, "the rules can't be published: %s", vi_strerror(err));
     if (store_put(d->store, STORE_RECORD, &key, b, (size_t)n))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
     places_rules_reload(d, e);
@@ -319,17 +317,16 @@ static struct env *ours(struct daemon *d, const char *name, char *why, size_t ca
     struct env *e = envs_by_name(d, name);
     *err = 0;
     if (!e) {
-        snprintf(why, cap, "there is no environment `%.40s`: `violin env list` shows them", name);
-        *err = VI_ENOTFOUND;
+        *err = vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no environment `%.40s`: `violin env list` shows them", name);
     } else if (strcmp(e->def.home, d->me.cert.domain)) {
-        snprintf(why, cap, "%s belongs to the domain %s: only that domain makes rules for it",
-                 e->def.name, e->def.home);
-        *err = VI_EAUTH;
+        *err = vi_fail(VI_EAUTH, why, cap,
+                       "%s belongs to the domain %s: only that domain makes rules for it",
+                       e->def.name, e->def.home);
     } else if (!(d->me.cert.caps & CERT_ENV)) {
-        snprintf(why, cap,
-                 "this host may not change environments: use one whose certificate has the "
-                 "capability `env`");
-        *err = VI_EAUTH;
+        *err = vi_fail(VI_EAUTH, why, cap,
+                       "this host may not change environments: use one whose certificate has the "
+                       "capability `env`");
     }
     return *err ? NULL : e;
 }

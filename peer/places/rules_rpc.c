@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/daemon/rpc_fields.h"
 
 #define NAME_MAX_LEN 64 /* bytes of a guest's name, with NUL */
@@ -130,19 +130,16 @@ static void made(void *state)
     char why[300] = "";
     int err = 0;
     for (unsigned i = 0; i < m->rule.n && !err; i++)
-        if (!m->known[i]) {
-            err = VI_ENOTFOUND;
-            snprintf(why, sizeof why,
-                     "no guest `%s` of %s is known: use its UUID, which `violin env show` has",
-                     m->name[i], m->env);
-        }
+        if (!m->known[i])
+            err = vi_fail(VI_ENOTFOUND, why, sizeof why,
+                          "no guest `%s` of %s is known: use its UUID, which `violin env show` has",
+                          m->name[i], m->env);
     for (unsigned i = 1; i < m->rule.n && !err; i++)
         for (unsigned k = 0; k < i && !err; k++)
-            if (!memcmp(m->rule.guest[i], m->rule.guest[k], POLICY_RULE_TAG)) {
-                err = VI_EINVAL;
-                snprintf(why, sizeof why, "`%s` and `%s` are the same guest: name each guest once",
-                         m->name[k], m->name[i]);
-            }
+            if (!memcmp(m->rule.guest[i], m->rule.guest[k], POLICY_RULE_TAG))
+                err = vi_fail(VI_EINVAL, why, sizeof why,
+                              "`%s` and `%s` are the same guest: name each guest once", m->name[k],
+                              m->name[i]);
     if (!err && !has_rule(m->d, m->env, &m->rule))
         err = places_rules_add(m->d, m->env, &m->rule, why, sizeof why);
     if (err)
@@ -256,21 +253,16 @@ static int read_rule(struct making *m, const char *kind, const char *host, struc
     for (unsigned k = POLICY_RULE_SPREAD; k <= POLICY_RULE_NEVER; k++)
         if (!strcmp(kind, policy_rule_kind_text((enum policy_rule_kind)k)))
             m->rule.kind = (enum policy_rule_kind)k;
-    if (!m->rule.kind) {
-        snprintf(why, cap, "`%s` is not a kind of rule: use `spread`, `together`, `pin` or `never`",
-                 kind);
-        return VI_EINVAL;
-    }
+    if (!m->rule.kind)
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`%s` is not a kind of rule: use `spread`, `together`, `pin` or `never`",
+                       kind);
     one = m->rule.kind == POLICY_RULE_PIN || m->rule.kind == POLICY_RULE_NEVER;
-    if (!read_guests(params, m) || (one ? m->rule.n != 1 : m->rule.n < 2)) {
-        snprintf(why, cap, one ? "`%s` needs exactly one guest" : "`%s` needs 2 to 16 guests",
-                 kind);
-        return VI_EINVAL;
-    }
-    if (one && !host[0]) {
-        snprintf(why, cap, "`%s` needs a host after the guest", kind);
-        return VI_EINVAL;
-    }
+    if (!read_guests(params, m) || (one ? m->rule.n != 1 : m->rule.n < 2))
+        return vi_fail(VI_EINVAL, why, cap,
+                       one ? "`%s` needs exactly one guest" : "`%s` needs 2 to 16 guests", kind);
+    if (one && !host[0])
+        return vi_fail(VI_EINVAL, why, cap, "`%s` needs a host after the guest", kind);
     return one ? net_member_by_name(m->d, m->call, host, &m->rule.host) : 0;
 }
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/envmove/quota.h"
 #include "peer/ethernet/ethernet.h"
 #include "peer/host/witness.h"
@@ -24,20 +24,16 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
     bool foreign = !net_is_member(d, from);
     for (unsigned i = 0; i < desc->n_vifs || i == 0; i++) {
         const struct env *e = envs_by_id(d, &desc->vifs[i].environment);
-        if (!e || (foreign && !vi_id_equal(&e->def.id, &g->env))) {
-            snprintf(why, HANDOVER_WHY, "the environment of its interface %u isn't known here", i);
-            return VI_ENOTFOUND;
-        }
-        if (g->off != HANDOVER_STAYS_OFF && e->local_guests >= SWITCH_LOCAL_MACS) {
-            snprintf(why, HANDOVER_WHY, "this host has %d guests of %.40s, which is the most",
-                     SWITCH_LOCAL_MACS, e->def.name);
-            return VI_EFULL;
-        }
-        if (!e->open) {
-            snprintf(why, HANDOVER_WHY,
-                     "its environment isn't ready here yet; try again in a few seconds");
-            return VI_EAGAIN;
-        }
+        if (!e || (foreign && !vi_id_equal(&e->def.id, &g->env)))
+            return vi_fail(VI_ENOTFOUND, why, HANDOVER_WHY,
+                           "the environment of its interface %u isn't known here", i);
+        if (g->off != HANDOVER_STAYS_OFF && e->local_guests >= SWITCH_LOCAL_MACS)
+            return vi_fail(VI_EFULL, why, HANDOVER_WHY,
+                           "this host has %d guests of %.40s, which is the most", SWITCH_LOCAL_MACS,
+                           e->def.name);
+        if (!e->open)
+            return vi_fail(VI_EAGAIN, why, HANDOVER_WHY,
+                           "its environment isn't ready here yet; try again in a few seconds");
         if (ethernet_may_take(d, e, from, offered, why, HANDOVER_WHY))
             return VI_EAGAIN;
     }
@@ -109,56 +105,43 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     const char *against = g->off ? against_off(d, g, from, desc) : NULL;
     bool leased;
     int err;
-    if (host_witness_only(d)) {
-        snprintf(why, HANDOVER_WHY, "this host " HOST_WITNESS_ONLY);
-        return VI_EREFUSED;
-    }
-    if (against) {
-        snprintf(why, HANDOVER_WHY, "%s", against);
-        return VI_EREFUSED;
-    }
+    if (host_witness_only(d))
+        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "this host " HOST_WITNESS_ONLY);
+    if (against)
+        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "%s", against);
     if (needs.kb < desc->target_kb) /* what it will really take */
         needs.kb = desc->target_kb;
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &kb, &pct);
     policy_promised(d->policy, daemon_now(), from, &kb, &pct);
-    if (envmove_admit(d, &g->uuid, from, &needs, &kb, &pct, &leased)) {
-        snprintf(why, HANDOVER_WHY,
-                 "the guest is of another domain, which has not asked for room for it first");
-        return VI_EREFUSED;
-    }
+    if (envmove_admit(d, &g->uuid, from, &needs, &kb, &pct, &leased))
+        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
+                       "the guest is of another domain, which has not asked for room for it first");
     if (!net_is_member(d, from) && !foreign_may(d, g, from, desc, why))
         return VI_EREFUSED;
-    if (!handover_disks_agree(desc, g)) {
-        snprintf(why, HANDOVER_WHY, "its description and its offer name different disks");
-        return VI_EREFUSED;
-    }
-    if (!e) {
-        snprintf(why, HANDOVER_WHY, "its environment isn't known here");
-        return VI_ENOTFOUND;
-    }
-    if (host_guest_protected(d, &g->uuid)) {
-        snprintf(why, HANDOVER_WHY, "this host still waits for the word of the guest's witnesses");
-        return VI_EAGAIN;
-    }
+    if (!handover_disks_agree(desc, g))
+        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
+                       "its description and its offer name different disks");
+    if (!e)
+        return vi_fail(VI_ENOTFOUND, why, HANDOVER_WHY, "its environment isn't known here");
+    if (host_guest_protected(d, &g->uuid))
+        return vi_fail(VI_EAGAIN, why, HANDOVER_WHY,
+                       "this host still waits for the word of the guest's witnesses");
     err = environments_here(d, g, from, offered, desc, why);
     /* A peer that has just started has its bridges in a moment, and a LAN its proof. */
     if (err == VI_EAGAIN && daemon_now() - offered < LOOK_MOST)
         return HANDOVER_LOOKS;
     if (err)
         return err;
-    if (!host_hypervisor_there(d)) {
-        snprintf(why, HANDOVER_WHY, "this host's hypervisor can't be reached");
-        return VI_EAGAIN;
-    }
+    if (!host_hypervisor_there(d))
+        return vi_fail(VI_EAGAIN, why, HANDOVER_WHY, "this host's hypervisor can't be reached");
     if (places_rules_refuse(d, e, &g->uuid, from, why))
         return VI_EREFUSED;
     if (g->off == HANDOVER_STAYS_OFF)
         return 0;
     /* The policy's count is some seconds old, and lacks the guests that Violin doesn't manage. */
-    if (host_guests(d)->n + host_arrivals(d) >= HV_GUESTS_MAX) {
-        snprintf(why, HANDOVER_WHY, "this host has %d guests, which is the most", HV_GUESTS_MAX);
-        return VI_EFULL;
-    }
+    if (host_guests(d)->n + host_arrivals(d) >= HV_GUESTS_MAX)
+        return vi_fail(VI_EFULL, why, HANDOVER_WHY, "this host has %d guests, which is the most",
+                       HV_GUESTS_MAX);
     err = policy_can_take(d->policy, &needs, kb, pct, leased ? 0 : host_arrivals(d), why,
                           HANDOVER_WHY);
     /* The policy's figures are some seconds old. An operator may have made room since. */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/envmove/quota.h"
 #include "peer/base/text.h"
@@ -115,12 +115,11 @@ int policy_open(struct daemon *d, char *why, size_t cap)
 {
     struct policy_config p = configured(d);
     d->policy = policy_new(&p, &d->rng, daemon_now());
-    if (!d->policy) {
-        snprintf(why, cap,
-                 "the policy can't be started: memory is short, or a setting is wrong; see `violin "
-                 "config check`");
-        return VI_EINVAL;
-    }
+    if (!d->policy)
+        return vi_fail(
+            VI_EINVAL, why, cap,
+            "the policy can't be started: memory is short, or a setting is wrong; see `violin "
+            "config check`");
     policy_drain_open(d);
     policy_mode(d);
     return 0;

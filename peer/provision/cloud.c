@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/daemon/rpc_fields.h"
 #include "xen/disks/cloud_image.h"
@@ -112,25 +112,22 @@ static int size_root(struct daemon *d, struct provision_spec *s, const char *nam
     const struct image_file *f = image_here(d, s->disk[0]);
     struct cloud_image image = {0};
 
-    if (!f) {
-        snprintf(why, cap, "the image %s isn't on this host yet: use `violin image fetch %s`", name,
-                 name);
-        return VI_ENOTFOUND;
-    }
+    if (!f)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "the image %s isn't on this host yet: use `violin image fetch %s`", name,
+                       name);
     const char *fault = image_fault(f, &image);
-    if (fault) {
-        snprintf(why, cap, "the image %s is refused, because %s", name, fault);
-        return VI_EINVAL;
-    }
+    if (fault)
+        return vi_fail(VI_EINVAL, why, cap, "the image %s is refused, because %s", name, fault);
 
     unsigned long long mib = (image.bytes + MIB - 1) / MIB;
     if (!s->sectors[0])
         s->sectors[0] = mib * MIB / DISK_SECTOR;
     if (image.bytes <= s->sectors[0] * DISK_SECTOR)
         return 0;
-    snprintf(why, cap, "the disk in the image %s has %llu MiB: give a size of at least %lluM", name,
-             mib, mib);
-    return VI_EINVAL;
+    return vi_fail(VI_EINVAL, why, cap,
+                   "the disk in the image %s has %llu MiB: give a size of at least %lluM", name,
+                   mib, mib);
 }
 
 static int make_image(struct daemon *d, const uint8_t *bytes, size_t len, bool keep,
@@ -145,12 +142,11 @@ static int take_grub(struct daemon *d, struct provision_spec *s, bool keep, char
     size_t len;
     uint8_t *grub = read_whole(GRUB, GRUB_MOST, &len);
 
-    if (!grub) {
-        snprintf(why, cap,
-                 "a PVH guest boots a cloud image with " GRUB ", which this host lacks: install "
-                 "grub-xen-host, or use the type `hvm`");
-        return VI_EUNSUPPORTED;
-    }
+    if (!grub)
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "a PVH guest boots a cloud image with " GRUB
+                       ", which this host lacks: install "
+                       "grub-xen-host, or use the type `hvm`");
     int err = make_image(d, grub, len, keep, s->kernel, why, cap);
     free(grub);
     return err;

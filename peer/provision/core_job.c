@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define SOON      (300 * VI_MSEC) /* until the next question to a host that is at work */
 #define LATER     (2 * VI_SEC)    /* the same, if it didn't answer or has a problem */
@@ -30,8 +30,8 @@ struct provision_job *provision_job_place(struct provision *m, const struct vi_i
     for (unsigned i = 0; i < PROVISION_JOBS; i++) {
         struct provision_job *j = &m->job[i];
         if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env) && !any) {
-            snprintf(why, cap, "%s has a job already; `violin env jobs` shows it", j->name);
-            *err = VI_EEXIST;
+            *err = vi_fail(VI_EEXIST, why, cap, "%s has a job already; `violin env jobs` shows it",
+                           j->name);
             return NULL;
         }
         if (!j->used ||
@@ -117,11 +117,10 @@ int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
     struct provision_job *j;
     int err = provision_spec_check(spec, why, cap);
     if (!err && (first < 1 || guests > PROVISION_GUESTS || first + guests > PROVISION_GUESTS + 1 ||
-                 guests + head == 0)) {
-        snprintf(why, cap, "an environment can have 1 to %d guests, with numbers from 1 to %d",
-                 PROVISION_GUESTS, PROVISION_GUESTS);
-        err = VI_EINVAL;
-    }
+                 guests + head == 0))
+        err = vi_fail(VI_EINVAL, why, cap,
+                      "an environment can have 1 to %d guests, with numbers from 1 to %d",
+                      PROVISION_GUESTS, PROVISION_GUESTS);
     if (!err && (err = provision_describe(spec, id, env, env_name, head ? 0 : first, &d)) != 0)
         snprintf(why, cap,
                  "the guests' description is too long: use a shorter command line, or fewer images "
@@ -144,10 +143,10 @@ int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
         t->number = t->head ? 0 : first + i - head;
         if ((err = provision_describe(spec, id, env, env_name, t->number, &d)) != 0) {
             memset(j, 0, sizeof *j);
-            snprintf(why, cap,
-                     "the guests' description is too long: use a shorter command line, or fewer "
-                     "images and disks");
-            return err;
+            return vi_fail(
+                err, why, cap,
+                "the guests' description is too long: use a shorter command line, or fewer "
+                "images and disks");
         }
         t->uuid = d.uuid;
         if (t->head && head_host && !vi_id_is_zero(head_host)) {
@@ -157,9 +156,9 @@ int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
     }
     if (write_down(m, j)) {
         memset(j, 0, sizeof *j);
-        snprintf(why, cap,
-                 "this host can't note in its state folder what is to be made: is the disk full?");
-        return VI_EIO;
+        return vi_fail(
+            VI_EIO, why, cap,
+            "this host can't note in its state folder what is to be made: is the disk full?");
     }
     provision_fault(m, "envmake.job.begun");
     return 0;

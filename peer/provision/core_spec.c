@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/provision/seed.h"
 
 #define MEMORY_MIN  (16 * 1024) /* KiB */
@@ -101,8 +101,7 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
         bad = boot_fault(s);
     if (!bad)
         return 0;
-    snprintf(why, cap, "%s", bad);
-    return VI_EINVAL;
+    return vi_fail(VI_EINVAL, why, cap, "%s", bad);
 }
 
 /* The MAC of a guest's first network card. It follows from the environment and the number, so that

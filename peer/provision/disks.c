@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 #define SWEEP_EVERY (5 * VI_SEC)
@@ -102,11 +102,9 @@ static int create(struct envdisks *t, unsigned place, const struct vi_id *id, co
 
     memcpy(image, t->disks.image[place], sizeof image);
     int err = is_seed(t, place) ? provision_seed_put(t->d, &t->desc, image) : 0;
-    if (err) {
-        snprintf(why, PROVISION_WHY, "its seed can't be written to `image-cache`: %s",
-                 vi_strerror(err));
-        return err;
-    }
+    if (err)
+        return vi_fail(err, why, PROVISION_WHY, "its seed can't be written to `image-cache`: %s",
+                       vi_strerror(err));
 
     snprintf(why, PROVISION_WHY, "disk management is not available on the host");
     return (converts ? k->ops->convert : k->ops->create)(

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 
 /* An environment's definition is removed once no host takes part in it any more. A host may still
@@ -83,10 +83,8 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t made_kb, double
     struct policy_needs needs = {.kb = kb, .pct = pct};
     uint64_t promised_kb;
     double promised_pct;
-    if (!host_hypervisor_there(d) || !host_recovered(d)) {
-        snprintf(why, cap, "this host's hypervisor can't be reached");
-        return VI_EAGAIN;
-    }
+    if (!host_hypervisor_there(d) || !host_recovered(d))
+        return vi_fail(VI_EAGAIN, why, cap, "this host's hypervisor can't be reached");
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_LEASE, &promised_kb, &promised_pct);
     return policy_can_take(d->policy, &needs, promised_kb + made_kb, promised_pct + made_pct, 0,
                            why, cap);
@@ -227,8 +225,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
         d->provision->core = provision_new(&c);
     if (d->provision && d->provision->core)
         return 0;
-    snprintf(why, cap, "out of memory");
-    return VI_ENOMEM;
+    return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 }
 
 void provision_end(struct daemon *d)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/daemon/rpc_fields.h"
 
 #define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
@@ -328,21 +328,21 @@ static const struct env *environment(struct making *m, bool *fresh, int *err, ch
     *fresh = false;
     *err = 0;
     if (!e && (m->look || m->add)) {
-        *err = VI_ENOTFOUND;
-        snprintf(why, cap, "there is no environment `%s`; `violin env list` shows them", m->name);
+        *err = vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no environment `%s`; `violin env list` shows them", m->name);
     } else if (e && strcmp(e->def.home, m->d->me.cert.domain)) {
-        *err = VI_EAUTH;
-        snprintf(why, cap, "%s is at home in %s, and only that domain can make guests of it",
-                 e->def.name, e->def.home);
+        *err = vi_fail(VI_EAUTH, why, cap,
+                       "%s is at home in %s, and only that domain can make guests of it",
+                       e->def.name, e->def.home);
     } else if (e && !m->look && !m->add) {
-        *err = VI_EEXIST;
-        snprintf(why, cap, "there is an environment `%s` already; choose another name", m->name);
+        *err = vi_fail(VI_EEXIST, why, cap,
+                       "there is an environment `%s` already; choose another name", m->name);
     } else if (!e && !(*err = envs_create(m->d, m->name, m->shares, m->strict, why, cap))) {
         *fresh = true;
         e = envs_by_name(m->d, m->name);
         if (!e) {
-            *err = VI_EFULL;
-            snprintf(why, cap, "this host knows %d environments, which is the most", ENV_MAX);
+            *err = vi_fail(VI_EFULL, why, cap, "this host knows %d environments, which is the most",
+                           ENV_MAX);
         } else
             *err = places_rules_priority(m->d, m->name, m->priority, why, cap);
     }
@@ -366,11 +366,9 @@ static int apart(struct making *m, const struct env *e, const struct vi_id *job,
         for (unsigned k = 0; e->rule[i].number == *old && k < e->rule[i].n; k++)
             if (places_rules_placed(m->d, e, e->rule[i].guest[k])) /* the guest still exists */
                 memcpy(r->guest[r->n++], e->rule[i].guest[k], POLICY_RULE_TAG);
-    if (m->guests > POLICY_RULE_GUESTS - r->n) {
-        snprintf(why, cap, "a rule can keep at most %d guests on different hosts",
-                 POLICY_RULE_GUESTS);
-        return VI_EFULL;
-    }
+    if (m->guests > POLICY_RULE_GUESTS - r->n)
+        return vi_fail(VI_EFULL, why, cap, "a rule can keep at most %d guests on different hosts",
+                       POLICY_RULE_GUESTS);
     for (unsigned i = 0; i < m->guests; i++) {
         if (provision_describe(&m->spec, job, &e->def.id, e->def.name, m->first + i, &d))
             return VI_EINVAL;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define SWEEP_EVERY (5 * VI_SEC)
 
@@ -25,10 +25,8 @@ void remote_say_no_right(const char *host, char *out, size_t cap)
 int remote_open(struct daemon *d, char *why, size_t cap)
 {
     d->remote = calloc(1, sizeof *d->remote);
-    if (!d->remote) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->remote)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 
     vi_rng_id(&d->rng, &d->remote->run);
     return 0;

@@ -1,10 +1,9 @@
 /* Carries out a call of the control socket for another member: see wire.h. */
 #include "peer/remote/internal.h"
 
-#include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/remote/wire.h"
 
 _Static_assert(REMOTE_RESULT_MAX >= RPC_RESULT_MAX, "every result can be fetched");
@@ -31,14 +30,12 @@ bool remote_member_operates(const struct daemon *d, const struct vi_id *member)
 static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e,
                  bool offered, char *why, size_t cap)
 {
-    if (!e) {
-        snprintf(why, cap, "%s runs a version of Violin that can't do this", d->me.name);
-        return VI_EUNSUPPORTED;
-    }
-    if (!offered) {
-        snprintf(why, cap, "%s does this only for a command that is used on it", d->me.name);
-        return VI_EREFUSED;
-    }
+    if (!e)
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s runs a version of Violin that can't do this",
+                       d->me.name);
+    if (!offered)
+        return vi_fail(VI_EREFUSED, why, cap, "%s does this only for a command that is used on it",
+                       d->me.name);
     if (e->changes && !remote_member_operates(d, from)) {
         remote_say_no_right(net_member_name(d, from), why, cap);
         return VI_EAUTH;
@@ -54,12 +51,9 @@ static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, bool o
     char *why = (char *)a->piece;
     struct outcome *o = NULL;
     int err = judge(d, from, e, offered, why, sizeof a->piece);
-    if (!err &&
-        !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id, e->changes))) {
-        snprintf(why, sizeof a->piece, "%s has too many commands of other hosts: try again later",
-                 d->me.name);
-        err = VI_EFULL;
-    }
+    if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id, e->changes)))
+        err = vi_fail(VI_EFULL, why, sizeof a->piece,
+                      "%s has too many commands of other hosts: try again later", d->me.name);
     if (err) {
         refuse(a, err);
         return NULL;

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/store.h"
 #include "peer/keys/keys.h"
 #include "peer/setup/internal.h"
@@ -92,10 +92,8 @@ static int collect(const struct setup *s, struct archive *a, uint8_t *data[PARTS
             (void)unlink(path);
         if (err == VI_ENOTFOUND)
             continue;
-        if (err) {
-            snprintf(why, cap, "%s can't be read: %s", parts[i], vi_strerror(err));
-            return err;
-        }
+        if (err)
+            return vi_fail(err, why, cap, "%s can't be read: %s", parts[i], vi_strerror(err));
         snprintf(f->name, sizeof f->name, "%s", parts[i]);
         f->data = data[i];
         a->n++;
@@ -115,10 +113,8 @@ static int collect_as_owner(const struct setup *s, struct archive *a, uint8_t *d
         snprintf(why, cap, "%s can't be read as its owner: %s", s->state_dir, strerror(errno));
     else
         err = collect(s, a, data, why, cap);
-    if (root && (seteuid(0) || setegid(0))) {
-        snprintf(why, cap, "can't become root again: %s", strerror(errno));
-        err = VI_EIO;
-    }
+    if (root && (seteuid(0) || setegid(0)))
+        err = vi_fail(VI_EIO, why, cap, "can't become root again: %s", strerror(errno));
     return err;
 }
 

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/keys/keys.h"
 #include "overlay/overlay.h"
 #include "peer/base/text.h"
@@ -121,10 +121,8 @@ static int ask_at(struct identity *me, const struct token *t, const struct seed 
     size_t len;
     int err;
     j.fd = socket(to->family == 6 ? AF_INET6 : AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (j.fd < 0) {
-        snprintf(why, cap, "%s: %s", seed->addr, strerror(errno));
-        return VI_EIO;
-    }
+    if (j.fd < 0)
+        return vi_fail(VI_EIO, why, cap, "%s: %s", seed->addr, strerror(errno));
     memcpy(trust.domain, t->domain, sizeof trust.domain);
     memcpy(trust.authority, t->authority, sizeof trust.authority);
     memcpy(cfg.secret, me->x_sk, sizeof cfg.secret);
@@ -136,8 +134,7 @@ static int ask_at(struct identity *me, const struct token *t, const struct seed 
     err = join_request_encode(&req, me->ed_sk, bytes, sizeof bytes, &len);
     j.mesh = err ? NULL : mesh_new(&cfg, &rng, vi_clock_boottime());
     if (!j.mesh) {
-        snprintf(why, cap, "out of memory");
-        err = VI_ENOMEM;
+        err = vi_fail(VI_ENOMEM, why, cap, "out of memory");
         goto out;
     }
     cert_peer_id(&ev.join.peer, seed->ed);
@@ -197,10 +194,9 @@ static int accept_answer(struct identity *me, const struct token *t, const struc
         return VI_EEXPIRED;
     }
     if (cert_verify(&a->cert, t->authority, vi_clock_wall()) || strcmp(a->cert.domain, t->domain) ||
-        memcmp(a->cert.ed, me->ed_pk, 32) || memcmp(a->cert.x, me->x_pk, 32)) {
-        snprintf(why, cap, "the certificate that came is not valid for this domain and host");
-        return VI_EAUTH;
-    }
+        memcmp(a->cert.ed, me->ed_pk, 32) || memcmp(a->cert.x, me->x_pk, 32))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "the certificate that came is not valid for this domain and host");
     me->cert = a->cert;
     memcpy(me->authority, t->authority, 32);
     return 0;

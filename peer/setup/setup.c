@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/keys/keys.h"
 #include "peer/setup/internal.h"
 
@@ -38,15 +38,12 @@ int setup_folder(const struct setup *s, char *why, size_t cap)
     struct group *gr = getgrnam(s->group);
     char part[512];
     struct stat st;
-    if (geteuid() == 0 && !pw) {
-        snprintf(why, cap, "there is no user `%s`: create it (useradd --system %s), or set `user`",
-                 s->user, s->user);
-        return VI_ENOTFOUND;
-    }
-    if ((size_t)snprintf(part, sizeof part, "%s", s->state_dir) >= sizeof part) {
-        snprintf(why, cap, "the path of `state-dir` is too long");
-        return VI_EINVAL;
-    }
+    if (geteuid() == 0 && !pw)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no user `%s`: create it (useradd --system %s), or set `user`",
+                       s->user, s->user);
+    if ((size_t)snprintf(part, sizeof part, "%s", s->state_dir) >= sizeof part)
+        return vi_fail(VI_EINVAL, why, cap, "the path of `state-dir` is too long");
     for (char *p = part + 1; *p; p++) {
         if (*p != '/')
             continue;
@@ -82,14 +79,12 @@ int setup_host_name(char out[CERT_NAME_MAX + 1], const char *given, char *why, s
         gethostname(name, sizeof name - 1);
         name[strcspn(name, ".")] = 0;
     }
-    if (!cert_name_ok(name)) {
-        snprintf(
-            why, cap,
+    if (!cert_name_ok(name))
+        return vi_fail(
+            VI_EINVAL, why, cap,
             "`%s` is not a name for a host: give one of 1 to %d letters, digits, '-', '.' and '_' "
             "with `--host`",
             name, CERT_NAME_MAX);
-        return VI_EINVAL;
-    }
     memcpy(out, name, strlen(name) + 1);
     return 0;
 }

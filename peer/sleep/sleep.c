@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define TICK         (900 * VI_MSEC) /* the loop turns once a second at least */
 #define PERIOD_MAX_S 5
@@ -308,10 +308,8 @@ int sleep_open(struct daemon *d, char *why, size_t cap)
     struct sleep_config c = configured(d);
 
     d->sleep = calloc(1, sizeof *d->sleep);
-    if (!d->sleep || !(d->sleep->core = sleep_new(&c, &d->me.id, daemon_now()))) {
-        snprintf(why, cap, "out of memory");
-        return VI_ENOMEM;
-    }
+    if (!d->sleep || !(d->sleep->core = sleep_new(&c, &d->me.id, daemon_now())))
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 
     if (store_number(d->store, SLEPT, 0)) {
         daemon_keep_number(d, SLEPT, 0);

@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/supervisor/supervisor.h"
 
@@ -151,7 +151,6 @@ int peer_child_connect(const char *run_dir, int *agent_fd, int *word_fd, char *w
             return 0;
         close(*word_fd);
     }
-    snprintf(why, cap, "%s: the agent doesn't answer; is violin-agent.service running?",
-             sa.sun_path);
-    return VI_EIO;
+    return vi_fail(VI_EIO, why, cap,
+                   "%s: the agent doesn't answer; is violin-agent.service running?", sa.sun_path);
 }

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define CAPS_MAX 63
 
@@ -20,31 +20,26 @@ static int find_user(const char *user, const char *group, uid_t *uid, gid_t *gid
                      size_t why_size)
 {
     const struct passwd *p = getpwnam(user);
-    if (!p) {
-        snprintf(
-            why, why_size,
+    if (!p)
+        return vi_fail(
+            VI_ENOTFOUND, why, why_size,
             "there is no user %s; make it (adduser --system --group %s) or set user and group in "
             "the configuration",
             user, user);
-        return VI_ENOTFOUND;
-    }
     *uid = p->pw_uid;
     *gid = p->pw_gid;
     if (group && group[0]) {
         const struct group *g = getgrnam(group);
-        if (!g) {
-            snprintf(why, why_size,
-                     "there is no group %s; make it (addgroup --system %s) or set group "
-                     "in the configuration",
-                     group, group);
-            return VI_ENOTFOUND;
-        }
+        if (!g)
+            return vi_fail(VI_ENOTFOUND, why, why_size,
+                           "there is no group %s; make it (addgroup --system %s) or set group "
+                           "in the configuration",
+                           group, group);
         *gid = g->gr_gid;
     }
-    if (*uid == 0) {
-        snprintf(why, why_size, "user: must not be root, because this process faces the network");
-        return VI_EINVAL;
-    }
+    if (*uid == 0)
+        return vi_fail(VI_EINVAL, why, why_size,
+                       "user: must not be root, because this process faces the network");
     return 0;
 }
 
@@ -75,18 +70,16 @@ int make_owned_folder(const char *path, unsigned mode, const char *user, const c
     int fd =
         make_with_parent(path) ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) || stat("/", &root)) {
-        snprintf(why, why_size,
-                 "can't make the folder %s: %s; make it, or set another in the "
-                 "configuration",
-                 path, strerror(errno));
-        err = VI_EIO;
+        err = vi_fail(VI_EIO, why, why_size,
+                      "can't make the folder %s: %s; make it, or set another in the "
+                      "configuration",
+                      path, strerror(errno));
     } else if (st.st_mode & S_ISVTX || (st.st_ino == root.st_ino && st.st_dev == root.st_dev)) {
-        snprintf(why, why_size, "%s is shared by all users; set a folder that only Violin uses",
-                 path);
-        err = VI_EINVAL;
+        err = vi_fail(VI_EINVAL, why, why_size,
+                      "%s is shared by all users; set a folder that only Violin uses", path);
     } else if ((geteuid() == 0 && fchown(fd, uid, gid)) || fchmod(fd, mode)) {
-        snprintf(why, why_size, "can't set the owner of %s: %s", path, strerror(errno));
-        err = VI_EIO;
+        err =
+            vi_fail(VI_EIO, why, why_size, "can't set the owner of %s: %s", path, strerror(errno));
     }
     if (fd >= 0)
         close(fd);
@@ -104,20 +97,15 @@ int peer_child_prepare(const char *user, const char *group, char *why, size_t wh
         /* fails harmlessly for numbers that the kernel doesn't know */
         for (unsigned long cap = 0; cap <= CAPS_MAX; cap++)
             prctl(PR_CAPBSET_DROP, cap, 0, 0, 0);
-        if (initgroups(user, gid) || setresgid(gid, gid, gid) || setresuid(uid, uid, uid)) {
-            snprintf(why, why_size, "can't become %s: %s", user, strerror(errno));
-            return VI_EIO;
-        }
-        if (setuid(0) == 0 || geteuid() != uid) {
-            snprintf(why, why_size, "could become root again after becoming %s", user);
-            return VI_EIO;
-        }
+        if (initgroups(user, gid) || setresgid(gid, gid, gid) || setresuid(uid, uid, uid))
+            return vi_fail(VI_EIO, why, why_size, "can't become %s: %s", user, strerror(errno));
+        if (setuid(0) == 0 || geteuid() != uid)
+            return vi_fail(VI_EIO, why, why_size, "could become root again after becoming %s",
+                           user);
     }
     /* After the change of user, because that would clear the signal. */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) ||
-        prctl(PR_SET_PDEATHSIG, SIGTERM, 0, 0, 0)) {
-        snprintf(why, why_size, "prctl: %s", strerror(errno));
-        return VI_EIO;
-    }
+        prctl(PR_SET_PDEATHSIG, SIGTERM, 0, 0, 0))
+        return vi_fail(VI_EIO, why, why_size, "prctl: %s", strerror(errno));
     return 0;
 }
