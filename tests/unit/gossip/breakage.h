@@ -3,13 +3,9 @@
 #ifndef TESTS_UNIT_BREAKAGE_H
 #define TESTS_UNIT_BREAKAGE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
+
+#include "tests/unit/unit.h"
 
 struct breakage {
     const char *says;

@@ -1,14 +1,10 @@
 /* Two gossip cores side by side: a member that gets a new certificate, one whose new certificate is
  * refused, one that is forgotten and not admitted again. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "gossip/gossip.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 struct side {
     struct gossip *g;

@@ -1,11 +1,5 @@
 /* The gossip's small parts: how long a suspicion lasts, the table of ids, datagrams' items. What
  * they do together is for tests/sim/membership/gossip_main.c. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +8,7 @@
 #include "gossip/idmap.h"
 #include "gossip/suspicion.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 /* ---- suspicion ---- */
 

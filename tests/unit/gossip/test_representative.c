@@ -1,15 +1,10 @@
 /* Who represents the domain: ranks, taking over, stepping back; all interleavings of three by
  * seeds. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "gossip/representative.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 #define MANY 6
 

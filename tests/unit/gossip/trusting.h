@@ -3,14 +3,10 @@
 #ifndef TESTS_UNIT_TRUSTING_H
 #define TESTS_UNIT_TRUSTING_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "gossip/gossip.h"
+#include "tests/unit/unit.h"
 
 static bool authentic = true;
 

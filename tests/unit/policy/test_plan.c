@@ -1,14 +1,10 @@
 /* What if? On four hosts: who moves, where to, in which order; who finds no place; what it comes
  * to. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "policy/policy.h"
+#include "tests/unit/unit.h"
 
 #define MIB ((uint64_t)1024)
 

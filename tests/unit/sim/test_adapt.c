@@ -1,11 +1,5 @@
 /* The simulated world for adaptation: its files, its arithmetic, the reference's figures on the
  * frozen inputs. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <jansson.h>
 #include <math.h>
 #include <stdio.h>
@@ -13,6 +7,7 @@
 #include <string.h>
 
 #include "tests/sim/experiments/policy_report.h"
+#include "tests/unit/unit.h"
 
 #define HEAD "name t\ndomain A hosts 2\ndomain B hosts 2 memory 1GB cpus 2\nrun 1000s\n"
 

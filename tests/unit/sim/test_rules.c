@@ -1,15 +1,10 @@
 /* Whole peers in the simulator and the rules of environments: what the scenario says holds at every
  * moment, whichever host is short, under loss and delay; without the rules it would not. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <string.h>
 
 #include "tests/sim/peers/violin.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS 4
 

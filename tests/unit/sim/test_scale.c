@@ -1,14 +1,10 @@
 /* Many simulated peers, in a small: hot hosts are relieved in time, hundreds at once make no herd,
  * noise moves nobody, what a peer sends doesn't grow. All on virtual time. `violin-sim scale` and
  * `make bench-scale` have the large ones. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "tests/sim/peers/scale.h"
+#include "tests/unit/unit.h"
 
 static struct scale_result run(const struct scale_config *c)
 {

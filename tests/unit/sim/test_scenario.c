@@ -1,9 +1,3 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <glob.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -13,6 +7,7 @@
 
 #include "tests/sim/command.h"
 #include "tests/sim/membership/scenario_run.h"
+#include "tests/unit/unit.h"
 
 static struct scenario *parse(const char *text)
 {

@@ -1,16 +1,12 @@
 /* Days of CPU use: what is read, what is refused; what is made up looks like what was measured. */
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "tests/sim/trace/trace.h"
 #include "tests/sim/trace/world.h"
+#include "tests/unit/unit.h"
 
 static char text[8192];
 

@@ -1,13 +1,8 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "tests/sim/engine/world.h"
+#include "tests/unit/unit.h"
 
 /* A node sends its number to the next one every 100 ms and counts what it gets. */
 struct echo {

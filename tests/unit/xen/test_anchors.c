@@ -1,18 +1,14 @@
 /* What root opens stays the file that was checked, whatever the peer's user does to his folder. */
 #include <errno.h>
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
+#include "tests/unit/unit.h"
 #include "xen/anchors.h"
 #include "xen/images.h"
 #include "xen/walk.h"

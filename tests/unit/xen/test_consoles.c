@@ -1,12 +1,7 @@
 /* Guests' consoles, with a socket in the place of the terminal. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +14,7 @@
 
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 #include "xen/consoles.h"
 
 #define DOMID    7

@@ -1,18 +1,14 @@
 /* CPUs: what keeps a guest from a host and what doesn't, where Xen's features come from, and
  * hostile offers. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <xen/arch-x86/cpufeatureset.h>
 
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
 #include "peer/base/wire.h"
+#include "tests/unit/unit.h"
 #include "xen/cpu.h"
 
 static char why[120];

@@ -1,13 +1,9 @@
 /* Descriptions: what goes out comes back, what is not sensible neither goes out nor comes in. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/wire.h"
+#include "tests/unit/unit.h"
 #include "xen/hypervisor.h"
 
 static struct hv_description sample(void)

@@ -1,17 +1,13 @@
 /* Image folders: found by content and by path, again when a file changes, never when it is gone. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <cmocka.h>
 #include <sodium.h>
 
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 #include "xen/images.h"
 
 static char folder[64], other[64];

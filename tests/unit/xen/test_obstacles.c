@@ -1,13 +1,9 @@
 /* A guest's obstacles: all are kept in order, also with odd texts, and what has no room is counted.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 #include "xen/hypervisor.h"
 
 static void test_in_order(void **unused)

@@ -1,11 +1,7 @@
 /* Guest reports: what a guest may say and what is refused. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
+#include "tests/unit/unit.h"
 #include "xen/hypervisor.h"
 
 static int parse(struct hv_report *r, const char *s)

@@ -1,14 +1,10 @@
 /* The text that names a disk on shared storage. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/array.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 #include "xen/storage_id.h"
 
 #define SEED 28

@@ -1,10 +1,4 @@
 /* Which file is a guest's own, and what is taken out of it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +7,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 #include "xen/xl_file.h"
 
 #define UUID "ab000000-0000-0000-0000-000000000000"

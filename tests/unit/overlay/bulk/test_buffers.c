@@ -1,11 +1,6 @@
 /* The buffers of a connection on modelled lines. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "overlay/bulk/buffers.h"
+#include "tests/unit/unit.h"
 
 #define MIB (1U << 20)
 

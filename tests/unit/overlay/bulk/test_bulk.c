@@ -1,10 +1,4 @@
 /* Bulk streams over loopback: both ends of one loop, what feeds and drains them in threads. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <malloc.h>
 #include <poll.h>
@@ -21,6 +15,7 @@
 #include "peer/base/err.h"
 #include "tests/unit/overlay/bulk/stall_watch.h"
 #include "tests/unit/overlay/bulk/two_members.h"
+#include "tests/unit/unit.h"
 
 static uv_loop_t loop;
 static uv_timer_t limit; /* bounds a test that would hang */

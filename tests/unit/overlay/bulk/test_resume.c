@@ -1,10 +1,4 @@
 /* A packed stream over loopback, through a wire that breaks its connections. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <poll.h>
 #include <pthread.h>
@@ -18,6 +12,7 @@
 #include "tests/unit/overlay/bulk/stall_watch.h"
 #include "tests/unit/overlay/bulk/two_members.h"
 #include "tests/unit/overlay/pack/made_up.h"
+#include "tests/unit/unit.h"
 
 #define TOTAL   (UNIT * 2 * ROUND)
 #define LIMITED 40000 /* KiB/s, with which it packs from the beginning */

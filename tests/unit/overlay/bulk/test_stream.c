@@ -1,15 +1,10 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "overlay/bulk/stream.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 #define WALL (INT64_C(1700000000) * VI_SEC)
 

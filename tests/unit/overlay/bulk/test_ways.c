@@ -1,11 +1,5 @@
 /* Bulk streams whose sender can't connect: the other connects, or both connect to a relay. Over
  * loopback, sender, receiver and relay in one loop, what feeds and drains in threads. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <pthread.h>
 #include <sodium.h>
@@ -17,6 +11,7 @@
 #include "overlay/bulk/bulk.h"
 #include "peer/base/err.h"
 #include "tests/unit/overlay/bulk/stall_watch.h"
+#include "tests/unit/unit.h"
 
 enum { SENDER, RECEIVER, RELAY, HOSTS };
 

@@ -5,12 +5,6 @@
 #ifndef TESTS_UNIT_DATAPATH_PAIR_H
 #define TESTS_UNIT_DATAPATH_PAIR_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <linux/if_ether.h>
@@ -31,6 +25,7 @@
 
 #include "overlay/overlay.h"
 #include "overlay/datapath/vnet.h"
+#include "tests/unit/unit.h"
 
 #define PATH_BYTES 1400  /* of a frame in one datagram */
 #define SOON       10000 /* ms; bounds what should come at once */

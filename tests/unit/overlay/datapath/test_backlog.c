@@ -1,14 +1,9 @@
 /* The backlog against a list that is simply long enough. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "overlay/datapath/backlog.h"
+#include "tests/unit/unit.h"
 
 #define MOST 65610
 

@@ -1,11 +1,6 @@
 /* The data path: frames, parts, keys, tables, TAPs that come and go. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "tests/unit/overlay/datapath/datapath_pair.h"
+#include "tests/unit/unit.h"
 
 /* ---- */
 

@@ -1,13 +1,8 @@
 /* Light and heavy flows. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "overlay/datapath/flows.h"
+#include "tests/unit/unit.h"
 
 static struct flows f;
 

@@ -1,12 +1,6 @@
 /* Headers before frames, superframes split and joined. What comes out is held against a second,
  * slow way that knows nothing of the first: superframes cut one by one, every checksum summed over
  * every byte. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +8,7 @@
 #include "overlay/datapath/gso.h"
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 #define FRAMES 512
 #define ROOM   (65536 + 64)

@@ -1,10 +1,4 @@
 /* Frames in parts put together, and the data path's AEADs against the handshake's. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <string.h>
 
@@ -12,6 +6,7 @@
 #include "overlay/datapath/reassembly.h"
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 static struct reassembly r;
 static uint8_t frame[REASSEMBLY_BYTES];

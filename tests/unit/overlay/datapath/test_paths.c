@@ -1,14 +1,9 @@
 /* The data path: paths whose size is found out, offload that is turned off, several threads. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sys/wait.h>
 
 #include "overlay/datapath/flows.h"
 #include "tests/unit/overlay/datapath/datapath_pair.h"
+#include "tests/unit/unit.h"
 
 /* ---- paths that are found out, with a network that the relay plays ---- */
 

@@ -1,13 +1,8 @@
 /* The path MTU prober, and what turns a broken offload off and on again, on virtual time. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "overlay/datapath/health.h"
 #include "overlay/datapath/pmtu.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 #define MOST 9251
 #define RTT  (20 * VI_MSEC)

@@ -1,11 +1,5 @@
 /* The port's sockets: what the kernel sorts to which, and what is said when the port can't be
  * had. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <poll.h>
 #include <string.h>
@@ -14,6 +8,7 @@
 
 #include "overlay/datapath/udp.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 #define SOON 10000 /* ms */
 

@@ -1,17 +1,12 @@
 /* A host with several addresses answers from the one that was asked: all of 127.0.0.0/8 are the
  * loopback's, so one socket is reached at two of them. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "overlay/datapath/uplink.h"
 #include "overlay/session/netaddr.h"
+#include "tests/unit/unit.h"
 
 #define SOON 10000 /* ms */
 

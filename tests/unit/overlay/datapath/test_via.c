@@ -1,11 +1,5 @@
 /* Data paths whose peer is reached through a relay: packets are left for the owner and taken from
  * it. The test is the mesh and the relay between two of them; their sockets reach nobody. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <poll.h>
 #include <sodium.h>
@@ -16,6 +10,7 @@
 #include <unistd.h>
 
 #include "overlay/overlay.h"
+#include "tests/unit/unit.h"
 
 #define SOON 10000 /* ms */
 

@@ -1,14 +1,9 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <string.h>
 
 #include "overlay/session/cert.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 #define NOW (INT64_C(1700000000) * VI_SEC)
 #define DAY (24 * VI_HOUR)

@@ -2,18 +2,13 @@
  * of them cost public-key work in the first second, and then only those of sources that have proved
  * their address with a cookie, `source_limit` per second and source; with a bad one none. Meanwhile
  * no session is lost, what a member sends arrives, and who has no session yet gets one. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "overlay/session/mesh_internal.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 #define WALL      (INT64_C(1700000000) * VI_SEC)
 #define THRESHOLD 50

@@ -1,11 +1,5 @@
 /* Sessions between mesh cores on virtual time, over a network that loses, duplicates and reorders
  * packets. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +7,7 @@
 #include "overlay/session/mesh.h"
 #include "overlay/session/token.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 #define WALL   (INT64_C(1700000000) * VI_SEC)
 #define FLIGHT 4096

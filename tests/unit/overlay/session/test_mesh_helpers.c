@@ -1,12 +1,7 @@
 /* The mesh's replay window, and addresses as text. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "overlay/session/mesh.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 static void test_window(void **state)
 {

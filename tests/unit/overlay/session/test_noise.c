@@ -1,14 +1,9 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <string.h>
 
 #include "overlay/session/noise.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 /* Both sides against each other; the public vectors are run by build/tests/noise_vectors. */
 static void run(enum noise_cipher c, bool psk2, bool good_psk)

@@ -1,15 +1,10 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "overlay/session/token.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 static struct token sample(unsigned seeds, bool longest)
 {

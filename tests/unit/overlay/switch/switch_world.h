@@ -3,18 +3,13 @@
 #ifndef TESTS_UNIT_SWITCH_WORLD_H
 #define TESTS_UNIT_SWITCH_WORLD_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "overlay/switch/switch.h"
 #include "peer/base/wire.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS 3
 #define KEPT  16
@@ -30,8 +25,8 @@ struct host {
     size_t kept_len[KEPT];
     uint8_t kept[KEPT][TRANSFER_MAX];
     bool foreign; /* it is of another domain */
-    bool deaf; /* what is sent to it is lost */
-    bool mute; /* what it sends is lost */
+    bool deaf;    /* what is sent to it is lost */
+    bool mute;    /* what it sends is lost */
 };
 
 static struct host h[HOSTS];

@@ -1,15 +1,10 @@
 /* The addresses that guests say they have: two hosts wired together. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <string.h>
 
 #include "overlay/switch/switch.h"
 #include "peer/base/wire.h"
+#include "tests/unit/unit.h"
 
 static struct host {
     struct vswitch *s;

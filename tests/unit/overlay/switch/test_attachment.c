@@ -1,16 +1,11 @@
 /* A LAN in an environment's bridge: beacons, and who gives way. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <string.h>
 
 #include "overlay/overlay.h"
 #include "peer/link/iface.h"
 #include "overlay/switch/attachment.h"
+#include "tests/unit/unit.h"
 
 static struct vi_id host(uint8_t n)
 {

@@ -1,14 +1,9 @@
 /* Who carries a LAN to the hosts that lack it: never a loop, and always a carrier in the end. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "overlay/switch/carry.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS     4
 #define UNDER_WAY 64

@@ -1,14 +1,9 @@
 /* What becomes of one frame. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdlib.h>
 #include <string.h>
 
 #include "overlay/switch/switch.h"
+#include "tests/unit/unit.h"
 
 static struct switch_env_table *t;
 static const uint8_t here[6] = {2, 0, 0, 0, 0, 1}, there[6] = {2, 0, 0, 0, 0, 2},

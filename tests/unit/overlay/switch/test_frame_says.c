@@ -1,13 +1,8 @@
 /* What frames say about IP addresses. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "overlay/switch/frame_says.h"
+#include "tests/unit/unit.h"
 
 static const uint8_t me[6] = {2, 0, 0, 0, 0, 1};
 

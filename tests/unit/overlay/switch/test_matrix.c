@@ -1,13 +1,8 @@
 /* Who sent how much to whom. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "overlay/switch/matrix.h"
+#include "tests/unit/unit.h"
 
 static struct matrix m, other;
 static struct matrix_row rows[MATRIX_PAIRS + 8];

@@ -6,9 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
 #include "peer/link/link.h"
+#include "tests/unit/unit.h"
 
 /* control is the supervisor's end of the agent's control channel. Returns the peer's end of the new
  * link, which belongs to the caller. */

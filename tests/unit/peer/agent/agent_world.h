@@ -3,10 +3,6 @@
 #ifndef TESTS_AGENT_WORLD_H
 #define TESTS_AGENT_WORLD_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 #include <stdio.h>
 #include <errno.h>
@@ -19,12 +15,12 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/agent/agent.h"
 #include "peer/link/client.h"
 #include "peer/link/link.h"
 #include "tests/unit/peer/agent/agent_link.h"
+#include "tests/unit/unit.h"
 
 #define WAIT 20 /* s */
 

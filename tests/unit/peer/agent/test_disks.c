@@ -1,10 +1,6 @@
 /* Disks over the agent link. Two agents with simulated hypervisors run as processes, with a client
  * of each in this process. The tests list disks in pages, copy a disk there and back with both
  * descriptors, send an enemy's requests, and let a peer vanish. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 #include <stdio.h>
 #include <fcntl.h>
@@ -14,12 +10,12 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/agent/agent.h"
 #include "peer/link/client.h"
 #include "peer/link/link.h"
 #include "tests/unit/peer/agent/agent_link.h"
+#include "tests/unit/unit.h"
 
 #define WAIT    20 /* s */
 #define SECTORS 4096

@@ -1,9 +1,5 @@
 /* Which command lets guests' frames pass the host's packet filter, for the filters that people
  * have. tests/net/test_meddling.py shows that such a command helps. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <sched.h>
 #include <stdbool.h>
@@ -11,9 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
 #include "peer/agent/filter.h"
+#include "tests/unit/unit.h"
 
 #define BRIDGE "vi-11223344"
 #define CALLS  "/proc/sys/net/bridge/bridge-nf-call-iptables"

@@ -1,19 +1,14 @@
 /* The firewall chain that keeps guests from their host's own addresses, tested in a network
  * namespace of its own. tests/net/test_isolation.py shows that nothing passes it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <net/if.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
 #include "peer/agent/firewall.h"
 #include "peer/agent/tap.h"
+#include "tests/unit/unit.h"
 
 #define BRIDGE "vi-11223344"
 

@@ -1,14 +1,9 @@
 /* The packets that find out whether the host's packet filter lets guests' packets pass. That they
  * pass or not is in tests/net/test_meddling.py. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "peer/agent/probe.h"
+#include "tests/unit/unit.h"
 
 #define HDR 10
 

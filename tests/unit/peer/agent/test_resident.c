@@ -1,16 +1,13 @@
 /* The fence's code stays in memory. */
 #include <inttypes.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/agent/resident.h"
 #include "peer/agent/tenures.h"
+#include "tests/unit/unit.h"
 
 static bool is_locked(uintptr_t address)
 {

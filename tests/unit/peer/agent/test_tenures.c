@@ -1,13 +1,9 @@
 /* The fence's decisions, on virtual time and a hypervisor that counts pauses as Xen does. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/agent/tenures.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 #define GUESTS 3
 #define GRACE  (6 * VI_SEC)

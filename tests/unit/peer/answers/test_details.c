@@ -1,14 +1,10 @@
 /* A host's load of the past day, and how it tells that and its guests' details to another. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/answers/details/wire.h"
 #include "peer/base/rng.h"
 #include "peer/net/call.h"
+#include "tests/unit/unit.h"
 
 static void add(struct load_day *day, uint32_t number, double figure)
 {

@@ -1,13 +1,9 @@
 /* Which members a call means: names, ids, states, and what is no filter. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/answers/member_filter.h"
+#include "tests/unit/unit.h"
 
 static uint8_t bytes[8192];
 static struct vi_writer w;

@@ -1,14 +1,10 @@
 /* Warnings and migrations as one host tells them to another, page by page. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/answers/news_wire.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 #define BODY 1000
 

@@ -1,13 +1,9 @@
 /* Questions and pages about protected guests, drawn from a seed. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/answers/protection_wire.h"
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 
 #define SEED 51
 

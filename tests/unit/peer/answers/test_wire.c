@@ -1,17 +1,13 @@
 /* What members tell each other for operators: hosts in detail, why not there, draining; amounts as
  * people write them. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/policy/drain_wire.h"
 #include "peer/places/host_wire.h"
 #include "peer/answers/whynot_wire.h"
+#include "tests/unit/unit.h"
 
 #define BODY 1000
 

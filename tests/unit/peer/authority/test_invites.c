@@ -1,17 +1,13 @@
 /* Admission: an invitation is counted, survives a restart, and gives one certificate a host. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
 #include <sodium.h>
 
 #include "peer/base/err.h"
 #include "peer/authority/invites.h"
+#include "tests/unit/unit.h"
 
 static char dir[64], why[400];
 static struct store *store;

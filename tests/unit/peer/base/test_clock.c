@@ -1,11 +1,6 @@
 /* The pause between periodic jobs. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/base/clock.h"
+#include "tests/unit/unit.h"
 
 static vi_time rest(vi_time took)
 {

@@ -1,10 +1,4 @@
 /* The tables of codec.h: the bytes they make, what they refuse, and that any struct comes back. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +6,7 @@
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 struct point {
     uint16_t x;

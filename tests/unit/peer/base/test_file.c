@@ -1,10 +1,4 @@
 /* Whole buffers through signals and short transfers; files that are replaced whole or not. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -19,6 +13,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
+#include "tests/unit/unit.h"
 
 static char folder[32], path[64], unfinished[64], other[64];
 static uint8_t sent[1 << 20], came[sizeof sent];

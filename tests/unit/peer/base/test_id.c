@@ -1,14 +1,10 @@
 /* Identifiers: texts that come back, texts that are refused, hashes that others can compute. */
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/base/id.h"
+#include "tests/unit/unit.h"
 
 static const struct vi_id some = {{0x00, 0x11, 0x22, 0x33, 0x44, 0x55, 0x66, 0x77, 0x88, 0x99, 0xaa,
                                    0xbb, 0xcc, 0xdd, 0xee, 0xff}};

@@ -1,12 +1,8 @@
 /* Seeded random numbers: a seed gives the same run everywhere, and the numbers are even. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 
 /* The first block of ChaCha20 with a key and nonce of zeros (RFC 8439, appendix A.1, vector 1). */
 static void test_known(void **unused)

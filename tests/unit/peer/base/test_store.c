@@ -1,11 +1,7 @@
 /* The store on a real disk: what is put is there after reopening; what can't be is said. */
 #include <fcntl.h>
 #include <pthread.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,11 +9,11 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 #include <sqlite3.h>
 
 #include "peer/base/err.h"
 #include "peer/base/store.h"
+#include "tests/unit/unit.h"
 
 static char dir[64], file[96];
 

@@ -1,12 +1,8 @@
 /* Texts that people paste: codes with a prefix, and UTF-8. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/text.h"
+#include "tests/unit/unit.h"
 
 static void test_code(void **unused)
 {

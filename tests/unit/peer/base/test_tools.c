@@ -1,10 +1,4 @@
 /* The queue, backing off, building a text, and the assertion. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -19,6 +13,7 @@
 #include "peer/base/log.h"
 #include "peer/base/queue.h"
 #include "peer/base/text.h"
+#include "tests/unit/unit.h"
 
 static unsigned lines;
 static char last_line[200];

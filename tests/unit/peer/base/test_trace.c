@@ -1,10 +1,4 @@
 /* The trace ring, and what a crash leaves on stderr. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/trace.h"
+#include "tests/unit/unit.h"
 
 static void quiet(void *arg, enum vi_level l, const char *area, const char *text)
 {

@@ -1,15 +1,10 @@
 /* The signed transfer. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/base/transfer.h"
+#include "tests/unit/unit.h"
 
 static uint8_t pk[32], sk[64];
 

@@ -1,16 +1,12 @@
 /* Bounded msgpack: every type at its boundaries, messages cut at every byte, bombs, trailing bytes.
  */
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
+#include "tests/unit/unit.h"
 
 static uint8_t buf[1 << 18];
 static struct vi_writer w;

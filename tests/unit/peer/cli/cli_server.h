@@ -4,10 +4,6 @@
 #define TESTS_UNIT_CLI_SERVER_H
 
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,11 +11,11 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "peer/cli/cli.h"
+#include "tests/unit/unit.h"
 
 /* Writes whole messages in answer to a request: a response with this id, and what else it likes. */
 typedef void answer_fn(const char *method, uint64_t id, struct vi_writer *w);

@@ -1,14 +1,10 @@
 /* Strings as JSON: names of guests come from anywhere. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 #include <jansson.h>
 
 #include "peer/cli/print.h"
+#include "tests/unit/unit.h"
 
 static void test_strings(void **unused)
 {

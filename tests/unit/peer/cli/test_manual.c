@@ -1,13 +1,9 @@
 /* The manual pages and the shell's completion have every command, option and setting. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/cli/command.h"
+#include "tests/unit/unit.h"
 
 static char *page;
 

@@ -1,15 +1,11 @@
 /* Times and durations as people write them. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <cmocka.h>
 
 #include "peer/cli/command.h"
+#include "tests/unit/unit.h"
 
 static bool since(const char *text, double *ago)
 {

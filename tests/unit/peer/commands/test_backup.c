@@ -1,15 +1,11 @@
 /* What a backup is made of: its manifest, the records of its stream, and its checksums. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/rng.h"
 #include "peer/commands/backup/checksum.h"
 #include "peer/keeper/manifest.h"
+#include "tests/unit/unit.h"
 
 #define SEED   31
 #define ROUNDS 200

@@ -1,16 +1,11 @@
 /* The file of `violin env apply`, and what a guest is made of. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/commands/env/file.h"
 #include "peer/provision/core_internal.h"
+#include "tests/unit/unit.h"
 
 static struct envfile f;
 static char why[400];

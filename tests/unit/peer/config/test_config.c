@@ -1,16 +1,12 @@
 /* The configuration: what is printed parses again, what is wrong is said, the example is true. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/config/config.h"
+#include "tests/unit/unit.h"
 
 static struct config c, d;
 static char why[600];

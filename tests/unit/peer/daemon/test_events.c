@@ -1,14 +1,10 @@
 /* The ring of events: numbers without gaps, the oldest goes, what is encoded fits its bound. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/wire.h"
 #include "peer/daemon/events.h"
+#include "tests/unit/unit.h"
 
 static void test_ring(void **unused)
 {

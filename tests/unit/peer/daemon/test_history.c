@@ -1,14 +1,10 @@
 /* The history: which records are asked for, what they come to; records read back from the disk. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/daemon/history.h"
+#include "tests/unit/unit.h"
 
 static struct event *make(const char *kind, const char *subject, const char *env, const char *from,
                           const char *to)

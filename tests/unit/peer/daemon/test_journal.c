@@ -1,21 +1,17 @@
 /* The journal's writer: answers come in order, on the loop, after the record is on the disk, and
  * say so when it is not. */
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
-#include <cmocka.h>
 #include <sqlite3.h>
 
 #include "peer/base/err.h"
 #include "peer/base/store.h"
 #include "peer/daemon/journal.h"
+#include "tests/unit/unit.h"
 
 #define MANY 1000
 

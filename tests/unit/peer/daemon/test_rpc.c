@@ -2,11 +2,7 @@
  * child process; the tests are its clients, over real sockets. */
 #include <errno.h>
 #include <poll.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,10 +11,10 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc.h"
+#include "tests/unit/unit.h"
 
 static char dir[64], path[96];
 static pid_t server;

@@ -1,13 +1,9 @@
 /* Which forms of parameters a request may have, and what becomes of names that a method lacks. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/daemon/rpc_params.h"
+#include "tests/unit/unit.h"
 
 static char why[RPC_PARAMS_WHY];
 static struct vi_reader at;

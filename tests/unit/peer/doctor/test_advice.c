@@ -1,12 +1,7 @@
 /* Each warning of the daemon has its advice. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/daemon/internal.h"
 #include "peer/doctor/doctor.h"
+#include "tests/unit/unit.h"
 
 static void test_all_warnings(void **unused)
 {

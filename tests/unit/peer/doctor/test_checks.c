@@ -1,15 +1,10 @@
 /* The doctor's judgement: each cause is found, with its remedy, and a sound host has none. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/doctor/doctor.h"
+#include "tests/unit/unit.h"
 
 static struct doctor_facts f;
 static struct findings found;

@@ -1,10 +1,4 @@
 /* What the doctor reads of a host, made in a folder that stands for /. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +7,7 @@
 
 #include "peer/doctor/doctor.h"
 #include "peer/doctor/hooks.h"
+#include "tests/unit/unit.h"
 
 static char root[] = "/tmp/violin-doctor-XXXXXX";
 static struct config c;

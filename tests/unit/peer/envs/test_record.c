@@ -1,16 +1,12 @@
 /* Environment records: what goes out comes back, and nothing else does. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 #include <sodium.h>
 
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
 #include "peer/envs/record.h"
+#include "tests/unit/unit.h"
 
 static uint8_t pk[32], sk[64];
 

@@ -1,16 +1,12 @@
 /* What domains say to each other: there and back, cut anywhere, bent anywhere, signed by others. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <cmocka.h>
 #include <sodium.h>
 
 #include "peer/base/err.h"
 #include "peer/federation/record.h"
+#include "tests/unit/unit.h"
 
 static uint8_t pk[32], sk[64], other[32];
 

@@ -1,16 +1,12 @@
 /* What a representative does with its gossip cores: ranks, what it says of itself, versions of
  * summaries and views. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <sodium.h>
 
 #include "peer/base/err.h"
 #include "peer/federation/represent.h"
+#include "tests/unit/unit.h"
 
 static struct gossip *g;
 static struct vi_rng rng;

@@ -1,16 +1,11 @@
 /* A guest's own file in pages, and as it is printed for its new host. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "peer/base/rng.h"
 #include "peer/guests/file_here.h"
 #include "peer/guests/file_wire.h"
 #include "peer/net/call.h"
+#include "tests/unit/unit.h"
 
 static char text[XL_FILE_SIZE], out[HERE_SIZE];
 static struct file_pages pages;

@@ -1,15 +1,11 @@
 /* What a host asks another of a guest's disks: there and back, and what isn't believed; nor an
  * offer that brings other disks than its guest has. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/handover/handover.h"
 #include "peer/handover/old_copies.h"
+#include "tests/unit/unit.h"
 
 static void there_and_back(void **unused)
 {

@@ -1,11 +1,6 @@
 /* Of two guests that both run, exactly one is paused, although answers are late. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/handover/standoff.h"
+#include "tests/unit/unit.h"
 
 /* Both hosts ask every second, and hear of the other guest's age `late_ms` later. Returns the index
  * of the one that is paused. */

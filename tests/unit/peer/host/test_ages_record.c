@@ -1,13 +1,8 @@
 /* The record of the guests' ages: what goes out comes back, in the same boot and only whole. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
 #include "peer/host/ages_record.h"
+#include "tests/unit/unit.h"
 
 #define SEED 14
 

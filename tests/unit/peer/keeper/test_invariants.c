@@ -1,11 +1,6 @@
 /* Each statement about the keeper's records names a state that breaks it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/keeper/internal.h"
+#include "tests/unit/unit.h"
 
 static void test_each_is_seen(void **state)
 {

@@ -1,11 +1,6 @@
 /* Whether a guest may be started here, for every combination of the facts. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/keeper/may_run.h"
+#include "tests/unit/unit.h"
 
 static struct run_facts facts_of(unsigned n)
 {

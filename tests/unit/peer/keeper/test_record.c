@@ -1,15 +1,10 @@
 /* Records of guests that Violin has migrated: what goes out comes back, and nothing else does. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/keeper/record.h"
+#include "tests/unit/unit.h"
 
 static const struct vi_id key;
 

@@ -1,14 +1,9 @@
 /* What `violin guest set` has changed: its line, and the description that follows from it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "peer/base/rng.h"
 #include "peer/keeper/settings.h"
+#include "tests/unit/unit.h"
 
 static struct hv_description with(const char *options)
 {

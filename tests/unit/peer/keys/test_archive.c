@@ -1,14 +1,10 @@
 /* The backup of a host: there and back, and what isn't opened. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/keys/archive.h"
+#include "tests/unit/unit.h"
 
 static struct archive two_files(void)
 {

@@ -1,19 +1,15 @@
 /* Statements about keys, and what follows from them: every altered bit is noticed, every right is
  * checked at the receiver, authorities follow each other, who was away comes back, who was revoked
  * doesn't. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 #include <sodium.h>
 
 #include "peer/keys/backup.h"
 #include "peer/base/err.h"
 #include "peer/keys/keyring.h"
+#include "tests/unit/unit.h"
 
 #define WALL ((vi_time)1800000000 * VI_SEC)
 #define DAY  (24 * VI_HOUR)

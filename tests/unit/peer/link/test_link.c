@@ -1,19 +1,15 @@
 /* The agent link: messages, descriptors, back pressure, an enemy at the other end. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/link/request.h"
 #include "peer/base/err.h"
 #include "peer/link/link.h"
 #include "peer/link/wire.h"
+#include "tests/unit/unit.h"
 
 struct seen {
     unsigned messages, lost, with_fd;

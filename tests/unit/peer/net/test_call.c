@@ -1,14 +1,10 @@
 /* Questions between peers: answered, asked again, given up; hostile bytes change nothing. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/net/call.h"
+#include "tests/unit/unit.h"
 
 struct side {
     struct calls *calls;

@@ -1,15 +1,10 @@
 /* The answer to the question what a member sees of this host. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "peer/net/checkup.h"
+#include "tests/unit/unit.h"
 
 static void test_answers(void **unused)
 {

@@ -1,15 +1,11 @@
 /* Histories of doubts: what each change does to them, their bounds; and with real gossip on virtual
  * time, where every doubt must have an accuser, a path and an end. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/net/doubts.h"
 #include "tests/sim/membership/gossip_peers.h"
+#include "tests/unit/unit.h"
 
 static struct vi_id id_of(unsigned n)
 {

@@ -1,14 +1,9 @@
 /* The answer to the question whether this host is reached at its address. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/net/echo.h"
+#include "tests/unit/unit.h"
 
 static void test_answers(void **unused)
 {

@@ -1,13 +1,9 @@
 /* One question to many hosts: the window, pages, silence, a full table of calls, cancelling. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/net/gather.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS   40
 #define PAGES   3

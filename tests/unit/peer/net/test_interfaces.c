@@ -1,10 +1,4 @@
 /* Which of a host's addresses the others are told: not a VPN's, and not that of Docker's bridge. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +6,7 @@
 
 #include "peer/net/interfaces.h"
 #include "tests/unit/folder.h"
+#include "tests/unit/unit.h"
 
 #define UP (IFF_UP | IFF_RUNNING)
 

@@ -1,10 +1,4 @@
 /* Host names are looked up in other threads: nobody waits, and a failure is tried again. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <poll.h>
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -15,6 +9,7 @@
 
 #include "peer/base/err.h"
 #include "peer/net/names.h"
+#include "tests/unit/unit.h"
 
 static sem_t silence; /* the lookup of `silent:1` waits for it */
 static atomic_uint asked, known;

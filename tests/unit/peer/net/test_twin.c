@@ -1,14 +1,10 @@
 /* Machines with the same keys find each other: one of them remains, and recorded or foreign
  * datagrams prove nothing. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/net/twin.h"
+#include "tests/unit/unit.h"
 
 #define MACHINES 3
 #define FLYING   256

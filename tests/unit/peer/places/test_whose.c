@@ -1,14 +1,10 @@
 /* The question which of some guests another host has: there and back, and what isn't believed. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/net/call.h"
 #include "peer/places/whose.h"
+#include "tests/unit/unit.h"
 
 static void questions(void **unused)
 {

@@ -1,11 +1,6 @@
 /* What is done with each guest while its host shuts down. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/power/leaving.h"
+#include "tests/unit/unit.h"
 
 /* 400 s from 1000 s on: migrations until 1200, heads wait until 1300. */
 static const struct leaving_time t = {1000 * VI_SEC, 1400 * VI_SEC};

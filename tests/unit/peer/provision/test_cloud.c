@@ -1,16 +1,11 @@
 /* Cloud images: which are refused, the templates of seeds, and the guests that an order describes.
  * tests/net/test_cloud.py reads whole seeds with other programs. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "peer/base/rng.h"
 #include "peer/provision/core_internal.h"
 #include "peer/provision/seed.h"
+#include "tests/unit/unit.h"
 #include "xen/disks/cloud_image.h"
 
 #define ROUNDS 20000

@@ -1,12 +1,7 @@
 /* Each statement about the provisioning core's fields names a state that breaks it. That they hold
  * in good states every other test of the core shows, for it asks for them after each event. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "peer/provision/core_internal.h"
+#include "tests/unit/unit.h"
 
 static struct provision *m;
 static struct provision_guest *g;

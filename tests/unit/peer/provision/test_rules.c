@@ -1,15 +1,10 @@
 /* Guests are placed as their environment's rules allow: the job's own core, its hosts only asked.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/provision/core.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS 3
 

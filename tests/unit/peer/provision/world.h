@@ -4,18 +4,13 @@
 #ifndef TESTS_UNIT_ENVMAKE_WORLD_H
 #define TESTS_UNIT_ENVMAKE_WORLD_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "peer/base/err.h"
 #include "peer/provision/core.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS   4
 #define GUESTS  4

@@ -1,12 +1,7 @@
 /* Frames, and the relay between a plain socket and a framed one. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <signal.h>
 #include <sodium.h>
@@ -16,6 +11,7 @@
 #include "peer/base/rng.h"
 #include "peer/remote/frames.h"
 #include "peer/remote/relay.h"
+#include "tests/unit/unit.h"
 
 #define SEED   31
 #define ROUNDS 200

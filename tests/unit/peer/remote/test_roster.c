@@ -1,15 +1,11 @@
 /* The guests of a large domain, from modelled hosts, on virtual time. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/remote/roster.h"
+#include "tests/unit/unit.h"
 
 #define SEED       31
 #define HOSTS      200

@@ -1,12 +1,7 @@
 /* Messages for commands on other hosts, the domain's mode, and what a host remembers of calls. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <sodium.h>
 
@@ -15,6 +10,7 @@
 #include "peer/remote/mode_record.h"
 #include "peer/remote/outcomes.h"
 #include "peer/remote/wire.h"
+#include "tests/unit/unit.h"
 
 #define SEED   31
 #define ROUNDS 500

@@ -1,14 +1,10 @@
 /* What hosts ask each other about shared disks. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/net/call.h"
 #include "peer/shared/wire.h"
+#include "tests/unit/unit.h"
 
 #define SEED 28
 

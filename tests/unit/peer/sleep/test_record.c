@@ -1,13 +1,9 @@
 /* Notes and their records: what is written is read, and what is changed is refused. */
-#include <setjmp.h>
 #include <sodium.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "peer/sleep/record.h"
+#include "tests/unit/unit.h"
 
 #define SEED 1
 

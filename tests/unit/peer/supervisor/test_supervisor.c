@@ -1,9 +1,5 @@
 /* The supervisor: its children, which are this program again, are killed and come back; SIGTERM
  * ends everything in order; a configuration that can't work ends it; nothing is left behind. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 #include <stdio.h>
 #include <fcntl.h>
@@ -15,7 +11,6 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
@@ -24,6 +19,7 @@
 #include "peer/link/fence.h"
 #include "peer/supervisor/notify.h"
 #include "peer/supervisor/supervisor.h"
+#include "tests/unit/unit.h"
 
 static char base[64], state_dir[96], run_dir[96], config_file[96];
 

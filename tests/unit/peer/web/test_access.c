@@ -1,15 +1,11 @@
 /* Who may read the status page. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
 #include "peer/web/access.h"
+#include "tests/unit/unit.h"
 
 #define TOKEN "correct horse battery"
 

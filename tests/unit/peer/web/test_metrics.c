@@ -1,16 +1,12 @@
 /* What the peer answered, as metrics. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/wire.h"
 #include "peer/daemon/rpc_fields.h"
 #include "peer/web/metrics.h"
+#include "tests/unit/unit.h"
 
 /* Unpacks a message that must stay until the result is used no more. */
 static const msgpack_object *unpack(msgpack_unpacked *u, const struct vi_writer *w)

@@ -1,16 +1,11 @@
 /* An overloaded domain's decision, and what hosts remember of moves: one representative's core, its
  * domain played. Moves from their beginning to their end, under faults, are
  * tests/sim/envmove/envmove_main.c's. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "policy/envmove/internal.h"
+#include "tests/unit/unit.h"
 
 #define GIB    ((int64_t)1 << 20)
 #define HOSTS  100 /* of the domain; 80 with room, 0 … 19 are short */

@@ -1,11 +1,5 @@
 /* Environment moves: the plan, the choice, the wire. Faults are for
  * tests/sim/envmove/envmove_main.c. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +8,7 @@
 #include "peer/base/rng.h"
 #include "peer/base/wire.h"
 #include "policy/envmove/internal.h"
+#include "tests/unit/unit.h"
 
 #define GIB ((uint64_t)1 << 20)
 

@@ -1,15 +1,10 @@
 /* Each statement about the fields of the environment moves' core names a state that breaks it. That
  * they hold in good states every other test of the core shows, for it asks for them after each
  * step. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <string.h>
 
 #include "policy/envmove/internal.h"
+#include "tests/unit/unit.h"
 
 static struct envmoves *s;
 static struct vi_rng rng;

@@ -1,13 +1,9 @@
 /* Hosts that grant memory at the same time never exceed the limit together. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/rng.h"
 #include "policy/envmove/quota.h"
+#include "tests/unit/unit.h"
 
 enum { HOSTS = 4, LIMIT = 1000, FIRST = 100 };
 

@@ -3,12 +3,6 @@
 #ifndef TESTS_UNIT_HANDOVER_PAIR_H
 #define TESTS_UNIT_HANDOVER_PAIR_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +10,7 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "policy/handover/internal.h"
+#include "tests/unit/unit.h"
 
 static struct handovers *core[2];
 static struct vi_id id[3];

@@ -2,12 +2,6 @@
  * that `make model` holds the Promela model to (tests/model/). Every fault at every fault point, in
  * the world of tests/sim/handover/world.h; cancelled at any moment on either side; refused; decided
  * either way. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <malloc.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -15,6 +9,7 @@
 #include <string.h>
 
 #include "tests/sim/handover/world.h"
+#include "tests/unit/unit.h"
 
 #define STATES 64
 

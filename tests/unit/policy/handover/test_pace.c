@@ -1,13 +1,9 @@
 /* What is expected of a migration after others have been measured. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/rng.h"
 #include "policy/handover/pace.h"
+#include "tests/unit/unit.h"
 
 #define NOW     (1800000000 * VI_SEC)
 #define ASSUMED 50000

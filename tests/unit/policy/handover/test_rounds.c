@@ -1,14 +1,10 @@
 /* When a migrating guest is suspended, against a model of a guest and a line. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 #include <math.h>
 
 #include "peer/base/rng.h"
 #include "policy/handover/rounds.h"
+#include "tests/unit/unit.h"
 
 #define MB 1e6
 

@@ -1,16 +1,12 @@
 /* An environment's hourly budget of moves, over all hosts that it is on: what others do counts,
  * what was before is asked for, and when few are left the hosts take turns. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "policy/host/internal.h"
 #include "tests/sim/balance/policy_host.h"
 #include "peer/base/epoch.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static struct policy_place place[40];

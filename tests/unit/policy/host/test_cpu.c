@@ -1,13 +1,9 @@
 /* Entitlements and weights: fair, bounded, quick to follow a load and slow to follow noise. */
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 

@@ -1,14 +1,10 @@
 /* Draining: every guest that can leaves, the largest first, a few at a time; nobody comes. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static unsigned small, large, middle, fixed;

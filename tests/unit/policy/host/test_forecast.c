@@ -1,16 +1,12 @@
 /* What can be expected of a guest and of the host, and what is done about it before the host is
  * full. */
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static unsigned minute; /* in evaluations */

@@ -1,13 +1,9 @@
 /* A host that is wanted much more of than it has: it looks again before its next evaluation, and
  * several guests leave at once; one that only flared up, or is a bit short, takes its time. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 #define PERIOD (5 * VI_SEC)
 

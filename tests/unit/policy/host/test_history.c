@@ -1,15 +1,11 @@
 /* A guest's history follows it from host to host, and keeps it from returning by a detour. */
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "policy/host/internal.h"
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS 3
 static struct policy_host host[HOSTS];

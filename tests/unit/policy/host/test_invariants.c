@@ -1,12 +1,7 @@
 /* Each statement about the policy core's fields names a state that breaks it. That they hold in
  * good states every other test of the core shows, for it asks for them after each step. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "policy/host/internal.h"
+#include "tests/unit/unit.h"
 
 #define GIB ((uint64_t)1 << 20)
 

@@ -1,13 +1,9 @@
 /* A host whose uplink or disk carries 100 MB/s, so that MB/s are percent. */
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static struct policy_io *const there = &h.peer[0].load.io;

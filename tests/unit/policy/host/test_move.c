@@ -1,14 +1,10 @@
 /* Moves: who may go, where to, whether it pays, and what is done when it doesn't work. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static unsigned hungry, other;

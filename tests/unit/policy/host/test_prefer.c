@@ -1,14 +1,10 @@
 /* What is preferred among equals: priorities, companions, traffic; and when traffic moves a guest
  * by itself. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static struct policy_place place[8];

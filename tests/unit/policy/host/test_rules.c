@@ -1,14 +1,10 @@
 /* Rules for where guests may be: what each forbids, what breaks it, and that every chooser keeps to
  * it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static struct policy_rule rule[4];

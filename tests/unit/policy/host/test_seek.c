@@ -1,11 +1,6 @@
 /* The only host with room is one of more than are drawn, or its summary is old. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static struct policy_host h;
 static struct policy_peer *const roomy = &h.peer[PH_PEERS - 1];

@@ -1,11 +1,6 @@
 /* The memory of guests that have other guest tools than Violin's reporter. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 #define LOOKS_EVERY (2 * VI_MIN)
 

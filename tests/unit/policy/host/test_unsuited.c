@@ -1,14 +1,10 @@
 /* Hosts where a guest can't run, because of their CPU or Xen: no migration goes there, for whatever
  * reason it is made, and people read why. Hosts where it would read the time slowly come last. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "tests/sim/balance/policy_host.h"
+#include "tests/unit/unit.h"
 
 static const char no[] = "Xen there is 4.17";
 static struct policy_host h;

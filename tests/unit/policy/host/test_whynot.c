@@ -1,12 +1,8 @@
 /* Why not there: all reasons of both sides, and the place among the hosts that fit. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "policy/policy.h"
+#include "tests/unit/unit.h"
 
 #define MIB ((uint64_t)1024)
 

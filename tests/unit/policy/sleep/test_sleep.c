@@ -1,13 +1,9 @@
 /* Who sleeps and who is woken, in a domain whose loads the test sets (tests/sim/sleep/dorm.h). */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "tests/sim/sleep/dorm.h"
+#include "tests/unit/unit.h"
 
 #define HOSTS 10
 #define GIB   (UINT64_C(1) << 20)

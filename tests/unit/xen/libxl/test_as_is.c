@@ -1,12 +1,8 @@
 /* Guests as operators have them: what keeps them, and what the destination makes of how they boot
  * and of their consoles. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <unistd.h>
-#include <cmocka.h>
 
+#include "tests/unit/unit.h"
 #include "tests/unit/xen/libxl/two_hosts.h"
 
 #define KERNEL "'kernel':'/boot/vmlinuz','ramdisk':'/boot/initrd.img',"

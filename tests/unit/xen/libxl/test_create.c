@@ -1,10 +1,5 @@
 /* A failure to make a domain isn't lost, whichever way libxl reports it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
+#include "tests/unit/unit.h"
 #include "xen/libxl/internal.h"
 
 static struct backend lx = {.queue_end = &lx.queue};

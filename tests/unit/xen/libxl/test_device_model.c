@@ -1,11 +1,7 @@
 /* Which HVM guests can't migrate because their device model is restricted. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
+#include "tests/unit/unit.h"
 #include "xen/libxl/internal.h"
 
 static bool stays(const char *vdev, bool cdrom, bool ahci, const char *restricted)

@@ -1,15 +1,11 @@
 /* With how much memory a guest starts again, what is kept for that, and when a balloon is at rest.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 #include "xen/libxl/guest_memory.h"
 
 #define MIB 1024

@@ -1,11 +1,8 @@
 /* The hook in libxl's save helper, between a stand-in for libxc's rounds and one for the agent. */
 #include <dlfcn.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
+
+#include "tests/unit/unit.h"
 
 static void *stand_in(void);
 #define dlsym(handle, name) stand_in()

@@ -1,12 +1,8 @@
 /* Which disks a guest that is started again has: the lines that say so. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
+#include "tests/unit/unit.h"
 #include "xen/libxl/kept_disks.h"
 
 #define ID "000102030405060708090a0b0c0d0e0f"

@@ -1,9 +1,4 @@
 /* Network and disk counters, from a folder that looks like sysfs. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
 #include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 #include "xen/libxl/meter.h"
 
 static char sys[] = "/tmp/violin-meter-XXXXXX";

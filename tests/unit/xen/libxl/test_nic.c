@@ -1,13 +1,8 @@
 /* Which bridge a network card is on, and which bridge and script it gets on another host. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/unit/unit.h"
 #include "xen/libxl/internal.h"
 
 static void is_on(const char *bridge, const char *script, const char *expected)

@@ -1,15 +1,11 @@
 /* A guest's settings: those that leave come back, libxl reads what we write, and every key of the
  * libxl that this is built with was decided about. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 #include <libxl.h>
 
+#include "tests/unit/unit.h"
 #include "xen/libxl/options.h"
 
 #define CPUS 8

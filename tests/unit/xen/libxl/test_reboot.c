@@ -1,17 +1,12 @@
 /* A reboot that an agent continues from its file passes the fence, and ends when its guest is lost.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "tests/unit/unit.h"
 #include "xen/libxl/internal.h"
 
 #define DOMID 7

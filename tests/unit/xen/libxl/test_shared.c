@@ -1,15 +1,11 @@
 /* Shared disks in libxl's configurations, on a host that has none of them. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <cmocka.h>
 
 #include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "tests/unit/folder.h"
+#include "tests/unit/unit.h"
 #include "xen/libxl/internal.h"
 
 static struct backend lx;

@@ -1,12 +1,8 @@
 /* Which disks are recognised as on shared storage, in a folder that looks like a host's root. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
+#include "tests/unit/unit.h"
 #include "xen/libxl/storage.h"
 
 static char root[] = "/tmp/violin-storage-XXXXXX";

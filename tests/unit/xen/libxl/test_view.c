@@ -1,18 +1,14 @@
 /* Which terminal is a guest's console. The ptys are real; xenstore and the device model are not. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <fcntl.h>
 #include <sodium.h>
 #include <termios.h>
 #include <unistd.h>
 
+#include "tests/unit/unit.h"
 #include "xen/consoles.h"
 #include "xen/libxl/internal.h"
 

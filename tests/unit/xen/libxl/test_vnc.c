@@ -1,18 +1,14 @@
 /* The way to a device model's VNC server. This process stands for the device model. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "tests/unit/unit.h"
 #include "xen/libxl/vnc.h"
 
 static int bound(uint32_t address, int *port)

@@ -1,18 +1,14 @@
 /* The steps with a file, in a folder that stands for a host's root. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <cmocka.h>
 
 #include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "tests/unit/folder.h"
+#include "tests/unit/unit.h"
 #include "xen/shared/mark.h"
 #include "xen/shared/shared.h"
 

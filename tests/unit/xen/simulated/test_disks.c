@@ -1,12 +1,7 @@
 /* Simulated guests that write to their disks, on two hosts in one process: a disk moves with its
  * guest while it is written to, and comes back; is cut; its guest and host go on from what they
  * kept; nobody else gets it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <errno.h>
 #include <sodium.h>
@@ -18,6 +13,7 @@
 #include <unistd.h>
 
 #include "tests/unit/folder.h"
+#include "tests/unit/unit.h"
 #include "xen/disks/host.h"
 #include "xen/simulated/simulated.h"
 

@@ -1,15 +1,11 @@
 /* The records of a simulated guest with real memory: what is written passes the stream's checker,
  * and gives the same memory however it is cut. Damaged streams stay within the memory. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include <stdlib.h>
 
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 #include "xen/simulated/records.h"
 
 #define PAGES  1100 /* more than one record has */

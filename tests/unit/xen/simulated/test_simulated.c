@@ -1,12 +1,8 @@
 /* The simulated hypervisor's model: shares, steal, balloon, suspend and restore; its text form. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
 #include <stdio.h>
-#include <cmocka.h>
 
+#include "tests/unit/unit.h"
 #include "xen/simulated/internal.h"
 
 #define MIB 1024u

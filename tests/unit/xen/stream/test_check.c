@@ -2,19 +2,15 @@
  * found, and nothing of what is wrong is let through. */
 #include <fcntl.h>
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "peer/base/file.h"
+#include "tests/unit/unit.h"
 #include "xen/stream/check.h"
 
 #define REAL                                                                                       \

@@ -1,15 +1,10 @@
 /* Pages in Xen's stream and blocks in a disk's copy are found, however the bytes are cut up. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/rng.h"
+#include "tests/unit/unit.h"
 #include "xen/disks/blocks.h"
 #include "xen/disks/disk.h"
 #include "xen/stream/check.h"
