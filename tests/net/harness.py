@@ -5,9 +5,10 @@ A long file says where another part begins: `make check-net` runs the parts side
     test_NAME.py [TEST…]        these tests, or all in one lab
     test_NAME.py part PART      one part; `first` is what stands before all others
     harness.py FILE…            the commands that run all parts of these files, the longest file's first"""
-import os, re, sys, time, traceback
+import atexit, os, re, sys, time, traceback
 
 tests, parts, now = [], {"first": []}, "first"
+ended, failed_late = False, False
 PART = re.compile(r'^part\("(\w+)"', re.M)
 
 
@@ -25,6 +26,7 @@ def part(name, *needed):
 
 
 def main():
+    global ended
     words = sys.argv[1:]
     chosen = parts[words[1]] if words[:1] == ["part"] else [f for f in tests if not words or f.__name__ in words]
     name = os.path.basename(sys.argv[0]).rsplit(".", 1)[0]
@@ -39,7 +41,25 @@ def main():
             failed += 1
             print(f"FAIL  {f.__name__}\n{traceback.format_exc()}", flush=True)
     print(f"{name}: {passed} passed, {failed} failed")
+    ended = True
     sys.exit(1 if failed or not passed else 0)
+
+
+def fail(what, why):
+    """Raises. After the last test, when nobody would count that, it counts as one more failed test instead."""
+    global failed_late
+    if not ended:
+        raise RuntimeError(why)
+    failed_late = True
+    print(f"FAIL  {what}\n{why}\n\nafterwards: 0 passed, 1 failed", flush=True)
+
+
+@atexit.register
+def exit_after_late_failure():
+    """It runs after the exit handlers of all who import this file. Only os._exit() can still change the status."""
+    if failed_late:
+        sys.stdout.flush()
+        os._exit(1)
 
 
 def commands(files):

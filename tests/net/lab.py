@@ -8,6 +8,8 @@ import atexit, glob, json, os, re, shutil, signal, socket, subprocess, sys, temp
 
 import msgpack
 
+import harness
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 
@@ -302,7 +304,9 @@ class Lab:
             if os.path.exists(path):
                 print(f"--- {h.name}\n" + "".join(open(path, errors="replace").readlines()[-60:]))
 
-    def keep_logs(self, folder):
+    def keep_logs(self):
+        if not (folder := os.environ.get("LAB_LOGS")):
+            return
         os.makedirs(folder, exist_ok=True)
         name = "-".join([os.path.basename(sys.argv[0]).removesuffix(".py"), *sys.argv[2:], self.prefix])
         for h in self.made:
@@ -337,9 +341,10 @@ class Lab:
             run("ip", "netns", "del", ns, check=False)
         if self.crashed:
             self.logs()
+            self.keep_logs()
         shutil.rmtree(self.dir, ignore_errors=True)
         if self.crashed:
-            raise RuntimeError(f"processes crashed on {', '.join(sorted(set(self.crashed)))}")
+            harness.fail("crash", f"processes crashed on {', '.join(sorted(set(self.crashed)))}")
 
     def __enter__(self):
         return self
@@ -347,6 +352,6 @@ class Lab:
     def __exit__(self, kind, value, tb):
         if kind and kind is not SystemExit and not os.environ.get("QUIET"):
             self.logs()
-        if kind and getattr(value, "code", 1) and (kept := os.environ.get("LAB_LOGS")):
-            self.keep_logs(kept)
+        if kind and getattr(value, "code", 1):
+            self.keep_logs()
         self.close()
