@@ -131,7 +131,7 @@ TESTS = {
 }
 # Where a test's main file is, if its folder has another name, and what the linker must know.
 FOLDER = {"weeks": "machines"}
-LINK = {"weeks": ["-Wl,@tests/sim/machines/wrapped", *(f"-Wl,--wrap={f}_step" for f in ("gossip", "mesh", "switch"))],
+LINK = {"weeks": [f"-Wl,@{BUILD}/wrapped", *(f"-Wl,--wrap={f}_step" for f in ("gossip", "mesh", "switch"))],
         "survive": ["-Wl,--defsym=__real_handovers_step=handovers_step"]}
 
 

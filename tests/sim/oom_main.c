@@ -22,14 +22,8 @@
 #include "peer/daemon/events.h"
 #include "policy/handover/handover.h"
 #include "policy/policy.h"
+#include "tests/sim/engine/tools.h"
 #include "tests/sim/host/member.h"
-
-void *__real_malloc(size_t n);
-void *__real_calloc(size_t n, size_t size);
-void *__real_realloc(void *p, size_t n);
-void *__wrap_malloc(size_t n);
-void *__wrap_calloc(size_t n, size_t size);
-void *__wrap_realloc(void *p, size_t n);
 
 static unsigned long counted, fail_at, fail_for;
 static bool armed;
@@ -42,17 +36,17 @@ static bool fails(void)
     return fail_at && counted >= fail_at && counted < fail_at + fail_for;
 }
 
-void *__wrap_malloc(size_t n)
+STAND_IN(void *, malloc, size_t n)
 {
     return fails() ? NULL : __real_malloc(n);
 }
 
-void *__wrap_calloc(size_t n, size_t size)
+STAND_IN(void *, calloc, size_t n, size_t size)
 {
     return fails() ? NULL : __real_calloc(n, size);
 }
 
-void *__wrap_realloc(void *p, size_t n)
+STAND_IN(void *, realloc, void *p, size_t n)
 {
     return fails() ? NULL : __real_realloc(p, n);
 }

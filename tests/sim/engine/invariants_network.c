@@ -8,6 +8,7 @@
 #include "overlay/session/mesh.h"
 #include "overlay/switch/switch.h"
 #include "tests/sim/engine/invariants.h"
+#include "tests/sim/engine/tools.h"
 
 unsigned invariants_every = 1;
 static unsigned steps;
@@ -17,13 +18,6 @@ static bool is_due(void)
     return invariants_every == 1 || ++steps % invariants_every == 0;
 }
 
-int __real_gossip_step(struct gossip *g, vi_time now, const struct gossip_event *ev);
-int __wrap_gossip_step(struct gossip *g, vi_time now, const struct gossip_event *ev);
-int __real_mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev);
-int __wrap_mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev);
-void __real_switch_step(struct vswitch *s, vi_time now, const struct switch_event *ev);
-void __wrap_switch_step(struct vswitch *s, vi_time now, const struct switch_event *ev);
-
 static void demand(const char *core, const char *broken)
 {
     if (!broken)
@@ -32,7 +26,7 @@ static void demand(const char *core, const char *broken)
     abort();
 }
 
-int __wrap_gossip_step(struct gossip *g, vi_time now, const struct gossip_event *ev)
+STAND_IN(int, gossip_step, struct gossip *g, vi_time now, const struct gossip_event *ev)
 {
     int err = __real_gossip_step(g, now, ev);
 
@@ -41,7 +35,7 @@ int __wrap_gossip_step(struct gossip *g, vi_time now, const struct gossip_event 
     return err;
 }
 
-int __wrap_mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev)
+STAND_IN(int, mesh_step, struct mesh *m, vi_time now, const struct mesh_event *ev)
 {
     int err = __real_mesh_step(m, now, ev);
 
@@ -50,7 +44,7 @@ int __wrap_mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev)
     return err;
 }
 
-void __wrap_switch_step(struct vswitch *s, vi_time now, const struct switch_event *ev)
+STAND_IN(void, switch_step, struct vswitch *s, vi_time now, const struct switch_event *ev)
 {
     __real_switch_step(s, now, ev);
     if (is_due())

@@ -6,27 +6,7 @@
 
 #include "peer/provision/core.h"
 #include "policy/policy.h"
-
-int __real_handovers_step(struct handovers *h, vi_time now, const struct handover_event *ev);
-int __wrap_handovers_step(struct handovers *h, vi_time now, const struct handover_event *ev);
-int __real_envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *ev);
-int __wrap_envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *ev);
-void __real_policy_step(struct policy *p, vi_time now, const struct policy_event *ev);
-void __wrap_policy_step(struct policy *p, vi_time now, const struct policy_event *ev);
-int __real_provision_asked(struct provision *m, vi_time now, const struct vi_id *from,
-                           const uint8_t *data, size_t len, uint8_t out[PROVISION_ANSWER_MAX]);
-int __wrap_provision_asked(struct provision *m, vi_time now, const struct vi_id *from,
-                           const uint8_t *data, size_t len, uint8_t out[PROVISION_ANSWER_MAX]);
-void __real_provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
-                               const uint8_t *data, size_t len);
-void __wrap_provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
-                               const uint8_t *data, size_t len);
-void __real_provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
-                           enum keeper_op op, int err, const char *why);
-void __wrap_provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
-                           enum keeper_op op, int err, const char *why);
-void __real_provision_tick(struct provision *m, vi_time now);
-void __wrap_provision_tick(struct provision *m, vi_time now);
+#include "tests/sim/engine/tools.h"
 
 static void check(const char *broken)
 {
@@ -36,58 +16,56 @@ static void check(const char *broken)
     abort();
 }
 
-int __wrap_handovers_step(struct handovers *h, vi_time now, const struct handover_event *ev)
+STAND_IN(int, handovers_step, struct handovers *h, vi_time now, const struct handover_event *ev)
 {
     int err = __real_handovers_step(h, now, ev);
     check(handovers_broken(h));
     return err;
 }
 
-int __wrap_envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
+STAND_IN(int, envmoves_step, struct envmoves *s, vi_time now, const struct envmove_event *ev)
 {
     int err = __real_envmoves_step(s, now, ev);
     check(envmoves_broken(s));
     return err;
 }
 
-void __wrap_policy_step(struct policy *p, vi_time now, const struct policy_event *ev)
+STAND_IN(void, policy_step, struct policy *p, vi_time now, const struct policy_event *ev)
 {
     __real_policy_step(p, now, ev);
     check(policy_broken(p));
 }
 
 /* What begins a job, or brings a guest, is followed by a tick. */
-int __wrap_provision_asked(struct provision *m, vi_time now, const struct vi_id *from,
-                           const uint8_t *data, size_t len, uint8_t out[PROVISION_ANSWER_MAX])
+STAND_IN(int, provision_asked, struct provision *m, vi_time now, const struct vi_id *from,
+         const uint8_t *data, size_t len, uint8_t out[PROVISION_ANSWER_MAX])
 {
     int result = __real_provision_asked(m, now, from, data, len, out);
     check(provision_broken(m));
     return result;
 }
 
-void __wrap_provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
-                               const uint8_t *data, size_t len)
+STAND_IN(void, provision_answered, struct provision *m, vi_time now, uint64_t token, int err,
+         const uint8_t *data, size_t len)
 {
     __real_provision_answered(m, now, token, err, data, len);
     check(provision_broken(m));
 }
 
-void __wrap_provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
-                           enum keeper_op op, int err, const char *why)
+STAND_IN(void, provision_done, struct provision *m, vi_time now, const struct vi_id *guest,
+         enum keeper_op op, int err, const char *why)
 {
     __real_provision_done(m, now, guest, op, err, why);
     check(provision_broken(m));
 }
 
-void __wrap_provision_tick(struct provision *m, vi_time now)
+STAND_IN(void, provision_tick, struct provision *m, vi_time now)
 {
     __real_provision_tick(m, now);
     check(provision_broken(m));
 }
 
-void __real_keeper_tick(struct keeper *k, vi_time now, vi_time wall);
-void __wrap_keeper_tick(struct keeper *k, vi_time now, vi_time wall);
-void __wrap_keeper_tick(struct keeper *k, vi_time now, vi_time wall)
+STAND_IN(void, keeper_tick, struct keeper *k, vi_time now, vi_time wall)
 {
     __real_keeper_tick(k, now, wall);
     check(keeper_broken(k));

@@ -60,13 +60,14 @@ bool in_sample(void)
     return vi_rng_below(&rng, n) == 0;
 }
 
-void fail_once(char failure[FAILURE_TEXT], const char *format, ...)
+bool fail_once(char failure[FAILURE_TEXT], const char *format, ...)
 {
     va_list args;
 
     if (failure[0])
-        return;
+        return false;
     va_start(args, format);
     vsnprintf(failure, FAILURE_TEXT, format, args);
     va_end(args);
+    return false;
 }

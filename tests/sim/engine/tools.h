@@ -14,6 +14,12 @@ void *with_room(void *list, size_t n, size_t size);
 /* Adds an element to a list of n, and returns its address. The list may move. */
 #define APPEND(list, n) ((list) = with_room(list, n, sizeof *(list)), &(list)[(n)++])
 
+/* Begins the function that the linker puts in the place of `name` (--wrap). The compiler checks
+ * that both have the same type. The original is then called __real_name(). */
+#define STAND_IN(type, name, ...)                                                                  \
+    __typeof__(name) __wrap_##name, __real_##name;                                                 \
+    __extension__ type __wrap_##name(__VA_ARGS__)
+
 /* The number in an environment variable. */
 unsigned setting(const char *name, unsigned otherwise);
 
@@ -22,9 +28,9 @@ unsigned setting(const char *name, unsigned otherwise);
 unsigned sample_of(unsigned all);
 bool in_sample(void);
 
-#define FAILURE_TEXT 200
-/* Says why a run has failed, unless `failure` has a reason already. */
-void fail_once(char failure[FAILURE_TEXT], const char *format, ...)
+#define FAILURE_TEXT 500
+/* Says why a run has failed, unless `failure` has a reason already. Returns false. */
+bool fail_once(char failure[FAILURE_TEXT], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Lets a case print why it fails, and return false. */

@@ -9,14 +9,10 @@
 #define ADVICE   "`violin revoke "
 #define SHORT_ID 8
 
-static bool is_up(const struct machine *m)
-{
-    return m->powered && m->p && m->p->methods;
-}
-
 static const char *missed_by(const struct machine *m)
 {
-    const char *advice = is_up(m) ? strstr(daemon_warning(m->p->d, WARN_AWAY), ADVICE) : NULL;
+    const char *advice =
+        machine_is_up(m) ? strstr(daemon_warning(m->p->d, WARN_AWAY), ADVICE) : NULL;
     return advice ? advice + strlen(ADVICE) : NULL;
 }
 
@@ -45,7 +41,7 @@ static bool is_gone_for_good(const struct week *w, const char *short_id)
 void week_follow_absence(struct week *w, struct machine *m)
 {
     char id[SHORT_ID + 1], why[300];
-    if (is_up(m))
+    if (machine_is_up(m))
         w->host[m->n].id = m->p->d->me.id;
     if (!missed_by(m) || !week_is_settled(w, m) || net_is_copy(m->p->d) || m->disk_full ||
         !is_gone_for_good(w, missed_by(m)) || w->awake < w->revoked + VI_MIN)

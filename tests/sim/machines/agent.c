@@ -86,12 +86,6 @@ static void answer_facts(const struct job *j)
     j->done.facts(j->arg, j->err, &f);
 }
 
-/* A kernel or an image: every machine has the same ones. */
-static void answer_image(const struct job *j)
-{
-    j->done.image(j->arg, j->err, "", j->d.kernel);
-}
-
 static void answer(void *arg, bool gone)
 {
     struct job *j = arg;
@@ -107,16 +101,14 @@ static void answer(void *arg, bool gone)
     case FACTS: answer_facts(j); break;
     case FENCE: j->done.fence(j->arg, j->err, &j->fence); break;
     case OWN_FILE: j->done.file(j->arg, j->err, j->why, "memory = 64\n"); break;
-    case IMAGE: answer_image(j); break;
+    case IMAGE: j->done.image(j->arg, j->err, "", j->d.kernel); break; /* all have the same */
     }
     free(j);
 }
 
 static struct job *job(struct agent_client *c, int kind, void *arg)
 {
-    struct job *j = calloc(1, sizeof *j);
-    if (!j)
-        abort();
+    struct job *j = zeroed(1, sizeof *j);
     *j = (struct job){.m = c->m, .c = c, .kind = kind, .arg = arg, .why = "", .fd = -1};
     return j;
 }
@@ -127,6 +119,13 @@ static int soon(struct job *j, int err, const char *why)
     j->why = why;
     process_later(TAKES, answer, j, j->c);
     return 0;
+}
+
+static int done_soon(struct agent_client *c, hv_done *done, void *arg, int err, const char *why)
+{
+    struct job *j = job(c, ONE, arg);
+    j->done.one = done;
+    return soon(j, err, why);
 }
 
 /* ---- the hypervisor ---- */
@@ -182,11 +181,10 @@ static int op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uui
 static int op_can_receive(struct hypervisor *h, const struct hv_description *d, hv_done *done,
                           void *arg)
 {
-    struct job *j = job((struct agent_client *)h, ONE, arg);
+    struct agent_client *c = (struct agent_client *)h;
     const char *why = "";
-    j->done.one = done;
-    int err = sim_model_can_receive(model_now(j->m), d, &why);
-    return soon(j, err, why);
+    int err = sim_model_can_receive(model_now(c->m), d, &why);
+    return done_soon(c, done, arg, err, why);
 }
 
 static int op_set_memory(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -242,12 +240,6 @@ static int op_destroy(struct hypervisor *h, uint32_t domid, const struct vi_id *
     if (g)
         sim_model_destroy(j->m->guests, g);
     return soon(j, g ? 0 : VI_ENOTFOUND, "");
-}
-
-static int op_shutdown(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
-                       hv_done *done, void *arg)
-{
-    return op_destroy(h, domid, uuid, done, arg);
 }
 
 /* ---- a guest's stream: its state as bytes ---- */
@@ -330,12 +322,11 @@ static int op_create(struct hypervisor *h, const struct hv_description *d, hv_re
 static int op_can_create(struct hypervisor *h, const struct hv_description *d, hv_done *done,
                          void *arg)
 {
-    struct job *j = job((struct agent_client *)h, ONE, arg);
+    struct agent_client *c = (struct agent_client *)h;
     const char *why = "";
     uint32_t domid;
-    j->done.one = done;
-    int err = sim_model_build(model_now(j->m), d, NULL, "", false, &domid, &why);
-    return soon(j, err, why);
+    int err = sim_model_build(model_now(c->m), d, NULL, "", false, &domid, &why);
+    return done_soon(c, done, arg, err, why);
 }
 
 static int op_image(struct hypervisor *h, const char *name, hv_image_done *done, void *arg)
@@ -365,74 +356,54 @@ static const struct hypervisor_ops ops = {.host = op_host,
                                           .destroy = op_destroy,
                                           .create = op_create,
                                           .can_create = op_can_create,
-                                          .shutdown = op_shutdown,
+                                          .shutdown = op_destroy,
                                           .image = op_image,
                                           .file = op_file,
                                           .close = op_close};
 
 /* ---- the agent ---- */
 
-struct agent_client *__wrap_agent_client_open(uv_loop_t *loop, int fd, agent_on_lost *on_lost,
-                                              void *arg);
-struct hypervisor *__wrap_agent_client_hypervisor(struct agent_client *c);
-struct disks *__wrap_agent_client_disks(struct agent_client *c);
-const char *__wrap_agent_client_trouble(const struct agent_client *c);
-void __wrap_agent_client_on_tap(struct agent_client *c, agent_on_tap *on_tap, void *arg);
-void __wrap_agent_client_close(struct agent_client *c);
-int __wrap_agent_env_open(struct agent_client *c, const struct vi_id *env, unsigned mtu,
-                          unsigned queues, agent_env_done *done, void *arg);
-int __wrap_agent_env_close(struct agent_client *c, const struct vi_id *env, bool remove_bridge,
-                           hv_done *done, void *arg);
-int __wrap_agent_announce(struct agent_client *c, const struct vi_id *env, const uint8_t mac[6],
-                          hv_done *done, void *arg);
-int __wrap_agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg);
-int __wrap_agent_facts(struct agent_client *c, agent_facts_done *done, void *arg);
-int __wrap_agent_fence(struct agent_client *c, uint64_t life, const struct fence_tenure *t,
-                       unsigned n, agent_fence_done *done, void *arg);
-
-struct agent_client *__wrap_agent_client_open(uv_loop_t *loop, int fd, agent_on_lost *on_lost,
-                                              void *arg)
+STAND_IN(struct agent_client *, agent_client_open, uv_loop_t *loop, int fd, agent_on_lost *on_lost,
+         void *arg)
 {
-    struct agent_client *c = calloc(1, sizeof *c);
+    struct agent_client *c = zeroed(1, sizeof *c);
     (void)loop, (void)fd, (void)on_lost, (void)arg;
-    if (!c)
-        return NULL;
     c->hv.ops = &ops;
     c->m = process_here()->m;
     return c;
 }
 
-struct hypervisor *__wrap_agent_client_hypervisor(struct agent_client *c)
+STAND_IN(struct hypervisor *, agent_client_hypervisor, struct agent_client *c)
 {
     return &c->hv;
 }
 
-struct disks *__wrap_agent_client_disks(struct agent_client *c)
+STAND_IN(struct disks *, agent_client_disks, struct agent_client *c)
 {
     (void)c;
     return NULL;
 }
 
-const char *__wrap_agent_client_trouble(const struct agent_client *c)
+STAND_IN(const char *, agent_client_trouble, const struct agent_client *c)
 {
     (void)c;
     return "";
 }
 
-void __wrap_agent_client_on_tap(struct agent_client *c, agent_on_tap *on_tap, void *arg)
+STAND_IN(void, agent_client_on_tap, struct agent_client *c, agent_on_tap *on_tap, void *arg)
 {
     (void)c, (void)on_tap, (void)arg;
 }
 
-void __wrap_agent_client_close(struct agent_client *c)
+STAND_IN(void, agent_client_close, struct agent_client *c)
 {
     if (c)
         process_drop(process_here(), c);
     free(c);
 }
 
-int __wrap_agent_env_open(struct agent_client *c, const struct vi_id *env, unsigned mtu,
-                          unsigned queues, agent_env_done *done, void *arg)
+STAND_IN(int, agent_env_open, struct agent_client *c, const struct vi_id *env, unsigned mtu,
+         unsigned queues, agent_env_done *done, void *arg)
 {
     struct job *j = job(c, ENV, arg);
     (void)mtu, (void)queues;
@@ -441,42 +412,35 @@ int __wrap_agent_env_open(struct agent_client *c, const struct vi_id *env, unsig
     return soon(j, 0, "");
 }
 
-static int done_soon(struct agent_client *c, hv_done *done, void *arg)
-{
-    struct job *j = job(c, ONE, arg);
-    j->done.one = done;
-    return soon(j, 0, "");
-}
-
-int __wrap_agent_env_close(struct agent_client *c, const struct vi_id *env, bool remove_bridge,
-                           hv_done *done, void *arg)
+STAND_IN(int, agent_env_close, struct agent_client *c, const struct vi_id *env, bool remove_bridge,
+         hv_done *done, void *arg)
 {
     (void)env, (void)remove_bridge;
-    return done_soon(c, done, arg);
+    return done_soon(c, done, arg, 0, "");
 }
 
-int __wrap_agent_announce(struct agent_client *c, const struct vi_id *env, const uint8_t mac[6],
-                          hv_done *done, void *arg)
+STAND_IN(int, agent_announce, struct agent_client *c, const struct vi_id *env, const uint8_t mac[6],
+         hv_done *done, void *arg)
 {
     (void)env, (void)mac;
-    return done_soon(c, done, arg);
+    return done_soon(c, done, arg, 0, "");
 }
 
-int __wrap_agent_udp_buffers(struct agent_client *c, int fd, hv_done *done, void *arg)
+STAND_IN(int, agent_udp_buffers, struct agent_client *c, int fd, hv_done *done, void *arg)
 {
     (void)fd;
-    return done_soon(c, done, arg);
+    return done_soon(c, done, arg, 0, "");
 }
 
-int __wrap_agent_facts(struct agent_client *c, agent_facts_done *done, void *arg)
+STAND_IN(int, agent_facts, struct agent_client *c, agent_facts_done *done, void *arg)
 {
     struct job *j = job(c, FACTS, arg);
     j->done.facts = done;
     return soon(j, 0, "");
 }
 
-int __wrap_agent_fence(struct agent_client *c, uint64_t life, const struct fence_tenure *t,
-                       unsigned n, agent_fence_done *done, void *arg)
+STAND_IN(int, agent_fence, struct agent_client *c, uint64_t life, const struct fence_tenure *t,
+         unsigned n, agent_fence_done *done, void *arg)
 {
     struct job *j = job(c, FENCE, arg);
     j->done.fence = done;

@@ -97,21 +97,19 @@ static void reinstalled(struct week *w, struct machine *m)
 static void backup(struct week *w, struct machine *m)
 {
     snprintf(w->host[m->n].backup, sizeof w->host[m->n].backup, "%.180s.backup", m->dir);
-    machine_copy_disk(m, w->host[m->n].backup);
+    machine_copy_disk(m->dir, w->host[m->n].backup);
     w->host[m->n].kept = true;
     week_say(w, "a backup of %s is made", m->name);
 }
 
 static void restored(struct week *w, struct machine *m)
 {
-    struct machine from = {0};
     if (!w->host[m->n].kept) {
         backup(w, m);
         return;
     }
     machine_power_off(m);
-    memcpy(from.dir, w->host[m->n].backup, sizeof from.dir);
-    machine_copy_disk(&from, m->dir);
+    machine_copy_disk(w->host[m->n].backup, m->dir);
     week_say(w, "%s is restored from its backup", m->name);
     week_old_disk_used(w);
     on(w, m);
@@ -135,7 +133,7 @@ static void copied(struct week *w, struct machine *m)
         machine_power_off(spare);
         return;
     }
-    machine_copy_disk(m, spare->dir);
+    machine_copy_disk(m->dir, spare->dir);
     week_new_address(w, spare);
     week_say(w, "%s starts with a copy of the disk of %s", spare->name, m->name);
     on(w, spare);
@@ -199,7 +197,7 @@ void week_event(struct week *w)
 {
     struct machine *m = week_any(w, true);
     unsigned all = 0, k = 0, at;
-    for (unsigned i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    for (unsigned i = 0; i < ARRAY_SIZE(kinds); i++)
         all += kinds[i].weight;
     at = vi_rng_below(&w->rng, all);
     while (at >= kinds[k].weight)

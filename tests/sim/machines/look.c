@@ -16,7 +16,7 @@
 
 static bool runs(const struct machine *m)
 {
-    return m->powered && m->p && m->p->methods && !m->p->d->stopping;
+    return machine_is_up(m) && !m->p->d->stopping;
 }
 
 /* Certificates can't be judged with a clock that is wrong by more than CERT_SKEW. */
@@ -124,7 +124,7 @@ static void look_at_members(struct week *w)
 
 static bool runs_on(const struct machine *m, const struct vi_id *uuid)
 {
-    const struct sim_guest *g = m->powered ? sim_model_by_uuid(m->guests, uuid) : NULL;
+    const struct sim_guest *g = machine_guest(m, uuid);
     return g && g->state == HV_RUNNING;
 }
 

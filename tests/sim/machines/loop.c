@@ -13,22 +13,18 @@
 
 /* ---- clocks ---- */
 
-vi_time __wrap_vi_clock_boottime(void);
-vi_time __wrap_vi_clock_wall(void);
-bool __wrap_vi_clock_kept(void);
-
-vi_time __wrap_vi_clock_boottime(void)
+STAND_IN(vi_time, vi_clock_boottime, void)
 {
     return process_now();
 }
 
-vi_time __wrap_vi_clock_wall(void)
+STAND_IN(vi_time, vi_clock_wall, void)
 {
     return machines_now->here ? machine_wall(machines_now->here)
                               : machine_wall(&machines_now->m[0]) - machines_now->m[0].wall;
 }
 
-bool __wrap_vi_clock_kept(void)
+STAND_IN(bool, vi_clock_kept, void)
 {
     return !machines_now->here || machines_now->here->clock_kept;
 }
@@ -56,30 +52,15 @@ static struct watch *add(uv_loop_t *loop, void *handle, int kind)
     return w;
 }
 
-int __wrap_uv_loop_init(uv_loop_t *loop);
-int __wrap_uv_loop_close(uv_loop_t *loop);
-void __wrap_uv_update_time(uv_loop_t *loop);
-void __wrap_uv_stop(uv_loop_t *loop);
-int __wrap_uv_timer_init(uv_loop_t *loop, uv_timer_t *t);
-int __wrap_uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t ms, uint64_t repeat);
-int __wrap_uv_timer_stop(uv_timer_t *t);
-int __wrap_uv_prepare_init(uv_loop_t *loop, uv_prepare_t *h);
-int __wrap_uv_prepare_start(uv_prepare_t *h, uv_prepare_cb cb);
-int __wrap_uv_prepare_stop(uv_prepare_t *h);
-int __wrap_uv_signal_init(uv_loop_t *loop, uv_signal_t *h);
-int __wrap_uv_signal_start(uv_signal_t *h, uv_signal_cb cb, int number);
-int __wrap_uv_poll_init(uv_loop_t *loop, uv_poll_t *h, int fd);
-int __wrap_uv_poll_start(uv_poll_t *h, int events, uv_poll_cb cb);
-int __wrap_uv_poll_stop(uv_poll_t *h);
-int __wrap_uv_async_init(uv_loop_t *loop, uv_async_t *h, uv_async_cb cb);
-int __wrap_uv_async_send(uv_async_t *h);
-void __wrap_uv_close(uv_handle_t *h, uv_close_cb cb);
-int __wrap_uv_is_closing(const uv_handle_t *h);
-void __wrap_uv_walk(uv_loop_t *loop, uv_walk_cb cb, void *arg);
-int __wrap_uv_run(uv_loop_t *loop, uv_run_mode mode);
-int __wrap_uv_queue_work(uv_loop_t *loop, uv_work_t *req, uv_work_cb work, uv_after_work_cb after);
+static int stop(const void *handle)
+{
+    struct watch *w = of(handle);
+    if (w)
+        w->active = false;
+    return 0;
+}
 
-int __wrap_uv_loop_init(uv_loop_t *loop)
+STAND_IN(int, uv_loop_init, uv_loop_t *loop)
 {
     struct process *p = process_here();
     memset(loop, 0, sizeof *loop);
@@ -87,30 +68,30 @@ int __wrap_uv_loop_init(uv_loop_t *loop)
     return 0;
 }
 
-int __wrap_uv_loop_close(uv_loop_t *loop)
+STAND_IN(int, uv_loop_close, uv_loop_t *loop)
 {
     (void)loop;
     return process_here()->watches ? UV_EBUSY : 0;
 }
 
-void __wrap_uv_update_time(uv_loop_t *loop)
+STAND_IN(void, uv_update_time, uv_loop_t *loop)
 {
     (void)loop;
 }
 
-void __wrap_uv_stop(uv_loop_t *loop)
+STAND_IN(void, uv_stop, uv_loop_t *loop)
 {
     (void)loop;
     process_here()->stopped = true;
 }
 
-int __wrap_uv_timer_init(uv_loop_t *loop, uv_timer_t *t)
+STAND_IN(int, uv_timer_init, uv_loop_t *loop, uv_timer_t *t)
 {
     (void)add(loop, t, WATCH_TIMER);
     return 0;
 }
 
-int __wrap_uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t ms, uint64_t repeat)
+STAND_IN(int, uv_timer_start, uv_timer_t *t, uv_timer_cb cb, uint64_t ms, uint64_t repeat)
 {
     struct watch *w = of(t);
     if (!w || repeat)
@@ -122,21 +103,18 @@ int __wrap_uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t ms, uint64_t r
     return 0;
 }
 
-int __wrap_uv_timer_stop(uv_timer_t *t)
+STAND_IN(int, uv_timer_stop, uv_timer_t *t)
 {
-    struct watch *w = of(t);
-    if (w)
-        w->active = false;
-    return 0;
+    return stop(t);
 }
 
-int __wrap_uv_prepare_init(uv_loop_t *loop, uv_prepare_t *h)
+STAND_IN(int, uv_prepare_init, uv_loop_t *loop, uv_prepare_t *h)
 {
     (void)add(loop, h, WATCH_PREPARE);
     return 0;
 }
 
-int __wrap_uv_prepare_start(uv_prepare_t *h, uv_prepare_cb cb)
+STAND_IN(int, uv_prepare_start, uv_prepare_t *h, uv_prepare_cb cb)
 {
     struct watch *w = of(h);
     w->cb.prepare = cb;
@@ -144,33 +122,30 @@ int __wrap_uv_prepare_start(uv_prepare_t *h, uv_prepare_cb cb)
     return 0;
 }
 
-int __wrap_uv_prepare_stop(uv_prepare_t *h)
+STAND_IN(int, uv_prepare_stop, uv_prepare_t *h)
 {
-    struct watch *w = of(h);
-    if (w)
-        w->active = false;
-    return 0;
+    return stop(h);
 }
 
-int __wrap_uv_signal_init(uv_loop_t *loop, uv_signal_t *h)
+STAND_IN(int, uv_signal_init, uv_loop_t *loop, uv_signal_t *h)
 {
     (void)add(loop, h, WATCH_SIGNAL);
     return 0;
 }
 
-int __wrap_uv_signal_start(uv_signal_t *h, uv_signal_cb cb, int number)
+STAND_IN(int, uv_signal_start, uv_signal_t *h, uv_signal_cb cb, int number)
 {
     (void)h, (void)cb, (void)number; /* nobody sends any */
     return 0;
 }
 
-int __wrap_uv_poll_init(uv_loop_t *loop, uv_poll_t *h, int fd)
+STAND_IN(int, uv_poll_init, uv_loop_t *loop, uv_poll_t *h, int fd)
 {
     add(loop, h, WATCH_POLL)->fd = fd;
     return 0;
 }
 
-int __wrap_uv_poll_start(uv_poll_t *h, int events, uv_poll_cb cb)
+STAND_IN(int, uv_poll_start, uv_poll_t *h, int events, uv_poll_cb cb)
 {
     struct watch *w = of(h);
     (void)events;
@@ -179,15 +154,12 @@ int __wrap_uv_poll_start(uv_poll_t *h, int events, uv_poll_cb cb)
     return 0;
 }
 
-int __wrap_uv_poll_stop(uv_poll_t *h)
+STAND_IN(int, uv_poll_stop, uv_poll_t *h)
 {
-    struct watch *w = of(h);
-    if (w)
-        w->active = false;
-    return 0;
+    return stop(h);
 }
 
-int __wrap_uv_async_init(uv_loop_t *loop, uv_async_t *h, uv_async_cb cb)
+STAND_IN(int, uv_async_init, uv_loop_t *loop, uv_async_t *h, uv_async_cb cb)
 {
     struct watch *w = add(loop, h, WATCH_ASYNC);
     w->cb.async = cb;
@@ -195,7 +167,7 @@ int __wrap_uv_async_init(uv_loop_t *loop, uv_async_t *h, uv_async_cb cb)
     return 0;
 }
 
-int __wrap_uv_async_send(uv_async_t *h)
+STAND_IN(int, uv_async_send, uv_async_t *h)
 {
     struct watch *w = of(h);
     if (w)
@@ -203,7 +175,7 @@ int __wrap_uv_async_send(uv_async_t *h)
     return 0;
 }
 
-void __wrap_uv_close(uv_handle_t *h, uv_close_cb cb)
+STAND_IN(void, uv_close, uv_handle_t *h, uv_close_cb cb)
 {
     struct watch *w = of(h);
     if (!w || w->closing)
@@ -213,13 +185,13 @@ void __wrap_uv_close(uv_handle_t *h, uv_close_cb cb)
     w->closed = cb;
 }
 
-int __wrap_uv_is_closing(const uv_handle_t *h)
+STAND_IN(int, uv_is_closing, const uv_handle_t *h)
 {
     const struct watch *w = of(h);
     return !w || w->closing;
 }
 
-void __wrap_uv_walk(uv_loop_t *loop, uv_walk_cb cb, void *arg)
+STAND_IN(void, uv_walk, uv_loop_t *loop, uv_walk_cb cb, void *arg)
 {
     struct process *p = process_here();
     (void)loop;
@@ -251,7 +223,7 @@ static bool readable(const struct process *p, const struct watch *w)
 {
     struct pollfd f = {.fd = w->fd, .events = POLLIN};
     if (w->fd == SOCKET_FIRST)
-        return p->in_n > 0;
+        return queue_count(&p->in) > 0;
     return w->fd < SOCKET_FIRST && p->look_at_files && poll(&f, 1, 0) > 0;
 }
 
@@ -295,10 +267,10 @@ static vi_time earliest(const struct process *p)
         if (w->active && w->kind == WATCH_ASYNC && w->sent)
             at = 0;
     }
-    return p->in_n || p->look_at_files ? 0 : at;
+    return queue_count(&p->in) || p->look_at_files ? 0 : at;
 }
 
-int __wrap_uv_run(uv_loop_t *loop, uv_run_mode mode)
+STAND_IN(int, uv_run, uv_loop_t *loop, uv_run_mode mode)
 {
     struct process *p = process_here();
     (void)loop;
@@ -339,11 +311,10 @@ static void worked(void *arg, bool gone)
     w.after(w.req, gone ? UV_ECANCELED : 0);
 }
 
-int __wrap_uv_queue_work(uv_loop_t *loop, uv_work_t *req, uv_work_cb work, uv_after_work_cb after)
+STAND_IN(int, uv_queue_work, uv_loop_t *loop, uv_work_t *req, uv_work_cb work,
+         uv_after_work_cb after)
 {
-    struct work *w = malloc(sizeof *w);
-    if (!w)
-        return UV_ENOMEM;
+    struct work *w = zeroed(1, sizeof *w);
     *w = (struct work){req, work, after};
     req->loop = loop;
     process_later(WORK_TAKES, worked, w, NULL);
@@ -366,16 +337,12 @@ static void thread_ends(void *arg, bool gone)
     process_here()->look_at_files = true;
 }
 
-int __wrap_pthread_create(pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *),
-                          void *arg);
-int __wrap_pthread_create(pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *),
-                          void *arg)
+STAND_IN(int, pthread_create, pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *),
+         void *arg)
 {
-    struct thread *t = malloc(sizeof *t);
+    struct thread *t = zeroed(1, sizeof *t);
     enum name_state s = machines_now->names;
     (void)attr;
-    if (!t)
-        return -1;
     *t = (struct thread){run, arg};
     *id = 0;
     process_later(s == NAMES_SILENT ? SERVER_ENDS

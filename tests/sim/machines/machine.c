@@ -190,7 +190,6 @@ static void *start(void *arg, unsigned n, vi_time now)
     p->m = m;
     m->p = p;
     m->started++;
-    p->in = zeroed(SOCKET_WAITS, sizeof *p->in);
     p->stack = mmap(NULL, STACK, PROT_READ | PROT_WRITE,
                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
     if (p->stack == MAP_FAILED)
@@ -201,9 +200,7 @@ static void *start(void *arg, unsigned n, vi_time now)
     p->here.stack_size = p->first.uc_stack.ss_size = STACK;
     p->first.uc_link = NULL;
     makecontext(&p->first, run, 0);
-    all->here = m;
-    p->wake = process_now();
-    all->here = NULL;
+    p->wake = machine_boottime(m);
     return p;
 }
 
@@ -218,7 +215,6 @@ static void stop(void *node)
     munmap(p->stack, STACK);
     p->m->p = NULL;
     free(p->later);
-    free(p->in);
     free(p);
 }
 
@@ -245,11 +241,7 @@ static void tick(void *node, vi_time now)
 
 static void wake_soon(struct machine *m)
 {
-    struct machine *here = m->all->here;
-    m->all->here = m;
-    if (m->p->wake > process_now() + READ_SOON)
-        m->p->wake = process_now() + READ_SOON;
-    m->all->here = here;
+    m->p->wake = sooner(m->p->wake, machine_boottime(m) + READ_SOON);
 }
 
 void machine_wake(struct machine *m)
@@ -263,11 +255,11 @@ void machine_wake(struct machine *m)
 static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
 {
     struct process *p = node;
-    struct datagram *d = &p->in[(p->in_first + p->in_n) % SOCKET_WAITS];
+    struct datagram *d;
     (void)now, (void)from;
-    if (p->in_n == SOCKET_WAITS || len < sizeof d->from)
+    if (queue_count(&p->in) == SOCKET_WAITS || len < sizeof d->from)
         return;
-    p->in_n++;
+    d = queue_push(&p->in, "socket");
     memcpy(&d->from, data, sizeof d->from);
     d->len = (uint16_t)(len - sizeof d->from);
     memcpy(d->data, data + sizeof d->from, d->len);
@@ -280,8 +272,8 @@ static vi_time deadline(const void *node)
     vi_time at = p->wake == VI_NEVER ? VI_NEVER : p->wake - ahead(p->m), tick = p->m->all->tick;
     if (at == VI_NEVER)
         return at;
-    if (p->in_n)
-        tick = tick < READ_SOON ? tick : READ_SOON;
+    if (queue_count(&p->in))
+        tick = sooner(tick, READ_SOON);
     return (at / tick + 1) * tick;
 }
 
@@ -298,6 +290,16 @@ void machine_kill(struct machine *m)
     world_crash(m->all->w, m->n);
 }
 
+bool machine_is_up(const struct machine *m)
+{
+    return m && m->p && m->p->methods;
+}
+
+struct sim_guest *machine_guest(const struct machine *m, const struct vi_id *uuid)
+{
+    return m->powered ? sim_model_by_uuid(m->guests, uuid) : NULL;
+}
+
 void machine_power_on(struct machine *m)
 {
     struct sim_host_config c = {.cpus = 4, .total_kb = 16U << 20, .dom0_kb = 1U << 20};
@@ -307,9 +309,7 @@ void machine_power_on(struct machine *m)
     m->booted = world_now(m->all->w);
     vi_rng_id(&m->all->keys, &m->boot);
     c.boot_id = m->boot;
-    m->guests = sim_model_new(&c, m->booted);
-    if (!m->guests)
-        abort();
+    m->guests = must_have(sim_model_new(&c, m->booted));
     machine_start(m);
 }
 
@@ -365,10 +365,10 @@ void machine_wipe_disk(const char *dir)
     each_file(dir, NULL);
 }
 
-void machine_copy_disk(const struct machine *from, const char *to)
+void machine_copy_disk(const char *from, const char *to)
 {
     machine_wipe_disk(to);
-    each_file(from->dir, to);
+    each_file(from, to);
 }
 
 /* ---- all of them ---- */
@@ -402,13 +402,13 @@ static void log_line(void *arg, enum vi_level level, const char *area, const cha
 
 struct machines *machines_new(uint64_t seed, unsigned n, const char *dir)
 {
-    struct machines *all = calloc(1, sizeof *all);
+    struct machines *all = zeroed(1, sizeof *all);
     struct world_config c = {.seed = seed,
                              .nodes = n,
                              .net = {.delay_min = VI_MSEC, .delay_max = 5 * VI_MSEC},
                              .ops = {start, stop, deliver, tick, deadline},
                              .arg = all};
-    if (!all || n > MACHINES_MAX)
+    if (n > MACHINES_MAX)
         abort();
     mallopt(M_MMAP_THRESHOLD, 64 << 20); /* so that no page is given back and cleared again */
     mallopt(M_TRIM_THRESHOLD, 1 << 30);
@@ -418,7 +418,6 @@ struct machines *machines_new(uint64_t seed, unsigned n, const char *dir)
     (void)vi_bucket("", 0); /* makes its key once, which must not depend on the first seed */
     vi_rng_seed(&all->keys, seed ^ 0x6d616368696e6573);
     vi_log_sink(log_line, all);
-    snprintf(all->dir, sizeof all->dir, "%s", dir);
     all->w = world_new(&c);
     all->n = n;
     all->tick = 190 * VI_MSEC;

@@ -1,6 +1,6 @@
 /* Whole machines on virtual time: each runs the daemon itself, all of peer/ from daemon_main() on,
  * as a coroutine. Nothing of the program is rewritten. The linker only leads the calls by which it
- * leaves its process to the files here (the list is in the file `wrapped`):
+ * leaves its process to the files here (each has a STAND_IN):
  *
  *   loop.c      libuv's loop, threads, and the clocks
  *   network.c   UDP sockets, addresses, interfaces, name servers
@@ -19,6 +19,7 @@
 #include <uv.h>
 
 #include "overlay/overlay.h"
+#include "peer/base/queue.h"
 #include "peer/config/config.h"
 #include "peer/daemon/daemon.h"
 #include "peer/keys/keys.h"
@@ -99,13 +100,10 @@ struct process {
     struct later *later;
     unsigned laters;
     uint64_t order;
-    struct datagram *in; /* a ring of SOCKET_WAITS */
-    unsigned in_first, in_n;
-    struct sockaddr_storage towards; /* of the socket that asks for a route */
+    VI_QUEUE(struct datagram, SOCKET_WAITS) in;
     const struct rpc_entry *methods;
     void *methods_arg;
     struct bulk_server *bulk;
-    struct hypervisor *hv;
 };
 
 /* What isn't lost with the process. */
@@ -135,7 +133,6 @@ struct machines {
     struct machine *here; /* whose process runs at the moment */
     struct machine m[MACHINES_MAX];
     unsigned n;
-    char dir[MACHINE_PATH];
     struct vi_rng keys; /* libsodium's random numbers */
     enum name_state names;
     bool cut[MACHINES_MAX][MACHINES_MAX]; /* from, to */
@@ -143,7 +140,6 @@ struct machines {
      * turn of the daemon. Datagrams wait for 50 ms at most. */
     vi_time tick;
     bool say;
-    uint64_t streams;
 };
 
 extern struct machines *machines_now;
@@ -159,8 +155,12 @@ void machine_power_off(struct machine *m);
 void machine_start(struct machine *m);
 /* Ends the daemon as SIGKILL does. */
 void machine_kill(struct machine *m);
+/* Does its daemon run, and answer commands? */
+bool machine_is_up(const struct machine *m);
+/* NULL: the machine is off, or hasn't this guest. */
+struct sim_guest *machine_guest(const struct machine *m, const struct vi_id *uuid);
 /* Copies the files of a state folder; the daemon at `to` doesn't run. */
-void machine_copy_disk(const struct machine *from, const char *to);
+void machine_copy_disk(const char *from, const char *to);
 void machine_wipe_disk(const char *dir);
 vi_time machine_boottime(const struct machine *m);
 vi_time machine_wall(const struct machine *m);

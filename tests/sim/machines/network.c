@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "overlay/datapath/uplink.h"
 #include "peer/base/err.h"
 #include "peer/net/interfaces.h"
 #include "tests/sim/machines/machine.h"
@@ -51,22 +52,8 @@ static void send_to(struct machine *m, struct machine *to, const void *data, siz
 
 /* ---- sockets ---- */
 
-int __wrap_udp_open(struct udp_sockets *s, const char *listen, uint16_t port, unsigned n, char *why,
-                    size_t cap);
-void __wrap_udp_close(struct udp_sockets *s);
-ssize_t __wrap_sendto(int fd, const void *data, size_t len, int flags, const struct sockaddr *to,
-                      socklen_t size);
-int __wrap_uplink_send(int fd, const struct mesh_addr *to, const void *data, size_t len);
-ssize_t __real_sendto(int fd, const void *data, size_t len, int flags, const struct sockaddr *to,
-                      socklen_t size);
-int __wrap_recvmmsg(int fd, struct mmsghdr *m, unsigned most, int flags, struct timespec *t);
-ssize_t __wrap_recvfrom(int fd, void *data, size_t cap, int flags, struct sockaddr *from,
-                        socklen_t *size);
-int __wrap_poll(struct pollfd *f, nfds_t n, int ms);
-int __real_poll(struct pollfd *f, nfds_t n, int ms);
-
-int __wrap_udp_open(struct udp_sockets *s, const char *listen, uint16_t port, unsigned n, char *why,
-                    size_t cap)
+STAND_IN(int, udp_open, struct udp_sockets *s, const char *listen, uint16_t port, unsigned n,
+         char *why, size_t cap)
 {
     (void)listen, (void)port, (void)why, (void)cap;
     s->control = SOCKET_FIRST;
@@ -77,13 +64,13 @@ int __wrap_udp_open(struct udp_sockets *s, const char *listen, uint16_t port, un
     return 0;
 }
 
-void __wrap_udp_close(struct udp_sockets *s)
+STAND_IN(void, udp_close, struct udp_sockets *s)
 {
     memset(s, 0, sizeof *s);
 }
 
-ssize_t __wrap_sendto(int fd, const void *data, size_t len, int flags, const struct sockaddr *to,
-                      socklen_t size)
+STAND_IN(ssize_t, sendto, int fd, const void *data, size_t len, int flags,
+         const struct sockaddr *to, socklen_t size)
 {
     struct process *p;
     struct sockaddr_storage ss = {0};
@@ -108,7 +95,7 @@ ssize_t __wrap_sendto(int fd, const void *data, size_t len, int flags, const str
     return (ssize_t)len;
 }
 
-int __wrap_uplink_send(int fd, const struct mesh_addr *to, const void *data, size_t len)
+STAND_IN(int, uplink_send, int fd, const struct mesh_addr *to, const void *data, size_t len)
 {
     struct sockaddr_storage ss;
     socklen_t size = netaddr_to_sockaddr(to, &ss);
@@ -117,23 +104,21 @@ int __wrap_uplink_send(int fd, const struct mesh_addr *to, const void *data, siz
 
 static size_t take(struct process *p, void *data, size_t cap, void *from, socklen_t *size)
 {
-    struct datagram *g = &p->in[p->in_first];
+    struct datagram *g = queue_pop(&p->in);
     size_t len = g->len < cap ? g->len : cap;
     struct sockaddr_storage ss;
     *size = netaddr_to_sockaddr(&g->from, &ss);
     memcpy(data, g->data, len);
     memcpy(from, &ss, *size);
-    p->in_first = (p->in_first + 1) % SOCKET_WAITS;
-    p->in_n--;
     return len;
 }
 
-int __wrap_recvmmsg(int fd, struct mmsghdr *m, unsigned most, int flags, struct timespec *t)
+STAND_IN(int, recvmmsg, int fd, struct mmsghdr *m, unsigned most, int flags, struct timespec *t)
 {
     struct process *p = process_here();
     unsigned n = 0;
     (void)flags, (void)t;
-    while (fd == SOCKET_FIRST && n < most && p->in_n) {
+    while (fd == SOCKET_FIRST && n < most && queue_count(&p->in)) {
         struct msghdr *h = &m[n].msg_hdr;
         m[n].msg_len = (unsigned)take(p, h->msg_iov->iov_base, h->msg_iov->iov_len, h->msg_name,
                                       &h->msg_namelen);
@@ -144,48 +129,41 @@ int __wrap_recvmmsg(int fd, struct mmsghdr *m, unsigned most, int flags, struct 
     return n ? (int)n : -1;
 }
 
-ssize_t __wrap_recvfrom(int fd, void *data, size_t cap, int flags, struct sockaddr *from,
-                        socklen_t *size)
+STAND_IN(ssize_t, recvfrom, int fd, void *data, size_t cap, int flags, struct sockaddr *from,
+         socklen_t *size)
 {
     struct process *p = process_here();
     (void)flags;
-    if (fd == SOCKET_FIRST && p->in_n)
+    if (fd == SOCKET_FIRST && queue_count(&p->in))
         return (ssize_t)take(p, data, cap, from, size);
     errno = EAGAIN;
     return -1;
 }
 
+/* Not a STAND_IN, because the C library declares that poll() only writes to `f`. */
+__typeof__(poll) __real_poll;
 int __wrap_poll(struct pollfd *f, nfds_t n, int ms)
 {
     struct process *p;
     if (n != 1 || f->fd < SOCKET_FIRST)
         return __real_poll(f, n, ms);
     p = process_here();
-    if (!p->in_n)
+    if (!queue_count(&p->in))
         process_wait(process_now() + ms * VI_MSEC);
-    f->revents = p->in_n ? POLLIN : 0;
-    return p->in_n > 0;
+    f->revents = queue_count(&p->in) ? POLLIN : 0;
+    return queue_count(&p->in) > 0;
 }
 
 /* ---- which source address would packets have? ---- */
 
-int __wrap_socket(int family, int type, int protocol);
-int __real_socket(int family, int type, int protocol);
-int __wrap_connect(int fd, const struct sockaddr *to, socklen_t size);
-int __real_connect(int fd, const struct sockaddr *to, socklen_t size);
-int __wrap_getsockname(int fd, struct sockaddr *out, socklen_t *size);
-int __real_getsockname(int fd, struct sockaddr *out, socklen_t *size);
-int __wrap_close(int fd);
-int __real_close(int fd);
-
-int __wrap_socket(int family, int type, int protocol)
+STAND_IN(int, socket, int family, int type, int protocol)
 {
     if (family == AF_INET && (type & 0xf) == SOCK_DGRAM && machines_now->here)
         return SOCKET_ROUTE;
     return __real_socket(family, type, protocol);
 }
 
-int __wrap_connect(int fd, const struct sockaddr *to, socklen_t size)
+STAND_IN(int, connect, int fd, const struct sockaddr *to, socklen_t size)
 {
     if (fd != SOCKET_ROUTE)
         return __real_connect(fd, to, size);
@@ -193,7 +171,7 @@ int __wrap_connect(int fd, const struct sockaddr *to, socklen_t size)
     return machines_now->here->at.family ? 0 : -1;
 }
 
-int __wrap_getsockname(int fd, struct sockaddr *out, socklen_t *size)
+STAND_IN(int, getsockname, int fd, struct sockaddr *out, socklen_t *size)
 {
     struct sockaddr_storage ss;
     if (fd != SOCKET_ROUTE)
@@ -203,19 +181,14 @@ int __wrap_getsockname(int fd, struct sockaddr *out, socklen_t *size)
     return 0;
 }
 
-int __wrap_close(int fd)
+STAND_IN(int, close, int fd)
 {
     return fd >= SOCKET_FIRST ? 0 : __real_close(fd);
 }
 
 /* ---- interfaces and names ---- */
 
-unsigned __wrap_interfaces_list(struct interface_address out[INTERFACE_ADDRESSES], bool v6);
-int __wrap_gethostname(char *out, size_t cap);
-int __wrap_netaddr_lookup(struct mesh_addr *out, unsigned most, const char *text, char *why,
-                          size_t cap);
-
-unsigned __wrap_interfaces_list(struct interface_address out[INTERFACE_ADDRESSES], bool v6)
+STAND_IN(unsigned, interfaces_list, struct interface_address out[INTERFACE_ADDRESSES], bool v6)
 {
     const struct machine *m = machines_now->here;
     (void)v6;
@@ -229,15 +202,15 @@ unsigned __wrap_interfaces_list(struct interface_address out[INTERFACE_ADDRESSES
     return 1;
 }
 
-int __wrap_gethostname(char *out, size_t cap)
+STAND_IN(int, gethostname, char *out, size_t cap)
 {
     snprintf(out, cap, "%s", machines_now->here ? machines_now->here->name : "nowhere");
     return 0;
 }
 
 /* The name server knows each machine's present address, as one that DHCP keeps up to date. */
-int __wrap_netaddr_lookup(struct mesh_addr *out, unsigned most, const char *text, char *why,
-                          size_t cap)
+STAND_IN(int, netaddr_lookup, struct mesh_addr *out, unsigned most, const char *text, char *why,
+         size_t cap)
 {
     const struct machines *all = machines_now;
     size_t len = strcspn(text, ":");

@@ -11,17 +11,12 @@
 
 /* ---- guests ---- */
 
-static bool is_on(const struct machine *m, const struct vi_id *uuid)
-{
-    return m->powered && sim_model_by_uuid(m->guests, uuid);
-}
-
 /* Makes the guest if the environment's bridge is there. */
 static bool xl_create(struct week *w, struct machine *m, const struct week_guest *g)
 {
     uint32_t domid;
     struct env *e;
-    if (!m || !m->p || !m->p->methods)
+    if (!machine_is_up(m))
         return false;
     w->all->here = m;
     e = envs_by_id(m->p->d, &w->env);
@@ -39,7 +34,7 @@ void week_guests(struct week *w)
     week_pass(w, VI_MIN);
     machine_command(&w->all->m[0], &a, "env.create", "name", "lab", NULL);
     week_pass(w, VI_MIN);
-    if (w->all->m[0].p && w->all->m[0].p->methods)
+    if (machine_is_up(&w->all->m[0]))
         e = envs_by_name(w->all->m[0].p->d, "lab");
     if (!a.there || a.code || !e) {
         week_fail(w, "the environment can't be made: %s", a.text);
@@ -72,7 +67,7 @@ static void look_for(struct week *w, struct week_guest *g)
 {
     bool there = false;
     for (unsigned i = 0; i < w->all->n; i++)
-        there |= is_on(&w->all->m[i], &g->is.uuid);
+        there |= machine_guest(&w->all->m[i], &g->is.uuid) != NULL;
     if (there || g->stopped || !w->env.b[0])
         g->missing = 0;
     else if (!g->missing)
@@ -85,7 +80,7 @@ static void migrate(struct week *w)
 {
     struct machine *from = week_any(w, true), *to = week_any(w, true);
     const struct week_guest *g = &w->guest[vi_rng_below(&w->rng, WEEK_GUESTS)];
-    if (!from || !to || from == to || !is_on(from, &g->is.uuid) || !from->p || !from->p->methods)
+    if (!from || !to || from == to || !machine_guest(from, &g->is.uuid) || !machine_is_up(from))
         return;
     week_say(w, "the operator migrates %s from %s to %s", g->is.name, from->name, to->name);
     rpc_answer_free(&w->migrating);
@@ -98,7 +93,7 @@ static void migrate(struct week *w)
 static void follow(struct week *w, struct machine *m)
 {
     struct week_host *h = &w->host[m->n];
-    if (!m->p || !m->p->methods || !net_is_copy(m->p->d)) {
+    if (!machine_is_up(m) || !net_is_copy(m->p->d)) {
         h->copy_since = 0;
         return;
     }
@@ -120,12 +115,12 @@ static void introduce(struct week *w, struct machine *m)
     const struct machine *by = NULL;
     struct seed s;
     char why[300];
-    if (!m->p || !m->p->methods || !week_is_settled(w, m) || !week_is_alone(m) ||
+    if (!machine_is_up(m) || !week_is_settled(w, m) || !week_is_alone(m) ||
         w->all->names != NAMES_WORK || w->parted_until || week_acquainted(w, m) != 1U << m->n)
         return;
     for (unsigned i = 0; i < w->all->n; i++) {
         const struct machine *o = &w->all->m[i];
-        if (o != m && o->p && o->p->methods && !net_is_copy(o->p->d) && week_is_settled(w, o) &&
+        if (o != m && machine_is_up(o) && !net_is_copy(o->p->d) && week_is_settled(w, o) &&
             (!by || week_is_alone(by)))
             by = o;
     }
@@ -146,7 +141,7 @@ static void look_at_paused(struct week *w, struct week_guest *g)
     bool runs = false;
     for (unsigned i = 0; i < w->all->n; i++) {
         struct machine *m = &w->all->m[i];
-        const struct sim_guest *is = m->powered ? sim_model_by_uuid(m->guests, &g->is.uuid) : NULL;
+        const struct sim_guest *is = machine_guest(m, &g->is.uuid);
         runs |= is && is->state != HV_PAUSED;
         if (is && is->state == HV_PAUSED && !is->incoming)
             paused = m;
@@ -160,9 +155,9 @@ static void look_at_paused(struct week *w, struct week_guest *g)
     week_say(w, "the operator %s the paused %s on %s", runs ? "destroys" : "unpauses", g->is.name,
              paused->name);
     if (runs)
-        sim_model_destroy(paused->guests, sim_model_by_uuid(paused->guests, &g->is.uuid));
+        sim_model_destroy(paused->guests, machine_guest(paused, &g->is.uuid));
     else
-        (void)sim_model_unpause(paused->guests, sim_model_by_uuid(paused->guests, &g->is.uuid));
+        (void)sim_model_unpause(paused->guests, machine_guest(paused, &g->is.uuid));
     g->still = 0;
 }
 

@@ -7,6 +7,7 @@
 #include <sys/statvfs.h>
 
 #include "peer/base/err.h"
+#include "peer/base/stall.h"
 #include "peer/base/wire.h"
 #include "peer/daemon/journal.h"
 #include "tests/sim/machines/machine.h"
@@ -37,20 +38,11 @@ struct entry {
     uint8_t record[];
 };
 
-struct journal *__wrap_journal_open(uv_loop_t *loop, const char *dir, journal_done *done, void *arg,
-                                    char *why, size_t cap);
-void __wrap_journal_close(struct journal *j);
-int __wrap_journal_put(struct journal *j, uint64_t handle, const struct vi_id *handover,
-                       const void *record, size_t len);
-void __wrap_journal_forget(struct journal *j, const struct vi_id *handover);
-
-struct journal *__wrap_journal_open(uv_loop_t *loop, const char *dir, journal_done *done, void *arg,
-                                    char *why, size_t cap)
+STAND_IN(struct journal *, journal_open, uv_loop_t *loop, const char *dir, journal_done *done,
+         void *arg, char *why, size_t cap)
 {
-    struct journal *j = calloc(1, sizeof *j);
+    struct journal *j = zeroed(1, sizeof *j);
     (void)loop;
-    if (!j)
-        abort();
     *j = (struct journal){store_open(dir, why, cap), done, arg};
     if (j->store)
         return j;
@@ -58,7 +50,7 @@ struct journal *__wrap_journal_open(uv_loop_t *loop, const char *dir, journal_do
     return NULL;
 }
 
-void __wrap_journal_close(struct journal *j)
+STAND_IN(void, journal_close, struct journal *j)
 {
     if (!j)
         return;
@@ -83,9 +75,7 @@ static void written(void *arg, bool gone)
 static int put(struct journal *j, uint64_t handle, const struct vi_id *handover, const void *record,
                size_t len, bool forget)
 {
-    struct entry *e = calloc(1, sizeof *e + len);
-    if (!e)
-        abort();
+    struct entry *e = zeroed(1, sizeof *e + len);
     e->j = j;
     e->handle = handle;
     e->handover = *handover;
@@ -97,62 +87,46 @@ static int put(struct journal *j, uint64_t handle, const struct vi_id *handover,
     return 0;
 }
 
-int __wrap_journal_put(struct journal *j, uint64_t handle, const struct vi_id *handover,
-                       const void *record, size_t len)
+STAND_IN(int, journal_put, struct journal *j, uint64_t handle, const struct vi_id *handover,
+         const void *record, size_t len)
 {
     return len > STORE_RECORD_MAX ? VI_EINVAL : put(j, handle, handover, record, len, false);
 }
 
-void __wrap_journal_forget(struct journal *j, const struct vi_id *handover)
+STAND_IN(void, journal_forget, struct journal *j, const struct vi_id *handover)
 {
     (void)put(j, 0, handover, NULL, 0, true);
 }
 
 /* ---- the store ---- */
 
-int __wrap_store_put(struct store *s, enum store_kind kind, const struct vi_id *key,
-                     const void *value, size_t len);
-int __real_store_put(struct store *s, enum store_kind kind, const struct vi_id *key,
-                     const void *value, size_t len);
-int __wrap_store_delete(struct store *s, enum store_kind kind, const struct vi_id *key);
-int __real_store_delete(struct store *s, enum store_kind kind, const struct vi_id *key);
-int __wrap_store_set_number(struct store *s, const char *name, int64_t value);
-int __real_store_set_number(struct store *s, const char *name, int64_t value);
-int __wrap_store_history_add(struct store *s, vi_time wall, const void *record, size_t len);
-int __real_store_history_add(struct store *s, vi_time wall, const void *record, size_t len);
-
-int __wrap_store_put(struct store *s, enum store_kind kind, const struct vi_id *key,
-                     const void *value, size_t len)
+STAND_IN(int, store_put, struct store *s, enum store_kind kind, const struct vi_id *key,
+         const void *value, size_t len)
 {
     return process_here()->dead ? 0 : __real_store_put(on_disk(s), kind, key, value, len);
 }
 
-int __wrap_store_delete(struct store *s, enum store_kind kind, const struct vi_id *key)
+STAND_IN(int, store_delete, struct store *s, enum store_kind kind, const struct vi_id *key)
 {
     return process_here()->dead ? 0 : __real_store_delete(on_disk(s), kind, key);
 }
 
-int __wrap_store_set_number(struct store *s, const char *name, int64_t value)
+STAND_IN(int, store_set_number, struct store *s, const char *name, int64_t value)
 {
     return process_here()->dead ? 0 : __real_store_set_number(on_disk(s), name, value);
 }
 
-int __wrap_store_history_add(struct store *s, vi_time wall, const void *record, size_t len)
+STAND_IN(int, store_history_add, struct store *s, vi_time wall, const void *record, size_t len)
 {
     return process_here()->dead ? 0 : __real_store_history_add(on_disk(s), wall, record, len);
 }
 
-int __wrap_store_begin(struct store *s);
-int __real_store_begin(struct store *s);
-int __wrap_statvfs(const char *path, struct statvfs *v);
-struct stall *__wrap_stall_open(const char *dir);
-
-int __wrap_store_begin(struct store *s)
+STAND_IN(int, store_begin, struct store *s)
 {
     return __real_store_begin(on_disk(s));
 }
 
-int __wrap_statvfs(const char *path, struct statvfs *v)
+STAND_IN(int, statvfs, const char *path, struct statvfs *v)
 {
     (void)path;
     *v = (struct statvfs){.f_frsize = 4096, .f_bavail = process_here()->m->disk_full ? 0 : 1 << 24};
@@ -160,7 +134,7 @@ int __wrap_statvfs(const char *path, struct statvfs *v)
 }
 
 /* These disks never stall. */
-struct stall *__wrap_stall_open(const char *dir)
+STAND_IN(struct stall *, stall_open, const char *dir)
 {
     (void)dir;
     return NULL;
@@ -174,16 +148,8 @@ struct rpc_call {
     uint8_t *bytes;
 };
 
-struct rpc *__wrap_rpc_open(uv_loop_t *loop, const char *path, const char *group,
-                            const struct rpc_entry *table, void *arg, char *why, size_t why_cap);
-void __wrap_rpc_close(struct rpc *r);
-struct vi_writer *__wrap_rpc_begin(struct rpc_call *call, size_t max);
-void __wrap_rpc_end(struct rpc_call *call);
-void __wrap_rpc_error(struct rpc_call *call, int code, const char *fmt, ...);
-bool __wrap_rpc_has_followers(const struct rpc *r);
-
-struct rpc *__wrap_rpc_open(uv_loop_t *loop, const char *path, const char *group,
-                            const struct rpc_entry *table, void *arg, char *why, size_t why_cap)
+STAND_IN(struct rpc *, rpc_open, uv_loop_t *loop, const char *path, const char *group,
+         const struct rpc_entry *table, void *arg, char *why, size_t why_cap)
 {
     (void)loop, (void)path, (void)group, (void)why, (void)why_cap;
     process_here()->methods = table;
@@ -191,28 +157,26 @@ struct rpc *__wrap_rpc_open(uv_loop_t *loop, const char *path, const char *group
     return (struct rpc *)process_here();
 }
 
-void __wrap_rpc_close(struct rpc *r)
+STAND_IN(void, rpc_close, struct rpc *r)
 {
     (void)r;
     process_here()->methods = NULL;
 }
 
-bool __wrap_rpc_has_followers(const struct rpc *r)
+STAND_IN(bool, rpc_has_followers, const struct rpc *r)
 {
     (void)r;
     return false;
 }
 
-struct vi_writer *__wrap_rpc_begin(struct rpc_call *call, size_t max)
+STAND_IN(struct vi_writer *, rpc_begin, struct rpc_call *call, size_t max)
 {
-    call->bytes = malloc(max);
-    if (!call->bytes)
-        abort();
+    call->bytes = must_have(malloc(max));
     vi_writer_init(&call->w, call->bytes, max);
     return &call->w;
 }
 
-void __wrap_rpc_end(struct rpc_call *call)
+STAND_IN(void, rpc_end, struct rpc_call *call)
 {
     struct rpc_answer *a = call->to;
     if (call->w.depth)
@@ -224,7 +188,7 @@ void __wrap_rpc_end(struct rpc_call *call)
     free(call);
 }
 
-void __wrap_rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
+STAND_IN(void, rpc_error, struct rpc_call *call, int code, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -262,15 +226,13 @@ void machine_command(struct machine *m, struct rpc_answer *a, const char *method
     va_start(ap, method);
     len = encode(params, sizeof params, ap);
     va_end(ap);
-    if (!m->p || !m->p->methods) {
+    if (!machine_is_up(m)) {
         a->there = true;
         a->code = VI_EIO;
         snprintf(a->text, sizeof a->text, "the peer doesn't run");
         return;
     }
-    call = calloc(1, sizeof *call);
-    if (!call)
-        abort();
+    call = zeroed(1, sizeof *call);
     call->to = a;
     vi_reader_init(&r, params, len);
     m->all->here = m;

@@ -4,16 +4,11 @@
 #include "policy/handover/handover.h"
 #include "tests/sim/machines/week.h"
 
-static bool is_up(const struct machine *m)
-{
-    return m->powered && m->p && m->p->methods;
-}
-
 static struct machine *running_on(struct week *w, const struct week_guest *g)
 {
     for (unsigned i = 0; i < w->all->n; i++) {
         struct machine *m = &w->all->m[i];
-        const struct sim_guest *is = m->powered ? sim_model_by_uuid(m->guests, &g->is.uuid) : NULL;
+        const struct sim_guest *is = machine_guest(m, &g->is.uuid);
         if (is && is->state == HV_RUNNING)
             return m;
     }
@@ -24,7 +19,7 @@ static struct machine *kept_on(struct week *w, const struct week_guest *g)
 {
     for (unsigned i = 0; i < w->all->n; i++) {
         struct machine *m = &w->all->m[i];
-        if (is_up(m) && keeper_kept(m->p->d->keeper, &g->is.uuid, ORIGIN_MIGRATED))
+        if (machine_is_up(m) && keeper_kept(m->p->d->keeper, &g->is.uuid, ORIGIN_MIGRATED))
             return m;
     }
     return NULL;
@@ -34,14 +29,14 @@ static struct machine *kept_on(struct week *w, const struct week_guest *g)
 static bool all_are_up(const struct week *w)
 {
     for (unsigned i = 0; i < w->hosts; i++)
-        if (!is_up(&w->all->m[i]))
+        if (!machine_is_up(&w->all->m[i]))
             return false;
     return true;
 }
 
 static bool is_migrating(const struct machine *m, const struct week_guest *g)
 {
-    return !is_up(m) || handover_has_guest(m->p->d->handovers, &g->is.uuid);
+    return !machine_is_up(m) || handover_has_guest(m->p->d->handovers, &g->is.uuid);
 }
 
 static void stop(struct week *w, struct week_guest *g)
@@ -51,7 +46,7 @@ static void stop(struct week *w, struct week_guest *g)
         return;
 
     week_say(w, "the operator shuts %s down on %s", g->is.name, m->name);
-    sim_model_destroy(m->guests, sim_model_by_uuid(m->guests, &g->is.uuid));
+    sim_model_destroy(m->guests, machine_guest(m, &g->is.uuid));
     g->stopped = true;
     g->stale = false;
     week_pass(w, VI_MIN);

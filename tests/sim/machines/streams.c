@@ -32,56 +32,24 @@ struct bulk {
     void *arg;
 };
 
-struct bulk_server *__wrap_bulk_listen(uv_loop_t *loop, const char *listen, uint16_t port,
-                                       const struct mesh_config *cfg, struct vi_rng *rng,
-                                       bulk_accept *accept, void *arg, char *why, size_t cap);
-void __wrap_bulk_server_close(struct bulk_server *s);
-void __wrap_bulk_server_drop(struct bulk_server *s, const struct vi_id *peer);
-struct bulk *__wrap_bulk_send(uv_loop_t *loop, const struct mesh_config *cfg, struct vi_rng *rng,
-                              const struct mesh_addr *to, unsigned segment,
-                              const uint8_t x[CERT_KEY], const struct vi_id *peer,
-                              const void *purpose, size_t len, int fd, uint64_t bandwidth,
-                              bulk_done *done, void *arg);
-struct bulk *__wrap_bulk_send_await(struct bulk_server *s, const uint8_t token[BULK_TOKEN],
-                                    const uint8_t x[CERT_KEY], const struct vi_id *peer,
-                                    const void *purpose, size_t len, int fd, uint64_t bandwidth,
-                                    bulk_done *done, void *arg);
-void __wrap_bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void *arg));
-void __wrap_bulk_server_unpack(struct bulk_server *s, const void *done_arg,
-                               const struct unpack_options *o);
-bool __wrap_bulk_server_resumes(const struct bulk_server *s, const struct vi_id *peer,
-                                const uint8_t *purpose, size_t len);
-void __wrap_bulk_open_within(struct bulk *b, vi_time span);
-bool __wrap_bulk_opened(const struct bulk *b);
-int __wrap_bulk_server_dial(struct bulk_server *s, const struct mesh_addr *to, unsigned segment,
-                            enum bulk_hello kind, const uint8_t token[BULK_TOKEN]);
-void __wrap_bulk_cancel(struct bulk *b);
-uint64_t __wrap_bulk_bytes(const struct bulk *b);
-void __wrap_bulk_figures(const struct bulk *b, struct bulk_figures *f);
-void __wrap_bulk_limit(struct bulk *b, uint64_t bandwidth);
-void __wrap_bulk_server_cancel(struct bulk_server *s, const void *done_arg);
-uint64_t __wrap_bulk_server_bytes(const struct bulk_server *s, const void *done_arg);
-
-struct bulk_server *__wrap_bulk_listen(uv_loop_t *loop, const char *listen, uint16_t port,
-                                       const struct mesh_config *cfg, struct vi_rng *rng,
-                                       bulk_accept *accept, void *arg, char *why, size_t cap)
+STAND_IN(struct bulk_server *, bulk_listen, uv_loop_t *loop, const char *listen, uint16_t port,
+         const struct mesh_config *cfg, struct vi_rng *rng, bulk_accept *accept, void *arg,
+         char *why, size_t cap)
 {
-    struct bulk_server *s = calloc(1, sizeof *s);
+    struct bulk_server *s = zeroed(1, sizeof *s);
     (void)loop, (void)listen, (void)port, (void)cfg, (void)rng, (void)why, (void)cap;
-    if (!s)
-        abort();
     *s = (struct bulk_server){process_here()->m, accept, arg};
     return process_here()->bulk = s;
 }
 
-void __wrap_bulk_server_close(struct bulk_server *s)
+STAND_IN(void, bulk_server_close, struct bulk_server *s)
 {
     if (s)
         process_here()->bulk = NULL;
     free(s);
 }
 
-void __wrap_bulk_server_drop(struct bulk_server *s, const struct vi_id *peer)
+STAND_IN(void, bulk_server_drop, struct bulk_server *s, const struct vi_id *peer)
 {
     (void)s, (void)peer;
 }
@@ -114,7 +82,6 @@ static int hand_over(struct bulk *b, struct machine *to, const uint8_t *data, si
         close(fd);
         if (done)
             done(arg, 0, "", len);
-        all->streams++;
     }
     all->here = here;
     machine_wake(to);
@@ -152,16 +119,13 @@ static void carry(void *arg, bool gone)
         end(b, 0, "");
 }
 
-struct bulk *__wrap_bulk_send(uv_loop_t *loop, const struct mesh_config *cfg, struct vi_rng *rng,
-                              const struct mesh_addr *to, unsigned segment,
-                              const uint8_t x[CERT_KEY], const struct vi_id *peer,
-                              const void *purpose, size_t len, int fd, uint64_t bandwidth,
-                              bulk_done *done, void *arg)
+STAND_IN(struct bulk *, bulk_send, uv_loop_t *loop, const struct mesh_config *cfg,
+         struct vi_rng *rng, const struct mesh_addr *to, unsigned segment,
+         const uint8_t x[CERT_KEY], const struct vi_id *peer, const void *purpose, size_t len,
+         int fd, uint64_t bandwidth, bulk_done *done, void *arg)
 {
-    struct bulk *b = calloc(1, sizeof *b);
+    struct bulk *b = zeroed(1, sizeof *b);
     (void)loop, (void)cfg, (void)rng, (void)segment, (void)x, (void)bandwidth;
-    if (!b)
-        abort();
     *b = (struct bulk){.m = process_here()->m,
                        .to = *to,
                        .peer = *peer,
@@ -176,10 +140,9 @@ struct bulk *__wrap_bulk_send(uv_loop_t *loop, const struct mesh_config *cfg, st
 }
 
 /* There is no firewall that lets streams pass one way only. */
-struct bulk *__wrap_bulk_send_await(struct bulk_server *s, const uint8_t token[BULK_TOKEN],
-                                    const uint8_t x[CERT_KEY], const struct vi_id *peer,
-                                    const void *purpose, size_t len, int fd, uint64_t bandwidth,
-                                    bulk_done *done, void *arg)
+STAND_IN(struct bulk *, bulk_send_await, struct bulk_server *s, const uint8_t token[BULK_TOKEN],
+         const uint8_t x[CERT_KEY], const struct vi_id *peer, const void *purpose, size_t len,
+         int fd, uint64_t bandwidth, bulk_done *done, void *arg)
 {
     static const struct mesh_addr nowhere;
     (void)s, (void)token;
@@ -188,67 +151,67 @@ struct bulk *__wrap_bulk_send_await(struct bulk_server *s, const uint8_t token[B
 }
 
 /* These streams are plain, as to a host that can't unpack. */
-void __wrap_bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void *arg))
+STAND_IN(void, bulk_pack, struct bulk *b, const struct pack_options *o, void (*broken)(void *arg))
 {
     (void)b, (void)o, (void)broken;
 }
 
-void __wrap_bulk_server_unpack(struct bulk_server *s, const void *done_arg,
-                               const struct unpack_options *o)
+STAND_IN(void, bulk_server_unpack, struct bulk_server *s, const void *done_arg,
+         const struct unpack_options *o)
 {
     (void)s, (void)done_arg, (void)o;
 }
 
-bool __wrap_bulk_server_resumes(const struct bulk_server *s, const struct vi_id *peer,
-                                const uint8_t *purpose, size_t len)
+STAND_IN(bool, bulk_server_resumes, const struct bulk_server *s, const struct vi_id *peer,
+         const uint8_t *purpose, size_t len)
 {
     (void)s, (void)peer, (void)purpose, (void)len;
     return false;
 }
 
-void __wrap_bulk_open_within(struct bulk *b, vi_time span)
+STAND_IN(void, bulk_open_within, struct bulk *b, vi_time span)
 {
     (void)b, (void)span;
 }
 
-bool __wrap_bulk_opened(const struct bulk *b)
+STAND_IN(bool, bulk_opened, const struct bulk *b)
 {
     return b->open;
 }
 
-int __wrap_bulk_server_dial(struct bulk_server *s, const struct mesh_addr *to, unsigned segment,
-                            enum bulk_hello kind, const uint8_t token[BULK_TOKEN])
+STAND_IN(int, bulk_server_dial, struct bulk_server *s, const struct mesh_addr *to, unsigned segment,
+         enum bulk_hello kind, const uint8_t token[BULK_TOKEN])
 {
     (void)s, (void)to, (void)segment, (void)kind, (void)token;
     return 0;
 }
 
-void __wrap_bulk_cancel(struct bulk *b)
+STAND_IN(void, bulk_cancel, struct bulk *b)
 {
     b->cancelled = true;
 }
 
-uint64_t __wrap_bulk_bytes(const struct bulk *b)
+STAND_IN(uint64_t, bulk_bytes, const struct bulk *b)
 {
     return b->bytes;
 }
 
-void __wrap_bulk_figures(const struct bulk *b, struct bulk_figures *f)
+STAND_IN(void, bulk_figures, const struct bulk *b, struct bulk_figures *f)
 {
     *f = (struct bulk_figures){.bytes = b->bytes, .delivered = b->bytes, .sent = b->bytes};
 }
 
-void __wrap_bulk_limit(struct bulk *b, uint64_t bandwidth)
+STAND_IN(void, bulk_limit, struct bulk *b, uint64_t bandwidth)
 {
     (void)b, (void)bandwidth;
 }
 
-void __wrap_bulk_server_cancel(struct bulk_server *s, const void *done_arg)
+STAND_IN(void, bulk_server_cancel, struct bulk_server *s, const void *done_arg)
 {
     (void)s, (void)done_arg;
 }
 
-uint64_t __wrap_bulk_server_bytes(const struct bulk_server *s, const void *done_arg)
+STAND_IN(uint64_t, bulk_server_bytes, const struct bulk_server *s, const void *done_arg)
 {
     (void)s, (void)done_arg;
     return 0;
@@ -256,109 +219,87 @@ uint64_t __wrap_bulk_server_bytes(const struct bulk_server *s, const void *done_
 
 /* ---- the data path ---- */
 
-struct datapath *__wrap_datapath_start(const struct datapath_config *cfg);
-void __wrap_datapath_stop(struct datapath *d);
-void __wrap_datapath_set_table(struct datapath *d, struct switch_table *t);
-void __wrap_datapath_set_keys(struct datapath *d, const struct mesh_keys *k);
-void __wrap_datapath_set_tap(struct datapath *d, const struct vi_id *env, int fd, bool vnet);
-void __wrap_datapath_show(struct datapath *d, const struct vi_id *env, const uint8_t mac[6]);
-void __wrap_datapath_inject(struct datapath *d, const uint8_t *data, size_t len);
-void __wrap_datapath_counters(struct datapath *d, struct datapath_counters *out);
-bool __wrap_datapath_env_counters(struct datapath *d, const struct vi_id *env,
-                                  struct datapath_env_counters *out);
-bool __wrap_datapath_path(struct datapath *d, const struct vi_id *peer, struct datapath_path *out);
-unsigned __wrap_datapath_measure(struct datapath *d, const struct vi_id *peer);
-void __wrap_datapath_state(struct datapath *d, struct datapath_state *out);
-void __wrap_datapath_collect(struct datapath *d,
-                             void (*used)(void *arg, uint32_t local, uint64_t sent,
-                                          uint64_t received, const struct mesh_addr *from),
-                             void (*unknown)(void *arg, const struct mesh_addr *from,
-                                             const uint8_t *data, size_t len),
-                             void *arg);
-unsigned __wrap_datapath_traffic(struct datapath *d, const struct vi_id *env,
-                                 struct matrix_row *rows, unsigned cap);
-
-struct datapath *__wrap_datapath_start(const struct datapath_config *cfg)
+STAND_IN(struct datapath *, datapath_start, const struct datapath_config *cfg)
 {
     (void)cfg;
     return malloc(1);
 }
 
-void __wrap_datapath_stop(struct datapath *d)
+STAND_IN(void, datapath_stop, struct datapath *d)
 {
     free(d);
 }
 
-void __wrap_datapath_set_table(struct datapath *d, struct switch_table *t)
+STAND_IN(void, datapath_set_table, struct datapath *d, struct switch_table *t)
 {
     (void)d;
     switch_table_free(t);
 }
 
-void __wrap_datapath_set_keys(struct datapath *d, const struct mesh_keys *k)
+STAND_IN(void, datapath_set_keys, struct datapath *d, const struct mesh_keys *k)
 {
     (void)d, (void)k;
 }
 
-void __wrap_datapath_set_tap(struct datapath *d, const struct vi_id *env, int fd, bool vnet)
+STAND_IN(void, datapath_set_tap, struct datapath *d, const struct vi_id *env, int fd, bool vnet)
 {
     (void)d, (void)env, (void)fd, (void)vnet;
 }
 
-void __wrap_datapath_show(struct datapath *d, const struct vi_id *env, const uint8_t mac[6])
+STAND_IN(void, datapath_show, struct datapath *d, const struct vi_id *env, const uint8_t mac[6])
 {
     (void)d, (void)env, (void)mac;
 }
 
-void __wrap_datapath_inject(struct datapath *d, const uint8_t *data, size_t len)
+STAND_IN(void, datapath_inject, struct datapath *d, const uint8_t *data, size_t len)
 {
     (void)d, (void)data, (void)len;
 }
 
-void __wrap_datapath_counters(struct datapath *d, struct datapath_counters *out)
+STAND_IN(void, datapath_counters, struct datapath *d, struct datapath_counters *out)
 {
     (void)d;
     memset(out, 0, sizeof *out);
 }
 
-bool __wrap_datapath_env_counters(struct datapath *d, const struct vi_id *env,
-                                  struct datapath_env_counters *out)
+STAND_IN(bool, datapath_env_counters, struct datapath *d, const struct vi_id *env,
+         struct datapath_env_counters *out)
 {
     (void)d, (void)env;
     memset(out, 0, sizeof *out);
     return true;
 }
 
-bool __wrap_datapath_path(struct datapath *d, const struct vi_id *peer, struct datapath_path *out)
+STAND_IN(bool, datapath_path, struct datapath *d, const struct vi_id *peer,
+         struct datapath_path *out)
 {
     (void)d, (void)peer, (void)out;
     return false;
 }
 
-unsigned __wrap_datapath_measure(struct datapath *d, const struct vi_id *peer)
+STAND_IN(unsigned, datapath_measure, struct datapath *d, const struct vi_id *peer)
 {
     (void)d, (void)peer;
     return 1200;
 }
 
-void __wrap_datapath_state(struct datapath *d, struct datapath_state *out)
+STAND_IN(void, datapath_state, struct datapath *d, struct datapath_state *out)
 {
     (void)d;
     memset(out, 0, sizeof *out);
 }
 
-void __wrap_datapath_collect(struct datapath *d,
-                             void (*used)(void *arg, uint32_t local, uint64_t sent,
-                                          uint64_t received, const struct mesh_addr *from),
-                             void (*unknown)(void *arg, const struct mesh_addr *from,
-                                             const uint8_t *data, size_t len),
-                             void *arg)
+STAND_IN(void, datapath_collect, struct datapath *d,
+         void (*used)(void *arg, uint32_t local, uint64_t sent, uint64_t received,
+                      const struct mesh_addr *from),
+         void (*unknown)(void *arg, const struct mesh_addr *from, const uint8_t *data, size_t len),
+         void *arg)
 {
     (void)d, (void)used, (void)unknown, (void)arg;
 }
 
-unsigned __wrap_datapath_traffic(struct datapath *d, const struct vi_id *env,
-                                 struct matrix_row *rows, unsigned cap)
+STAND_IN(unsigned, datapath_traffic, struct datapath *d, const struct vi_id *env,
+         struct matrix_row *rows, unsigned cap)
 {
     (void)d, (void)env, (void)rows, (void)cap;
     return 0;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/net/net.h"
 
 #define LIFETIME (90 * 24 * VI_HOUR) /* of a certificate */
@@ -21,16 +22,6 @@ void week_say(struct week *w, const char *fmt, ...)
     va_end(ap);
     if (w->all->say)
         printf("%12.3f ==== %s\n", (double)world_now(w->all->w) / 1e6, w->event[i].text);
-}
-
-void week_fail(struct week *w, const char *fmt, ...)
-{
-    va_list ap;
-    if (w->failed[0])
-        return;
-    va_start(ap, fmt);
-    vsnprintf(w->failed, sizeof w->failed, fmt, ap);
-    va_end(ap);
 }
 
 bool week_chance(struct week *w, double p)
@@ -95,7 +86,7 @@ static void add_seed(const struct machine *m, char *text, size_t cap)
     char line[SEED_TEXT];
     week_seed(m, &s);
     if (!seed_format(&s, line))
-        snprintf(text + strlen(text), cap - strlen(text), "%s\n", line);
+        vi_text_add(text, cap, "%s\n", line);
 }
 
 void week_join(struct week *w, struct machine *m)
@@ -113,7 +104,7 @@ void week_join(struct week *w, struct machine *m)
     me.cert.not_after = me.cert.not_before + LIFETIME;
     me.cert.caps = CERT_CAPS_ALL;
     for (unsigned i = 0, n = 0; i < w->hosts && n < 2; i++)
-        if (&w->all->m[i] != m && w->all->m[i].p && w->all->m[i].p->methods && ++n)
+        if (&w->all->m[i] != m && machine_is_up(&w->all->m[i]) && ++n)
             add_seed(&w->all->m[i], seeds, sizeof seeds);
     if (cert_issue(&me.cert, w->authority) || identity_save(&me, m->dir, why, sizeof why) ||
         identity_write_file(m->dir, "seeds", seeds, strlen(seeds), why, sizeof why))
@@ -125,7 +116,7 @@ bool week_can_join(const struct week *w, const struct machine *m)
     bool any = false;
     for (unsigned i = 0; i < w->hosts; i++) {
         const struct machine *by = &w->all->m[i];
-        any |= by != m && by->p && by->p->methods && !net_is_copy(by->p->d);
+        any |= by != m && machine_is_up(by) && !net_is_copy(by->p->d);
     }
     return any && w->all->names == NAMES_WORK && !w->parted_until;
 }

@@ -55,7 +55,7 @@ struct week {
         char text[120];
     } event[WEEK_EVENTS];
     unsigned events;
-    char failed[500];
+    char failed[FAILURE_TEXT];
     struct rpc_answer migrating; /* it may come when nobody waits for it any more */
     unsigned migrated;
     vi_time longest_twice; /* a guest ran on two hosts */
@@ -68,7 +68,7 @@ void week_pass(struct week *w, vi_time span);
 void week_sleep(struct week *w, vi_time span);
 /* Notes what happens, for the list that a failure prints. */
 void week_say(struct week *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-void week_fail(struct week *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+#define week_fail(w, ...) fail_once((w)->failed, __VA_ARGS__)
 void week_disturbed(struct week *w, const struct machine *m);
 void week_disturbed_all(struct week *w);
 /* `violin join` on a machine without a daemon: a new identity, with a running member as its seed.

@@ -11,7 +11,7 @@
 
 static bool takes_part(const struct machine *m)
 {
-    return m->powered && m->p && m->p->methods && !net_is_copy(m->p->d);
+    return machine_is_up(m) && !net_is_copy(m->p->d);
 }
 
 void week_keep_authority(struct week *w)
