@@ -75,10 +75,7 @@ static void write_host(struct daemon *d, struct vi_writer *w, const struct place
 static void done(struct places_hosts *v)
 {
     struct question *q = v->arg;
-    struct vi_writer *w = rpc_begin(q->call, RPC_RESULT_MAX);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(q->call);
     vi_write_str(w, "hosts");
     vi_open_array(w);
     for (unsigned i = 0; i < v->n; i++)
@@ -101,17 +98,17 @@ static bool has_guests(void *arg, struct daemon *d, const struct vi_id *id, cons
            !policy_summary_decode(&l, s.bytes, s.len) && (l.guests > 0 || l.demand_pct > 0);
 }
 
-void answers_do_domain_guests(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_domain_guests(struct daemon *d, struct rpc_call *call)
 {
     struct question *q;
     uint64_t unmanaged = 0;
     int err = VI_ENOMEM;
-    if (!rpc_param_uint(call, *params, "unmanaged", 1, &unmanaged))
+    if (!rpc_param_uint(call, "unmanaged", 1, &unmanaged))
         return;
 
     if ((q = malloc(sizeof *q))) {
         *q = (struct question){call, unmanaged};
-        err = places_hosts_ask(arg, has_guests, done, q);
+        err = places_hosts_ask(d, has_guests, done, q);
     }
     if (!err)
         return;

@@ -15,15 +15,10 @@ static const char *bridge_here(const struct env *e, char out[ENV_BRIDGE_MAX])
     return env_bridge_name(&e->def.id, out);
 }
 
-void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_list(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, ENV_MAX * 256);
     char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT];
-    (void)params;
-    if (!w)
-        return;
-    vi_open_array(w);
+    struct vi_writer *w = rpc_begin_array(call);
     for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
         if (!e->used)
@@ -43,7 +38,6 @@ void answers_do_env_list(void *arg, struct rpc_call *call, struct vi_reader *par
             put_bool(w, "removed", true);
         vi_close(w);
     }
-    vi_close(w);
     rpc_end(call);
 }
 
@@ -67,12 +61,9 @@ static void write_env_people(struct daemon *d, struct vi_writer *w, const struct
 static void answer_env(struct daemon *d, struct rpc_call *call, const struct env *e,
                        const struct protection_survey *s)
 {
-    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
     char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT], vif[64];
-    if (!w)
-        return;
     snprintf(vif, sizeof vif, "vif = ['bridge=%s']", bridge_here(e, bridge));
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     if (e->removed)
         put_bool(w, "removed", true);
     put_text(w, "name", e->def.name);
@@ -118,24 +109,23 @@ static void show_env(struct daemon *d, struct rpc_call *call, const struct env *
         answer_env(d, call, e, NULL);
 }
 
-void answers_do_env_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_show(struct daemon *d, struct rpc_call *call)
 {
-    const struct env *e = envs_named(arg, call, params);
+    const struct env *e = envs_named(d, call);
     if (e)
-        places_names_ask(arg, call, e, show_env);
+        places_names_ask(d, call, e, show_env);
 }
 
-void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_create(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[128], bridge[64] = "", why[300] = "";
     uint64_t shares = 100, strict = 0, priority = ENV_PRIORITY;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, *params, "bridge", false, bridge, sizeof bridge) ||
-        !rpc_param_uint(call, *params, "shares", ENV_SHARES_MAX, &shares) ||
-        !rpc_param_uint(call, *params, "strict", 1, &strict) ||
-        !rpc_param_uint(call, *params, "priority", ENV_PRIORITY_MAX, &priority))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "bridge", false, bridge, sizeof bridge) ||
+        !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
+        !rpc_param_uint(call, "strict", 1, &strict) ||
+        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority))
         return;
     err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
     if (!err)
@@ -148,14 +138,13 @@ void answers_do_env_create(void *arg, struct rpc_call *call, struct vi_reader *p
         answer_env(d, call, envs_by_name(d, name), NULL);
 }
 
-void answers_do_env_limit(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_limit(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[128], why[300] = "";
     uint64_t bandwidth = 0;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "bandwidth_mib_s", ENV_BANDWIDTH_MAX, &bandwidth))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "bandwidth_mib_s", ENV_BANDWIDTH_MAX, &bandwidth))
         return;
     err = envs_limit(d, name, (unsigned)bandwidth, why, sizeof why);
     if (err)
@@ -164,9 +153,9 @@ void answers_do_env_limit(void *arg, struct rpc_call *call, struct vi_reader *pa
         answer_env(d, call, envs_by_name(d, name), NULL);
 }
 
-void answers_do_env_migration(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 {
-    struct env *e = envs_named(arg, call, params);
+    struct env *e = envs_named(d, call);
     uint64_t pause, packing, sharing;
     struct env_migration m;
     char why[300] = "";
@@ -177,17 +166,17 @@ void answers_do_env_migration(void *arg, struct rpc_call *call, struct vi_reader
     pause = e->migration.max_pause_ms;
     packing = !e->migration.packing_off;
     sharing = !e->migration.sharing_off;
-    if (!rpc_param_uint(call, *params, "max_pause_ms", ENV_PAUSE_MS_MAX, &pause) ||
-        !rpc_param_uint(call, *params, "packing", 1, &packing) ||
-        !rpc_param_uint(call, *params, "sharing", 1, &sharing))
+    if (!rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &pause) ||
+        !rpc_param_uint(call, "packing", 1, &packing) ||
+        !rpc_param_uint(call, "sharing", 1, &sharing))
         return;
 
     m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing};
-    err = envs_set_migration(arg, e, &m, why, sizeof why);
+    err = envs_set_migration(d, e, &m, why, sizeof why);
     if (err)
         rpc_error(call, err, "%s", why);
     else
-        answer_env(arg, call, e, NULL);
+        answer_env(d, call, e, NULL);
 }
 
 /* An order to remove must name one environment. Answers the call if it doesn't. */
@@ -216,17 +205,11 @@ static void write_absent(void *arg, const struct absent_host *h, const struct en
     vi_close(w);
 }
 
-void answers_do_absent(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_absent(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
-    (void)params;
-    if (!w)
-        return;
-    vi_open_array(w);
+    struct vi_writer *w = rpc_begin_array(call);
     if (envs_absent(d, write_absent, w))
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    vi_close(w);
     rpc_end(call);
 }
 
@@ -238,18 +221,18 @@ static bool waits_for_absent(struct daemon *d, const char *name, char *why, size
            envs_say_absent(d, e, why, cap);
 }
 
-void answers_do_env_remove(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
 {
     char name[128], why[300] = "";
     uint64_t force = 0;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "force", 1, &force) || !names_one(arg, call, name))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "force", 1, &force) || !names_one(d, call, name))
         return;
-    err = waits_for_absent(arg, name, why, sizeof why) ? VI_ESTATE
-                                                       : envs_remove(arg, name, why, sizeof why);
+    err = waits_for_absent(d, name, why, sizeof why) ? VI_ESTATE
+                                                     : envs_remove(d, name, why, sizeof why);
     if (err == VI_ESTATE) /* it has guests; those that Violin made are removed first */
-        provision_remove(arg, call, name, force == 1);
+        provision_remove(d, call, name, force == 1);
     else if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
     else

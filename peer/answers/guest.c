@@ -107,14 +107,11 @@ static void write_advice(struct vi_writer *w, const struct hv_guest *g)
 static void explain_guest(struct daemon *d, struct rpc_call *call, const struct hv_guest *g)
 {
     const struct env *e = envs_of_guest(d, g);
-    struct vi_writer *w = rpc_begin(call, 65536);
     char uuid[VI_UUID_TEXT];
     struct vi_id peer;
     const char *text;
     unsigned pos = 0;
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "guest", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
     if (e)
@@ -160,16 +157,15 @@ static bool one_guest(struct daemon *d, struct rpc_call *call, const char *name,
     return true;
 }
 
-void answers_do_explain(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_explain(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char text[DAEMON_NAME], on[DAEMON_NAME];
     const char *name;
     const struct hv_guest *g = NULL;
     const struct env *e;
     unsigned means;
-    if (!rpc_param_text(call, *params, "guest", true, text, sizeof text) ||
-        !rpc_param_text(call, *params, "on", false, on, sizeof on))
+    if (!rpc_param_text(call, "guest", true, text, sizeof text) ||
+        !rpc_param_text(call, "on", false, on, sizeof on))
         return;
     means = answers_name_means(d, text, &name);
     if (on[0])

@@ -104,13 +104,12 @@ void answers_history_latest(struct daemon *d, struct vi_writer *w)
 
 /* Reads whose events are wanted: guest:NAME, env:NAME, host:NAME, or a name that stands for only
  * one thing. It may also be of something that doesn't exist any more. */
-static bool subject(struct daemon *d, struct rpc_call *call, struct vi_reader params,
-                    struct history_filter *f)
+static bool subject(struct daemon *d, struct rpc_call *call, struct history_filter *f)
 {
     char text[DAEMON_NAME];
     const char *name;
     unsigned what;
-    if (!rpc_param_text(call, params, "subject", false, text, sizeof text))
+    if (!rpc_param_text(call, "subject", false, text, sizeof text))
         return false;
     if (!text[0])
         return true;
@@ -129,15 +128,14 @@ static bool subject(struct daemon *d, struct rpc_call *call, struct vi_reader pa
     return true;
 }
 
-static bool wanted(struct daemon *d, struct rpc_call *call, struct vi_reader params,
-                   struct asked *a)
+static bool wanted(struct daemon *d, struct rpc_call *call, struct asked *a)
 {
     char kinds[160], bad[32];
     uint64_t since = 0, limit = 100;
-    if (!subject(d, call, params, &a->filter) ||
-        !rpc_param_text(call, params, "kind", false, kinds, sizeof kinds) ||
-        !rpc_param_uint(call, params, "since_s", UINT32_MAX, &since) ||
-        !rpc_param_uint(call, params, "limit", TOLD_MOST, &limit))
+    if (!subject(d, call, &a->filter) ||
+        !rpc_param_text(call, "kind", false, kinds, sizeof kinds) ||
+        !rpc_param_uint(call, "since_s", UINT32_MAX, &since) ||
+        !rpc_param_uint(call, "limit", TOLD_MOST, &limit))
         return false;
     if (kinds[0] && history_kinds(&a->filter, kinds, bad, sizeof bad)) {
         rpc_error(call, VI_EINVAL,
@@ -150,16 +148,14 @@ static bool wanted(struct daemon *d, struct rpc_call *call, struct vi_reader par
     return true;
 }
 
-void answers_do_history(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_history(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct asked *a = calloc(1, sizeof *a);
-    struct vi_writer *w;
     if (!a) {
         rpc_error(call, VI_ENOMEM, "out of memory");
         return;
     }
-    if (!wanted(d, call, *params, a))
+    if (!wanted(d, call, a))
         goto out;
     a->record = calloc(a->limit ? a->limit : 1, sizeof *a->record);
     if (!a->record) {
@@ -170,11 +166,10 @@ void answers_do_history(void *arg, struct rpc_call *call, struct vi_reader *para
         rpc_error(call, VI_EIO, "%s", store_error(d->store));
         goto out;
     }
-    w = rpc_begin(call, 1024 + (size_t)a->n * EVENT_BYTES_MAX);
-    if (w) {
-        write_all(d, w, a);
-        rpc_end(call);
-    }
+
+    struct vi_writer *w = rpc_begin(call);
+    write_all(d, w, a);
+    rpc_end(call);
 out:
     free(a->record);
     free(a);

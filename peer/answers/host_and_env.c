@@ -172,7 +172,6 @@ static void explain_host(struct places_hosts *v)
     struct daemon *d = v->d;
     const struct places_host *x = v->n ? &v->view[0] : NULL;
     char why[WHYS][WHY];
-    struct vi_writer *w;
     unsigned n;
     struct policy_load load;
     bool own;
@@ -186,13 +185,10 @@ static void explain_host(struct places_hosts *v)
                   q->name, q->name);
         return;
     }
-    w = rpc_begin(q->call, 131072);
-    if (!w)
-        return;
     own = vi_id_equal(&x->id, &d->me.id);
     n = whys_of(d, x, why);
     load = policy_load_of(d, &x->id);
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(q->call);
     put_text(w, "host", x->name);
     put_text(w, "mode", x->host.paused ? "paused" : x->host.observes ? "observe" : "auto");
     put_text(w, "draining", x->host.drained ? "drained" : x->host.draining ? "yes" : "no");
@@ -320,7 +316,6 @@ static void explain_env(struct places_hosts *v)
     struct question *q = v->arg;
     struct daemon *d = v->d;
     const struct env *e = envs_by_id(d, &q->id);
-    struct vi_writer *w;
     uint64_t kb;
     double pct;
     unsigned n;
@@ -328,11 +323,8 @@ static void explain_env(struct places_hosts *v)
         rpc_error(q->call, VI_ENOTFOUND, "the environment is gone");
         return;
     }
-    w = rpc_begin(q->call, 1048576);
-    if (!w)
-        return;
     n = guests_of(v, &e->def.id, &kb, &pct);
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(q->call);
     put_text(w, "environment", e->def.name);
     put_text(w, "home", e->def.home);
     put_number(w, "moving_mib", MIB(kb));

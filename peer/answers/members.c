@@ -10,10 +10,10 @@
 #include "peer/answers/member_filter.h"
 #include "peer/host/witness.h"
 
-static bool read_filter(struct rpc_call *call, const struct vi_reader *params,
-                        struct member_filter *f)
+static bool read_filter(struct rpc_call *call, struct member_filter *f)
 {
-    if (!member_filter_read(params, f))
+    struct vi_reader params = rpc_params(call);
+    if (!member_filter_read(&params, f))
         return true;
     rpc_error(
         call, VI_EINVAL,
@@ -81,24 +81,22 @@ static bool is_wanted(const struct daemon *d, struct member_filter *f,
     return sleep_sleeps(d, &m->id) ? !f->state : !f->asleep && (!f->state || m->state == f->state);
 }
 
-void answers_do_members(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_members(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w;
     struct gossip_member m;
     struct member_filter f;
     struct sleep_position counted = {0}, written = {0};
-    if (!read_filter(call, params, &f))
+    if (!read_filter(call, &f))
         return;
     while (sleep_member_next(d, &counted, &m))
         (void)is_wanted(d, &f, &m); /* notes which of the names are found */
-    if (!all_found(d, call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
+    if (!all_found(d, call, &f))
         return;
-    vi_open_array(w);
+
+    struct vi_writer *w = rpc_begin_array(call);
     while (sleep_member_next(d, &written, &m))
         if (is_wanted(d, &f, &m))
             (sleep_sleeps(d, &m.id) ? sleep_write_member : write_member)(d, w, &m);
-    vi_close(w);
     rpc_end(call);
 }
 
@@ -225,18 +223,17 @@ static uint32_t walk(struct daemon *d, struct member_filter *f, struct vi_writer
     return n;
 }
 
-void answers_do_members_why(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_members_why(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w;
     struct member_filter f;
     uint32_t n;
-    if (!read_filter(call, params, &f))
+    if (!read_filter(call, &f))
         return;
     n = walk(d, &f, NULL);
-    if (!all_found(d, call, &f) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
+    if (!all_found(d, call, &f))
         return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(call);
     vi_write_str(w, "members");
     vi_write_array(w, n);
     (void)walk(d, &f, w);

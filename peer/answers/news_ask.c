@@ -125,11 +125,8 @@ static void write_host(struct vi_writer *w, const struct roll_host *who, const s
 static void answer_client(void *state)
 {
     struct news_round *q = state;
-    struct vi_writer *w = rpc_begin(q->call, RPC_RESULT_MAX);
-    if (!w)
-        return;
 
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(q->call);
     vi_write_str(w, "hosts");
     vi_open_array(w);
     for (unsigned i = 0; i < q->roll.n; i++)
@@ -202,12 +199,11 @@ static void take_own_pages(struct daemon *d, struct news_round *q)
     } while (n > 0 && take_page(q, THIS_HOST, 0, out, (size_t)n));
 }
 
-void answers_do_domain_news(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_domain_news(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct news_round *q;
     uint64_t since = 86400;
-    if (!rpc_param_uint(call, *params, "since_s", NEWS_SINCE_MAX, &since))
+    if (!rpc_param_uint(call, "since_s", NEWS_SINCE_MAX, &since))
         return;
 
     q = gather_new(d->gathers, &news_gathering);

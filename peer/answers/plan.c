@@ -351,7 +351,6 @@ static void planned(struct places_hosts *v)
     struct question *q = v->arg;
     struct planning *p = calloc(1, sizeof *p);
     const struct env *e = q->env[0] ? envs_by_name(v->d, q->env) : NULL;
-    struct vi_writer *w;
     if (!p) {
         rpc_error(q->call, VI_ENOMEM, "out of memory");
         return;
@@ -369,10 +368,7 @@ static void planned(struct places_hosts *v)
     policy_plan(v->d->policy, &p->plan);
     if (p->plan.cut)
         note(q, "only the first %u migrations are shown", PLAN_MOVES);
-    w = rpc_begin(q->call, RPC_RESULT_MAX);
-    if (!w)
-        goto out;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(q->call);
     write_moves(w, v, p);
     write_stuck(w, v, p);
     write_hosts(w, v, p);
@@ -399,15 +395,15 @@ static bool split_names(struct question *q, const char *text)
     return true;
 }
 
-static bool asked(struct daemon *d, struct question *q, struct vi_reader params)
+static bool asked(struct daemon *d, struct question *q)
 {
     char without[1100];
-    if (!rpc_param_text(q->call, params, "guest", false, q->guest, sizeof q->guest) ||
-        !rpc_param_text(q->call, params, "memory", false, q->memory, sizeof q->memory) ||
-        !rpc_param_text(q->call, params, "cpu", false, q->cpu, sizeof q->cpu) ||
-        !rpc_param_text(q->call, params, "without", false, without, sizeof without) ||
-        !rpc_param_text(q->call, params, "env", false, q->env, sizeof q->env) ||
-        !rpc_param_text(q->call, params, "to", false, q->to, sizeof q->to))
+    if (!rpc_param_text(q->call, "guest", false, q->guest, sizeof q->guest) ||
+        !rpc_param_text(q->call, "memory", false, q->memory, sizeof q->memory) ||
+        !rpc_param_text(q->call, "cpu", false, q->cpu, sizeof q->cpu) ||
+        !rpc_param_text(q->call, "without", false, without, sizeof without) ||
+        !rpc_param_text(q->call, "env", false, q->env, sizeof q->env) ||
+        !rpc_param_text(q->call, "to", false, q->to, sizeof q->to))
         return false;
     if (!split_names(q, without))
         rpc_error(q->call, VI_EINVAL, "`without` must be at most %u hosts, separated by commas",
@@ -432,9 +428,8 @@ static bool asked(struct daemon *d, struct question *q, struct vi_reader params)
     return false;
 }
 
-void answers_do_plan(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_plan(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct question *q = calloc(1, sizeof *q);
     int err;
     if (!q) {
@@ -442,7 +437,7 @@ void answers_do_plan(void *arg, struct rpc_call *call, struct vi_reader *params)
         return;
     }
     q->call = call;
-    if (!asked(d, q, *params)) {
+    if (!asked(d, q)) {
         free(q);
         return;
     }

@@ -59,7 +59,6 @@ static void checked(const struct protection_survey *s)
 {
     struct env *e = envs_by_id(s->d, &s->env);
     struct protection_verdict v;
-    struct vi_writer *w;
     char why[300];
     int err;
     if (s->n_guests) {
@@ -71,11 +70,8 @@ static void checked(const struct protection_survey *s)
         rpc_error(s->call, err, "%s", why);
         return;
     }
-    w = rpc_begin(s->call, 4096);
-    if (!w)
-        return;
     protection_judge(s, e, &v);
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(s->call);
     put_text(w, "name", e->def.name);
     protection_write_order(w, e);
     put_uint(w, "witnesses", e->protection.witnesses);
@@ -84,14 +80,14 @@ static void checked(const struct protection_survey *s)
     rpc_end(s->call);
 }
 
-void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
 {
-    struct protection_survey plan = {.d = arg, .call = call, .done = checked};
-    const struct env *e = envs_named(arg, call, params);
+    struct protection_survey plan = {.d = d, .call = call, .done = checked};
+    const struct env *e = envs_named(d, call);
     uint64_t disks = 0, witnesses = e && e->protection.on ? e->protection.witnesses : ENV_WITNESSES;
     char why[300];
-    if (!e || !rpc_param_uint(call, *params, "disks", 1, &disks) ||
-        !rpc_param_uint(call, *params, "witnesses", UINT16_MAX, &witnesses))
+    if (!e || !rpc_param_uint(call, "disks", 1, &disks) ||
+        !rpc_param_uint(call, "witnesses", UINT16_MAX, &witnesses))
         return;
     plan.ask = disks ? PROTECTION_CHECK_DISKS : PROTECTION_CHECK;
     plan.env = e->def.id;
@@ -100,33 +96,30 @@ void answers_do_env_protect(void *arg, struct rpc_call *call, struct vi_reader *
     if (!env_witnesses_valid(witnesses))
         rpc_error(call, VI_EINVAL, "`%u` is not a number of witnesses: use 3 or 5",
                   (unsigned)witnesses);
-    else if (envs_may_protect(arg, e, why, sizeof why))
+    else if (envs_may_protect(d, e, why, sizeof why))
         rpc_error(call, VI_EAUTH, "%s", why);
-    else if (!refuse_foreign(arg, call, e))
+    else if (!refuse_foreign(d, call, e))
         protection_survey(&plan);
 }
 
-void answers_do_env_unprotect(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_unprotect(struct daemon *d, struct rpc_call *call)
 {
-    struct env *e = envs_named(arg, call, params);
+    struct env *e = envs_named(d, call);
     char why[PROTECT_WHY] = "";
-    struct vi_writer *w;
     uint64_t force = 0;
     int result;
-    if (!e || !rpc_param_uint(call, *params, "force", 1, &force))
+    if (!e || !rpc_param_uint(call, "force", 1, &force))
         return;
-    result = envs_protect(arg, e, &(struct env_protection){.on = false}, why, sizeof why);
+    result = envs_protect(d, e, &(struct env_protection){.on = false}, why, sizeof why);
     /* The hosts that may sign can be among those that are gone for good. */
     if (force && (!result || result == VI_EAUTH))
-        result = protect_release(arg, &e->def.id, why);
+        result = protect_release(d, &e->def.id, why);
     if (result < 0) {
         rpc_error(call, result, "%s", why);
         return;
     }
-    w = rpc_begin(call, 256);
-    if (!w)
-        return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", e->def.name);
     protection_write_order(w, e);
     put_uint(w, "released", (unsigned)result);
@@ -137,7 +130,6 @@ static void rehearses(const struct protection_survey *s)
 {
     enum protection_reply reply = s->n_hosts ? s->host[0].reply : PROTECTION_SILENT;
     const char *host = net_member_name(s->d, &s->only);
-    struct vi_writer *w;
     if (reply == PROTECTION_SILENT)
         rpc_error(
             s->call, VI_ETIMEDOUT,
@@ -149,22 +141,21 @@ static void rehearses(const struct protection_survey *s)
     else if (s->host[0].refusal[0])
         rpc_error(s->call, VI_EREFUSED, "%s doesn't rehearse its death: %s", host,
                   s->host[0].refusal);
-    else if ((w = rpc_begin(s->call, RPC_RESULT_MAX)) != NULL) {
-        vi_open_map(w);
+    else {
+        struct vi_writer *w = rpc_begin_map(s->call);
         put_text(w, "host", host);
         protection_write_guests(w, s);
         rpc_end(s->call);
     }
 }
 
-void answers_do_env_rehearse(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_rehearse(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct protection_survey plan = {
         .d = d, .call = call, .done = rehearses, .ask = PROTECTION_REHEARSE, .only = d->me.id};
-    const struct env *e = envs_named(d, call, params);
+    const struct env *e = envs_named(d, call);
     char host[DAEMON_NAME];
-    if (!e || !rpc_param_name(call, *params, "host", host, sizeof host) ||
+    if (!e || !rpc_param_name(call, "host", host, sizeof host) ||
         (host[0] && net_member_by_name(d, call, host, &plan.only)))
         return;
     plan.env = e->def.id;
@@ -177,20 +168,16 @@ void answers_do_env_rehearse(void *arg, struct rpc_call *call, struct vi_reader 
 
 static void takes_over(const struct protection_survey *s)
 {
-    struct vi_writer *w = rpc_begin(s->call, RPC_RESULT_MAX);
-    if (!w)
-        return;
-
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(s->call);
     protection_write_guests(w, s);
     rpc_end(s->call);
 }
 
-void answers_do_env_takeover(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_env_takeover(struct daemon *d, struct rpc_call *call)
 {
     struct protection_survey plan = {
-        .d = arg, .call = call, .done = takes_over, .ask = PROTECTION_TAKE};
-    const struct env *e = envs_named(arg, call, params);
+        .d = d, .call = call, .done = takes_over, .ask = PROTECTION_TAKE};
+    const struct env *e = envs_named(d, call);
     if (!e)
         return;
 

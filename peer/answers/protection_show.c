@@ -194,21 +194,19 @@ void protection_write(struct vi_writer *w, const struct protection_survey *s)
 
 static void answer(const struct protection_survey *s)
 {
-    struct vi_writer *w = rpc_begin(s->call, RPC_RESULT_MAX);
-    if (!w)
-        return;
+    struct vi_writer *w = rpc_begin(s->call);
     protection_write(w, s);
     rpc_end(s->call);
 }
 
-void answers_do_protection(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_protection(struct daemon *d, struct rpc_call *call)
 {
-    struct protection_survey plan = {.d = arg, .call = call, .done = answer};
+    struct protection_survey plan = {.d = d, .call = call, .done = answer};
     char name[DAEMON_NAME];
-    if (!rpc_param_name(call, *params, "name", name, sizeof name))
+    if (!rpc_param_name(call, "name", name, sizeof name))
         return;
     if (name[0]) {
-        const struct env *e = envs_named(plan.d, call, params);
+        const struct env *e = envs_named(plan.d, call);
         if (!e)
             return;
         plan.env = e->def.id;

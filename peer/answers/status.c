@@ -62,20 +62,15 @@ static void write_findings(struct daemon *d, struct vi_writer *w, unsigned n)
     }
 }
 
-void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_status(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, 32768);
     char id[VI_ID_TEXT];
     unsigned warnings = 0, n_guests = 0;
-    (void)params;
-    if (!w)
-        return;
     for (unsigned i = 0; i < WARNINGS; i++)
         warnings += daemon_warning(d, i)[0] != 0;
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         n_guests += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "version", violin_version());
     put_text(w, "host", d->me.name);
     put_text(w, "peer", vi_id_format(&d->me.id, id));
@@ -111,45 +106,37 @@ void answers_do_status(void *arg, struct rpc_call *call, struct vi_reader *param
 
 /* ---- guests ---- */
 
-void answers_do_guests(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_guests(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w;
     uint64_t unmanaged = 0, off = 0;
-    if (!rpc_param_uint(call, *params, "unmanaged", 1, &unmanaged) ||
-        !rpc_param_uint(call, *params, "off", 1, &off) || !(w = rpc_begin(call, RPC_RESULT_MAX)))
+    if (!rpc_param_uint(call, "unmanaged", 1, &unmanaged) || !rpc_param_uint(call, "off", 1, &off))
         return;
 
-    vi_open_array(w);
+    struct vi_writer *w = rpc_begin_array(call);
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         if (unmanaged || envs_of_guest(d, &host_guests(d)->guest[i]))
             policy_write_guest(d, w, &host_guests(d)->guest[i]);
     if (off)
         guests_write_off(d, w);
-    vi_close(w);
     rpc_end(call);
 }
 
 /* ---- events ---- */
 
-void answers_do_events(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_events(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     uint64_t after = 0, limit = 1000;
     const struct event *ev;
-    struct vi_writer *w;
     uint32_t n = 0;
-    if (!rpc_param_uint(call, *params, "after", UINT64_MAX, &after) ||
-        !rpc_param_uint(call, *params, "limit", 10000, &limit))
+    if (!rpc_param_uint(call, "after", UINT64_MAX, &after) ||
+        !rpc_param_uint(call, "limit", 10000, &limit))
         return;
     if (events_last(daemon_events(d)) > limit && after < events_last(daemon_events(d)) - limit)
         after = events_last(daemon_events(d)) - limit;
     for (ev = events_after(daemon_events(d), after); ev;
          ev = events_after(daemon_events(d), ev->seq))
         n++;
-    w = rpc_begin(call, 64 + (size_t)n * EVENT_BYTES_MAX);
-    if (!w)
-        return;
+    struct vi_writer *w = rpc_begin(call);
     vi_write_array(w, n);
     for (ev = events_after(daemon_events(d), after); ev;
          ev = events_after(daemon_events(d), ev->seq))
@@ -157,31 +144,27 @@ void answers_do_events(void *arg, struct rpc_call *call, struct vi_reader *param
     rpc_end(call);
 }
 
-void answers_do_follow(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_follow(struct daemon *d, struct rpc_call *call)
 {
-    (void)arg;
-    (void)params;
+    (void)d;
     rpc_follow(call);
     rpc_answer_nothing(call);
 }
 
-void answers_do_trace(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_trace(struct daemon *d, struct rpc_call *call)
 {
     static const char *const levels[] = {"error", "warn", "info", "debug"};
     struct trace_entry e;
     uint64_t limit = 200, all = 0, n = 0, seq = 0;
-    struct vi_writer *w;
-    (void)arg;
-    if (!rpc_param_uint(call, *params, "limit", TRACE_KEPT, &limit))
+    (void)d;
+    if (!rpc_param_uint(call, "limit", TRACE_KEPT, &limit))
         return;
     while (trace_after(seq, &e)) {
         seq = e.seq;
         all++;
     }
     n = all < limit ? all : limit;
-    w = rpc_begin(call, 64 + (size_t)n * 256);
-    if (!w)
-        return;
+    struct vi_writer *w = rpc_begin(call);
     vi_write_array(w, (uint32_t)n);
     /* This thread logs nothing meanwhile, and lines of other threads come after these n. */
     for (seq -= n; n && trace_after(seq, &e); n--, seq = e.seq) {

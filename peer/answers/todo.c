@@ -105,14 +105,9 @@ unsigned answers_todo_count(struct daemon *d)
     return of_guests(d, NULL) + of_envs(d, NULL);
 }
 
-void answers_do_todo(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_todo(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, 65536 + (size_t)HV_GUESTS_MAX * 3 * 700);
-    (void)params;
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", d->me.name);
     put_text(w, "mode", host_paused(d) ? "paused" : d->cfg.mode);
     vi_write_str(w, "suggestions");

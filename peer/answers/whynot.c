@@ -190,10 +190,7 @@ static void answer(struct asking *q, const struct whynot_answer *a, const char *
     struct policy_load load;
     double u;
     bool ranked = a && a->n == 0 && !policy_summary_decode(&load, a->summary, a->summary_len);
-    struct vi_writer *w = rpc_begin(q->call, 8192);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(q->call);
     put_text(w, "guest", g ? g->name : "?");
     put_text(w, "from", d->me.name);
     put_text(w, "on", net_member_name(d, &q->peer));

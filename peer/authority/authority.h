@@ -44,14 +44,14 @@ int authority_renew_answer(struct daemon *d, const struct vi_id *from, const uin
 void authority_write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m);
 /* When this host's certificate is due for renewal, by the wall clock. */
 vi_time authority_renew_at(const struct daemon *d);
-void authority_do_cert(void *arg, struct rpc_call *call, struct vi_reader *params);
-void authority_do_cert_renew(void *arg, struct rpc_call *call, struct vi_reader *params);
-void authority_do_revoke(void *arg, struct rpc_call *call, struct vi_reader *params);
-void authority_do_revocations(void *arg, struct rpc_call *call, struct vi_reader *params);
-void authority_do_delegate(void *arg, struct rpc_call *call, struct vi_reader *params);
-void authority_do_rollover(void *arg, struct rpc_call *call, struct vi_reader *params);
-void authority_do_retire(void *arg, struct rpc_call *call, struct vi_reader *params);
-void authority_do_invite(void *arg, struct rpc_call *call, struct vi_reader *params);
+void authority_do_cert(struct daemon *d, struct rpc_call *call);
+void authority_do_cert_renew(struct daemon *d, struct rpc_call *call);
+void authority_do_revoke(struct daemon *d, struct rpc_call *call);
+void authority_do_revocations(struct daemon *d, struct rpc_call *call);
+void authority_do_delegate(struct daemon *d, struct rpc_call *call);
+void authority_do_rollover(struct daemon *d, struct rpc_call *call);
+void authority_do_retire(struct daemon *d, struct rpc_call *call);
+void authority_do_invite(struct daemon *d, struct rpc_call *call);
 
 /* ---- for peer/peer.c and peer/wiring.c: opening, the turn, closing ---- */
 

@@ -68,7 +68,6 @@ static const char *when(vi_time wall, char out[WHEN_TEXT])
 static void answer_waiting(struct daemon *d, int err, const char *why)
 {
     struct rpc_call *call = d->authority->waiting;
-    struct vi_writer *w;
     d->authority->waiting = NULL;
     d->authority->forced = false;
     if (!call)
@@ -77,10 +76,8 @@ static void answer_waiting(struct daemon *d, int err, const char *why)
         rpc_error(call, err, "%s", why);
         return;
     }
-    w = rpc_begin(call, 64);
-    if (!w)
-        return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(call);
     put_number(w, "not_after", (double)d->me.cert.not_after / 1e6);
     rpc_end(call);
 }

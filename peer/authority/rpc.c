@@ -48,21 +48,16 @@ static void write_authorities(const struct daemon *d, struct vi_writer *w)
     }
 }
 
-void authority_do_cert(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_cert(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     const struct cert *c = &d->me.cert;
     vi_time wall = vi_clock_wall();
     uint32_t caps = keyring_caps(d->keyring, d->me.ed_pk, wall);
-    struct vi_writer *w = rpc_begin(call, 8192);
     char id[VI_ID_TEXT], text[CAPS_TEXT];
     uint8_t secret[64];
     bool here = authority_authority(d, secret), trouble = d->authority->trouble[0] != 0;
     sodium_memzero(secret, sizeof secret);
-    (void)params;
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", c->host);
     put_text(w, "domain", c->domain);
     put_text(w, "peer", vi_id_format(&d->me.id, id));
@@ -88,11 +83,10 @@ void authority_do_cert(void *arg, struct rpc_call *call, struct vi_reader *param
     rpc_end(call);
 }
 
-void authority_do_cert_renew(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_cert_renew(struct daemon *d, struct rpc_call *call)
 {
     char why[300] = "";
-    int err = authority_renew_now(arg, call, why, sizeof why);
-    (void)params;
+    int err = authority_renew_now(d, call, why, sizeof why);
     if (err)
         rpc_error(call, err, "%s", why);
 }
@@ -100,40 +94,33 @@ void authority_do_cert_renew(void *arg, struct rpc_call *call, struct vi_reader 
 static void answer_peer(struct rpc_call *call, int err, const char *why, const struct vi_id *peer)
 {
     char id[VI_ID_TEXT];
-    struct vi_writer *w;
     if (err) {
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
         return;
     }
-    w = rpc_begin(call, 128);
-    if (!w)
-        return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "peer", vi_id_format(peer, id));
     rpc_end(call);
 }
 
-void authority_do_revoke(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_revoke(struct daemon *d, struct rpc_call *call)
 {
     char who[128], text[256], why[400] = "";
     struct vi_id peer;
     int err;
-    if (!rpc_param_text(call, *params, "host", true, who, sizeof who) ||
-        !rpc_param_text(call, *params, "why", false, text, sizeof text))
+    if (!rpc_param_text(call, "host", true, who, sizeof who) ||
+        !rpc_param_text(call, "why", false, text, sizeof text))
         return;
-    err = authority_revoke(arg, who, text, &peer, why, sizeof why);
+    err = authority_revoke(d, who, text, &peer, why, sizeof why);
     answer_peer(call, err, why, &peer);
 }
 
-void authority_do_revocations(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_revocations(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     const struct blocklist *b = &d->keyring->revoked;
-    struct vi_writer *w = rpc_begin(call, 64 + (size_t)b->n * 512);
     char id[VI_ID_TEXT];
-    (void)params;
-    if (!w)
-        return;
+    struct vi_writer *w = rpc_begin(call);
     vi_write_array(w, b->n);
     for (unsigned i = 0; i < b->n; i++) {
         const struct revocation *r = &b->e[i].r;
@@ -150,16 +137,16 @@ void authority_do_revocations(void *arg, struct rpc_call *call, struct vi_reader
     rpc_end(call);
 }
 
-void authority_do_delegate(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_delegate(struct daemon *d, struct rpc_call *call)
 {
     char who[128], text[64], why[400] = "";
     uint64_t ttl = 365 * 86400;
     struct vi_id peer;
     uint32_t caps;
     int err;
-    if (!rpc_param_text(call, *params, "host", true, who, sizeof who) ||
-        !rpc_param_text(call, *params, "capabilities", true, text, sizeof text) ||
-        !rpc_param_uint(call, *params, "ttl_s", UINT64_C(3660) * 86400, &ttl))
+    if (!rpc_param_text(call, "host", true, who, sizeof who) ||
+        !rpc_param_text(call, "capabilities", true, text, sizeof text) ||
+        !rpc_param_uint(call, "ttl_s", UINT64_C(3660) * 86400, &ttl))
         return;
     if (caps_parse(&caps, text) || ttl == 0) {
         rpc_error(call, VI_EINVAL,
@@ -168,63 +155,58 @@ void authority_do_delegate(void *arg, struct rpc_call *call, struct vi_reader *p
                   text);
         return;
     }
-    err = authority_delegate(arg, who, caps, (vi_time)ttl * VI_SEC, &peer, why, sizeof why);
+    err = authority_delegate(d, who, caps, (vi_time)ttl * VI_SEC, &peer, why, sizeof why);
     answer_peer(call, err, why, &peer);
 }
 
 static void answer_newest(struct daemon *d, struct rpc_call *call)
 {
-    struct vi_writer *w = rpc_begin(call, 8192);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     write_authorities(d, w);
     rpc_end(call);
 }
 
-void authority_do_rollover(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_rollover(struct daemon *d, struct rpc_call *call)
 {
     uint64_t overlap = ROLLOVER_OVERLAP / VI_SEC;
     char why[400] = "";
     int err;
-    if (!rpc_param_uint(call, *params, "overlap_s", UINT64_C(3660) * 86400, &overlap))
+    if (!rpc_param_uint(call, "overlap_s", UINT64_C(3660) * 86400, &overlap))
         return;
     if (overlap < 60) {
         rpc_error(call, VI_EINVAL, "the overlap must be at least a minute");
         return;
     }
-    err = authority_rollover(arg, (vi_time)overlap * VI_SEC, why, sizeof why);
+    err = authority_rollover(d, (vi_time)overlap * VI_SEC, why, sizeof why);
     if (err)
         rpc_error(call, err, "%s", why);
     else
-        answer_newest(arg, call);
+        answer_newest(d, call);
 }
 
-void authority_do_retire(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_retire(struct daemon *d, struct rpc_call *call)
 {
     char why[600] = "";
     uint64_t force = 0;
     int err;
-    if (!rpc_param_uint(call, *params, "force", 1, &force))
+    if (!rpc_param_uint(call, "force", 1, &force))
         return;
-    err = authority_retire(arg, force != 0, why, sizeof why);
+    err = authority_retire(d, force != 0, why, sizeof why);
     if (err)
         rpc_error(call, err, "%s", why);
     else
-        answer_newest(arg, call);
+        answer_newest(d, call);
 }
 
-void authority_do_invite(void *arg, struct rpc_call *call, struct vi_reader *params)
+void authority_do_invite(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     uint64_t uses = 1, ttl = 3600, operate = 0;
     char token[TOKEN_TEXT], why[300] = "";
     vi_time expires;
-    struct vi_writer *w;
     int err;
-    if (!rpc_param_uint(call, *params, "uses", INVITE_USES_MAX, &uses) ||
-        !rpc_param_uint(call, *params, "ttl_s", 366 * 86400, &ttl) ||
-        !rpc_param_uint(call, *params, "operate", 1, &operate))
+    if (!rpc_param_uint(call, "uses", INVITE_USES_MAX, &uses) ||
+        !rpc_param_uint(call, "ttl_s", 366 * 86400, &ttl) ||
+        !rpc_param_uint(call, "operate", 1, &operate))
         return;
     if (operate && identity_authority(d->cfg.state_dir) == AUTHORITY_ELSEWHERE) {
         rpc_error(call, VI_EAUTH, "only the host with the authority's key can give `operate`");
@@ -243,10 +225,8 @@ void authority_do_invite(void *arg, struct rpc_call *call, struct vi_reader *par
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
         return;
     }
-    w = rpc_begin(call, 2048);
-    if (!w)
-        return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "token", token);
     put_number(w, "expires_at", (double)expires / 1e6);
     rpc_end(call);

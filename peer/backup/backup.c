@@ -54,12 +54,11 @@ void backup_job_free(struct backup_job *j)
     free(j);
 }
 
-bool backup_param_id(struct rpc_call *call, struct vi_reader params, const char *key, bool must,
-                     struct vi_id *id)
+bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct vi_id *id)
 {
     char text[VI_UUID_TEXT];
     *id = (struct vi_id){0};
-    if (!rpc_param_text(call, params, key, must, text, sizeof text))
+    if (!rpc_param_text(call, key, must, text, sizeof text))
         return false;
     if ((!text[0] && !must) || !vi_id_parse(id, text))
         return true;

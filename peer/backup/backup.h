@@ -14,17 +14,17 @@ void backups_free(struct daemon *d);
 bool backups_have(const struct daemon *d, const struct vi_id *guest);
 
 /* streams.c */
-void backup_do_stream(void *arg, struct rpc_call *call, struct vi_reader *params);
+void backup_do_stream(struct daemon *d, struct rpc_call *call);
 bool backup_expects(struct daemon *d, const struct vi_id *from, const uint8_t *purpose, size_t len);
 /* For a stream that is expected: as bulk_accept. */
 int backup_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, void **done_arg);
 
 /* save.c */
-void backup_do_backup(void *arg, struct rpc_call *call, struct vi_reader *params);
+void backup_do_backup(struct daemon *d, struct rpc_call *call);
 
 /* restore.c */
-void backup_do_restore_part(void *arg, struct rpc_call *call, struct vi_reader *params);
-void backup_do_restore(void *arg, struct rpc_call *call, struct vi_reader *params);
-void backup_do_restore_end(void *arg, struct rpc_call *call, struct vi_reader *params);
+void backup_do_restore_part(struct daemon *d, struct rpc_call *call);
+void backup_do_restore(struct daemon *d, struct rpc_call *call);
+void backup_do_restore_end(struct daemon *d, struct rpc_call *call);
 
 #endif

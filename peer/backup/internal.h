@@ -56,8 +56,7 @@ struct backup_job *backup_job_find(struct daemon *d, enum backup_role role,
                                    const struct vi_id *stream);
 void backup_job_free(struct backup_job *j);
 /* Reads a parameter that is an id; a missing one is zero. False: the call has its error. */
-bool backup_param_id(struct rpc_call *call, struct vi_reader params, const char *key, bool must,
-                     struct vi_id *id);
+bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct vi_id *id);
 
 /* streams.c: returns a descriptor whose bytes reach the command that waits on that host. -1: the
  * call has its error. */

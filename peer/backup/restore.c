@@ -11,11 +11,8 @@ static void answer(struct backup_job *j, struct rpc_call *call)
 {
     const struct hv_description *g = &j->m.guest;
     char id[VI_UUID_TEXT];
-    struct vi_writer *w = rpc_begin(call, 1024 + BACKUP_DISKS_MAX * DISK_NAME);
-    if (!w)
-        return;
 
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, id));
     put_text(w, "environment", j->m.environment);
@@ -47,11 +44,11 @@ static void tell(struct backup_job *j, int err)
 }
 
 /* NULL: the call has its error. */
-static struct backup_job *job_of(struct daemon *d, struct rpc_call *call, struct vi_reader params)
+static struct backup_job *job_of(struct daemon *d, struct rpc_call *call)
 {
     struct backup_job *j;
     struct vi_id stream;
-    if (!backup_param_id(call, params, "stream", true, &stream))
+    if (!backup_param_id(call, "stream", true, &stream))
         return NULL;
 
     if (!(j = backup_job_find(d, JOB_RESTORES, &stream)))
@@ -66,16 +63,16 @@ static struct backup_job *job_of(struct daemon *d, struct rpc_call *call, struct
 
 /* ---- the offer ---- */
 
-void backup_do_restore_part(void *arg, struct rpc_call *call, struct vi_reader *params)
+void backup_do_restore_part(struct daemon *d, struct rpc_call *call)
 {
     char text[MANIFEST_PIECE + 1];
     struct backup_job *j;
     struct vi_id stream;
-    if (!backup_param_id(call, *params, "stream", true, &stream) ||
-        !rpc_param_text(call, *params, "text", true, text, sizeof text))
+    if (!backup_param_id(call, "stream", true, &stream) ||
+        !rpc_param_text(call, "text", true, text, sizeof text))
         return;
-    if (!(j = backup_job_find(arg, JOB_RESTORES, &stream)) &&
-        !(j = backup_job_new(arg, call, JOB_RESTORES, &stream)))
+    if (!(j = backup_job_find(d, JOB_RESTORES, &stream)) &&
+        !(j = backup_job_new(d, call, JOB_RESTORES, &stream)))
         return;
 
     size_t n = strlen(text);
@@ -113,12 +110,12 @@ static void on_disks(void *arg, int err)
 
 /* The command asks once more before it lets the disks come into being, since that may be hours
  * later. */
-void backup_do_restore(void *arg, struct rpc_call *call, struct vi_reader *params)
+void backup_do_restore(struct daemon *d, struct rpc_call *call)
 {
     char name[HV_NAME_MAX], env[DAEMON_NAME];
     struct backup_job *j;
-    if (!rpc_param_name(call, *params, "name", name, sizeof name) ||
-        !rpc_param_name(call, *params, "env", env, sizeof env) || !(j = job_of(arg, call, *params)))
+    if (!rpc_param_name(call, "name", name, sizeof name) ||
+        !rpc_param_name(call, "env", env, sizeof env) || !(j = job_of(d, call)))
         return;
 
     j->call = call;
@@ -174,9 +171,9 @@ void backup_restore_from(struct backup_job *j, int fd)
 }
 
 /* A short stream may not even have arrived yet. */
-void backup_do_restore_end(void *arg, struct rpc_call *call, struct vi_reader *params)
+void backup_do_restore_end(struct daemon *d, struct rpc_call *call)
 {
-    struct backup_job *j = job_of(arg, call, *params);
+    struct backup_job *j = job_of(d, call);
     if (!j)
         return;
 

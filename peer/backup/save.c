@@ -134,7 +134,6 @@ static void add_names(struct daemon *d, struct manifest *m)
 static void on_disks(void *arg, int err)
 {
     struct backup_job *j = arg;
-    struct vi_writer *w;
 
     j->awaits--;
     if (err) {
@@ -152,13 +151,11 @@ static void on_disks(void *arg, int err)
     if (!vi_id_is_zero(&j->to) && !begin_sending(j))
         return;
 
-    if ((w = rpc_begin(j->call, MANIFEST_MAX + 256))) {
-        vi_open_map(w);
-        put_text(w, "host", j->d->me.name);
-        vi_write_str(w, "manifest");
-        vi_write_strn(w, j->text, (size_t)len);
-        rpc_end(j->call);
-    }
+    struct vi_writer *w = rpc_begin_map(j->call);
+    put_text(w, "host", j->d->me.name);
+    vi_write_str(w, "manifest");
+    vi_write_strn(w, j->text, (size_t)len);
+    rpc_end(j->call);
     j->call = NULL;
     if (!j->awaits)
         backup_job_free(j);
@@ -224,17 +221,16 @@ static void describe(struct backup_job *j, const struct hv_guest *listed,
     }
 }
 
-void backup_do_backup(void *arg, struct rpc_call *call, struct vi_reader *params)
+void backup_do_backup(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct vi_id stream, to;
     struct backup_job *j;
     char name[DAEMON_NAME];
     uint64_t room = 0;
-    if (!backup_param_id(call, *params, "stream", false, &stream) ||
-        !backup_param_id(call, *params, "to", !vi_id_is_zero(&stream), &to) ||
-        !rpc_param_uint(call, *params, "room", DISK_SECTORS_MAX * DISK_SECTOR, &room) ||
-        !rpc_param_text(call, *params, "guest", true, name, sizeof name))
+    if (!backup_param_id(call, "stream", false, &stream) ||
+        !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to) ||
+        !rpc_param_uint(call, "room", DISK_SECTORS_MAX * DISK_SECTOR, &room) ||
+        !rpc_param_text(call, "guest", true, name, sizeof name))
         return;
 
     const struct hv_guest *listed = host_guests_unknown(d) ? NULL : host_guest_named(d, name);

@@ -118,25 +118,22 @@ int backup_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, vo
 
 /* ---- the method ---- */
 
-void backup_do_stream(void *arg, struct rpc_call *call, struct vi_reader *params)
+void backup_do_stream(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct backup_job *j = NULL;
     struct vi_id stream, to;
-    struct vi_writer *w;
     char id[VI_ID_TEXT];
-    if (!backup_param_id(call, *params, "stream", true, &stream) ||
-        !backup_param_id(call, *params, "to", false, &to))
+    if (!backup_param_id(call, "stream", true, &stream) || !backup_param_id(call, "to", false, &to))
         return;
 
     if (vi_id_is_zero(&to))
         j = backup_job_new(d, call, JOB_RECEIVES, &stream);
     else if (!vi_id_equal(&to, &d->me.id) || !(j = planned(d, &stream)))
         j = sender(d, call, &to, &stream);
-    if (!j || !(w = rpc_begin(call, 64)))
+    if (!j)
         return;
 
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host_id", vi_id_format(&d->me.id, id));
     int fd = rpc_end_and_take(call);
     if (fd < 0)

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -25,6 +26,7 @@
 
 #define CALLS_PER_CLIENT 64
 #define REQUEST_VALUES   4096
+#define ANSWER_MAX       (RPC_RESULT_MAX + 16)
 #define WARN_EVERY       VI_MIN /* a client may repeat its mistake every second */
 
 struct client {
@@ -44,9 +46,9 @@ struct rpc_call {
     LIST_ENTRY(rpc_call) link;
     struct client *client; /* NULL once it went away */
     uint32_t id;
-    uint8_t *out;
-    size_t result_at; /* in out */
-    struct vi_writer w;
+    struct vi_reader params;
+    struct vi_writer w; /* its bytes are mapped, so that only those that are written take memory */
+    size_t result_at;
     rpc_done *done; /* of a call without a client */
     void *done_arg;
 };
@@ -58,7 +60,7 @@ struct rpc {
     uv_loop_t *loop;
     const struct rpc_entry *table;
     vi_time warn_at; /* before then, no other ignored parameter is logged */
-    void *arg;
+    struct daemon *d;
     struct client_list clients;
     unsigned n_clients, n_followers, open_handles;
     bool closing;
@@ -69,7 +71,7 @@ struct rpc {
 
 struct outgoing {
     uv_write_t req;
-    uint8_t *bytes;
+    char bytes[];
 };
 
 static void maybe_free(struct rpc *r)
@@ -109,34 +111,25 @@ static void client_close(struct client *c)
 
 static void on_written(uv_write_t *req, int status)
 {
-    struct outgoing *o = (struct outgoing *)req;
     struct client *c = req->handle->data;
-    free(o->bytes);
-    free(o);
+    free(req);
     if (status < 0)
         client_close(c);
 }
 
-/* Takes ownership of bytes. */
-static void client_send(struct client *c, uint8_t *bytes, size_t len)
+/* Sends a copy of the bytes, or closes the connection. */
+static void client_send(struct client *c, const uint8_t *bytes, size_t len)
 {
-    struct outgoing *o;
-    uv_buf_t buf;
-    if (c->closing || uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe) > RPC_BACKLOG_MAX) {
-        free(bytes);
-        client_close(c);
-        return;
-    }
-    o = calloc(1, sizeof *o);
+    uv_stream_t *stream = (uv_stream_t *)&c->pipe;
+    bool has_room = !c->closing && uv_stream_get_write_queue_size(stream) <= RPC_BACKLOG_MAX;
+    struct outgoing *o = has_room ? malloc(sizeof *o + len) : NULL;
     if (!o) {
-        free(bytes);
         client_close(c);
         return;
     }
-    o->bytes = bytes;
-    buf = uv_buf_init((char *)bytes, (unsigned)len);
-    if (uv_write(&o->req, (uv_stream_t *)&c->pipe, &buf, 1, on_written) < 0) {
-        free(bytes);
+
+    uv_buf_t buf = uv_buf_init(memcpy(o->bytes, bytes, len), (unsigned)len);
+    if (uv_write(&o->req, stream, &buf, 1, on_written) < 0) {
         free(o);
         client_close(c);
     }
@@ -150,19 +143,25 @@ static void call_free(struct rpc_call *call)
         LIST_REMOVE(call, link);
         call->client->n_calls--;
     }
-    free(call->out);
+    if (call->w.data)
+        munmap(call->w.data, ANSWER_MAX);
     free(call);
 }
 
-struct vi_writer *rpc_begin(struct rpc_call *call, size_t max)
+struct vi_reader rpc_params(const struct rpc_call *call)
 {
-    size_t cap = (max > RPC_RESULT_MAX ? RPC_RESULT_MAX : max) + 16;
-    call->out = malloc(cap);
-    if (!call->out) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return NULL;
-    }
-    vi_writer_init(&call->w, call->out, cap);
+    return call->params;
+}
+
+struct vi_writer *rpc_begin(struct rpc_call *call)
+{
+    void *bytes =
+        mmap(NULL, ANSWER_MAX, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (bytes == MAP_FAILED)
+        call->w.err = VI_ENOMEM;
+    else
+        vi_writer_init(&call->w, bytes, ANSWER_MAX);
+
     vi_write_array(&call->w, 4);
     vi_write_uint(&call->w, 1);
     vi_write_uint(&call->w, call->id);
@@ -171,23 +170,36 @@ struct vi_writer *rpc_begin(struct rpc_call *call, size_t max)
     return &call->w;
 }
 
+struct vi_writer *rpc_begin_map(struct rpc_call *call)
+{
+    vi_open_map(rpc_begin(call));
+    return &call->w;
+}
+
+struct vi_writer *rpc_begin_array(struct rpc_call *call)
+{
+    vi_open_array(rpc_begin(call));
+    return &call->w;
+}
+
 void rpc_end(struct rpc_call *call)
 {
-    if (call->w.depth)
-        vi_close(&call->w);
-    if (call->w.err || call->w.depth) {
-        free(call->out);
-        call->out = NULL;
+    struct vi_writer *w = &call->w;
+    if (w->depth)
+        vi_close(w);
+    if (!w->data) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+    if (w->err || w->depth) {
         rpc_error(call, VI_EFULL, "the answer is too large to be sent");
         return;
     }
+
     if (call->done)
-        call->done(call->done_arg, 0, call->out + call->result_at, call->w.len - call->result_at);
-    if (call->client) {
-        uint8_t *fit = realloc(call->out, call->w.len);
-        client_send(call->client, fit ? fit : call->out, call->w.len);
-        call->out = NULL;
-    }
+        call->done(call->done_arg, 0, w->data + call->result_at, w->len - call->result_at);
+    if (call->client)
+        client_send(call->client, w->data, w->len);
     call_free(call);
 }
 
@@ -207,10 +219,11 @@ int rpc_end_and_take(struct rpc_call *call)
     return taken;
 }
 
-static size_t encode_error(uint8_t *out, size_t cap, uint32_t id, int code, const char *text)
+static void send_error(struct client *c, uint32_t id, int code, const char *text)
 {
+    uint8_t bytes[1024];
     struct vi_writer w;
-    vi_writer_init(&w, out, cap);
+    vi_writer_init(&w, bytes, sizeof bytes);
     vi_write_array(&w, 4);
     vi_write_uint(&w, 1);
     vi_write_uint(&w, id);
@@ -220,16 +233,7 @@ static size_t encode_error(uint8_t *out, size_t cap, uint32_t id, int code, cons
     vi_write_str(&w, "message");
     vi_write_str(&w, text);
     vi_write_nil(&w);
-    return w.len;
-}
-
-static void send_error(struct client *c, uint32_t id, int code, const char *text)
-{
-    uint8_t *bytes = malloc(1024);
-    if (bytes)
-        client_send(c, bytes, encode_error(bytes, 1024, id, code, text));
-    else
-        client_close(c);
+    client_send(c, bytes, w.len);
 }
 
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
@@ -248,11 +252,9 @@ void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
 
 void rpc_pass(struct rpc_call *call, const void *result, size_t len)
 {
-    struct vi_writer *w = rpc_begin(call, len);
-    if (!w)
-        return;
+    struct vi_writer *w = rpc_begin(call);
 
-    if (len > w->cap - w->len) {
+    if (w->err || len > w->cap - w->len) {
         w->err = VI_EFULL;
     } else {
         memcpy(w->data + w->len, result, len);
@@ -295,23 +297,23 @@ unsigned rpc_clients(const struct rpc *r)
 
 void rpc_notify(struct rpc *r, const char *method, const void *params, size_t len)
 {
-    struct client *c, *next;
-    for (c = TAILQ_FIRST(&r->clients); c; c = next) {
-        uint8_t *bytes;
-        struct vi_writer w;
+    uint8_t *bytes = malloc(len + 64);
+    struct vi_writer w;
+    if (!bytes)
+        return;
+
+    vi_writer_init(&w, bytes, 64);
+    vi_write_array(&w, 3);
+    vi_write_uint(&w, 2);
+    vi_write_str(&w, method);
+    memcpy(bytes + w.len, params, len);
+
+    for (struct client *c = TAILQ_FIRST(&r->clients), *next; c; c = next) {
         next = TAILQ_NEXT(c, link);
-        if (!c->follows)
-            continue;
-        bytes = malloc(len + 64);
-        if (!bytes)
-            continue;
-        vi_writer_init(&w, bytes, 64);
-        vi_write_array(&w, 3);
-        vi_write_uint(&w, 2);
-        vi_write_str(&w, method);
-        memcpy(bytes + w.len, params, len);
-        client_send(c, bytes, w.len + len);
+        if (c->follows)
+            client_send(c, bytes, w.len + len);
     }
+    free(bytes);
 }
 
 /* ---- requests ---- */
@@ -329,12 +331,11 @@ static const char *takes(const struct rpc_entry *e)
     return e[1].name && !e[1].method ? e[1].name : "";
 }
 
-void rpc_run(const struct rpc_entry *e, void *arg, const uint8_t *params, size_t len,
+void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg)
 {
     struct rpc_call *call = calloc(1, sizeof *call);
     char why[RPC_PARAMS_WHY] = "the parameters can't be read";
-    struct vi_reader r;
     size_t used;
     if (!call) {
         done(done_arg, VI_ENOMEM, "out of memory", strlen("out of memory"));
@@ -343,13 +344,13 @@ void rpc_run(const struct rpc_entry *e, void *arg, const uint8_t *params, size_t
 
     call->done = done;
     call->done_arg = done_arg;
-    vi_reader_init(&r, params, len);
+    vi_reader_init(&call->params, params, len);
     /* A parameter that this version doesn't know must not be ignored. */
     if (vi_wire_walk(params, len, VI_WIRE_DEPTH, REQUEST_VALUES, &used) ||
-        rpc_params_find(&r, e->name, takes(e), why) != RPC_PARAMS_GOOD)
+        rpc_params_find(&call->params, e->name, takes(e), why) != RPC_PARAMS_GOOD)
         rpc_error(call, VI_EINVAL, "%s", why);
     else
-        e->method(arg, call, &r);
+        e->method(d, call);
 }
 
 /* Moves params to the map that the method reads, or answers with an error and returns false. */
@@ -400,12 +401,13 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     }
     call->client = c;
     call->id = id;
+    call->params = *params;
     LIST_INSERT_HEAD(&c->calls, call, link);
     c->n_calls++;
     if (c->forward && strcmp(e->name, RPC_USE))
-        c->forward(c->rpc->arg, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
+        c->forward(c->rpc->d, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
     else
-        e->method(c->rpc->arg, call, params);
+        e->method(c->rpc->d, call);
 }
 
 /* Takes one complete message. VI_EPROTO: this client doesn't speak the protocol. */
@@ -611,7 +613,7 @@ static bool somebody_listens(uv_loop_t *loop, const char *path)
 }
 
 struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
-                     const struct rpc_entry *table, void *arg, char *why, size_t why_cap)
+                     const struct rpc_entry *table, struct daemon *d, char *why, size_t why_cap)
 {
     struct rpc *r;
     struct group *g;
@@ -632,7 +634,7 @@ struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
     }
     r->loop = loop;
     r->table = table;
-    r->arg = arg;
+    r->d = d;
     TAILQ_INIT(&r->clients);
     snprintf(r->path, sizeof r->path, "%s", path);
     g = group ? getgrnam(group) : NULL;

@@ -26,13 +26,13 @@
 #define RPC_RESULT_MAX  (7u << 20) /* for `members` of the largest domain */
 #define RPC_BACKLOG_MAX (1u << 20)
 
+struct daemon;
 struct rpc;
 struct rpc_call;
 
 /* A method answers each call exactly once, now or later, with rpc_begin() and rpc_end() or with
- * rpc_error(). params is at the start of the parameters, a map that may be empty, and is valid
- * until the method returns. */
-typedef void rpc_method(void *arg, struct rpc_call *call, struct vi_reader *params);
+ * rpc_error(). */
+typedef void rpc_method(struct daemon *d, struct rpc_call *call);
 
 struct rpc_entry {
     const char *name;
@@ -51,14 +51,20 @@ struct rpc_entry {
  * may do so. table ends with a NULL name and must outlive the server. Returns NULL, with a sentence
  * in why, on failure. */
 struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
-                     const struct rpc_entry *table, void *arg, char *why, size_t why_cap);
+                     const struct rpc_entry *table, struct daemon *d, char *why, size_t why_cap);
 /* Closes every connection and removes the socket file. Methods may still answer their open calls;
  * those answers go nowhere. */
 void rpc_close(struct rpc *r);
 
-/* Starts the result of a call, of at most max bytes (and RPC_RESULT_MAX). Returns NULL if there is
- * no memory; the call has then been answered with that error. */
-struct vi_writer *rpc_begin(struct rpc_call *call, size_t max);
+/* The call's parameters, a map that may be empty. They are valid until the method returns. */
+struct vi_reader rpc_params(const struct rpc_call *call);
+
+/* Starts the result of a call, of at most RPC_RESULT_MAX bytes. If that is too little, or there is
+ * no memory, the writer fails and rpc_end() answers with an error. */
+struct vi_writer *rpc_begin(struct rpc_call *call);
+/* The same for a result that is a map or an array, which is open then. */
+struct vi_writer *rpc_begin_map(struct rpc_call *call);
+struct vi_writer *rpc_begin_array(struct rpc_call *call);
 /* Sends the result, and closes its outermost map or array if that is open. */
 void rpc_end(struct rpc_call *call);
 /* The same, and then takes the connection away from the server, for other bytes than calls. Returns
@@ -76,7 +82,7 @@ bool rpc_is_awaited(const struct rpc_call *call);
 /* From now on, the calls of this connection go to `forward`, which answers them like a method; NULL
  * ends that. The client's own rights are checked first. Only RPC_USE is never forwarded. */
 #define RPC_USE "host.use"
-typedef void rpc_forward(void *arg, struct rpc_call *call, const struct vi_id *host,
+typedef void rpc_forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
                          const struct rpc_entry *e, const uint8_t *params, size_t len);
 void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forward);
 
@@ -84,7 +90,7 @@ void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forwa
 const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len);
 /* Calls a method without a client. `done` gets the encoded result, or an error and its sentence. */
 typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);
-void rpc_run(const struct rpc_entry *e, void *arg, const uint8_t *params, size_t len,
+void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg);
 
 /* From now on this connection gets the notifications that rpc_notify() sends. */

@@ -3,70 +3,73 @@
 
 #include "peer/base/err.h"
 
-/* Other keys of the map are skipped, so that later versions may add some. */
-bool rpc_param_text(struct rpc_call *call, struct vi_reader params, const char *key, bool must,
-                    char *out, size_t cap)
+#define PARAMS_MAX 32
+
+/* Other keys of the map are skipped, so that later versions may add some. Of a key that is given
+ * twice, the last counts. */
+bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *value)
 {
-    uint32_t n = vi_read_map(&params, 32);
+    struct vi_reader map = rpc_params(call);
     bool found = false;
-    out[0] = 0;
-    for (uint32_t i = 0; i < n && !params.err; i++) {
-        if (vi_read_key(&params, key)) {
-            vi_read_cstr(&params, out, cap);
+    for (uint32_t n = vi_read_map(&map, PARAMS_MAX); n > 0 && !map.err; n--) {
+        if (vi_read_key(&map, key)) {
+            *value = map;
             found = true;
         } else {
-            vi_read_skip(&params);
-            vi_read_skip(&params);
+            vi_read_skip(&map);
         }
+        vi_read_skip(&map);
     }
-    if (params.err)
-        rpc_error(call, VI_EINVAL, "`%s` must be a text of at most %zu bytes", key, cap - 1);
-    else if (must && !found)
-        rpc_error(call, VI_EINVAL, "`%s` is missing", key);
-    return !params.err && (found || !must);
+
+    if (map.err || !found)
+        *value = map;
+    return found || map.err;
 }
 
-bool rpc_param_name(struct rpc_call *call, struct vi_reader params, const char *key, char *out,
-                    size_t cap)
+bool rpc_param_text(struct rpc_call *call, const char *key, bool must, char *out, size_t cap)
 {
-    struct vi_reader r = params;
-    if (!rpc_param_text(call, params, key, false, out, cap))
+    struct vi_reader r;
+    out[0] = 0;
+    if (!rpc_param(call, key, &r))
+        return !must || rpc_refuse(call, VI_EINVAL, "`%s` is missing", key);
+
+    vi_read_cstr(&r, out, cap);
+    if (r.err)
+        rpc_error(call, VI_EINVAL, "`%s` must be a text of at most %zu bytes", key, cap - 1);
+    return !r.err;
+}
+
+bool rpc_param_name(struct rpc_call *call, const char *key, char *out, size_t cap)
+{
+    struct vi_reader r;
+    if (!rpc_param_text(call, key, false, out, cap))
         return false;
-    for (uint32_t i = vi_read_map(&r, 32); i > 0 && !out[0]; i--) {
-        if (vi_read_key(&r, key)) {
-            rpc_error(call, VI_EINVAL, "the name of the %s is empty: has a variable no value?",
-                      key);
-            return false;
-        }
-        vi_read_skip(&r);
-        vi_read_skip(&r);
-    }
+    if (!out[0] && rpc_param(call, key, &r))
+        return rpc_refuse(call, VI_EINVAL, "the name of the %s is empty: has a variable no value?",
+                          key);
     return true;
 }
 
-bool rpc_param_uint(struct rpc_call *call, struct vi_reader params, const char *key, uint64_t most,
-                    uint64_t *value)
+bool rpc_param_uint(struct rpc_call *call, const char *key, uint64_t most, uint64_t *value)
 {
-    uint32_t n = vi_read_map(&params, 32);
-    for (uint32_t i = 0; i < n && !params.err; i++) {
-        if (vi_read_key(&params, key)) {
-            *value = vi_read_uint(&params, most);
-        } else {
-            vi_read_skip(&params);
-            vi_read_skip(&params);
-        }
-    }
-    if (params.err)
+    struct vi_reader r;
+    if (rpc_param(call, key, &r))
+        *value = vi_read_uint(&r, most);
+    if (r.err)
         rpc_error(call, VI_EINVAL, "`%s` must be a whole number from 0 to %llu", key,
                   (unsigned long long)most);
-    return !params.err;
+    return !r.err;
+}
+
+bool rpc_failed(struct rpc_call *call, int err, const char *why)
+{
+    if (err)
+        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+    return err != 0;
 }
 
 void rpc_answer_nothing(struct rpc_call *call)
 {
-    struct vi_writer *w = rpc_begin(call, 16);
-    if (w) {
-        vi_write_map(w, 0);
-        rpc_end(call);
-    }
+    rpc_begin_map(call);
+    rpc_end(call);
 }

@@ -32,18 +32,22 @@ static inline void put_bool(struct vi_writer *w, const char *key, bool v)
     vi_write_bool(w, v);
 }
 
-/* Each reads one parameter of the map that params is at. If that fails, it answers the call with an
+/* Sets the reader to a parameter's value, or to an error if the map can't be read. False: the call
+ * has no such parameter. */
+bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *value);
+/* Each reads one parameter. If that fails, it answers the call with an
  * error and returns false. A missing text becomes "", or an error if it must be there; a missing
  * number leaves *value as it is. */
-bool rpc_param_text(struct rpc_call *call, struct vi_reader params, const char *key, bool must,
-                    char *out, size_t cap);
+bool rpc_param_text(struct rpc_call *call, const char *key, bool must, char *out, size_t cap);
 /* The same for an optional name, which may be left out, but not empty: an order for the host
  * "$HOST" must not be carried out here because a script has forgotten to set HOST. */
-bool rpc_param_name(struct rpc_call *call, struct vi_reader params, const char *key, char *out,
-                    size_t cap);
-bool rpc_param_uint(struct rpc_call *call, struct vi_reader params, const char *key, uint64_t most,
-                    uint64_t *value);
+bool rpc_param_name(struct rpc_call *call, const char *key, char *out, size_t cap);
+bool rpc_param_uint(struct rpc_call *call, const char *key, uint64_t most, uint64_t *value);
 
+/* Answers the call as rpc_error() does, and is false. */
+#define rpc_refuse(...) (rpc_error(__VA_ARGS__), false)
+/* If err isn't 0, answers the call with it and its sentence, which may be "", and returns true. */
+bool rpc_failed(struct rpc_call *call, int err, const char *why);
 /* Answers the call with an empty map. */
 void rpc_answer_nothing(struct rpc_call *call);
 

@@ -58,16 +58,13 @@ static void answer_client(void *state)
 {
     struct disk_copies *q = state;
     const struct disk_info *k = host_disk(q->d, &q->disk);
-    struct vi_writer *w;
     if (!k) {
         rpc_error(q->call, VI_ENOTFOUND,
                   "this host no longer has the disk: `violin disk list` shows those that it has");
         return;
     }
-    w = rpc_begin(q->call, 32768);
-    if (!w)
-        return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(q->call);
     disks_write(q->d, w, k);
     write_copies(q, w);
     rpc_end(q->call);
@@ -97,14 +94,12 @@ static const struct gather_kind copies_gathering = {.method = CALL_DISK_COPY,
                                                     .answer = take_copy,
                                                     .done = answer_client};
 
-void disks_do_disk_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_show(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct disk_copies *q;
     const struct disk_info *k;
     char text[DISK_NAME];
-    if (!rpc_param_text(call, *params, "disk", true, text, sizeof text) ||
-        !(k = disks_named(d, call, text)))
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) || !(k = disks_named(d, call, text)))
         return;
 
     q = gather_new(d->gathers, &copies_gathering);

@@ -6,18 +6,18 @@
 
 /* ---- methods of the control socket ---- */
 /* rpc.c */
-void disks_do_disk_list(void *arg, struct rpc_call *call, struct vi_reader *params);
+void disks_do_disk_list(struct daemon *d, struct rpc_call *call);
 /* copies.c */
-void disks_do_disk_show(void *arg, struct rpc_call *call, struct vi_reader *params);
+void disks_do_disk_show(struct daemon *d, struct rpc_call *call);
 /* orders.c */
-void disks_do_disk_create(void *arg, struct rpc_call *call, struct vi_reader *params);
-void disks_do_disk_making(void *arg, struct rpc_call *call, struct vi_reader *params);
-void disks_do_disk_adopt(void *arg, struct rpc_call *call, struct vi_reader *params);
-void disks_do_disk_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
-void disks_do_disk_attach(void *arg, struct rpc_call *call, struct vi_reader *params);
-void disks_do_disk_detach(void *arg, struct rpc_call *call, struct vi_reader *params);
+void disks_do_disk_create(struct daemon *d, struct rpc_call *call);
+void disks_do_disk_making(struct daemon *d, struct rpc_call *call);
+void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call);
+void disks_do_disk_remove(struct daemon *d, struct rpc_call *call);
+void disks_do_disk_attach(struct daemon *d, struct rpc_call *call);
+void disks_do_disk_detach(struct daemon *d, struct rpc_call *call);
 /* growth.c */
-void disks_do_disk_grow(void *arg, struct rpc_call *call, struct vi_reader *params);
+void disks_do_disk_grow(struct daemon *d, struct rpc_call *call);
 
 /* A disk can't grow while this is true. */
 typedef bool disks_has_standby(struct daemon *d, const struct vi_id *disk);

@@ -85,11 +85,7 @@ static int check(struct daemon *d, const struct disk_info *k, uint64_t sectors, 
 
 static void answer(struct daemon *d, const struct disk_growth *g, const struct disk_info *k)
 {
-    struct vi_writer *w = rpc_begin(g->call, 2048);
-
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(g->call);
     disks_write(d, w, k);
     put_uint(w, "former_size", g->former * DISK_SECTOR);
     put_bool(w, "standby_renewed", g->had_standby);
@@ -252,15 +248,14 @@ void disks_growth_close(struct daemon *d)
 
 /* ---- the method ---- */
 
-void disks_do_disk_grow(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_grow(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     const struct disk_info *k;
     char text[DISK_NAME];
     uint64_t size = 0;
 
-    if (!rpc_param_text(call, *params, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, *params, "size", DISK_SECTORS_MAX * DISK_SECTOR, &size) ||
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "size", DISK_SECTORS_MAX * DISK_SECTOR, &size) ||
         !(k = disks_named(d, call, text)))
         return;
     if (!size)

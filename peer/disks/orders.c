@@ -121,7 +121,6 @@ static void create(struct order *o)
 {
     struct disks *all = host_disks(o->d)->ops;
     struct disk_making *m = making_place(o->d);
-    struct vi_writer *w;
     char id[VI_ID_TEXT];
     int err = m ? 0 : VI_EFULL;
     if (m) {
@@ -143,12 +142,10 @@ static void create(struct order *o)
         failed(o, err, m ? "the agent can't be asked now: try again in a moment" : full);
         return;
     }
-    w = rpc_begin(o->call, 128);
-    if (w) {
-        vi_open_map(w);
-        put_text(w, "id", vi_id_format(&m->id, id));
-        rpc_end(o->call);
-    }
+
+    struct vi_writer *w = rpc_begin_map(o->call);
+    put_text(w, "id", vi_id_format(&m->id, id));
+    rpc_end(o->call);
     free(o);
 }
 
@@ -213,16 +210,15 @@ static void find_image(struct order *o, const char *image)
         failed(o, err, vi_strerror(err));
 }
 
-void disks_do_disk_create(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_create(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[NAME_ASKED], image[IMAGE_PATH_MAX];
     struct order *o;
     uint64_t size = 0;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "size", DISK_SECTORS_MAX * 512, &size) ||
-        !rpc_param_text(call, *params, "image", false, image, sizeof image) ||
-        !disks_there(d, call) || !new_name(d, call, name))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "size", DISK_SECTORS_MAX * 512, &size) ||
+        !rpc_param_text(call, "image", false, image, sizeof image) || !disks_there(d, call) ||
+        !new_name(d, call, name))
         return;
     if (!size && !image[0]) {
         rpc_error(
@@ -241,16 +237,14 @@ void disks_do_disk_create(void *arg, struct rpc_call *call, struct vi_reader *pa
         create(o);
 }
 
-void disks_do_disk_making(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_making(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     const struct disk_making *m = NULL;
     const struct disk_info *k;
-    struct vi_writer *w;
     struct vi_id id;
     char text[VI_ID_TEXT];
     bool over;
-    if (!rpc_param_text(call, *params, "id", true, text, sizeof text))
+    if (!rpc_param_text(call, "id", true, text, sizeof text))
         return;
     for (unsigned i = 0; vi_id_parse(&id, text) == 0 && i < DISK_MAKINGS; i++)
         if (d->disk_orders->making[i].used && vi_id_equal(&d->disk_orders->making[i].id, &id))
@@ -264,10 +258,7 @@ void disks_do_disk_making(void *arg, struct rpc_call *call, struct vi_reader *pa
     k = host_disk(d, &id);
     over = m->over && (m->err || k ||
                        daemon_now() - m->ended > SEEN_MOST); /* in the new list, with its device */
-    w = rpc_begin(call, 1024);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "id", text);
     put_text(w, "name", m->name);
     put_uint(w, "size", m->sectors * 512);
@@ -287,7 +278,6 @@ static void on_adopted_list(void *arg, int err, const char *detail, const struct
 {
     struct order *o = arg;
     const struct disk_info *k = NULL;
-    struct vi_writer *w;
     (void)room;
     for (unsigned i = 0; i < n; i++)
         if (vi_id_equal(&all[i].record.id, &o->disk))
@@ -297,12 +287,10 @@ static void on_adopted_list(void *arg, int err, const char *detail, const struct
                err ? detail : "the disk was adopted, but is gone again");
         return;
     }
-    w = rpc_begin(o->call, 2048);
-    if (w) {
-        vi_open_map(w);
-        disks_write(o->d, w, k);
-        rpc_end(o->call);
-    }
+
+    struct vi_writer *w = rpc_begin_map(o->call);
+    disks_write(o->d, w, k);
+    rpc_end(o->call);
     free(o);
 }
 
@@ -333,15 +321,14 @@ static void on_adopted(void *arg, int err, const char *detail)
                err ? detail : "the disk is adopted: `violin disk list` shows its device");
 }
 
-void disks_do_disk_adopt(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct disks *all = host_disks(d)->ops;
     char name[NAME_ASKED], path[DISK_PATH];
     struct order *o;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, *params, "path", true, path, sizeof path) || !disks_there(d, call) ||
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "path", true, path, sizeof path) || !disks_there(d, call) ||
         !new_name(d, call, name))
         return;
     if (path[0] != '/') {
@@ -366,17 +353,12 @@ void disks_do_disk_adopt(void *arg, struct rpc_call *call, struct vi_reader *par
 static void on_removed(void *arg, int err, const char *detail)
 {
     struct order *o = arg;
-    struct vi_writer *w;
     if (err) {
         failed(o, err, detail);
         return;
     }
     said(o, "is removed");
-    w = rpc_begin(o->call, 16);
-    if (w) {
-        vi_write_map(w, 0);
-        rpc_end(o->call);
-    }
+    rpc_answer_nothing(o->call);
     free(o);
 }
 
@@ -447,20 +429,18 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
     return false;
 }
 
-void disks_do_disk_remove(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct disks *all = host_disks(d)->ops;
     const struct disk_info *k;
     char text[DISK_NAME];
     uint64_t force = 0, unused = 0;
     struct order *o;
     int err;
-    if (!rpc_param_text(call, *params, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, *params, "force", 1, &force) ||
-        !rpc_param_uint(call, *params, "unused", 1, &unused) || !(k = disks_named(d, call, text)) ||
-        (unused && !is_in_no_record(d, call, k)) || !may_remove(d, call, k, force == 1) ||
-        !(o = order_new(d, call)))
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "force", 1, &force) || !rpc_param_uint(call, "unused", 1, &unused) ||
+        !(k = disks_named(d, call, text)) || (unused && !is_in_no_record(d, call, k)) ||
+        !may_remove(d, call, k, force == 1) || !(o = order_new(d, call)))
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */
@@ -489,20 +469,17 @@ static void answer_guest(struct order *o, bool attach)
 {
     const char *why = note(o, attach);
     char text[HV_NAME_MAX + 40];
-    struct vi_writer *w = rpc_begin(o->call, 1024);
     snprintf(text, sizeof text, attach ? "is attached to %s as %s" : "is detached from %s",
              o->guest_name, o->vdev);
     said(o, text);
     host_look_again(o->d);
-    if (w) {
-        vi_open_map(w);
-        put_text(w, "disk", o->name);
-        put_text(w, "guest", o->guest_name);
-        put_text(w, "why", why);
-        if (attach)
-            put_text(w, "vdev", o->vdev);
-        rpc_end(o->call);
-    }
+    struct vi_writer *w = rpc_begin_map(o->call);
+    put_text(w, "disk", o->name);
+    put_text(w, "guest", o->guest_name);
+    put_text(w, "why", why);
+    if (attach)
+        put_text(w, "vdev", o->vdev);
+    rpc_end(o->call);
     free(o);
 }
 
@@ -595,17 +572,16 @@ static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vd
     return false;
 }
 
-void disks_do_disk_attach(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_attach(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     const struct disk_info *k;
     const struct hv_guest *g;
     char text[DISK_NAME], guest[DAEMON_NAME], vdev[16];
     struct order *o;
     int err;
-    if (!rpc_param_text(call, *params, "disk", true, text, sizeof text) ||
-        !rpc_param_text(call, *params, "guest", true, guest, sizeof guest) ||
-        !rpc_param_text(call, *params, "vdev", false, vdev, sizeof vdev) ||
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_text(call, "guest", true, guest, sizeof guest) ||
+        !rpc_param_text(call, "vdev", false, vdev, sizeof vdev) ||
         !(k = disks_named(d, call, text)))
         return;
     g = host_guest_named(d, guest);
@@ -647,15 +623,14 @@ static bool detach_kept(struct daemon *d, const struct disk_info *k, struct orde
     return false;
 }
 
-void disks_do_disk_detach(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_detach(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     const struct disk_info *k;
     const struct hv_guest *g;
     char text[DISK_NAME];
     struct order *o;
     int err;
-    if (!rpc_param_text(call, *params, "disk", true, text, sizeof text) ||
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
         !(k = disks_named(d, call, text)) || !(o = order_new(d, call)))
         return;
     o->disk = k->record.id;

@@ -232,10 +232,7 @@ static void answer_list(struct daemon *d, struct rpc_call *call)
 {
     const struct host_disks *all = host_disks(d);
     uint64_t promised = host_disk_room_promised(d, NULL);
-    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_uint(w, "room", all->known && all->room > promised ? (all->room - promised) * 512 : 0);
     vi_write_str(w, "disks");
     vi_write_array(w, all->n);
@@ -263,11 +260,9 @@ static void on_first_list(void *arg, int err)
     free(f);
 }
 
-void disks_do_disk_list(void *arg, struct rpc_call *call, struct vi_reader *params)
+void disks_do_disk_list(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct first_list *f;
-    (void)params;
     if (!host_disks(d)->ops || host_disks(d)->known) {
         answer_list(d, call);
         return;

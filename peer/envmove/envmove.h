@@ -67,9 +67,9 @@ int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_
 void envmove_counts(struct daemon *d, struct vi_writer *w); /* `env_moves` in status */
 /* Fields that envmove_explain() writes: allowed, hosts, decisions, moves. */
 void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e);
-void envmove_do_env_move(void *arg, struct rpc_call *call, struct vi_reader *params);
-void envmove_do_env_moves(void *arg, struct rpc_call *call, struct vi_reader *params);
-void envmove_do_env_move_show(void *arg, struct rpc_call *call, struct vi_reader *params);
-void envmove_do_env_move_cancel(void *arg, struct rpc_call *call, struct vi_reader *params);
+void envmove_do_env_move(struct daemon *d, struct rpc_call *call);
+void envmove_do_env_moves(struct daemon *d, struct rpc_call *call);
+void envmove_do_env_move_show(struct daemon *d, struct rpc_call *call);
+void envmove_do_env_move_cancel(struct daemon *d, struct rpc_call *call);
 
 #endif

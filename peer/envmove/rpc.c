@@ -127,13 +127,9 @@ static void write_moves(struct daemon *d, struct vi_writer *w, const struct vi_i
             write_move(d, w, &v);
 }
 
-void envmove_do_env_moves(void *arg, struct rpc_call *call, struct vi_reader *params)
+void envmove_do_env_moves(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, 262144);
-    (void)params;
-    if (!w)
-        return;
+    struct vi_writer *w = rpc_begin(call);
     write_moves(d, w, NULL);
     rpc_end(call);
 }
@@ -267,7 +263,6 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
 {
     static const char *const fields[] = {"phase", "over", "moved", "left", "of", "why"};
     struct vi_reader r;
-    struct vi_writer *w;
     char id[VI_ID_TEXT], full[120];
     snprintf(full, sizeof full,
              "too many moves are under way: at most %d environments can leave a domain at a time",
@@ -293,12 +288,12 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
         free(o);
         return;
     }
-    w = rpc_begin(o->call, 1024);
-    if (w && o->what == ENVMOVE_ASK_SHOW) {
+
+    struct vi_writer *w = rpc_begin_map(o->call);
+    put_text(w, "id", vi_id_format(&o->move, id));
+    if (o->what == ENVMOVE_ASK_SHOW) {
         vi_reader_init(&r, body, len);
         (void)vi_read_array(&r, 6);
-        vi_open_map(w);
-        put_text(w, "id", vi_id_format(&o->move, id));
         for (unsigned i = 0; i < 6; i++) {
             char text[ENVMOVE_WHY];
             vi_write_str(w, fields[i]);
@@ -311,12 +306,8 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
                 vi_write_str(w, r.err ? "?" : text);
             }
         }
-        rpc_end(o->call);
-    } else if (w) {
-        vi_open_map(w);
-        put_text(w, "id", vi_id_format(&o->move, id));
-        rpc_end(o->call);
     }
+    rpc_end(o->call);
     free(o);
 }
 
@@ -380,14 +371,13 @@ void envmove_order(struct daemon *d, const struct vi_id *env, const char *domain
     pass_on(d, o, &to);
 }
 
-void envmove_do_env_move(void *arg, struct rpc_call *call, struct vi_reader *params)
+void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[128], domain[CERT_NAME_MAX + 1];
     struct vi_id move, to;
     const struct env *e;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, *params, "domain", true, domain, sizeof domain))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "domain", true, domain, sizeof domain))
         return;
     e = envs_by_name(d, name);
     if (!e)
@@ -418,13 +408,12 @@ void envmove_do_env_move(void *arg, struct rpc_call *call, struct vi_reader *par
 
 /* Reads the id of a move: a whole one, or the first 4 digits or more of one that this host knows.
  */
-static bool move_param(struct daemon *d, struct rpc_call *call, struct vi_reader params,
-                       struct vi_id *id)
+static bool move_param(struct daemon *d, struct rpc_call *call, struct vi_id *id)
 {
     static struct envmove_view v;
     char text[64], have[VI_ID_TEXT];
     unsigned pos = 0, found = 0;
-    if (!rpc_param_text(call, params, "id", true, text, sizeof text))
+    if (!rpc_param_text(call, "id", true, text, sizeof text))
         return false;
     if (vi_id_parse(id, text) == 0)
         return true;
@@ -440,16 +429,16 @@ static bool move_param(struct daemon *d, struct rpc_call *call, struct vi_reader
     return false;
 }
 
-void envmove_do_env_move_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void envmove_do_env_move_show(struct daemon *d, struct rpc_call *call)
 {
     struct vi_id id, none = {{0}};
-    if (move_param(arg, call, *params, &id))
-        order(arg, call, ENVMOVE_ASK_SHOW, &id, &none, &none);
+    if (move_param(d, call, &id))
+        order(d, call, ENVMOVE_ASK_SHOW, &id, &none, &none);
 }
 
-void envmove_do_env_move_cancel(void *arg, struct rpc_call *call, struct vi_reader *params)
+void envmove_do_env_move_cancel(struct daemon *d, struct rpc_call *call)
 {
     struct vi_id id, none = {{0}};
-    if (move_param(arg, call, *params, &id))
-        order(arg, call, ENVMOVE_ASK_CANCEL, &id, &none, &none);
+    if (move_param(d, call, &id))
+        order(d, call, ENVMOVE_ASK_CANCEL, &id, &none, &none);
 }

@@ -3,11 +3,11 @@
 
 #include "peer/base/err.h"
 
-struct env *envs_named(struct daemon *d, struct rpc_call *call, struct vi_reader *params)
+struct env *envs_named(struct daemon *d, struct rpc_call *call)
 {
     char name[128];
     struct env *e;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name))
+    if (!rpc_param_text(call, "name", true, name, sizeof name))
         return NULL;
     e = envs_by_name(d, name);
     if (!e)

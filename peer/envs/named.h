@@ -5,6 +5,6 @@
 #include "peer/envs/envs.h"
 
 /* The environment of the parameter `name`. NULL: the call has been answered with an error. */
-struct env *envs_named(struct daemon *d, struct rpc_call *call, struct vi_reader *params);
+struct env *envs_named(struct daemon *d, struct rpc_call *call);
 
 #endif

@@ -112,7 +112,6 @@ void ethernet_declared_order(struct daemon *d, struct rpc_call *call, struct env
                              const char *bridge)
 {
     char why[300] = "", had[ENV_BRIDGE_MAX];
-    struct vi_writer *w;
     int err;
     memcpy(had, e->lan.bridge, sizeof had);
     err = name_bridge(d, e, bridge, why, sizeof why);
@@ -121,10 +120,7 @@ void ethernet_declared_order(struct daemon *d, struct rpc_call *call, struct env
         return;
     }
 
-    w = rpc_begin(call, 256);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "environment", e->def.name);
     put_text(w, "interface", bridge[0] ? bridge : had);
     put_bool(w, "declared", true);

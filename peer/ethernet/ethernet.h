@@ -61,8 +61,8 @@ void ethernet_close(struct daemon *d);
 void ethernet_free(struct daemon *d);
 
 /* ---- lan.c: LANs of this host that are connected to an environment ---- */
-void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *params);
-void ethernet_do_env_detach(void *arg, struct rpc_call *call, struct vi_reader *params);
+void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call);
+void ethernet_do_env_detach(struct daemon *d, struct rpc_call *call);
 /* Writes the field `attached` of an environment. */
 void ethernet_lan_write_env(struct daemon *d, struct vi_writer *w, const struct env *e);
 void ethernet_lan_env_open(struct daemon *d, const struct env *e);

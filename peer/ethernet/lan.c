@@ -121,9 +121,8 @@ static void refuse(struct lan *l, int err, const char *why)
 
 static void write_answer(struct lan *l)
 {
-    struct vi_writer *w = l->call ? rpc_begin(l->call, 256) : NULL;
-    if (w) {
-        vi_open_map(w);
+    if (l->call) {
+        struct vi_writer *w = rpc_begin_map(l->call);
         put_text(w, "environment", env_name(l->d, &l->env));
         put_text(w, "interface", l->iface);
         if (l->spare)
@@ -453,15 +452,14 @@ void ethernet_lan_close(struct daemon *d)
 
 /* ---- commands ---- */
 
-void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *params)
+void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char iface[64];
     struct env *e;
     struct lan *l;
     uint64_t spare = 0;
-    if (!rpc_param_text(call, *params, "interface", true, iface, sizeof iface) ||
-        !rpc_param_uint(call, *params, "spare", 1, &spare) || !(e = envs_named(d, call, params)))
+    if (!rpc_param_text(call, "interface", true, iface, sizeof iface) ||
+        !rpc_param_uint(call, "spare", 1, &spare) || !(e = envs_named(d, call)))
         return;
     l = lan_of(d, &e->def.id);
     if (e->def.bridge[0] && iface[0]) {
@@ -495,12 +493,10 @@ void ethernet_do_env_attach(void *arg, struct rpc_call *call, struct vi_reader *
     }
 }
 
-void ethernet_do_env_detach(void *arg, struct rpc_call *call, struct vi_reader *params)
+void ethernet_do_env_detach(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct env *e = envs_named(d, call, params);
+    struct env *e = envs_named(d, call);
     struct lan *l = e ? lan_of(d, &e->def.id) : NULL;
-    struct vi_writer *w;
     if (!e)
         return;
     if (e->lan.bridge[0]) {
@@ -511,13 +507,11 @@ void ethernet_do_env_detach(void *arg, struct rpc_call *call, struct vi_reader *
         rpc_error(call, VI_ENOTFOUND, "nothing is attached to %s on this host", e->def.name);
         return;
     }
-    w = rpc_begin(call, 256);
-    if (w) {
-        vi_open_map(w);
-        put_text(w, "environment", e->def.name);
-        put_text(w, "interface", l->iface);
-        rpc_end(call);
-    }
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "environment", e->def.name);
+    put_text(w, "interface", l->iface);
+    rpc_end(call);
     (void)store_delete(d->store, STORE_ATTACHED, &e->def.id);
     (void)part(l);
     daemon_event_done(d, daemon_event(d, EVENT_OF_ATTACH, e->def.name,

@@ -99,11 +99,11 @@ void federation_self(struct daemon *d, const struct gossip_event *ev);
 
 /* ---- the control socket ---- */
 
-void federation_do_domains(void *arg, struct rpc_call *call, struct vi_reader *params);
-void federation_do_federation_card(void *arg, struct rpc_call *call, struct vi_reader *params);
-void federation_do_federate(void *arg, struct rpc_call *call, struct vi_reader *params);
-void federation_do_unfederate(void *arg, struct rpc_call *call, struct vi_reader *params);
-void federation_do_env_allow(void *arg, struct rpc_call *call, struct vi_reader *params);
+void federation_do_domains(struct daemon *d, struct rpc_call *call);
+void federation_do_federation_card(struct daemon *d, struct rpc_call *call);
+void federation_do_federate(struct daemon *d, struct rpc_call *call);
+void federation_do_unfederate(struct daemon *d, struct rpc_call *call);
+void federation_do_env_allow(struct daemon *d, struct rpc_call *call);
 
 /* ---- for peer/peer.c: opening, the turn, closing ---- */
 

@@ -7,15 +7,6 @@
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
 
-static void answer_nothing(struct rpc_call *call)
-{
-    struct vi_writer *w = rpc_begin(call, 16);
-    if (w) {
-        vi_write_map(w, 0);
-        rpc_end(call);
-    }
-}
-
 static void answer_error(struct rpc_call *call, int err, const char *why)
 {
     rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
@@ -81,24 +72,19 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
     vi_close(w);
 }
 
-void federation_do_domains(void *arg, struct rpc_call *call, struct vi_reader *params)
+void federation_do_domains(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     const struct vi_id *rep = representative_current(&d->federation->rep, daemon_now());
-    struct vi_writer *w = rpc_begin(call, 4096 + FEDERATION_DOMAINS * 1024);
     vi_time now = daemon_now();
     struct gossip_member m;
     struct vi_id said;
     size_t pos = 0;
-    (void)params;
-    if (!w)
-        return;
     while (!d->federation->rep.acting && gossip_member_next(d->gossip, &pos, &m))
         if (m.state == GOSSIP_ALIVE && federation_is_representative(&m)) {
             said = m.id; /* a member that says so itself is surer than our own ranking */
             rep = &said;
         }
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "domain", d->me.cert.domain);
     put_bool(w, "represents", d->federation->rep.acting);
     if (rep)
@@ -113,15 +99,13 @@ void federation_do_domains(void *arg, struct rpc_call *call, struct vi_reader *p
     rpc_end(call);
 }
 
-void federation_do_federation_card(void *arg, struct rpc_call *call, struct vi_reader *params)
+void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct federation_card card;
     char text[FEDERATION_CARD_TEXT], id[VI_ID_TEXT];
     struct vi_id a;
-    struct vi_writer *w;
     uint64_t by_name = 0;
-    if (!rpc_param_uint(call, *params, "by_name", 1, &by_name))
+    if (!rpc_param_uint(call, "by_name", 1, &by_name))
         return;
     if (federation_own_card(d, &card, by_name) || federation_card_encode(&card, text)) {
         rpc_error(
@@ -129,32 +113,27 @@ void federation_do_federation_card(void *arg, struct rpc_call *call, struct vi_r
             "this host doesn't know where others reach it; set `advertise` in the configuration");
         return;
     }
-    w = rpc_begin(call, 2048);
-    if (!w)
-        return;
     cert_authority_id(&a, card.authority);
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "card", text);
     put_text(w, "domain", card.domain);
     put_text(w, "authority", vi_id_format(&a, id));
     rpc_end(call);
 }
 
-void federation_do_federate(void *arg, struct rpc_call *call, struct vi_reader *params)
+void federation_do_federate(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char text[2 * FEDERATION_CARD_TEXT], why[400] = "", id[VI_ID_TEXT];
     uint64_t guests = 0, memory = 0, cpu = 0;
     struct federation_limits limits;
     struct federation_card card;
     const char *say;
-    struct vi_writer *w;
     struct vi_id a;
     int err;
-    if (!rpc_param_text(call, *params, "card", true, text, sizeof text) ||
-        !rpc_param_uint(call, *params, "guests", 10000, &guests) ||
-        !rpc_param_uint(call, *params, "memory_mib", UINT32_MAX, &memory) ||
-        !rpc_param_uint(call, *params, "cpu_pct", UINT32_MAX, &cpu))
+    if (!rpc_param_text(call, "card", true, text, sizeof text) ||
+        !rpc_param_uint(call, "guests", 10000, &guests) ||
+        !rpc_param_uint(call, "memory_mib", UINT32_MAX, &memory) ||
+        !rpc_param_uint(call, "cpu_pct", UINT32_MAX, &cpu))
         return;
     err = federation_card_decode(&card, text, &say);
     if (err) {
@@ -167,41 +146,38 @@ void federation_do_federate(void *arg, struct rpc_call *call, struct vi_reader *
         answer_error(call, err, why);
         return;
     }
-    w = rpc_begin(call, 512);
-    if (!w)
-        return;
     cert_authority_id(&a, card.authority);
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "domain", card.domain);
     put_text(w, "authority", vi_id_format(&a, id));
     rpc_end(call);
 }
 
-void federation_do_unfederate(void *arg, struct rpc_call *call, struct vi_reader *params)
+void federation_do_unfederate(struct daemon *d, struct rpc_call *call)
 {
     char domain[CERT_NAME_MAX + 1], why[400] = "";
     int err;
-    if (!rpc_param_text(call, *params, "domain", true, domain, sizeof domain))
+    if (!rpc_param_text(call, "domain", true, domain, sizeof domain))
         return;
-    err = federation_unfederate(arg, domain, why, sizeof why);
+    err = federation_unfederate(d, domain, why, sizeof why);
     if (err)
         answer_error(call, err, why);
     else
-        answer_nothing(call);
+        rpc_answer_nothing(call);
 }
 
-void federation_do_env_allow(void *arg, struct rpc_call *call, struct vi_reader *params)
+void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
 {
     char name[128], domain[CERT_NAME_MAX + 1], why[400] = "";
     uint64_t allow = 1;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, *params, "domain", true, domain, sizeof domain) ||
-        !rpc_param_uint(call, *params, "allow", 1, &allow))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "domain", true, domain, sizeof domain) ||
+        !rpc_param_uint(call, "allow", 1, &allow))
         return;
-    err = envs_allow(arg, name, domain, allow, why, sizeof why);
+    err = envs_allow(d, name, domain, allow, why, sizeof why);
     if (err)
         answer_error(call, err, why);
     else
-        answer_nothing(call);
+        rpc_answer_nothing(call);
 }

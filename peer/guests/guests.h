@@ -67,14 +67,14 @@ struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_u
 bool guests_is_being_built(struct daemon *d, const struct hv_guest *g);
 /* Adds the guests that are off to the answer of `guests`. */
 void guests_write_off(struct daemon *d, struct vi_writer *w);
-void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params);
-void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params);
-void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_show(struct daemon *d, struct rpc_call *call);
+void guests_do_file(struct daemon *d, struct rpc_call *call);
+void guests_do_start(struct daemon *d, struct rpc_call *call);
 /* The same for a guest that is known already. */
 void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest);
-void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params);
-void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params);
-void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_stop(struct daemon *d, struct rpc_call *call);
+void guests_do_reboot(struct daemon *d, struct rpc_call *call);
+void guests_do_forget(struct daemon *d, struct rpc_call *call);
 
 /* ---- restored.c ---- */
 
@@ -84,8 +84,8 @@ int guests_restored(struct daemon *d, const struct hv_description *desc,
 
 /* ---- set.c, remove.c ---- */
 
-void guests_do_set(void *arg, struct rpc_call *call, struct vi_reader *params);
-void guests_do_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
+void guests_do_set(struct daemon *d, struct rpc_call *call);
+void guests_do_remove(struct daemon *d, struct rpc_call *call);
 
 /* ---- whose.c ---- */
 

@@ -76,7 +76,7 @@ struct meant {
     const char *name;
 };
 
-bool guests_find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m);
+bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m);
 /* Of a guest that isn't in the list. */
 bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m);
 /* Of a guest in the list. */

@@ -18,13 +18,10 @@ static bool was_made_with(const struct guest_record *g, const struct vi_id *disk
 static void answer(struct daemon *d, struct rpc_call *call, const struct guest_record *g,
                    bool removed)
 {
-    struct vi_writer *w = rpc_begin(call, 8192);
     struct hv_description desc;
     char id[VI_UUID_TEXT];
-    if (!w)
-        return;
 
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", g->name);
     put_text(w, "uuid", vi_uuid_format(&g->uuid, id));
     put_bool(w, "removed", removed);
@@ -75,12 +72,11 @@ static bool remove_made(struct daemon *d, struct rpc_call *call, struct kept_gue
     return true;
 }
 
-void guests_do_remove(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_remove(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     uint64_t check = 0;
     struct meant m;
-    if (!rpc_param_uint(call, *params, "check", 1, &check) || !guests_find(d, call, *params, &m) ||
+    if (!rpc_param_uint(call, "check", 1, &check) || !guests_find(d, call, &m) ||
         !may_go(d, call, &m))
         return;
 

@@ -60,11 +60,10 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
     return n == 1;
 }
 
-bool guests_find(struct daemon *d, struct rpc_call *call, struct vi_reader params, struct meant *m)
+bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m)
 {
     char name[DAEMON_NAME];
-    return rpc_param_text(call, params, "guest", true, name, sizeof name) &&
-           find_named(d, call, name, m);
+    return rpc_param_text(call, "guest", true, name, sizeof name) && find_named(d, call, name, m);
 }
 
 /* ---- guests that are off ---- */
@@ -128,10 +127,7 @@ void guests_write_off(struct daemon *d, struct vi_writer *w)
 
 static void answer(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    struct vi_writer *w = rpc_begin(call, 1024);
-    if (!w)
-        return;
-
+    struct vi_writer *w = rpc_begin(call);
     write_guest(d, w, m);
     rpc_end(call);
 }
@@ -150,11 +146,11 @@ bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct m
     return false;
 }
 
-void guests_do_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_show(struct daemon *d, struct rpc_call *call)
 {
     struct meant m;
-    if (guests_find(arg, call, *params, &m))
-        answer(arg, call, &m);
+    if (guests_find(d, call, &m))
+        answer(d, call, &m);
 }
 
 static bool is_made(const struct meant *m)
@@ -195,13 +191,11 @@ struct stopping {
 static void on_stopped(void *arg, int err, const char *detail)
 {
     struct stopping *s = arg;
-    struct vi_writer *w = err ? NULL : rpc_begin(s->call, 64);
     host_look_again(s->d);
-    if (err)
+    if (err) {
         rpc_error(s->call, err, "it can't be stopped: %s", detail[0] ? detail : vi_strerror(err));
-    if (w) {
-        vi_open_map(w);
-        put_bool(w, "forgotten", !s->kept);
+    } else {
+        put_bool(rpc_begin_map(s->call), "forgotten", !s->kept);
         rpc_end(s->call);
     }
     free(s);
@@ -245,12 +239,11 @@ bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct m
     return false;
 }
 
-void guests_do_stop(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_stop(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     uint64_t force = 0;
     struct meant m;
-    if (!rpc_param_uint(call, *params, "force", 1, &force) || !guests_find(d, call, *params, &m))
+    if (!rpc_param_uint(call, "force", 1, &force) || !guests_find(d, call, &m))
         return;
 
     if (is_made(&m))
@@ -269,24 +262,21 @@ struct rebooting {
 static void on_asked_to_reboot(void *arg, int err, const char *detail)
 {
     struct rebooting *r = arg;
-    struct vi_writer *w = err ? NULL : rpc_begin(r->call, 64);
-    if (err)
+    if (err) {
         rpc_error(r->call, err, "it can't be rebooted: %s", detail[0] ? detail : vi_strerror(err));
-    if (w) {
-        vi_open_map(w);
-        put_uint(w, "domid", r->domid);
+    } else {
+        put_uint(rpc_begin_map(r->call), "domid", r->domid);
         rpc_end(r->call);
     }
     free(r);
 }
 
-void guests_do_reboot(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_reboot(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct hypervisor *h = host_hypervisor(d);
     struct rebooting *r;
     struct meant m;
-    if (!guests_find(d, call, *params, &m))
+    if (!guests_find(d, call, &m))
         return;
     if (!m.listed) {
         rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
@@ -333,11 +323,11 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
         answer(d, call, m);
 }
 
-void guests_do_start(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_start(struct daemon *d, struct rpc_call *call)
 {
     struct meant m;
-    if (guests_find(arg, call, *params, &m))
-        start(arg, call, &m);
+    if (guests_find(d, call, &m))
+        start(d, call, &m);
 }
 
 void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
@@ -364,11 +354,10 @@ bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g
     return true;
 }
 
-void guests_do_forget(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_forget(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct meant m;
-    if (!guests_find(d, call, *params, &m) || (!m.listed && !guests_takes_orders(d, call, &m)))
+    if (!guests_find(d, call, &m) || (!m.listed && !guests_takes_orders(d, call, &m)))
         return;
     if (!m.kept || m.kept->busy || (m.listed && !guests_is_let_go(d, m.kept))) {
         rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);
@@ -436,15 +425,13 @@ static void show_file(struct showing *s, const char *text, bool local)
     const struct kept_guest *g = keeper_kept(s->d->keeper, &s->guest, ORIGIN_MIGRATED);
     struct hv_description desc;
     bool adapts = s->here && !local && g && guest_described(&g->is, &desc);
-    struct vi_writer *w = rpc_begin(s->call, HERE_SIZE + 256);
-    if (!w)
-        return;
 
     if (adapts) {
         find_places(s->d, &desc, &s->at);
         file_for_here(text, &desc, &s->at, s->text);
     }
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(s->call);
     put_text(w, "name", s->name);
     put_text(w, "text", adapts ? s->text : text);
     put_bool(w, "fits_here", local || adapts);
@@ -473,14 +460,13 @@ static void on_file(void *arg, int err, const char *detail, const char *text)
     free(s);
 }
 
-void guests_do_file(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_file(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct hypervisor *h = host_hypervisor(d);
     struct showing *s;
     struct meant m;
     uint64_t here = 0;
-    if (!rpc_param_uint(call, *params, "here", 1, &here) || !guests_find(d, call, *params, &m))
+    if (!rpc_param_uint(call, "here", 1, &here) || !guests_find(d, call, &m))
         return;
     if (!(s = calloc(1, sizeof *s))) {
         rpc_error(call, VI_ENOMEM, "out of memory");

@@ -35,11 +35,7 @@ struct setting {
 
 static void answer(struct setting *s)
 {
-    struct vi_writer *w = rpc_begin(s->call, 2048);
-    if (!w)
-        return;
-
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(s->call);
     put_text(w, "name", s->name);
     put_bool(w, "made", s->made);
     put_bool(w, "off", !s->domid);
@@ -131,11 +127,11 @@ static void plan(struct setting *s, const struct guest_settings *to, const struc
 /* ---- the record ---- */
 
 /* False: the call has its error. The same holds for the next functions. */
-static bool read_number(struct rpc_call *call, struct vi_reader params, const char *key,
-                        uint32_t least, uint32_t most, uint32_t *out)
+static bool read_number(struct rpc_call *call, const char *key, uint32_t least, uint32_t most,
+                        uint32_t *out)
 {
     uint64_t n = UINT64_MAX;
-    if (!rpc_param_uint(call, params, key, most, &n))
+    if (!rpc_param_uint(call, key, most, &n))
         return false;
     if (n < least)
         rpc_error(call, VI_EINVAL, "`%s` must be at least %u", key, least);
@@ -143,13 +139,13 @@ static bool read_number(struct rpc_call *call, struct vi_reader params, const ch
     return n >= least;
 }
 
-static bool read_settings(struct rpc_call *call, struct vi_reader params, struct guest_settings *to)
+static bool read_settings(struct rpc_call *call, struct guest_settings *to)
 {
     char action[16];
-    if (!read_number(call, params, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
-        !read_number(call, params, "max_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->max_mib) ||
-        !read_number(call, params, "vcpus", 1, GUEST_VCPUS_MAX, &to->vcpus) ||
-        !rpc_param_text(call, params, "on_crash", false, action, sizeof action))
+    if (!read_number(call, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
+        !read_number(call, "max_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->max_mib) ||
+        !read_number(call, "vcpus", 1, GUEST_VCPUS_MAX, &to->vcpus) ||
+        !rpc_param_text(call, "on_crash", false, action, sizeof action))
         return false;
 
     for (unsigned i = 0; i < ARRAY_SIZE(guests_action_names); i++)
@@ -219,13 +215,12 @@ static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
     return !err;
 }
 
-void guests_do_set(void *arg, struct rpc_call *call, struct vi_reader *params)
+void guests_do_set(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct guest_settings to = {0};
     struct hv_description desc;
     struct meant m;
-    if (!read_settings(call, *params, &to) || !guests_find(d, call, *params, &m) ||
+    if (!read_settings(call, &to) || !guests_find(d, call, &m) ||
         (m.listed && !guests_may_be_asked(d, call, &m, "mem-set")))
         return;
     if (!m.kept || !guest_described(&m.kept->is, &desc)) {

@@ -181,8 +181,8 @@ void handover_guests(struct daemon *d);
  * that went over into *bytes. */
 const char *handover_progress(const struct daemon *d, const struct vi_id *id, uint64_t *bytes);
 void handover_counts(struct daemon *d, struct vi_writer *w); /* `handovers` in status */
-void handover_do_list(void *arg, struct rpc_call *call, struct vi_reader *params);
-void handover_do_show(void *arg, struct rpc_call *call, struct vi_reader *params);
-void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *params);
+void handover_do_list(struct daemon *d, struct rpc_call *call);
+void handover_do_show(struct daemon *d, struct rpc_call *call);
+void handover_do_resolve(struct daemon *d, struct rpc_call *call);
 
 #endif

@@ -168,19 +168,13 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     vi_close(w);
 }
 
-void handover_do_list(void *arg, struct rpc_call *call, struct vi_reader *params)
+void handover_do_list(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, HANDOVERS_MAX * 2048);
     struct handover_view v;
     unsigned pos = 0;
-    (void)params;
-    if (!w)
-        return;
-    vi_open_array(w);
+    struct vi_writer *w = rpc_begin_array(call);
     while (handover_next(d->handovers, &pos, &v))
         write_one(d, w, &v, false);
-    vi_close(w);
     rpc_end(call);
 }
 
@@ -198,22 +192,19 @@ static bool find_one(struct daemon *d, const char *text, struct handover_view *o
     return found == 1;
 }
 
-void handover_do_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void handover_do_show(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct handover_view v;
-    struct vi_writer *w;
     char id[64];
-    if (!rpc_param_text(call, *params, "id", true, id, sizeof id))
+    if (!rpc_param_text(call, "id", true, id, sizeof id))
         return;
     if (!find_one(d, id, &v)) {
         rpc_error(call, VI_ENOTFOUND,
                   "there is no handover `%s`; `violin handover list` shows them", id);
         return;
     }
-    w = rpc_begin(call, salvage_is_ordered(d, &v.id) ? 65536 : 4096);
-    if (!w)
-        return;
+
+    struct vi_writer *w = rpc_begin(call);
     write_one(d, w, &v, salvage_is_ordered(d, &v.id));
     rpc_end(call);
 }
@@ -223,16 +214,14 @@ static bool has_given_up(const struct handover_view *v)
     return v->state == HANDOVER_SOURCE_ABORTED || v->state == HANDOVER_DEST_ABORTED;
 }
 
-void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *params)
+void handover_do_resolve(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE};
     struct handover_view v;
-    struct vi_writer *w;
     struct survive_view replica;
     char id[64], action[32];
-    if (!rpc_param_text(call, *params, "id", true, id, sizeof id) ||
-        !rpc_param_text(call, *params, "action", true, action, sizeof action))
+    if (!rpc_param_text(call, "id", true, id, sizeof id) ||
+        !rpc_param_text(call, "action", true, action, sizeof action))
         return;
     if (strcmp(action, "keep-here") != 0 && strcmp(action, "give-up") != 0) {
         rpc_error(call, VI_EINVAL, "`%s` is not a decision: use `keep-here` or `give-up`", action);
@@ -261,9 +250,5 @@ void handover_do_resolve(void *arg, struct rpc_call *call, struct vi_reader *par
                   v.over || ev.absent ? "" : ", and the other host isn't absent");
         return;
     }
-    w = rpc_begin(call, 16);
-    if (w) {
-        vi_write_map(w, 0);
-        rpc_end(call);
-    }
+    rpc_answer_nothing(call);
 }

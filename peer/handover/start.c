@@ -44,10 +44,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
 {
     const struct hv_guest *g = host_guest(d, guest);
     char text[VI_ID_TEXT];
-    struct vi_writer *w = rpc_begin(call, 128);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "handover", vi_id_format(id, text));
     if (g && g->pauses)
         put_number(w, "pause_s", host_standstill_of(d, g));

@@ -168,10 +168,10 @@ void host_mode_open(struct daemon *d);
 void host_domain_mode(struct daemon *d, const char *mode);
 void host_mode_configured(struct daemon *d, const char *mode);
 void host_mode_turn(struct daemon *d);
-void host_do_mode_get(void *arg, struct rpc_call *call, struct vi_reader *params);
-void host_do_mode_set(void *arg, struct rpc_call *call, struct vi_reader *params);
-void host_do_pause(void *arg, struct rpc_call *call, struct vi_reader *params);
-void host_do_resume(void *arg, struct rpc_call *call, struct vi_reader *params);
+void host_do_mode_get(struct daemon *d, struct rpc_call *call);
+void host_do_mode_set(struct daemon *d, struct rpc_call *call);
+void host_do_pause(struct daemon *d, struct rpc_call *call);
+void host_do_resume(struct daemon *d, struct rpc_call *call);
 
 /* ---- owners.c: which host owns a guest ---- */
 /* Does this host own the guest? It does as long as it knows no other owner. */

@@ -31,25 +31,19 @@ void host_mode_configured(struct daemon *d, const char *mode)
     snprintf(d->host->own_mode, sizeof d->host->own_mode, "%.15s", mode);
 }
 
-void host_do_mode_get(void *arg, struct rpc_call *call, struct vi_reader *params)
+void host_do_mode_get(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    struct vi_writer *w = rpc_begin(call, 64);
-    (void)params;
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "mode", d->cfg.mode);
     if (d->host->domain_mode)
         put_text(w, "domain_mode", d->host->domain_mode);
     rpc_end(call);
 }
 
-void host_do_mode_set(void *arg, struct rpc_call *call, struct vi_reader *params)
+void host_do_mode_set(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char mode[16];
-    if (!rpc_param_text(call, *params, "mode", true, mode, sizeof mode))
+    if (!rpc_param_text(call, "mode", true, mode, sizeof mode))
         return;
     if (strcmp(mode, "auto") != 0 && strcmp(mode, "observe") != 0) {
         rpc_error(call, VI_EINVAL, "`%s` is not a mode: use `observe` or `auto`", mode);
@@ -61,7 +55,7 @@ void host_do_mode_set(void *arg, struct rpc_call *call, struct vi_reader *params
         daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
                                        "mode is now %s (until the peer is restarted)", mode));
     }
-    host_do_mode_get(arg, call, params);
+    host_do_mode_get(d, call);
 }
 
 /* ---- pause ---- */
@@ -94,21 +88,17 @@ void host_mode_turn(struct daemon *d)
 
 static void answer_mode(struct daemon *d, struct rpc_call *call)
 {
-    struct vi_writer *w = rpc_begin(call, 128);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "mode", d->cfg.mode);
     if (host_paused(d))
         put_number(w, "paused_for_s", host_paused_for_s(d));
     rpc_end(call);
 }
 
-void host_do_pause(void *arg, struct rpc_call *call, struct vi_reader *params)
+void host_do_pause(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     uint64_t s = 3600;
-    if (!rpc_param_uint(call, *params, "for_s", LONGEST_S, &s))
+    if (!rpc_param_uint(call, "for_s", LONGEST_S, &s))
         return;
     set_pause(d, vi_clock_wall() + (vi_time)s * VI_SEC);
     daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
@@ -117,10 +107,8 @@ void host_do_pause(void *arg, struct rpc_call *call, struct vi_reader *params)
     answer_mode(d, call);
 }
 
-void host_do_resume(void *arg, struct rpc_call *call, struct vi_reader *params)
+void host_do_resume(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
-    (void)params;
     if (d->host->paused_until) {
         set_pause(d, 0);
         daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,

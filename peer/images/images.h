@@ -78,13 +78,13 @@ int images_stream(struct daemon *d, const struct vi_id *peer, const uint8_t *pur
                   bulk_done **done, void **done_arg);
 
 /* ---- methods of the control socket (rpc.c) ---- */
-void images_do_image_list(void *arg, struct rpc_call *call, struct vi_reader *params);
-void images_do_image_show(void *arg, struct rpc_call *call, struct vi_reader *params);
-void images_do_image_fetch(void *arg, struct rpc_call *call, struct vi_reader *params);
-void images_do_image_cancel(void *arg, struct rpc_call *call, struct vi_reader *params);
-void images_do_image_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
-void images_do_image_begin(void *arg, struct rpc_call *call, struct vi_reader *params);
-void images_do_image_add(void *arg, struct rpc_call *call, struct vi_reader *params);
-void images_do_image_adding(void *arg, struct rpc_call *call, struct vi_reader *params);
+void images_do_image_list(struct daemon *d, struct rpc_call *call);
+void images_do_image_show(struct daemon *d, struct rpc_call *call);
+void images_do_image_fetch(struct daemon *d, struct rpc_call *call);
+void images_do_image_cancel(struct daemon *d, struct rpc_call *call);
+void images_do_image_remove(struct daemon *d, struct rpc_call *call);
+void images_do_image_begin(struct daemon *d, struct rpc_call *call);
+void images_do_image_add(struct daemon *d, struct rpc_call *call);
+void images_do_image_adding(struct daemon *d, struct rpc_call *call);
 
 #endif

@@ -80,17 +80,13 @@ static bool to_list(struct daemon *d, const struct fetching *f)
     return f->used && !image_here(d, f->hash);
 }
 
-void images_do_image_list(void *arg, struct rpc_call *call, struct vi_reader *params)
+void images_do_image_list(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct images_daemon *im = d->images;
-    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
     unsigned n = im->scanned ? im->n : 0;
-    (void)params;
-    if (!w)
-        return;
     for (unsigned i = 0; i < IMAGE_FETCHES; i++)
         n += to_list(d, &im->fetch[i]);
+    struct vi_writer *w = rpc_begin(call);
     vi_write_array(w, n);
     for (unsigned i = 0; i < im->n && im->scanned; i++) {
         vi_open_map(w);
@@ -169,15 +165,13 @@ static struct fetching *fetch_by_text(struct daemon *d, const char *text)
     return NULL;
 }
 
-void images_do_image_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void images_do_image_show(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char text[IMAGE_PATH_MAX], why[200] = "";
     struct image_fetch_view v;
     struct image_file *here;
     struct fetching *f;
-    struct vi_writer *w;
-    if (!rpc_param_text(call, *params, "image", true, text, sizeof text))
+    if (!rpc_param_text(call, "image", true, text, sizeof text))
         return;
     here = image_by_text(d, text, why, sizeof why);
     f = here ? image_getting(d, here->hash) : fetch_by_text(d, text);
@@ -185,10 +179,8 @@ void images_do_image_show(void *arg, struct rpc_call *call, struct vi_reader *pa
         rpc_error(call, VI_ENOTFOUND, "%s", why);
         return;
     }
-    w = rpc_begin(call, 16384);
-    if (!w)
-        return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(call);
     if (here) {
         write_file(d, w, here);
     } else {
@@ -215,16 +207,13 @@ static void answer_fetch(struct daemon *d, struct rpc_call *call, const uint8_t 
                          const char *name, const struct vi_id *from)
 {
     char why[IMAGE_WHY] = "";
-    struct vi_writer *w;
     int err = image_get(d, hash, name, from, NULL, why, sizeof why);
     if (err && err != VI_EEXIST) {
         rpc_error(call, err, "%s", why);
         return;
     }
-    w = rpc_begin(call, 256);
-    if (!w)
-        return;
-    vi_open_map(w);
+
+    struct vi_writer *w = rpc_begin_map(call);
     put_hash(w, hash);
     rpc_end(call);
 }
@@ -275,13 +264,12 @@ static void search(struct daemon *d, struct rpc_call *call, const char *name)
     }
 }
 
-void images_do_image_fetch(void *arg, struct rpc_call *call, struct vi_reader *params)
+void images_do_image_fetch(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char text[IMAGE_PATH_MAX], why[200];
     uint8_t hash[IMAGE_HASH];
     const struct image_file *f;
-    if (!rpc_param_text(call, *params, "image", true, text, sizeof text))
+    if (!rpc_param_text(call, "image", true, text, sizeof text))
         return;
     f = image_by_text(d, text, why, sizeof why);
     if (!d->images->scanned)
@@ -298,21 +286,11 @@ void images_do_image_fetch(void *arg, struct rpc_call *call, struct vi_reader *p
                   text);
 }
 
-static void answer_nothing(struct rpc_call *call)
+void images_do_image_cancel(struct daemon *d, struct rpc_call *call)
 {
-    struct vi_writer *w = rpc_begin(call, 16);
-    if (!w)
-        return;
-    vi_write_map(w, 0);
-    rpc_end(call);
-}
-
-void images_do_image_cancel(void *arg, struct rpc_call *call, struct vi_reader *params)
-{
-    struct daemon *d = arg;
     char text[IMAGE_PATH_MAX];
     struct fetching *f;
-    if (!rpc_param_text(call, *params, "image", true, text, sizeof text))
+    if (!rpc_param_text(call, "image", true, text, sizeof text))
         return;
     f = fetch_by_text(d, text);
     if (!f || f->over) {
@@ -323,7 +301,7 @@ void images_do_image_cancel(void *arg, struct rpc_call *call, struct vi_reader *
     }
     f->discard = true; /* otherwise it would go on after a restart */
     image_get_cancel(f, "an operator has cancelled it");
-    answer_nothing(call);
+    rpc_answer_nothing(call);
 }
 
 /* ---- remove, and make room for `violin image add`: both remove files in a worker thread ---- */
@@ -349,15 +327,12 @@ static void on_work(uv_work_t *req)
 
 static void answer_begin(struct disk_job *j)
 {
-    struct vi_writer *w = rpc_begin(j->call, 2048);
     uint8_t random[8];
     char file[32];
-    if (!w)
-        return;
     vi_rng_bytes(&j->d->rng, random, sizeof random);
     snprintf(file, sizeof file, ".add-%02x%02x%02x%02x%02x%02x%02x%02x", random[0], random[1],
              random[2], random[3], random[4], random[5], random[6], random[7]);
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(j->call);
     put_text(w, "folder", j->folder);
     put_text(w, "file", file);
     rpc_end(j->call);
@@ -375,7 +350,7 @@ static void on_worked(uv_work_t *req, int status)
                   "the image can't be removed from %s: the peer's user must be able to write there",
                   j->folder);
     else
-        answer_nothing(j->call);
+        rpc_answer_nothing(j->call);
     free(j);
 }
 
@@ -412,19 +387,18 @@ static bool only_a_name(struct daemon *d, struct image_file *f, const char *text
     return true;
 }
 
-void images_do_image_remove(void *arg, struct rpc_call *call, struct vi_reader *params)
+void images_do_image_remove(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char text[IMAGE_PATH_MAX], why[200];
     struct image_file *f;
     struct disk_job *j;
     struct fetching *came;
     const char *by;
-    if (!rpc_param_text(call, *params, "image", true, text, sizeof text))
+    if (!rpc_param_text(call, "image", true, text, sizeof text))
         return;
     f = image_by_text(d, text, why, sizeof why);
     if (f && only_a_name(d, f, text)) {
-        answer_nothing(call);
+        rpc_answer_nothing(call);
         return;
     }
     by = f ? image_used_by(d, f->hash) : NULL;
@@ -475,15 +449,14 @@ static bool name_can_be_taken(struct daemon *d, struct rpc_call *call, const cha
     return true;
 }
 
-void images_do_image_begin(void *arg, struct rpc_call *call, struct vi_reader *params)
+void images_do_image_begin(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char why[200] = "the image's size, or the free space of this disk, isn't known";
     uint64_t size = 0, available = 0;
     char name[IMAGE_PATH_MAX];
     struct disk_job *j;
-    if (!rpc_param_uint(call, *params, "size", IMAGE_SIZE_MAX, &size) ||
-        !rpc_param_text(call, *params, "name", false, name, sizeof name) ||
+    if (!rpc_param_uint(call, "size", IMAGE_SIZE_MAX, &size) ||
+        !rpc_param_text(call, "name", false, name, sizeof name) ||
         (name[0] && !name_can_be_taken(d, call, name)))
         return;
     if (!d->images->scanned) {
@@ -567,14 +540,13 @@ static bool own_file_name(const char *file)
            strspn(file + 5, "0123456789abcdef") == 16;
 }
 
-void images_do_image_add(void *arg, struct rpc_call *call, struct vi_reader *params)
+void images_do_image_add(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct images_daemon *im = d->images;
     char file[32], name[IMAGE_NAME_MAX];
     struct taking *t;
-    if (!rpc_param_text(call, *params, "file", true, file, sizeof file) ||
-        !rpc_param_text(call, *params, "name", true, name, sizeof name))
+    if (!rpc_param_text(call, "file", true, file, sizeof file) ||
+        !rpc_param_text(call, "name", true, name, sizeof name))
         return;
     if (!own_file_name(file)) {
         rpc_error(call, VI_EINVAL, "`%.40s` is not a file that `image.begin` has named", file);
@@ -603,19 +575,14 @@ void images_do_image_add(void *arg, struct rpc_call *call, struct vi_reader *par
     }
     im->adding.busy = true;
     im->jobs++;
-    answer_nothing(call);
+    rpc_answer_nothing(call);
 }
 
-void images_do_image_adding(void *arg, struct rpc_call *call, struct vi_reader *params)
+void images_do_image_adding(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct images_daemon *im = d->images;
     bool good = im->adding.over && !im->adding.err;
-    struct vi_writer *w = rpc_begin(call, 1024);
-    (void)params;
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_uint(w, "done_bytes", im->adding.progress.done);
     put_uint(w, "of_bytes", im->adding.progress.of);
     put_bool(w, "over", im->adding.over);

@@ -199,18 +199,15 @@ static void finish(void *state)
 {
     struct checkup_run *r = state;
     struct daemon *d = r->d;
-    struct vi_writer *w = rpc_begin(r->call, 1024 + CHECKUP_MEMBERS * 512);
-    if (w) {
-        vi_open_map(w);
-        put_text(w, "address", d->net->own_addr.family ? d->net->address : "");
-        put_bool(w, "behind_nat", mesh_behind_nat(mesh_io_core(d->mesh)));
-        put_uint(w, "unasked", r->unasked);
-        vi_write_str(w, "members");
-        vi_write_array(w, r->n);
-        for (unsigned i = 0; i < r->n; i++)
-            write_member(d, w, &r->asked[i]);
-        rpc_end(r->call);
-    }
+    struct vi_writer *w = rpc_begin_map(r->call);
+    put_text(w, "address", d->net->own_addr.family ? d->net->address : "");
+    put_bool(w, "behind_nat", mesh_behind_nat(mesh_io_core(d->mesh)));
+    put_uint(w, "unasked", r->unasked);
+    vi_write_str(w, "members");
+    vi_write_array(w, r->n);
+    for (unsigned i = 0; i < r->n; i++)
+        write_member(d, w, &r->asked[i]);
+    rpc_end(r->call);
     d->net->checkup = NULL;
 }
 
@@ -259,11 +256,9 @@ static void choose(struct checkup_run *r)
     r->unasked = seen - r->n;
 }
 
-void net_do_doctor(void *arg, struct rpc_call *call, struct vi_reader *params)
+void net_do_doctor(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct checkup_run *r = gather_new(d->gathers, &checkup_gathering);
-    (void)params;
     if (!r) {
         rpc_error(call, VI_EAGAIN, "another `violin doctor` runs; try again in a few seconds");
         return;

@@ -150,9 +150,9 @@ bool net_is_copy(const struct daemon *d);
 
 /* "direct", "punched" (through a NAT), "relayed" or "none". */
 const char *net_reach_way(struct daemon *d, const struct vi_id *peer);
-void net_do_reachability(void *arg, struct rpc_call *call, struct vi_reader *params);
+void net_do_reachability(struct daemon *d, struct rpc_call *call);
 /* What other members see of this host, for `violin doctor`. */
-void net_do_doctor(void *arg, struct rpc_call *call, struct vi_reader *params);
+void net_do_doctor(struct daemon *d, struct rpc_call *call);
 /* The addresses of "host:port" to which this host can send, as names_find(). Ask again later if
  * there are none: the name is looked up beside the event loop. */
 unsigned net_addresses(struct daemon *d, const char *text, struct mesh_addr out[NAMES_ADDRESSES],

@@ -9,7 +9,6 @@
 
 #define EVERY      (5 * VI_SEC)
 #define NAME_CAP   (2 * CERT_NAME_MAX + 2)
-#define ROW_BYTES  640
 #define PROBES_FEW 4 /* from fewer probes no loss is calculated */
 
 /* This host relays for members, and for hosts of other domains that take part in an environment
@@ -174,16 +173,14 @@ static bool is_asked(const struct row *r, const char *want)
     return n == 0 || !strcmp(r->name, want) || (n >= 8 && !strncmp(id, want, n));
 }
 
-void net_do_reachability(void *arg, struct rpc_call *call, struct vi_reader *params)
+void net_do_reachability(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char want[NAME_CAP];
     struct walk at = {0};
-    struct vi_writer *w;
     struct row r;
     uint32_t n = 0;
     vi_time now = daemon_now();
-    if (!rpc_param_text(call, *params, "peer", false, want, sizeof want))
+    if (!rpc_param_text(call, "peer", false, want, sizeof want))
         return;
     while (next_row(d, &at, &r))
         n += is_asked(&r, want);
@@ -192,10 +189,8 @@ void net_do_reachability(void *arg, struct rpc_call *call, struct vi_reader *par
                   want);
         return;
     }
-    w = rpc_begin(call, n * (size_t)ROW_BYTES + 64 < RPC_RESULT_MAX ? n * (size_t)ROW_BYTES + 64
-                                                                    : RPC_RESULT_MAX);
-    if (!w)
-        return;
+
+    struct vi_writer *w = rpc_begin(call);
     vi_write_array(w, n);
     memset(&at, 0, sizeof at);
     while (next_row(d, &at, &r)) {

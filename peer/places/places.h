@@ -53,10 +53,10 @@ void places_rules_forget(struct daemon *d, const struct vi_id *env);
 void places_rules_resign(struct daemon *d, bool all);
 
 /* ---- rules_rpc.c: methods of the control socket ---- */
-void places_do_env_rules(void *arg, struct rpc_call *call, struct vi_reader *params);
-void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *params);
-void places_do_env_rule_remove(void *arg, struct rpc_call *call, struct vi_reader *params);
-void places_do_env_priority(void *arg, struct rpc_call *call, struct vi_reader *params);
+void places_do_env_rules(struct daemon *d, struct rpc_call *call);
+void places_do_env_rule(struct daemon *d, struct rpc_call *call);
+void places_do_env_rule_remove(struct daemon *d, struct rpc_call *call);
+void places_do_env_priority(struct daemon *d, struct rpc_call *call);
 /* Writes the fields `priority` and `rules` of an environment. */
 void places_rules_write(struct daemon *d, struct vi_writer *w, const struct env *e);
 /* Answers another host that asks for the UUID of a guest by its name (CALL_GUEST). */

@@ -64,10 +64,7 @@ void places_rules_write(struct daemon *d, struct vi_writer *w, const struct env 
 
 static void tell(struct daemon *d, struct rpc_call *call, const struct env *e)
 {
-    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", e->def.name);
     places_rules_write(d, w, e);
     rpc_end(call);
@@ -83,11 +80,11 @@ static void answer(struct daemon *d, struct rpc_call *call, const char *name)
                   name);
 }
 
-void places_do_env_rules(void *arg, struct rpc_call *call, struct vi_reader *params)
+void places_do_env_rules(struct daemon *d, struct rpc_call *call)
 {
     char name[128];
-    if (rpc_param_text(call, *params, "name", true, name, sizeof name))
-        answer(arg, call, name);
+    if (rpc_param_text(call, "name", true, name, sizeof name))
+        answer(d, call, name);
 }
 
 /* ---- a new rule: first its guests are found ---- */
@@ -228,26 +225,19 @@ static bool known_here(struct daemon *d, const struct env *e, const char *name, 
     return false;
 }
 
-static bool read_guests(struct vi_reader params, struct making *m)
+static bool read_guests(struct making *m)
 {
-    uint32_t n = vi_read_map(&params, 16);
-    for (uint32_t i = 0; i < n && !params.err; i++) {
-        if (!vi_read_key(&params, "guests")) {
-            vi_read_skip(&params);
-            vi_read_skip(&params);
-            continue;
-        }
-        m->rule.n = vi_read_array(&params, POLICY_RULE_GUESTS);
-        for (unsigned k = 0; k < m->rule.n && !params.err; k++)
-            vi_read_cstr(&params, m->name[k], NAME_MAX_LEN);
-    }
-    return !params.err;
+    struct vi_reader r;
+    if (rpc_param(m->call, "guests", &r))
+        m->rule.n = vi_read_array(&r, POLICY_RULE_GUESTS);
+    for (unsigned k = 0; k < m->rule.n; k++)
+        vi_read_cstr(&r, m->name[k], NAME_MAX_LEN);
+    return !r.err;
 }
 
 /* Reads the rule from the parameters. Its guests stay names for now. Returns 0, or a vi_err with
  * why; if why is empty, the call is answered already. */
-static int read_rule(struct making *m, const char *kind, const char *host, struct vi_reader params,
-                     char *why, size_t cap)
+static int read_rule(struct making *m, const char *kind, const char *host, char *why, size_t cap)
 {
     bool one;
     for (unsigned k = POLICY_RULE_SPREAD; k <= POLICY_RULE_NEVER; k++)
@@ -258,7 +248,7 @@ static int read_rule(struct making *m, const char *kind, const char *host, struc
                        "`%s` is not a kind of rule: use `spread`, `together`, `pin` or `never`",
                        kind);
     one = m->rule.kind == POLICY_RULE_PIN || m->rule.kind == POLICY_RULE_NEVER;
-    if (!read_guests(params, m) || (one ? m->rule.n != 1 : m->rule.n < 2))
+    if (!read_guests(m) || (one ? m->rule.n != 1 : m->rule.n < 2))
         return vi_fail(VI_EINVAL, why, cap,
                        one ? "`%s` needs exactly one guest" : "`%s` needs 2 to 16 guests", kind);
     if (one && !host[0])
@@ -266,16 +256,15 @@ static int read_rule(struct making *m, const char *kind, const char *host, struc
     return one ? net_member_by_name(m->d, m->call, host, &m->rule.host) : 0;
 }
 
-void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *params)
+void places_do_env_rule(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[128], kind[16], host[128], why[300] = "";
     struct making *m;
     const struct env *e;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_text(call, *params, "kind", true, kind, sizeof kind) ||
-        !rpc_param_text(call, *params, "host", false, host, sizeof host))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "kind", true, kind, sizeof kind) ||
+        !rpc_param_text(call, "host", false, host, sizeof host))
         return;
     e = envs_by_name(d, name);
     m = e ? gather_new(d->gathers, &names_gathering) : NULL;
@@ -287,7 +276,7 @@ void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *para
     m->d = d;
     m->call = call;
     snprintf(m->env, sizeof m->env, "%s", name);
-    err = read_rule(m, kind, host, *params, why, sizeof why);
+    err = read_rule(m, kind, host, why, sizeof why);
     if (err) {
         if (why[0])
             rpc_error(call, err, "%s", why);
@@ -307,32 +296,32 @@ void places_do_env_rule(void *arg, struct rpc_call *call, struct vi_reader *para
 
 /* ---- the other changes ---- */
 
-void places_do_env_rule_remove(void *arg, struct rpc_call *call, struct vi_reader *params)
+void places_do_env_rule_remove(struct daemon *d, struct rpc_call *call)
 {
     char name[128], why[300] = "";
     uint64_t number = 0;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "number", ENV_RULES, &number))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "number", ENV_RULES, &number))
         return;
-    err = places_rules_remove(arg, name, (unsigned)number, why, sizeof why);
+    err = places_rules_remove(d, name, (unsigned)number, why, sizeof why);
     if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
     else
-        answer(arg, call, name);
+        answer(d, call, name);
 }
 
-void places_do_env_priority(void *arg, struct rpc_call *call, struct vi_reader *params)
+void places_do_env_priority(struct daemon *d, struct rpc_call *call)
 {
     char name[128], why[300] = "";
     uint64_t priority = ENV_PRIORITY;
     int err;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "priority", ENV_PRIORITY_MAX, &priority))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority))
         return;
-    err = places_rules_priority(arg, name, (unsigned)priority, why, sizeof why);
+    err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
     if (err)
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
     else
-        answer(arg, call, name);
+        answer(d, call, name);
 }

@@ -221,10 +221,7 @@ static void write_list(struct vi_writer *w, const char *key, const struct drainw
 static void answer(struct rpc_call *call, const char *host, const struct drainword *x,
                    const struct drainword *left)
 {
-    struct vi_writer *w = rpc_begin(call, RPC_RESULT_MAX);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", host);
     put_bool(w, "draining", x->draining);
     put_bool(w, "drained", x->drained);
@@ -381,16 +378,15 @@ static void pass_on(struct daemon *d, struct rpc_call *call, const struct vi_id 
               "too many questions to other hosts are under way; try again in a few seconds");
 }
 
-static void ordered(struct daemon *d, struct rpc_call *call, struct vi_reader params,
-                    const struct drainword_order *o)
+static void ordered(struct daemon *d, struct rpc_call *call, const struct drainword_order *o)
 {
     static struct drainword w, left;
     char host[DAEMON_NAME];
     struct vi_id id;
     const char *name;
     uint64_t with_left = 0;
-    if (!rpc_param_name(call, params, "host", host, sizeof host) ||
-        !rpc_param_uint(call, params, "left", 1, &with_left))
+    if (!rpc_param_name(call, "host", host, sizeof host) ||
+        !rpc_param_uint(call, "left", 1, &with_left))
         return;
     name = strncmp(host, "host:", 5) ? host : host + 5;
     if (name[0] && strcmp(name, d->me.name) != 0) {
@@ -407,28 +403,28 @@ static void ordered(struct daemon *d, struct rpc_call *call, struct vi_reader pa
     answer(call, d->me.name, &w, w.drained || with_left ? &left : NULL);
 }
 
-void policy_do_drain(void *arg, struct rpc_call *call, struct vi_reader *params)
+void policy_do_drain(struct daemon *d, struct rpc_call *call)
 {
     struct drainword_order o = {.what = DRAIN_BEGIN};
     uint64_t deadline = 0, within = 0;
-    if (!rpc_param_uint(call, *params, "deadline_s", DRAINWORD_MOST_S, &deadline) ||
-        !rpc_param_uint(call, *params, "within", 1, &within))
+    if (!rpc_param_uint(call, "deadline_s", DRAINWORD_MOST_S, &deadline) ||
+        !rpc_param_uint(call, "within", 1, &within))
         return;
     o.deadline_s = (uint32_t)deadline;
     o.within = within == 1;
-    ordered(arg, call, *params, &o);
+    ordered(d, call, &o);
 }
 
-void policy_do_drain_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void policy_do_drain_show(struct daemon *d, struct rpc_call *call)
 {
     struct drainword_order o = {.what = DRAIN_SHOW};
-    ordered(arg, call, *params, &o);
+    ordered(d, call, &o);
 }
 
-void policy_do_undrain(void *arg, struct rpc_call *call, struct vi_reader *params)
+void policy_do_undrain(struct daemon *d, struct rpc_call *call)
 {
     struct drainword_order o = {.what = DRAIN_END};
-    ordered(arg, call, *params, &o);
+    ordered(d, call, &o);
 }
 
 struct operator_orders *policy_orders_new(void)

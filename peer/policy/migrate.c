@@ -195,20 +195,19 @@ static void not_here(struct daemon *d, struct rpc_call *call, const char *guest,
     say_missing(call, guest);
 }
 
-void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *params)
+void policy_do_migrate(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[128], host[128];
     const struct hv_guest *g;
     const struct kept_guest *off;
     struct vi_id peer;
     struct policy_choosing c;
     uint64_t force = 0, salvage = 0, max_pause_ms = UINT64_MAX;
-    if (!rpc_param_text(call, *params, "guest", true, name, sizeof name) ||
-        !rpc_param_name(call, *params, "host", host, sizeof host) ||
-        !rpc_param_uint(call, *params, "force", 1, &force) ||
-        !rpc_param_uint(call, *params, "salvage", 1, &salvage) ||
-        !rpc_param_uint(call, *params, "max_pause_ms", ENV_PAUSE_MS_MAX, &max_pause_ms))
+    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
+        !rpc_param_name(call, "host", host, sizeof host) ||
+        !rpc_param_uint(call, "force", 1, &force) ||
+        !rpc_param_uint(call, "salvage", 1, &salvage) ||
+        !rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &max_pause_ms))
         return;
     g = host_guest_named(d, name);
     if (!g && host_guests_unknown(d)) {

@@ -316,19 +316,18 @@ void policy_off_migrate(struct daemon *d, const struct policy_choosing *c, const
         e->peer = *peer;
 }
 
-void policy_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *params)
+void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[DAEMON_NAME];
     uint64_t anywhere = 0;
-    if (!rpc_param_text(call, *params, "guest", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "anywhere", 1, &anywhere))
+    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
+        !rpc_param_uint(call, "anywhere", 1, &anywhere))
         return;
 
     const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
     if (!g || (g->starting && keeper_means_to_run(d->keeper, g)) || host_pinned(d, g->is.name) ||
         host_is_moving(d, &g->is.uuid) || handover_off_obstacle(d, &g->is)) {
-        guests_do_start(d, call, params);
+        guests_do_start(d, call);
         return;
     }
 

@@ -49,11 +49,11 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
                  vi_time offered, const struct hv_description *desc, char why[HANDOVER_WHY]);
 
 /* migrate.c */
-void policy_do_migrate(void *arg, struct rpc_call *call, struct vi_reader *params);
+void policy_do_migrate(struct daemon *d, struct rpc_call *call);
 
 /* off.c */
 /* The method `guest.start` for this host's own guests. */
-void policy_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *params);
+void policy_do_guest_start(struct daemon *d, struct rpc_call *call);
 /* Has a drain still to take a guest that is off? */
 bool policy_off_leave(const struct daemon *d);
 
@@ -71,9 +71,9 @@ void policy_orders_free(struct daemon *d);
 bool policy_drain_ordered(const struct daemon *d); /* by an operator */
 /* Closes this host to guests, as a drain does, or opens it again unless a drain is ordered. */
 void policy_drain_close(struct daemon *d, bool closed);
-void policy_do_drain(void *arg, struct rpc_call *call, struct vi_reader *params);
-void policy_do_drain_show(void *arg, struct rpc_call *call, struct vi_reader *params);
-void policy_do_undrain(void *arg, struct rpc_call *call, struct vi_reader *params);
+void policy_do_drain(struct daemon *d, struct rpc_call *call);
+void policy_do_drain_show(struct daemon *d, struct rpc_call *call);
+void policy_do_undrain(struct daemon *d, struct rpc_call *call);
 /* Another member asks about this host's draining, or orders it (CALL_DRAIN). Returns the answer's
  * length or an error. */
 int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,

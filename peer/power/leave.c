@@ -243,16 +243,14 @@ static bool is_clear(const struct daemon *d, unsigned here)
            host_guests(d)->at > d->power->time.since && !any_migrates(d);
 }
 
-void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
+void power_do_leave(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     vi_time now = daemon_now();
     uint64_t within_s = WITHIN_S;
-    struct vi_writer *w;
     unsigned here = 0;
     bool needed;
 
-    if (!rpc_param_uint(call, *params, "within_s", MOST_S, &within_s))
+    if (!rpc_param_uint(call, "within_s", MOST_S, &within_s))
         return;
 
     if (!d->power->leaving)
@@ -260,11 +258,8 @@ void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params)
     needed = !d->power->may_leave(d) && now < d->power->time.until;
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         here += is_leaving(d, &host_guests(d)->guest[i]);
-    w = rpc_begin(call, RPC_RESULT_MAX);
-    if (!w)
-        return;
 
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", d->me.name);
     put_bool(w, "clear", is_clear(d, here) && !any_is_being_removed(d, now) && !needed);
     put_bool(w, "over", now >= d->power->time.until);

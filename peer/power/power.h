@@ -15,6 +15,6 @@ void power_pin(struct daemon *d, struct hv_guest *guests, unsigned n);
 
 /* The host shuts down: migrates Violin's guests or asks them to power off. Answers with those that
  * are still here. */
-void power_do_leave(void *arg, struct rpc_call *call, struct vi_reader *params);
+void power_do_leave(struct daemon *d, struct rpc_call *call);
 
 #endif

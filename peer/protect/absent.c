@@ -12,7 +12,6 @@
 #define TAKEN_WITHIN  (8 * VI_SEC) /* after the lease */
 #define LOOK_EVERY    (3 * VI_SEC)
 #define DOUBT         200
-#define ANSWER_BYTES  1024
 
 static bool is_there(const struct daemon *d, const struct vi_id *host)
 {
@@ -186,13 +185,9 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
 static void answer(struct daemon *d, struct rpc_call *call, const struct survive_view *v,
                    bool starting)
 {
-    struct vi_writer *w = rpc_begin(call, ANSWER_BYTES);
     char uuid[VI_UUID_TEXT];
 
-    if (!w)
-        return;
-
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", protected_name(d, &v->entry->guest));
     put_text(w, "uuid", vi_uuid_format(&v->entry->guest, uuid));
     put_text(w, "state", starting ? "starting" : "elsewhere");
@@ -203,19 +198,18 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct survive
     rpc_end(call);
 }
 
-void protect_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *params)
+void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[DAEMON_NAME], doubt[DOUBT];
     struct survive_view v;
     uint64_t yes = 0;
     int err;
 
-    if (!rpc_param_text(call, *params, "guest", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "yes", 1, &yes))
+    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
+        !rpc_param_uint(call, "yes", 1, &yes))
         return;
     if (!find_named(d, name, &v)) {
-        policy_do_guest_start(d, call, params);
+        policy_do_guest_start(d, call);
         return;
     }
 
@@ -233,16 +227,16 @@ void protect_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *
                   name, net_member_name(d, &v.entry->owner.host), (double)v.entry->lease / VI_SEC);
 }
 
-void protect_do_guest_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void protect_do_guest_show(struct daemon *d, struct rpc_call *call)
 {
     char name[DAEMON_NAME];
     struct survive_view v;
 
-    if (!rpc_param_text(call, *params, "guest", true, name, sizeof name))
+    if (!rpc_param_text(call, "guest", true, name, sizeof name))
         return;
 
-    if (find_named(arg, name, &v))
-        answer(arg, call, &v, is_starting(&v));
+    if (find_named(d, name, &v))
+        answer(d, call, &v, is_starting(&v));
     else
-        guests_do_show(arg, call, params);
+        guests_do_show(d, call);
 }

@@ -76,8 +76,8 @@ void protect_start_waiting(struct daemon *d, const struct vi_id *env);
 /* Goes through those that were ordered, and don't run yet. `missing` says why. */
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out);
 /* The methods `guest.start` and `guest.show`. They leave this host's own guests to guests/. */
-void protect_do_guest_start(void *arg, struct rpc_call *call, struct vi_reader *params);
-void protect_do_guest_show(void *arg, struct rpc_call *call, struct vi_reader *params);
+void protect_do_guest_start(struct daemon *d, struct rpc_call *call);
+void protect_do_guest_show(struct daemon *d, struct rpc_call *call);
 
 /* ---- orders.c: both return for how many guests it was done, or an error with why ---- */
 

@@ -75,15 +75,15 @@ static const char *order_fault(const struct provision_spec *s, const struct seed
     return NULL;
 }
 
-bool provision_cloud_read(struct rpc_call *call, struct vi_reader params,
-                          const struct provision_spec *s, struct seed_template *t)
+bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
+                          struct seed_template *t)
 {
     char dns[SEED_DNS * (SEED_ADDRESS + 1)];
 
-    if (!rpc_param_text(call, params, "ssh_keys", false, t->keys, sizeof t->keys) ||
-        !rpc_param_text(call, params, "user_data", false, t->user_data, sizeof t->user_data) ||
-        !rpc_param_text(call, params, "gateway", false, t->gateway, sizeof t->gateway) ||
-        !rpc_param_text(call, params, "dns", false, dns, sizeof dns))
+    if (!rpc_param_text(call, "ssh_keys", false, t->keys, sizeof t->keys) ||
+        !rpc_param_text(call, "user_data", false, t->user_data, sizeof t->user_data) ||
+        !rpc_param_text(call, "gateway", false, t->gateway, sizeof t->gateway) ||
+        !rpc_param_text(call, "dns", false, dns, sizeof dns))
         return false;
 
     const char *fault = split_dns(t, dns) ? order_fault(s, t) : SEED_DNS_FAULT;

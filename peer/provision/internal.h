@@ -67,8 +67,8 @@ void provision_disk_turn(struct daemon *d, vi_time now);
 
 /* cloud.c */
 /* Reads the template from an order with a checked spec. False: the call is answered. */
-bool provision_cloud_read(struct rpc_call *call, struct vi_reader params,
-                          const struct provision_spec *s, struct seed_template *t);
+bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
+                          struct seed_template *t);
 /* Checks the cloud image, which the order calls `image`, and fills in the first disk's size, GRUB
  * and the template's hash. keep: these two become images. */
 int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,

@@ -57,15 +57,15 @@ void provision_copies_left(struct daemon *d, const struct vi_id *env, const stru
                            const struct handover_disk *disks, unsigned n);
 
 /* rpc.c: the control socket */
-void provision_do_env_make(void *arg, struct rpc_call *call, struct vi_reader *params);
+void provision_do_env_make(struct daemon *d, struct rpc_call *call);
 /* Compares an environment's guests with what an environment file asks for. */
-void provision_do_env_look(void *arg, struct rpc_call *call, struct vi_reader *params);
-void provision_do_env_start(void *arg, struct rpc_call *call, struct vi_reader *params);
-void provision_do_env_stop(void *arg, struct rpc_call *call, struct vi_reader *params);
+void provision_do_env_look(struct daemon *d, struct rpc_call *call);
+void provision_do_env_start(struct daemon *d, struct rpc_call *call);
+void provision_do_env_stop(struct daemon *d, struct rpc_call *call);
 /* Removes the guests with the highest numbers. */
-void provision_do_env_shrink(void *arg, struct rpc_call *call, struct vi_reader *params);
-void provision_do_env_jobs(void *arg, struct rpc_call *call, struct vi_reader *params);
-void provision_do_env_job(void *arg, struct rpc_call *call, struct vi_reader *params);
+void provision_do_env_shrink(struct daemon *d, struct rpc_call *call);
+void provision_do_env_jobs(struct daemon *d, struct rpc_call *call);
+void provision_do_env_job(struct daemon *d, struct rpc_call *call);
 /* Begins to remove an environment with all guests that Violin made of it, and answers the call. */
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force);
 void provision_write_env(struct daemon *d, struct vi_writer *w,

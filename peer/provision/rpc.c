@@ -134,7 +134,7 @@ static bool read_action(const char *text, enum hv_action otherwise, enum hv_acti
     return !text[0];
 }
 
-static bool read_actions(struct rpc_call *call, struct vi_reader *p, struct provision_spec *s)
+static bool read_actions(struct rpc_call *call, struct provision_spec *s)
 {
     static const struct {
         const char *key;
@@ -145,7 +145,7 @@ static bool read_actions(struct rpc_call *call, struct vi_reader *p, struct prov
     enum hv_action *to[] = {&s->on_poweroff, &s->on_reboot, &s->on_crash};
     for (unsigned i = 0; i < 3; i++) {
         char text[16];
-        if (!rpc_param_text(call, *p, of[i].key, false, text, sizeof text))
+        if (!rpc_param_text(call, of[i].key, false, text, sizeof text))
             return false;
         if (!read_action(text, of[i].otherwise, to[i])) {
             rpc_error(call, VI_EINVAL,
@@ -158,13 +158,13 @@ static bool read_actions(struct rpc_call *call, struct vi_reader *p, struct prov
     return true;
 }
 
-static bool read_sizes(struct rpc_call *call, struct vi_reader *p, struct provision_spec *s)
+static bool read_sizes(struct rpc_call *call, struct provision_spec *s)
 {
     uint64_t memory = 256, most = 0, vcpus = 1, weight = 256;
-    if (!rpc_param_uint(call, *p, "memory_mib", UINT32_MAX, &memory) ||
-        !rpc_param_uint(call, *p, "max_mib", UINT32_MAX, &most) ||
-        !rpc_param_uint(call, *p, "vcpus", 128, &vcpus) ||
-        !rpc_param_uint(call, *p, "weight", 65535, &weight))
+    if (!rpc_param_uint(call, "memory_mib", UINT32_MAX, &memory) ||
+        !rpc_param_uint(call, "max_mib", UINT32_MAX, &most) ||
+        !rpc_param_uint(call, "vcpus", 128, &vcpus) ||
+        !rpc_param_uint(call, "weight", 65535, &weight))
         return false;
     s->kb = memory * 1024;
     /* An HVM guest without a balloon driver crashes when it uses more than its memory. */
@@ -176,12 +176,12 @@ static bool read_sizes(struct rpc_call *call, struct vi_reader *p, struct provis
 }
 
 /* The disks are read already. */
-static bool read_boot(struct rpc_call *call, struct vi_reader *p, struct making *m)
+static bool read_boot(struct rpc_call *call, struct making *m)
 {
     struct provision_spec *s = &m->spec;
     char type[8], firmware[8];
-    if (!rpc_param_text(call, *p, "type", false, type, sizeof type) ||
-        !rpc_param_text(call, *p, "firmware", false, firmware, sizeof firmware))
+    if (!rpc_param_text(call, "type", false, type, sizeof type) ||
+        !rpc_param_text(call, "firmware", false, firmware, sizeof firmware))
         return false;
 
     s->uefi = !strcmp(firmware, "uefi");
@@ -195,9 +195,9 @@ static bool read_boot(struct rpc_call *call, struct vi_reader *p, struct making 
         return false;
     }
 
-    if (!rpc_param_text(call, *p, "kernel", !s->hvm && !s->cloud, m->file[0], FILE_TEXT) ||
-        !rpc_param_text(call, *p, "ramdisk", false, m->file[1], FILE_TEXT) ||
-        !rpc_param_text(call, *p, "cmdline", false, s->cmdline, sizeof s->cmdline))
+    if (!rpc_param_text(call, "kernel", !s->hvm && !s->cloud, m->file[0], FILE_TEXT) ||
+        !rpc_param_text(call, "ramdisk", false, m->file[1], FILE_TEXT) ||
+        !rpc_param_text(call, "cmdline", false, s->cmdline, sizeof s->cmdline))
         return false;
     if (s->cloud && m->file[0][0]) {
         rpc_error(call, VI_EINVAL, "a cloud image boots its own kernel: leave out `kernel`");
@@ -208,12 +208,12 @@ static bool read_boot(struct rpc_call *call, struct vi_reader *p, struct making 
     return true;
 }
 
-static bool read_files(struct rpc_call *call, struct vi_reader *p, struct making *m)
+static bool read_files(struct rpc_call *call, struct making *m)
 {
     char images[GUEST_DISKS * FILE_TEXT], disks[GUEST_DISKS * (FILE_TEXT + 16)], net[40];
-    if (!rpc_param_text(call, *p, "images", false, images, sizeof images) ||
-        !rpc_param_text(call, *p, "disks", false, disks, sizeof disks) ||
-        !rpc_param_text(call, *p, "network", false, net, sizeof net))
+    if (!rpc_param_text(call, "images", false, images, sizeof images) ||
+        !rpc_param_text(call, "disks", false, disks, sizeof disks) ||
+        !rpc_param_text(call, "network", false, net, sizeof net))
         return false;
     if (!split_images(m, images)) {
         rpc_error(call, VI_EINVAL,
@@ -264,25 +264,24 @@ static int check_spec(const struct making *m, char *why, size_t cap)
     return provision_spec_check(&sized, why, cap);
 }
 
-static bool read_params(struct making *m, struct vi_reader *p)
+static bool read_params(struct making *m)
 {
     struct rpc_call *call = m->call;
     char head_host[128], name[128], why[PROVISION_WHY];
     uint64_t guests = 0, first = 1, head = 0, add = 0, check = 0, shares = 100, strict = 0,
              spread = 0, priority = ENV_PRIORITY;
-    if (!rpc_param_text(call, *p, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, *p, "guests", PROVISION_GUESTS, &guests) ||
-        !rpc_param_uint(call, *p, "first", PROVISION_GUESTS, &first) ||
-        !rpc_param_uint(call, *p, "head", 1, &head) ||
-        !rpc_param_text(call, *p, "head_host", false, head_host, sizeof head_host) ||
-        !rpc_param_uint(call, *p, "add", 1, &add) ||
-        !rpc_param_uint(call, *p, "check", 1, &check) ||
-        !rpc_param_uint(call, *p, "shares", ENV_SHARES_MAX, &shares) ||
-        !rpc_param_uint(call, *p, "strict", 1, &strict) ||
-        !rpc_param_uint(call, *p, "spread", 1, &spread) ||
-        !rpc_param_uint(call, *p, "priority", ENV_PRIORITY_MAX, &priority) ||
-        !read_files(call, p, m) || !read_boot(call, p, m) || !read_sizes(call, p, &m->spec) ||
-        !read_actions(call, p, &m->spec) || !find_head_host(m, head_host))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "guests", PROVISION_GUESTS, &guests) ||
+        !rpc_param_uint(call, "first", PROVISION_GUESTS, &first) ||
+        !rpc_param_uint(call, "head", 1, &head) ||
+        !rpc_param_text(call, "head_host", false, head_host, sizeof head_host) ||
+        !rpc_param_uint(call, "add", 1, &add) || !rpc_param_uint(call, "check", 1, &check) ||
+        !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
+        !rpc_param_uint(call, "strict", 1, &strict) ||
+        !rpc_param_uint(call, "spread", 1, &spread) ||
+        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) || !read_files(call, m) ||
+        !read_boot(call, m) || !read_sizes(call, &m->spec) || !read_actions(call, &m->spec) ||
+        !find_head_host(m, head_host))
         return false;
     if (!env_name_valid(name)) {
         rpc_error(call, VI_EINVAL,
@@ -305,7 +304,7 @@ static bool read_params(struct making *m, struct vi_reader *p)
         rpc_error(call, VI_EINVAL, "%s", why);
         return false;
     }
-    return provision_cloud_read(call, *p, &m->spec, &m->seed);
+    return provision_cloud_read(call, &m->spec, &m->seed);
 }
 
 /* ---- beginning ---- */
@@ -313,10 +312,7 @@ static bool read_params(struct making *m, struct vi_reader *p)
 static void answer_job(struct rpc_call *call, const struct vi_id *id)
 {
     char text[VI_ID_TEXT];
-    struct vi_writer *w = rpc_begin(call, 128);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "job", vi_id_format(id, text));
     rpc_end(call);
 }
@@ -426,12 +422,9 @@ static void begin(struct making *m)
 
 static void checked(struct making *m)
 {
-    struct vi_writer *w = rpc_begin(m->call, 32);
-    if (w) {
-        vi_open_map(w);
-        put_bool(w, "checked", true);
-        rpc_end(m->call);
-    }
+    struct vi_writer *w = rpc_begin_map(m->call);
+    put_bool(w, "checked", true);
+    rpc_end(m->call);
     free(m);
 }
 
@@ -601,8 +594,7 @@ static void next_file(struct making *m)
     free(m);
 }
 
-static void make_or_look(struct daemon *d, struct rpc_call *call, struct vi_reader *params,
-                         bool look)
+static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
 {
     struct making *m = calloc(1, sizeof *m);
     if (!m) {
@@ -612,20 +604,20 @@ static void make_or_look(struct daemon *d, struct rpc_call *call, struct vi_read
     m->d = d;
     m->call = call;
     m->look = look;
-    if (read_params(m, params))
+    if (read_params(m))
         next_file(m);
     else
         free(m);
 }
 
-void provision_do_env_make(void *arg, struct rpc_call *call, struct vi_reader *params)
+void provision_do_env_make(struct daemon *d, struct rpc_call *call)
 {
-    make_or_look(arg, call, params, false);
+    make_or_look(d, call, false);
 }
 
-void provision_do_env_look(void *arg, struct rpc_call *call, struct vi_reader *params)
+void provision_do_env_look(struct daemon *d, struct rpc_call *call)
 {
-    make_or_look(arg, call, params, true);
+    make_or_look(d, call, true);
 }
 
 /* ---- start, stop, remove ---- */
@@ -669,38 +661,37 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
         answer_job(call, &job);
 }
 
-static void by_name(struct daemon *d, struct rpc_call *call, struct vi_reader *params,
-                    enum provision_kind kind)
+static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
 {
     char name[128];
     uint64_t force = 0;
-    if (rpc_param_text(call, *params, "name", true, name, sizeof name) &&
-        rpc_param_uint(call, *params, "force", 1, &force))
+    if (rpc_param_text(call, "name", true, name, sizeof name) &&
+        rpc_param_uint(call, "force", 1, &force))
         order(d, call, name, kind, force == 1, 0);
 }
 
-void provision_do_env_start(void *arg, struct rpc_call *call, struct vi_reader *params)
+void provision_do_env_start(struct daemon *d, struct rpc_call *call)
 {
-    by_name(arg, call, params, PROVISION_START);
+    by_name(d, call, PROVISION_START);
 }
 
-void provision_do_env_stop(void *arg, struct rpc_call *call, struct vi_reader *params)
+void provision_do_env_stop(struct daemon *d, struct rpc_call *call)
 {
-    by_name(arg, call, params, PROVISION_STOP);
+    by_name(d, call, PROVISION_STOP);
 }
 
-void provision_do_env_shrink(void *arg, struct rpc_call *call, struct vi_reader *params)
+void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
 {
     char name[128];
     uint64_t force = 0, least = 0;
-    if (!rpc_param_text(call, *params, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, *params, "force", 1, &force) ||
-        !rpc_param_uint(call, *params, "from", PROVISION_GUESTS + 1, &least))
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "force", 1, &force) ||
+        !rpc_param_uint(call, "from", PROVISION_GUESTS + 1, &least))
         return;
     if (least < 1)
         rpc_error(call, VI_EINVAL, "`from` must be from 1 to %d", PROVISION_GUESTS);
     else
-        order(arg, call, name, PROVISION_REMOVE, force == 1, (unsigned)least);
+        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least);
 }
 
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)

@@ -91,39 +91,30 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     vi_close(w);
 }
 
-void provision_do_env_jobs(void *arg, struct rpc_call *call, struct vi_reader *params)
+void provision_do_env_jobs(struct daemon *d, struct rpc_call *call)
 {
     static struct provision_job_view v;
-    struct daemon *d = arg;
     unsigned pos = 0;
-    struct vi_writer *w = rpc_begin(call, 16384);
-    (void)params;
-    if (!w)
-        return;
-    vi_open_array(w);
+    struct vi_writer *w = rpc_begin_array(call);
     while (provision_job_next(d->provision->core, &pos, &v))
         write_job(d, w, &v, false);
-    vi_close(w);
     rpc_end(call);
 }
 
-void provision_do_env_job(void *arg, struct rpc_call *call, struct vi_reader *params)
+void provision_do_env_job(struct daemon *d, struct rpc_call *call)
 {
     static struct provision_job_view v;
-    struct daemon *d = arg;
-    struct vi_writer *w;
     struct vi_id id;
     char text[64];
-    if (!rpc_param_text(call, *params, "id", true, text, sizeof text))
+    if (!rpc_param_text(call, "id", true, text, sizeof text))
         return;
     if (vi_id_parse(&id, text) || !provision_find_job(d->provision->core, &id, &v)) {
         rpc_error(call, VI_ENOTFOUND,
                   "there is no job `%s`, or it ended long ago; `violin env jobs` shows them", text);
         return;
     }
-    w = rpc_begin(call, 65536);
-    if (!w)
-        return;
+
+    struct vi_writer *w = rpc_begin(call);
     write_job(d, w, &v, true);
     rpc_end(call);
 }

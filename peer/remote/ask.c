@@ -157,10 +157,9 @@ void remote_end_calls(struct daemon *d)
         give_up(LIST_FIRST(&d->remote->calls), VI_ECANCELED, "isn't asked any more");
 }
 
-static void forward(void *arg, struct rpc_call *call, const struct vi_id *host,
+static void forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
                     const struct rpc_entry *e, const uint8_t *params, size_t len)
 {
-    struct daemon *d = arg;
     struct remote_call *r;
     if (len > REMOTE_PARAMS_MAX) {
         rpc_error(call, VI_EINVAL, "a command for another host has at most %d bytes: use it on %s",
@@ -183,20 +182,16 @@ static void forward(void *arg, struct rpc_call *call, const struct vi_id *host,
     d->remote->n_calls++;
 }
 
-void remote_do_use(void *arg, struct rpc_call *call, struct vi_reader *params)
+void remote_do_use(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char name[DAEMON_NAME];
-    struct vi_writer *w;
     struct vi_id host;
-    if (!rpc_param_text(call, *params, "host", true, name, sizeof name) ||
+    if (!rpc_param_text(call, "host", true, name, sizeof name) ||
         net_member_by_name(d, call, name, &host))
         return;
 
     rpc_use(call, &host, vi_id_equal(&host, &d->me.id) ? NULL : forward);
-    if (!(w = rpc_begin(call, 256)))
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", net_member_name(d, &host));
     put_bool(w, "here", vi_id_equal(&host, &d->me.id));
     rpc_end(call);

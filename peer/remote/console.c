@@ -18,7 +18,6 @@ struct opening {
 static void on_view(void *arg, int err, const char *detail, int fd, uint64_t position)
 {
     struct opening *o = arg;
-    struct vi_writer *w;
     struct vi_id ticket;
     char text[VI_ID_TEXT];
 
@@ -26,8 +25,8 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
         rpc_error(o->call, err, "the %s of %s on %s can't be opened: %s",
                   o->screen ? "screen" : "console", o->name, o->d->me.name,
                   detail[0] ? detail : vi_strerror(err));
-    } else if (remote_tunnel_offer(o->d, o->call, fd, &ticket) && (w = rpc_begin(o->call, 128))) {
-        vi_open_map(w);
+    } else if (remote_tunnel_offer(o->d, o->call, fd, &ticket)) {
+        struct vi_writer *w = rpc_begin_map(o->call);
         put_text(w, "ticket", vi_id_format(&ticket, text));
         if (!o->screen)
             put_uint(w, "position", position);
@@ -37,11 +36,10 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
 }
 
 /* NULL: the call has its error. */
-static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *call,
-                                            struct vi_reader params)
+static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *call)
 {
     char name[DAEMON_NAME];
-    if (!rpc_param_text(call, params, "guest", true, name, sizeof name))
+    if (!rpc_param_text(call, "guest", true, name, sizeof name))
         return NULL;
 
     const struct hv_guest *g = host_guest_named(d, name);
@@ -63,11 +61,10 @@ static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *c
     return NULL;
 }
 
-static void open_view(struct daemon *d, struct rpc_call *call, struct vi_reader params,
-                      const struct hv_view *view)
+static void open_view(struct daemon *d, struct rpc_call *call, const struct hv_view *view)
 {
     struct hypervisor *h = host_hypervisor(d);
-    const struct hv_guest *g = guest_to_view(d, call, params);
+    const struct hv_guest *g = guest_to_view(d, call);
     struct opening *o;
     if (!g)
         return;
@@ -83,29 +80,29 @@ static void open_view(struct daemon *d, struct rpc_call *call, struct vi_reader 
         on_view(o, err, "", -1, 0);
 }
 
-void remote_do_console(void *arg, struct rpc_call *call, struct vi_reader *params)
+void remote_do_console(struct daemon *d, struct rpc_call *call)
 {
     struct hv_view view = {0};
-    if (rpc_param_uint(call, *params, "position", INT64_MAX, &view.position))
-        open_view(arg, call, *params, &view);
+    if (rpc_param_uint(call, "position", INT64_MAX, &view.position))
+        open_view(d, call, &view);
 }
 
-void remote_do_screen(void *arg, struct rpc_call *call, struct vi_reader *params)
+void remote_do_screen(struct daemon *d, struct rpc_call *call)
 {
-    open_view(arg, call, *params, &(struct hv_view){.screen = true});
+    open_view(d, call, &(struct hv_view){.screen = true});
 }
 
-void remote_do_console_join(void *arg, struct rpc_call *call, struct vi_reader *params)
+void remote_do_console_join(struct daemon *d, struct rpc_call *call)
 {
     char name[DAEMON_NAME], text[DAEMON_NAME];
     struct vi_id host, ticket;
-    if (!rpc_param_text(call, *params, "host", true, name, sizeof name) ||
-        !rpc_param_text(call, *params, "ticket", true, text, sizeof text) ||
-        net_member_by_name(arg, call, name, &host))
+    if (!rpc_param_text(call, "host", true, name, sizeof name) ||
+        !rpc_param_text(call, "ticket", true, text, sizeof text) ||
+        net_member_by_name(d, call, name, &host))
         return;
 
     if (vi_id_parse(&ticket, text))
         rpc_error(call, VI_EINVAL, "`%s` is not a ticket: `guest.console` gives one", text);
     else
-        remote_tunnel_join(arg, call, &host, &ticket);
+        remote_tunnel_join(d, call, &host, &ticket);
 }

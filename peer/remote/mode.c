@@ -89,13 +89,12 @@ static int publish(struct daemon *d, enum domain_mode mode)
     return err;
 }
 
-void remote_do_domain_mode(void *arg, struct rpc_call *call, struct vi_reader *params)
+void remote_do_domain_mode(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     char word[16], why[400];
     unsigned mode = 0;
     int err;
-    if (!rpc_param_text(call, *params, "mode", true, word, sizeof word))
+    if (!rpc_param_text(call, "mode", true, word, sizeof word))
         return;
     while (mode < ARRAY_SIZE(words) && strcmp(word, words[mode]))
         mode++;
@@ -108,5 +107,5 @@ void remote_do_domain_mode(void *arg, struct rpc_call *call, struct vi_reader *p
     else if ((err = publish(d, mode)) != 0)
         rpc_error(call, err, "the mode can't be published: %s", vi_strerror(err));
     else
-        host_do_mode_get(d, call, params);
+        host_do_mode_get(d, call);
 }

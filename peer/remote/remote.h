@@ -16,7 +16,7 @@ void remote_turn(struct daemon *d, vi_time now);
 vi_time remote_deadline(const struct daemon *d);
 
 /* ask.c: the connection's further calls go to another member. */
-void remote_do_use(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_do_use(struct daemon *d, struct rpc_call *call);
 
 /* serve.c: CALL_REMOTE. `from_afar` says which methods of the table another host may have done. */
 int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
@@ -31,13 +31,13 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
                        void (*done)(struct roster *r), void *call);
 /* Why a host's guests are missing, as in "host2 is absent". */
 const char *roster_reply_text(enum roster_reply reply);
-void remote_do_guests_all(void *arg, struct rpc_call *call, struct vi_reader *params);
-void remote_do_locate(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_do_guests_all(struct daemon *d, struct rpc_call *call);
+void remote_do_locate(struct daemon *d, struct rpc_call *call);
 
 /* console.c */
-void remote_do_console(void *arg, struct rpc_call *call, struct vi_reader *params);
-void remote_do_screen(void *arg, struct rpc_call *call, struct vi_reader *params);
-void remote_do_console_join(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_do_console(struct daemon *d, struct rpc_call *call);
+void remote_do_screen(struct daemon *d, struct rpc_call *call);
+void remote_do_console_join(struct daemon *d, struct rpc_call *call);
 /* tunnel.c: as the hooks `expects` and `stream` of net/ */
 bool remote_tunnel_expects(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
                            size_t len);
@@ -46,7 +46,7 @@ int remote_tunnel_stream(struct daemon *d, const struct vi_id *from, const uint8
 void remote_tunnels_close(struct daemon *d);
 
 /* mode.c */
-void remote_do_domain_mode(void *arg, struct rpc_call *call, struct vi_reader *params);
+void remote_do_domain_mode(struct daemon *d, struct rpc_call *call);
 void remote_mode_load(struct daemon *d);
 bool remote_mode_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
                         const struct vi_id *origin, uint64_t version, const uint8_t *bytes,

@@ -83,11 +83,7 @@ static void write_missing(struct vi_writer *w, const struct roster *r)
 
 static void answer(struct roster *r)
 {
-    struct vi_writer *w = rpc_begin(r->call, RPC_RESULT_MAX);
-    if (!w)
-        return;
-
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(r->call);
     vi_write_str(w, r->question.name[0] ? "found" : "guests");
     vi_write_array(w, r->n_rows);
     for (unsigned i = 0; i < r->n_rows; i++)
@@ -153,21 +149,20 @@ static void ask(struct daemon *d, struct rpc_call *call, const struct roster_que
         rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
 }
 
-void remote_do_guests_all(void *arg, struct rpc_call *call, struct vi_reader *params)
+void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
 {
-    (void)params;
-    ask(arg, call, &(struct roster_question){0});
+    ask(d, call, &(struct roster_question){0});
 }
 
-void remote_do_locate(void *arg, struct rpc_call *call, struct vi_reader *params)
+void remote_do_locate(struct daemon *d, struct rpc_call *call)
 {
     struct roster_question guest = {0}, disk = {.disks = true};
-    if (!rpc_param_text(call, *params, "guest", false, guest.name, sizeof guest.name) ||
-        !rpc_param_text(call, *params, "disk", false, disk.name, sizeof disk.name))
+    if (!rpc_param_text(call, "guest", false, guest.name, sizeof guest.name) ||
+        !rpc_param_text(call, "disk", false, disk.name, sizeof disk.name))
         return;
 
     if (!guest.name[0] == !disk.name[0])
         rpc_error(call, VI_EINVAL, "name either a `guest` or a `disk`");
     else
-        ask(arg, call, guest.name[0] ? &guest : &disk);
+        ask(d, call, guest.name[0] ? &guest : &disk);
 }

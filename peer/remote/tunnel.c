@@ -123,10 +123,7 @@ static struct tunnel *find(struct daemon *d, const struct vi_id *ticket)
 /* Answers the client, whose connection carries the guest's bytes from then on. */
 static int take_client(struct rpc_call *call)
 {
-    struct vi_writer *w = rpc_begin(call, 16);
-    if (!w)
-        return -1;
-    vi_open_map(w);
+    rpc_begin_map(call);
     return rpc_end_and_take(call);
 }
 

@@ -87,10 +87,7 @@ static void put_names(struct vi_writer *w, const char *key, const char *const *n
 
 static void answer(struct rpc_call *call, const struct changes *c)
 {
-    struct vi_writer *w = rpc_begin(call, 8192);
-    if (!w)
-        return;
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_names(w, "applied", c->applied, c->n_applied);
     put_names(w, "needs_restart", c->waiting, c->n_waiting);
     put_names(w, "needs_web_restart", c->web, c->n_web);
@@ -119,11 +116,9 @@ void service_reload(struct daemon *d, const char *path, int fd)
     s->n_waiting = 0;
 }
 
-void service_do_reload(void *arg, struct rpc_call *call, struct vi_reader *params)
+void service_do_reload(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct service *s = d->service;
-    (void)params;
     if (s->n_waiting == SERVICE_CALLS)
         rpc_error(call, VI_EFULL, "the configuration is being read already: try again");
     else if (service_tell(d, "reload", NULL))

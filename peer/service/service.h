@@ -21,6 +21,6 @@ void service_turn(struct daemon *d, vi_time now);
 
 /* reload.c */
 /* Reads the configuration again, and says what has changed. */
-void service_do_reload(void *arg, struct rpc_call *call, struct vi_reader *params);
+void service_do_reload(struct daemon *d, struct rpc_call *call);
 
 #endif

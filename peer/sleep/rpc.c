@@ -7,7 +7,6 @@
 #include "peer/base/err.h"
 
 #define MINUTES_FROM_S 120 /* shorter times are told in seconds */
-#define ANSWER_BYTES   256
 
 bool sleep_sleeps(const struct daemon *d, const struct vi_id *host)
 {
@@ -108,15 +107,14 @@ static bool sleeps_or_wakes(const struct sleep_host *h)
 
 /* Finds the host that a call names: one that sleeps, or else one that lives. False: the call has
  * been answered with an error. */
-static bool named(struct daemon *d, struct rpc_call *call, const struct vi_reader *params,
-                  struct vi_id *id)
+static bool named(struct daemon *d, struct rpc_call *call, struct vi_id *id)
 {
     char text[DAEMON_NAME], name[CERT_NAME_MAX + 1], hex[VI_ID_TEXT];
     const struct sleep_host *h;
     unsigned found = 0;
     size_t compared;
 
-    if (!rpc_param_text(call, *params, "host", true, text, sizeof text))
+    if (!rpc_param_text(call, "host", true, text, sizeof text))
         return false;
 
     /* `violin members` shows only the beginning of a long name. */
@@ -141,28 +139,23 @@ static bool named(struct daemon *d, struct rpc_call *call, const struct vi_reade
 static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *id)
 {
     const struct sleep_host *h = sleep_host_of(d->sleep->core, id);
-    struct vi_writer *w = rpc_begin(call, ANSWER_BYTES);
     bool awake = !sleep_announced(d, id);
     char name[CERT_NAME_MAX + 1];
 
-    if (!w)
-        return;
-
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", sleep_name(d, id, name));
     put_bool(w, "awake", awake);
     put_bool(w, "waking", !awake && h->called);
     rpc_end(call);
 }
 
-void sleep_do_wake(void *arg, struct rpc_call *call, struct vi_reader *params)
+void sleep_do_wake(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct sleep_event ev = {.kind = SLEEP_EV_WAKE};
     char name[CERT_NAME_MAX + 1];
     int err;
 
-    if (!named(d, call, params, &ev.host))
+    if (!named(d, call, &ev.host))
         return;
 
     err = sleep_step(d->sleep->core, daemon_now(), &ev);
@@ -178,9 +171,9 @@ void sleep_do_wake(void *arg, struct rpc_call *call, struct vi_reader *params)
         answer(d, call, &ev.host);
 }
 
-void sleep_do_wake_show(void *arg, struct rpc_call *call, struct vi_reader *params)
+void sleep_do_wake_show(struct daemon *d, struct rpc_call *call)
 {
     struct vi_id id;
-    if (named(arg, call, params, &id))
-        answer(arg, call, &id);
+    if (named(d, call, &id))
+        answer(d, call, &id);
 }

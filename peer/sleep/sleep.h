@@ -24,8 +24,8 @@ void sleep_forget(struct daemon *d, const struct vi_id *host);
 bool sleep_announced(const struct daemon *d, const struct vi_id *host);
 
 /* ---- rpc.c ---- */
-void sleep_do_wake(void *arg, struct rpc_call *call, struct vi_reader *params);
-void sleep_do_wake_show(void *arg, struct rpc_call *call, struct vi_reader *params);
+void sleep_do_wake(struct daemon *d, struct rpc_call *call);
+void sleep_do_wake_show(struct daemon *d, struct rpc_call *call);
 bool sleep_sleeps(const struct daemon *d, const struct vi_id *host);
 /* Lists the gossip's members, and then the sleeping hosts that it has forgotten, which have only an
  * id and a name. Begin with a position of zeros. */

@@ -23,39 +23,31 @@ static struct rpc *rpc;
 static struct rpc_call *waiting[WAITING];
 static unsigned n_waiting;
 
-static void do_echo(void *arg, struct rpc_call *call, struct vi_reader *params)
+static void do_echo(struct daemon *d, struct rpc_call *call)
 {
     char text[64];
-    struct vi_writer *w;
-    (void)arg;
-    if (!rpc_param_text(call, *params, "text", true, text, sizeof text))
+    (void)d;
+    if (!rpc_param_text(call, "text", true, text, sizeof text))
         return;
-    w = rpc_begin(call, 256);
-    if (!w)
-        return;
+    struct vi_writer *w = rpc_begin(call);
     vi_write_str(w, text);
     rpc_end(call);
 }
 
-static void do_follow(void *arg, struct rpc_call *call, struct vi_reader *params)
+static void do_follow(struct daemon *d, struct rpc_call *call)
 {
     static const uint8_t event[] = {0x81, 0xa1, 'n', 7};
-    struct vi_writer *w;
-    (void)arg;
-    (void)params;
+    (void)d;
     rpc_follow(call);
-    w = rpc_begin(call, 16);
-    if (w)
-        vi_write_nil(w);
+    vi_write_nil(rpc_begin(call));
     rpc_end(call);
     rpc_notify(rpc, "event", event, sizeof event);
 }
 
 /* Answered when the client has gone, or when there are too many. */
-static void do_wait(void *arg, struct rpc_call *call, struct vi_reader *params)
+static void do_wait(struct daemon *d, struct rpc_call *call)
 {
-    (void)arg;
-    (void)params;
+    (void)d;
     if (n_waiting == WAITING)
         rpc_error(call, -3, "too many");
     else

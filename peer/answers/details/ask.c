@@ -97,11 +97,8 @@ static void write_host(struct vi_writer *w, const struct roll_host *who, const s
 static void answer_client(void *state)
 {
     struct details_round *q = state;
-    struct vi_writer *w = rpc_begin(q->call, RPC_RESULT_MAX);
-    if (!w)
-        return;
 
-    vi_open_map(w);
+    struct vi_writer *w = rpc_begin_map(q->call);
     put_uint(w, "step_s", LOAD_STEP_S);
     vi_write_str(w, "hosts");
     vi_open_array(w);
@@ -155,13 +152,11 @@ static const struct gather_kind details_gathering = {.method = CALL_DETAILS,
                                                      .done = answer_client,
                                                      .release = free_pages};
 
-void answers_do_domain_details(void *arg, struct rpc_call *call, struct vi_reader *params)
+void answers_do_domain_details(struct daemon *d, struct rpc_call *call)
 {
-    struct daemon *d = arg;
     struct details_round *q = gather_new(d->gathers, &details_gathering);
     uint8_t out[CALL_BODY_MAX];
     int n;
-    (void)params;
     if (!q) {
         rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
         return;

@@ -142,18 +142,12 @@ STAND_IN(struct stall *, stall_open, const char *dir)
 
 /* ---- the control socket ---- */
 
-struct rpc_call {
-    struct rpc_answer *to;
-    struct vi_writer w;
-    uint8_t *bytes;
-};
-
 STAND_IN(struct rpc *, rpc_open, uv_loop_t *loop, const char *path, const char *group,
-         const struct rpc_entry *table, void *arg, char *why, size_t why_cap)
+         const struct rpc_entry *table, struct daemon *d, char *why, size_t why_cap)
 {
     (void)loop, (void)path, (void)group, (void)why, (void)why_cap;
     process_here()->methods = table;
-    process_here()->methods_arg = arg;
+    process_here()->methods_arg = d;
     return (struct rpc *)process_here();
 }
 
@@ -169,35 +163,19 @@ STAND_IN(bool, rpc_has_followers, const struct rpc *r)
     return false;
 }
 
-STAND_IN(struct vi_writer *, rpc_begin, struct rpc_call *call, size_t max)
+static void answered(void *arg, int err, const void *bytes, size_t len)
 {
-    call->bytes = must_have(malloc(max));
-    vi_writer_init(&call->w, call->bytes, max);
-    return &call->w;
-}
-
-STAND_IN(void, rpc_end, struct rpc_call *call)
-{
-    struct rpc_answer *a = call->to;
-    if (call->w.depth)
-        vi_close(&call->w);
+    struct rpc_answer *a = arg;
     a->there = true;
-    a->code = 0;
-    a->len = call->w.len;
-    a->result = call->bytes;
-    free(call);
-}
+    a->code = err;
+    if (err) {
+        snprintf(a->text, sizeof a->text, "%.*s", (int)len, (const char *)bytes);
+        return;
+    }
 
-STAND_IN(void, rpc_error, struct rpc_call *call, int code, const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(call->to->text, sizeof call->to->text, fmt, ap);
-    va_end(ap);
-    call->to->there = true;
-    call->to->code = code;
-    free(call->bytes);
-    free(call);
+    a->len = len;
+    a->result = must_have(malloc(len));
+    memcpy(a->result, bytes, len);
 }
 
 static size_t encode(uint8_t *out, size_t cap, va_list ap)
@@ -217,9 +195,7 @@ static size_t encode(uint8_t *out, size_t cap, va_list ap)
 void machine_command(struct machine *m, struct rpc_answer *a, const char *method, ...)
 {
     struct machine *here = m->all->here;
-    struct rpc_call *call;
     uint8_t params[1024];
-    struct vi_reader r;
     size_t len;
     va_list ap;
     memset(a, 0, sizeof *a);
@@ -232,15 +208,9 @@ void machine_command(struct machine *m, struct rpc_answer *a, const char *method
         snprintf(a->text, sizeof a->text, "the peer doesn't run");
         return;
     }
-    call = zeroed(1, sizeof *call);
-    call->to = a;
-    vi_reader_init(&r, params, len);
     m->all->here = m;
-    for (const struct rpc_entry *e = m->p->methods; e->name; e++)
-        if (e->method && !strcmp(e->name, method)) {
-            e->method(m->p->methods_arg, call, &r);
-            break;
-        }
+    rpc_run(rpc_find(m->p->methods, method, strlen(method)), m->p->methods_arg, params, len,
+            answered, a);
     m->all->here = here;
     machine_wake(m);
 }

@@ -13,62 +13,42 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
-#include "peer/daemon/rpc.h"
+#include "peer/daemon/rpc_fields.h"
 #include "tests/unit/unit.h"
 
 static char dir[64], path[96];
 static pid_t server;
 
-struct state {
-    struct rpc *rpc;
-};
+static struct rpc *rpc;
 
-static void do_echo(void *arg, struct rpc_call *call, struct vi_reader *params)
+static void do_echo(struct daemon *d, struct rpc_call *call)
 {
     uint64_t v = 0;
-    uint32_t n = vi_read_map(params, 8);
-    struct vi_writer *w;
-    (void)arg;
-    for (uint32_t i = 0; i < n; i++) {
-        if (vi_read_key(params, "value"))
-            v = vi_read_uint(params, UINT32_MAX);
-        else
-            vi_read_skip(params), vi_read_skip(params);
-    }
-    if (params->err) {
-        rpc_error(call, VI_EINVAL, "bad value");
+    (void)d;
+    if (!rpc_param_uint(call, "value", UINT32_MAX, &v))
         return;
-    }
-    w = rpc_begin(call, 256);
-    if (!w)
-        return;
-    vi_write_map(w, 1);
-    vi_write_str(w, "value");
-    vi_write_uint(w, v);
+
+    put_uint(rpc_begin_map(call), "value", v);
     rpc_end(call);
 }
 
-static void do_big(void *arg, struct rpc_call *call, struct vi_reader *params)
+static void do_big(struct daemon *d, struct rpc_call *call)
 {
-    struct vi_writer *w = rpc_begin(call, 64);
-    static const uint8_t junk[200];
-    (void)arg;
-    (void)params;
-    vi_write_bin(w, junk, sizeof junk); /* more than was asked for */
+    struct vi_writer *w = rpc_begin(call);
+    static uint8_t junk[RPC_RESULT_MAX + 16];
+    (void)d;
+    vi_write_bin(w, junk, sizeof junk);
     rpc_end(call);
 }
 
-static void do_follow(void *arg, struct rpc_call *call, struct vi_reader *params)
+static void do_follow(struct daemon *d, struct rpc_call *call)
 {
-    struct state *s = arg;
-    struct vi_writer *w;
+    (void)d;
     static const uint8_t event[] = {0x81, 0xa1, 'n', 7};
-    (void)params;
     rpc_follow(call);
-    w = rpc_begin(call, 16);
-    vi_write_nil(w);
+    vi_write_nil(rpc_begin(call));
     rpc_end(call);
-    rpc_notify(s->rpc, "event", event, sizeof event);
+    rpc_notify(rpc, "event", event, sizeof event);
 }
 
 static const struct rpc_entry table[] = {
@@ -85,12 +65,11 @@ static int start_server(void **unused)
     snprintf(path, sizeof path, "%s/s", dir);
     server = fork();
     if (server == 0) {
-        static struct state s;
         char why[200];
         uv_loop_t loop;
         uv_loop_init(&loop);
-        s.rpc = rpc_open(&loop, path, "nogroup", table, &s, why, sizeof why);
-        if (!s.rpc)
+        rpc = rpc_open(&loop, path, "nogroup", table, NULL, why, sizeof why);
+        if (!rpc)
             _exit(1);
         uv_run(&loop, UV_RUN_DEFAULT);
         _exit(0);
