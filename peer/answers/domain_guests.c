@@ -18,10 +18,9 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct host
                         const struct hv_guest *own)
 {
     const struct env *e = envs_by_id(d, &g->env);
-    char uuid[VI_UUID_TEXT];
     vi_open_map(w);
     put_text(w, "name", g->name);
-    put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
+    put_uuid(w, "uuid", &g->uuid);
     if (e)
         put_text(w, "environment", e->def.name);
     put_number(w, "memory_mib", MIB(g->size_kb));
@@ -41,8 +40,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct host
     if (own) {
         policy_write_obstacles(d, w, own);
     } else {
-        if (g->more_obstacles)
-            put_bool(w, "several_obstacles", true);
+        put_flag(w, "several_obstacles", g->more_obstacles);
         if (g->pauses)
             put_number(w, "pause_s", host_standstill_s(d, g->size_kb));
     }
@@ -53,10 +51,9 @@ static void write_host(struct daemon *d, struct vi_writer *w, const struct place
                        unsigned n)
 {
     const struct hostview *h = &x->host;
-    char id[VI_ID_TEXT];
     vi_open_map(w);
     put_text(w, "host", x->name);
-    put_text(w, "id", vi_id_format(&x->id, id));
+    put_id(w, "id", &x->id);
     put_text(w, "mode", h->paused ? "paused" : h->observes ? "observe" : "auto");
     put_text(w, "draining", h->drained ? "drained" : h->draining ? "yes" : "no");
     put_number(w, "cpu_wanted_pct", h->demand_pct);
@@ -64,8 +61,7 @@ static void write_host(struct daemon *d, struct vi_writer *w, const struct place
     put_number(w, "memory_total_mib", MIB(h->total_kb));
     put_number(w, "memory_free_mib", MIB(h->free_kb));
     put_uint(w, "arriving", h->arrivals);
-    vi_write_str(w, "guests");
-    vi_write_array(w, n);
+    put_array_of(w, "guests", n);
     for (unsigned i = 0; i < n; i++)
         write_guest(d, w, &x->guest[i],
                     vi_id_equal(&x->id, &d->me.id) ? host_guest(d, &x->guest[i].uuid) : NULL);
@@ -76,8 +72,7 @@ static void done(struct places_hosts *v)
 {
     struct question *q = v->arg;
     struct vi_writer *w = rpc_begin_map(q->call);
-    vi_write_str(w, "hosts");
-    vi_open_array(w);
+    put_array(w, "hosts");
     for (unsigned i = 0; i < v->n; i++)
         if (v->view[i].known)
             write_host(v->d, w, &v->view[i],

@@ -28,8 +28,7 @@ void answers_switch_write_counters(struct daemon *d, struct vi_writer *w)
 {
     struct datapath_counters c;
     datapath_counters(d->datapath, &c);
-    vi_write_str(w, "counters");
-    vi_open_map(w);
+    put_map(w, "counters");
 #define X(name)                                                                                    \
     if (c.name)                                                                                    \
         put_uint(w, #name, c.name);
@@ -43,8 +42,7 @@ static void write_env_counters(struct daemon *d, struct vi_writer *w, const stru
 {
     struct datapath_env_counters c;
     (void)datapath_env_counters(d->datapath, &e->def.id, &c); /* zeros if it isn't open here */
-    vi_write_str(w, "counters");
-    vi_open_map(w);
+    put_map(w, "counters");
 #define X(name)                                                                                    \
     if (c.name)                                                                                    \
         put_uint(w, #name, c.name);
@@ -79,8 +77,7 @@ static void write_traffic(struct daemon *d, struct vi_writer *w, const struct en
     static struct matrix_row rows[TRAFFIC_ROWS];
     unsigned n = datapath_traffic(d->datapath, &e->def.id, rows, TRAFFIC_ROWS);
     char mac[18];
-    vi_write_str(w, "traffic");
-    vi_write_array(w, n);
+    put_array_of(w, "traffic", n);
     for (unsigned i = 0; i < n; i++) {
         vi_open_map(w);
         put_text(w, "from", mac_text(rows[i].from, mac));
@@ -103,13 +100,12 @@ static void write_place(struct daemon *d, struct vi_writer *w, const struct swit
     put_text(w, "host", name_of(d, &p->peer));
     put_bool(w, "learned", p->learned);
     if (!p->learned) {
-        put_text(w, "guest", vi_uuid_format(&p->guest, uuid));
+        put_uuid(w, "guest", &p->guest);
         put_text(w, "name", name ? name : uuid);
         put_uint(w, "epoch", p->epoch);
         put_bool(w, "pinned", p->pinned);
     }
-    vi_write_str(w, "addresses");
-    vi_write_array(w, p->n_ips);
+    put_array_of(w, "addresses", p->n_ips);
     for (unsigned i = 0; i < p->n_ips; i++)
         answers_write_ip(w, p->ips[i]);
     vi_close(w);
@@ -121,8 +117,7 @@ static void write_conflicts(struct daemon *d, struct vi_writer *w, const struct 
     struct switch_dispute c;
     unsigned pos = 0;
     char mac[18];
-    vi_write_str(w, "conflicts");
-    vi_open_array(w);
+    put_array(w, "conflicts");
     while (switch_dispute_next(d->vswitch, &e->def.id, &pos, &c)) {
         vi_open_map(w);
         put_text(w, "mac", mac_text(c.mac, mac));
@@ -138,8 +133,7 @@ static void write_limits(struct daemon *d, struct vi_writer *w, const struct env
 {
     long host = d->cfg.overlay_bandwidth, own = (long)e->def.bandwidth,
          most = !own || (host && host < own) ? host : own;
-    vi_write_str(w, "limits");
-    vi_open_map(w);
+    put_map(w, "limits");
     put_uint(w, "broadcast_per_s", (uint64_t)d->cfg.overlay_broadcast_rate);
     put_uint(w, "guest_per_s", (uint64_t)d->cfg.overlay_guest_rate);
     put_uint(w, "unknown_per_s", (uint64_t)d->cfg.overlay_unknown_rate);
@@ -153,8 +147,7 @@ void answers_switch_write_env(struct daemon *d, struct vi_writer *w, const struc
     unsigned pos = 0;
     put_uint(w, "mtu", (uint64_t)d->cfg.overlay_mtu);
     write_limits(d, w, e);
-    vi_write_str(w, "macs");
-    vi_open_array(w);
+    put_array(w, "macs");
     while (switch_place_next(d->vswitch, &e->def.id, &pos, &p))
         write_place(d, w, &p);
     vi_close(w);

@@ -8,8 +8,7 @@ void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const str
     struct datapath_state s;
     struct datapath_path p;
     datapath_state(d->datapath, &s);
-    vi_write_str(w, "datapath");
-    vi_open_map(w);
+    put_map(w, "datapath");
     put_uint(w, "threads", s.threads);
     put_bool(w, "gso", s.gso);
     put_bool(w, "gro", s.gro);
@@ -17,8 +16,7 @@ void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const str
     answers_switch_write_counters(d, w);
     vi_close(w);
 
-    vi_write_str(w, "paths");
-    vi_open_array(w);
+    put_array(w, "paths");
     for (unsigned i = 0; i < e->n_participants; i++) {
         if (!datapath_path(d->datapath, &e->participants[i], &p))
             continue;

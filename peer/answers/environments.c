@@ -17,7 +17,7 @@ static const char *bridge_here(const struct env *e, char out[ENV_BRIDGE_MAX])
 
 void answers_do_env_list(struct daemon *d, struct rpc_call *call)
 {
-    char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT];
+    char bridge[ENV_BRIDGE_MAX];
     struct vi_writer *w = rpc_begin_array(call);
     for (unsigned i = 0; i < envs_places(d); i++) {
         const struct env *e = envs_at(d, i);
@@ -25,17 +25,15 @@ void answers_do_env_list(struct daemon *d, struct rpc_call *call)
             continue;
         vi_open_map(w);
         put_text(w, "name", e->def.name);
-        put_text(w, "id", vi_id_format(&e->def.id, id));
+        put_id(w, "id", &e->def.id);
         put_text(w, "bridge", bridge_here(e, bridge));
-        if (e->def.bridge[0])
-            put_text(w, "declared", e->def.bridge);
+        put_text_if_any(w, "declared", e->def.bridge);
         put_uint(w, "shares", e->def.shares);
         put_text(w, "home", e->def.home);
         put_uint(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));
         put_uint(w, "guests", e->local_guests);
         protection_write_order(w, e);
-        if (e->removed)
-            put_bool(w, "removed", true);
+        put_flag(w, "removed", e->removed);
         vi_close(w);
     }
     rpc_end(call);
@@ -43,14 +41,8 @@ void answers_do_env_list(struct daemon *d, struct rpc_call *call)
 
 static void write_env_people(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
-    vi_write_str(w, "hosts");
-    vi_write_array(w, e->n_participants + (e->local_guests ? 1 : 0));
-    if (e->local_guests)
-        vi_write_str(w, d->me.name);
-    for (unsigned i = 0; i < e->n_participants; i++)
-        vi_write_str(w, net_member_name(d, &e->participants[i]));
-    vi_write_str(w, "guests");
-    vi_open_array(w);
+    envs_write_hosts(d, w, e);
+    put_array(w, "guests");
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         if (envs_has_guest(d, e, &host_guests(d)->guest[i]))
             vi_write_str(w, host_guests(d)->guest[i].name);
@@ -61,18 +53,16 @@ static void write_env_people(struct daemon *d, struct vi_writer *w, const struct
 static void answer_env(struct daemon *d, struct rpc_call *call, const struct env *e,
                        const struct protection_survey *s)
 {
-    char bridge[ENV_BRIDGE_MAX], id[VI_ID_TEXT], vif[64];
+    char bridge[ENV_BRIDGE_MAX], vif[64];
     snprintf(vif, sizeof vif, "vif = ['bridge=%s']", bridge_here(e, bridge));
     struct vi_writer *w = rpc_begin_map(call);
-    if (e->removed)
-        put_bool(w, "removed", true);
+    put_flag(w, "removed", e->removed);
     put_text(w, "name", e->def.name);
     put_bool(w, "strict", e->def.strict);
-    put_text(w, "id", vi_id_format(&e->def.id, id));
+    put_id(w, "id", &e->def.id);
     put_text(w, "bridge", bridge);
     put_text(w, "vif", env_is_cardless(&e->def) ? "vif = []" : vif);
-    if (e->def.bridge[0])
-        put_text(w, "declared", e->def.bridge);
+    put_text_if_any(w, "declared", e->def.bridge);
     put_uint(w, "shares", e->def.shares);
     put_text(w, "home", e->def.home);
     if (e->migration.max_pause_ms)
@@ -196,10 +186,9 @@ static bool names_one(struct daemon *d, struct rpc_call *call, const char *name)
 static void write_absent(void *arg, const struct absent_host *h, const struct env *e)
 {
     struct vi_writer *w = arg;
-    char id[VI_ID_TEXT];
     vi_open_map(w);
     put_text(w, "host", h->name);
-    put_text(w, "id", vi_id_format(&h->id, id));
+    put_id(w, "id", &h->id);
     put_text(w, "environment", e->def.name);
     put_bool(w, "made", h->made);
     vi_close(w);

@@ -16,8 +16,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     const struct env *e = envs_of_guest(d, g);
     uint64_t disk_kb = host_disk_kb(d, g);
     double pct;
-    vi_write_str(w, "numbers");
-    vi_open_map(w);
+    put_map(w, "numbers");
     put_number(w, "memory_mib", MIB(g->current_kb));
     put_number(w, "memory_maximum_mib", MIB(g->max_kb));
     if (disk_kb) /* of disks that migrate with the guest */
@@ -50,15 +49,13 @@ void answers_write_pace(struct daemon *d, struct vi_writer *w, const struct hv_g
 {
     struct policy_pace pace = policy_pace(d->policy, &g->uuid, host);
 
-    vi_write_str(w, "migration");
-    vi_open_map(w);
+    put_map(w, "migration");
     put_number(w, "seconds", policy_pace_seconds(&pace, g->current_kb, host_disk_kb(d, g)));
     put_number(w, "memory_mib_s", MIB(pace.memory_kb_s));
     put_bool(w, "measured", pace.speed_measured);
     if (pace.pause_measured)
         put_number(w, "last_pause_s", pace.pause_s);
-    if (pace.too_busy)
-        put_bool(w, "too_busy", true);
+    put_flag(w, "too_busy", pace.too_busy);
     vi_close(w);
 }
 
@@ -68,19 +65,16 @@ static void write_decisions(struct daemon *d, struct vi_writer *w, const struct 
     const struct policy_decision *dec;
     char text[DAEMON_COMMAND];
     unsigned pos = 0;
-    vi_write_str(w, "decisions");
-    vi_open_array(w);
+    put_array(w, "decisions");
     while (policy_decision_next(d->policy, guest, &pos, &dec)) {
         const char *command = dec->done ? "" : policy_command(d, dec, text, sizeof text);
         vi_open_map(w);
-        if (command[0])
-            put_text(w, "command", command);
+        put_text_if_any(w, "command", command);
         put_number(w, "at", (double)(dec->at + offset) / 1e6);
         put_text(w, "kind", policy_decision_text(dec->kind));
         put_text(w, "text", dec->text);
         put_bool(w, "done", dec->done);
-        vi_write_str(w, "numbers");
-        vi_open_map(w);
+        put_map(w, "numbers");
         for (unsigned i = 0; i < dec->n; i++)
             put_number(w, dec->numbers[i].name, dec->numbers[i].value);
         vi_close(w);
@@ -94,8 +88,7 @@ static void write_advice(struct vi_writer *w, const struct hv_guest *g)
 {
     char line[2 * OBSTACLE_PART + 2];
     struct obstacle o;
-    vi_write_str(w, "advice");
-    vi_open_array(w);
+    put_array(w, "advice");
     for (unsigned i = 0; obstacles_at(&g->obstacles, i, &o); i++) {
         snprintf(line, sizeof line, "%s: %s", o.what, o.remedy);
         if (o.remedy[0])
@@ -107,13 +100,12 @@ static void write_advice(struct vi_writer *w, const struct hv_guest *g)
 static void explain_guest(struct daemon *d, struct rpc_call *call, const struct hv_guest *g)
 {
     const struct env *e = envs_of_guest(d, g);
-    char uuid[VI_UUID_TEXT];
     struct vi_id peer;
     const char *text;
     unsigned pos = 0;
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "guest", g->name);
-    put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
+    put_uuid(w, "uuid", &g->uuid);
     if (e)
         put_text(w, "environment", e->def.name);
     put_text(w, "state", hv_state_name(g->state));
@@ -124,8 +116,7 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     write_advice(w, g);
     policy_write_obstacles(d, w, g);
     protection_write_own(d, w, &g->uuid);
-    vi_write_str(w, "hosts");
-    vi_open_array(w);
+    put_array(w, "hosts");
     while (policy_choice_next(d->policy, &g->uuid, &pos, &peer, &text)) {
         vi_open_map(w);
         put_text(w, "host", net_member_name(d, &peer));

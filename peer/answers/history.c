@@ -40,8 +40,7 @@ static bool one(void *arg, uint64_t seq, vi_time wall, const void *record, size_
 static void write_summary(struct vi_writer *w, const struct asked *a)
 {
     const struct history_summary *s = &a->sum;
-    vi_write_str(w, "summary");
-    vi_open_map(w);
+    put_map(w, "summary");
     put_uint(w, "records", s->records);
     put_uint(w, "moved", s->moved);
     put_uint(w, "arrived", s->arrived);
@@ -58,8 +57,7 @@ static void write_all(struct daemon *d, struct vi_writer *w, const struct asked 
 {
     vi_open_map(w);
     put_text(w, "host", d->me.name);
-    vi_write_str(w, "kept");
-    vi_open_map(w);
+    put_map(w, "kept");
     put_uint(w, "records", a->rows);
     put_uint(w, "most", STORE_HISTORY_MAX);
     put_uint(w, "days", (uint64_t)(STORE_HISTORY_AGE / (24 * VI_HOUR)));
@@ -67,8 +65,7 @@ static void write_all(struct daemon *d, struct vi_writer *w, const struct asked 
         put_number(w, "since", (double)a->oldest / 1e6);
     vi_close(w);
     write_summary(w, a);
-    vi_write_str(w, "records");
-    vi_write_array(w, a->n);
+    put_array_of(w, "records", a->n);
     for (unsigned i = a->n; i-- > 0;)
         event_write(w, &a->record[i]);
     vi_close(w);

@@ -70,8 +70,7 @@ static void write_guest(struct vi_writer *w, const struct hostview_guest *g, con
 {
     vi_open_map(w);
     put_text(w, "name", g->name);
-    if (env)
-        put_text(w, "environment", env);
+    put_text_if_any(w, "environment", env);
     put_number(w, "memory_mib", MIB(g->size_kb));
     put_number(w, "wants_mib", MIB(g->kb));
     put_number(w, "wants_pct", g->pct);
@@ -82,15 +81,13 @@ static void write_guest(struct vi_writer *w, const struct hostview_guest *g, con
                                                    : "-");
     put_bool(w, "moving", g->moving);
     put_bool(w, "movable", g->movable);
-    if (g->why_not[0])
-        put_text(w, "why_not", g->why_not);
+    put_text_if_any(w, "why_not", g->why_not);
     vi_close(w);
 }
 
 static void write_unmanaged(struct vi_writer *w, const struct places_host *x)
 {
-    vi_write_str(w, "unmanaged_guests");
-    vi_write_array(w, x->n_unmanaged);
+    put_array_of(w, "unmanaged_guests", x->n_unmanaged);
     for (unsigned i = 0; i < x->n_unmanaged; i++)
         write_guest(w, &x->guest[x->n + i], NULL);
 }
@@ -157,12 +154,10 @@ static void write_takes(struct vi_writer *w, const struct hostview *h,
                       : h->arrivals >= h->arrivals_most
                           ? "it takes no more guests at once than are arriving already"
                           : policy_saturated(load);
-    vi_write_str(w, "takes");
-    vi_open_map(w);
+    put_map(w, "takes");
     put_number(w, "memory_mib", why ? 0 : MIB(h->free_kb));
     put_number(w, "cpu_pct", why || cpu < 0 ? 0 : cpu);
-    if (why)
-        put_text(w, "why_not", why);
+    put_text_if_any(w, "why_not", why);
     vi_close(w);
 }
 
@@ -203,12 +198,8 @@ static void explain_host(struct places_hosts *v)
     policy_io_write(w, &load);
     write_takes(w, &x->host, &load);
     write_unmanaged(w, x);
-    vi_write_str(w, "why");
-    vi_write_array(w, n);
-    for (unsigned i = 0; i < n; i++)
-        vi_write_str(w, why[i]);
-    vi_write_str(w, "guests");
-    vi_write_array(w, x->n);
+    put_texts(w, "why", why, n);
+    put_array_of(w, "guests", x->n);
     for (unsigned i = 0; i < x->n; i++) {
         const struct env *e = envs_by_id(d, &x->guest[i].env);
         write_guest(w, &x->guest[i], e ? e->def.name : "?");
@@ -252,8 +243,7 @@ static unsigned guests_of(const struct places_hosts *v, const struct vi_id *env,
 static void write_env_guests(struct vi_writer *w, const struct places_hosts *v,
                              const struct vi_id *env, unsigned n)
 {
-    vi_write_str(w, "guests");
-    vi_write_array(w, n);
+    put_array_of(w, "guests", n);
     for (unsigned i = 0; i < v->n; i++)
         for (unsigned k = 0; v->view[i].known && k < v->view[i].n; k++) {
             const struct hostview_guest *g = &v->view[i].guest[k];
@@ -265,8 +255,7 @@ static void write_env_guests(struct vi_writer *w, const struct places_hosts *v,
             put_number(w, "memory_mib", MIB(g->size_kb));
             put_number(w, "wants_pct", g->pct);
             put_bool(w, "movable", g->movable);
-            if (g->why_not[0])
-                put_text(w, "why_not", g->why_not);
+            put_text_if_any(w, "why_not", g->why_not);
             vi_close(w);
         }
 }
@@ -279,8 +268,7 @@ static void write_domains(struct daemon *d, struct vi_writer *w, const struct en
     char text[120];
     for (unsigned i = 0; i < e->def.n_allowed; i++)
         n += strcmp(e->def.allowed[i], d->me.cert.domain) != 0;
-    vi_write_str(w, "domains");
-    vi_write_array(w, n);
+    put_array_of(w, "domains", n);
     for (unsigned i = 0; i <= e->def.n_allowed; i++) {
         const char *domain = i < e->def.n_allowed ? e->def.allowed[i] : e->def.home, *why;
         if (!strcmp(domain, d->me.cert.domain))
@@ -289,8 +277,7 @@ static void write_domains(struct daemon *d, struct vi_writer *w, const struct en
         vi_open_map(w);
         put_text(w, "domain", domain);
         put_bool(w, "fits", why == NULL);
-        if (why)
-            put_text(w, "why", why);
+        put_text_if_any(w, "why", why);
         vi_close(w);
     }
 }

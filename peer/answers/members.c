@@ -46,18 +46,17 @@ static bool all_found(const struct daemon *d, struct rpc_call *call, const struc
 static void write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m)
 {
     struct mesh_addr a;
-    char text[MESH_ADDR_TEXT], id[VI_ID_TEXT];
+    char text[MESH_ADDR_TEXT];
     bool why = m->why.reason != GOSSIP_WHY_NONE, accused = why && !vi_id_is_zero(&m->why.accuser);
     bool witness = host_member_witness_only(d, &m->id);
     net_gossip_addr(&a, &m->addr);
     vi_open_map(w);
-    put_text(w, "id", vi_id_format(&m->id, id));
+    put_id(w, "id", &m->id);
     put_text(w, "name", m->name);
     put_text(w, "state", gossip_state_text(m->state));
     put_uint(w, "incarnation", m->incarnation);
     put_bool(w, "self", m->self);
-    if (federation_is_representative(m))
-        put_bool(w, "represents", true);
+    put_flag(w, "represents", federation_is_representative(m));
     if (a.family)
         put_text(w, "address", mesh_addr_format(&a, text));
     if (why)
@@ -123,12 +122,6 @@ static void put_after(struct vi_writer *w, const char *key, vi_time from, vi_tim
         put_number(w, key, (double)(to - from) / 1e6);
 }
 
-static void put_maybe(struct vi_writer *w, const char *key, const char *text)
-{
-    if (text)
-        put_text(w, key, text);
-}
-
 static void write_doubt(struct daemon *d, struct vi_writer *w, const struct vi_id *whom,
                         const struct doubt *b)
 {
@@ -144,7 +137,7 @@ static void write_doubt(struct daemon *d, struct vi_writer *w, const struct vi_i
     put_bool(w, "lasts", !over);
     if (accused)
         put_text(w, "accuser", net_member_name(d, &b->why.accuser));
-    put_maybe(w, "path", path);
+    put_text_if_any(w, "path", path);
     if (via)
         put_text(w, "via", net_member_name(d, &b->why.via));
     if (probe) { /* figures of this host's own probe */
@@ -153,8 +146,7 @@ static void write_doubt(struct daemon *d, struct vi_writer *w, const struct vi_i
         put_uint(w, "local_health", b->health);
     }
     if (doubted) {
-        vi_write_str(w, "confirmed_by");
-        vi_write_array(w, b->n_confirmers);
+        put_array_of(w, "confirmed_by", b->n_confirmers);
         for (unsigned i = 0; i < b->n_confirmers; i++)
             vi_write_str(w, net_member_name(d, &b->confirmers[i]));
     }
@@ -174,10 +166,9 @@ static void write_doubted(struct daemon *d, struct vi_writer *w, const struct go
                           const struct doubted *h)
 {
     const struct vi_id *whom = m ? &m->id : &h->id;
-    char id[VI_ID_TEXT];
     unsigned n = h ? h->n : 0;
     vi_open_map(w);
-    put_text(w, "id", vi_id_format(whom, id));
+    put_id(w, "id", whom);
     put_text(w, "name", net_member_name(d, whom));
     put_text(w, "state",
              sleep_sleeps(d, whom) ? "asleep"
@@ -189,8 +180,7 @@ static void write_doubted(struct daemon *d, struct vi_writer *w, const struct go
     }
     if (h)
         put_uint(w, "doubted", h->total);
-    vi_write_str(w, "doubts");
-    vi_write_array(w, n);
+    put_array_of(w, "doubts", n);
     for (unsigned i = 0; i < n; i++)
         write_doubt(d, w, whom, doubted_at(h, i));
     vi_close(w);
@@ -234,8 +224,7 @@ void answers_do_members_why(struct daemon *d, struct rpc_call *call)
         return;
 
     struct vi_writer *w = rpc_begin_map(call);
-    vi_write_str(w, "members");
-    vi_write_array(w, n);
+    put_array_of(w, "members", n);
     (void)walk(d, &f, w);
     net_write_standing(d, w);
     rpc_end(call);

@@ -46,10 +46,8 @@ static void write_migration(struct vi_writer *w, const struct news_item *i)
         put_number(w, "at", (double)vi_clock_wall() / 1e6 - i->ago_s);
     } else
         put_bool(w, "undecided", i->undecided);
-    if (i->environment[0])
-        put_text(w, "environment", i->environment);
-    if (i->text[0])
-        put_text(w, "why", i->text);
+    put_text_if_any(w, "environment", i->environment);
+    put_text_if_any(w, "why", i->text);
     if (i->bytes)
         put_uint(w, "bytes", i->bytes);
     if (over && i->duration_s > 0)
@@ -95,8 +93,7 @@ static enum list list_of(const struct news_item *i)
 static void write_list(struct vi_writer *w, const struct told *h, enum list list)
 {
     struct news_page p;
-    vi_write_str(w, lists[list].name);
-    vi_open_array(w);
+    put_array(w, lists[list].name);
     for (unsigned i = 0; i < h->n; i++) {
         (void)news_page_decode(&p, h->page[i].bytes, h->page[i].len); /* it was decoded before */
         for (unsigned k = 0; k < p.n; k++)
@@ -109,14 +106,12 @@ static void write_list(struct vi_writer *w, const struct told *h, enum list list
 static void write_host(struct vi_writer *w, const struct roll_host *who, const struct told *h)
 {
     struct news_page last;
-    char id[VI_ID_TEXT];
     (void)news_page_decode(&last, h->page[h->n - 1].bytes, h->page[h->n - 1].len);
     vi_open_map(w);
     put_text(w, "host", who->name);
-    put_text(w, "id", vi_id_format(&who->id, id));
+    put_id(w, "id", &who->id);
     put_uint(w, "suggestions", last.suggestions);
-    if (last.more)
-        put_bool(w, "more", true);
+    put_flag(w, "more", last.more);
     for (enum list list = 0; list < LISTS; list++)
         write_list(w, h, list);
     vi_close(w);
@@ -127,8 +122,7 @@ static void answer_client(void *state)
     struct news_round *q = state;
 
     struct vi_writer *w = rpc_begin_map(q->call);
-    vi_write_str(w, "hosts");
-    vi_open_array(w);
+    put_array(w, "hosts");
     for (unsigned i = 0; i < q->roll.n; i++)
         if (q->roll.host[i].answered)
             write_host(w, &q->roll.host[i], &q->told[i]);

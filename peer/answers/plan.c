@@ -224,8 +224,7 @@ static const char *name_at(const struct places_hosts *v, unsigned host)
 static void write_moves(struct vi_writer *w, const struct places_hosts *v, const struct planning *p)
 {
     char command[HOSTVIEW_NAME + CERT_NAME_MAX + 32];
-    vi_write_str(w, "moves");
-    vi_write_array(w, p->plan.n_moves);
+    put_array_of(w, "moves", p->plan.n_moves);
     for (unsigned i = 0; i < p->plan.n_moves; i++) {
         const struct plan_move *m = &p->plan.move[i];
         const struct plan_guest *g = &p->plan.guest[m->guest];
@@ -264,8 +263,7 @@ static void write_one_stuck(struct vi_writer *w, const char *guest, const char *
 
 static void write_stuck(struct vi_writer *w, const struct places_hosts *v, const struct planning *p)
 {
-    vi_write_str(w, "stuck");
-    vi_open_array(w);
+    put_array(w, "stuck");
     for (unsigned i = 0; i < p->plan.n_guests; i++)
         if (p->plan.guest[i].stuck)
             write_one_stuck(w, p->guest[i]->name, name_at(v, p->from[i]), p->plan.guest[i].why);
@@ -285,8 +283,7 @@ static double part(double of, double all)
 
 static void write_hosts(struct vi_writer *w, const struct places_hosts *v, const struct planning *p)
 {
-    vi_write_str(w, "hosts");
-    vi_write_array(w, p->plan.n_hosts);
+    put_array_of(w, "hosts", p->plan.n_hosts);
     for (unsigned i = 0; i < p->plan.n_hosts; i++) {
         const struct plan_host *h = &p->plan.host[i];
         double total = (double)h->total_kb;
@@ -317,8 +314,7 @@ static void write_elsewhere(struct daemon *d, struct vi_writer *w, const struct 
                           : federation_refuses_env(d, e, q->to, p->plan.leaving_kb,
                                                    p->plan.leaving_pct, text, sizeof text);
     snprintf(command, sizeof command, "violin env move %s %s", q->env, q->to);
-    vi_write_str(w, "elsewhere");
-    vi_open_map(w);
+    put_map(w, "elsewhere");
     put_text(w, "environment", q->env);
     put_text(w, "domain", q->to);
     put_uint(w, "guests", p->plan.leaving);
@@ -336,14 +332,8 @@ static void write_elsewhere(struct daemon *d, struct vi_writer *w, const struct 
 static void write_names(struct vi_writer *w, const struct places_hosts *v, const struct question *q)
 {
     places_write_missing(w, v);
-    vi_write_str(w, "without");
-    vi_write_array(w, q->n_without);
-    for (unsigned i = 0; i < q->n_without; i++)
-        vi_write_str(w, q->without[i]);
-    vi_write_str(w, "notes");
-    vi_write_array(w, q->n_notes);
-    for (unsigned i = 0; i < q->n_notes; i++)
-        vi_write_str(w, q->note[i]);
+    put_texts(w, "without", q->without, q->n_without);
+    put_texts(w, "notes", q->note, q->n_notes);
 }
 
 static void planned(struct places_hosts *v)

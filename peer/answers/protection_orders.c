@@ -49,10 +49,8 @@ static void write_shared(struct vi_writer *w, const struct protection_survey *s)
             (void)vi_text_item(unfenced, sizeof unfenced, ", ", "%s",
                                net_member_name(s->d, &h->id));
     }
-    if (shared)
-        put_bool(w, "shared_disks", true);
-    if (unfenced[0])
-        put_text(w, "shared_without_watchdog", unfenced);
+    put_flag(w, "shared_disks", shared);
+    put_text_if_any(w, "shared_without_watchdog", unfenced);
 }
 
 static void checked(const struct protection_survey *s)

@@ -17,8 +17,7 @@ static void put_wait(struct vi_writer *w, vi_time wait)
 static void put_hosts(struct daemon *d, struct vi_writer *w, const char *key,
                       const struct vi_id *host, unsigned n, unsigned mask)
 {
-    vi_write_str(w, key);
-    vi_write_array(w, (uint32_t)__builtin_popcount(mask & ((1U << n) - 1)));
+    put_array_of(w, key, (uint32_t)__builtin_popcount(mask & ((1U << n) - 1)));
     for (unsigned i = 0; i < n; i++)
         if (mask >> i & 1)
             vi_write_str(w, net_member_name(d, &host[i]));
@@ -28,10 +27,9 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct prot
 {
     const struct protect_report *r = &g->is;
     const struct env *e = envs_by_id(d, &r->env);
-    char uuid[VI_UUID_TEXT];
     vi_open_map(w);
     put_text(w, "name", r->name);
-    put_text(w, "uuid", vi_uuid_format(&r->guest, uuid));
+    put_uuid(w, "uuid", &r->guest);
     if (e)
         put_text(w, "environment", e->def.name);
     put_text(w, "host", net_member_name(d, &g->host));
@@ -43,15 +41,13 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct prot
     put_hosts(d, w, "witnesses", r->witness, r->n_witnesses, ~0U);
     put_hosts(d, w, "silent_witnesses", r->witness, r->n_witnesses, ~r->answering);
     put_hosts(d, w, "standbys", r->standby, r->n_standbys, ~0U);
-    if (r->missing[0])
-        put_text(w, "missing", r->missing);
+    put_text_if_any(w, "missing", r->missing);
     vi_close(w);
 }
 
 void protection_write_guests(struct vi_writer *w, const struct protection_survey *s)
 {
-    vi_write_str(w, "guests");
-    vi_write_array(w, s->n_guests);
+    put_array_of(w, "guests", s->n_guests);
     for (unsigned i = 0; i < s->n_guests; i++)
         write_guest(s->d, w, &s->guest[i]);
 }
@@ -104,13 +100,12 @@ static void write_host(struct vi_writer *w, const struct protection_survey *s,
                                           [PROTECTION_ANSWERS] = "answers",
                                           [PROTECTION_OLDER] = "older version"};
     struct tally t = {0};
-    char id[VI_ID_TEXT];
     for (unsigned i = 0; i < s->n_guests; i++)
         if (vi_id_equal(&s->guest[i].host, &h->id))
             count(&t, &s->guest[i].is);
     vi_open_map(w);
     put_text(w, "host", net_member_name(s->d, &h->id));
-    put_text(w, "id", vi_id_format(&h->id, id));
+    put_id(w, "id", &h->id);
     put_text(w, "state", replies[h->reply]);
     if (h->reply == PROTECTION_ANSWERS)
         put_host(w, &h->is, &t);
@@ -132,8 +127,7 @@ void protection_write_status(struct daemon *d, struct vi_writer *w)
     struct tally t = {0};
     for (unsigned pos = 0; protect_report_next(d, &pos, &r);)
         count(&t, &r);
-    vi_write_str(w, "protection");
-    vi_open_map(w);
+    put_map(w, "protection");
     put_uint(w, "environments", protected_envs(d));
     put_host(w, &h, &t);
     vi_close(w);
@@ -148,20 +142,16 @@ void protection_write_order(struct vi_writer *w, const struct env *e)
 
 void protection_write_missing(struct vi_writer *w, const struct protection_verdict *v)
 {
-    vi_write_str(w, "missing");
-    vi_write_array(w, v->n_missing);
-    for (unsigned i = 0; i < v->n_missing; i++)
-        vi_write_str(w, v->missing[i]);
+    put_texts(w, "missing", v->missing, v->n_missing);
 }
 
 static void write_env(struct vi_writer *w, const struct protection_survey *s, const struct env *e)
 {
     struct protection_verdict v;
-    char id[VI_ID_TEXT];
     protection_judge(s, e, &v);
     vi_open_map(w);
     put_text(w, "name", e->def.name);
-    put_text(w, "id", vi_id_format(&e->def.id, id));
+    put_id(w, "id", &e->def.id);
     protection_write_order(w, e);
     put_text(w, "state", v.state);
     put_bool(w, "holds", v.holds);
@@ -178,14 +168,12 @@ void protection_write(struct vi_writer *w, const struct protection_survey *s)
 {
     const struct env *named = envs_by_id(s->d, &s->env);
     vi_open_map(w);
-    vi_write_str(w, "environments");
-    vi_write_array(w, named ? 1 : protected_envs(s->d));
+    put_array_of(w, "environments", named ? 1 : protected_envs(s->d));
     for (unsigned i = 0; i < envs_places(s->d); i++)
         if (named ? envs_at(s->d, i) == named : envs_at(s->d, i)->protection.on)
             write_env(w, s, envs_at(s->d, i));
     protection_write_guests(w, s);
-    vi_write_str(w, "hosts");
-    vi_write_array(w, s->n_hosts);
+    put_array_of(w, "hosts", s->n_hosts);
     for (unsigned i = 0; i < s->n_hosts; i++)
         write_host(w, s, &s->host[i]);
     put_uint(w, "unasked", s->unasked);

@@ -15,8 +15,7 @@
 
 static void write_hypervisor(struct daemon *d, struct vi_writer *w)
 {
-    vi_write_str(w, "hypervisor");
-    vi_open_map(w);
+    put_map(w, "hypervisor");
     put_text(w, "state", host_witness_only(d) || !host_guests_unknown(d) ? "there" : "not there");
     if (host_witness_only(d)) {
         put_text(w, "kind", "none");
@@ -31,8 +30,7 @@ static void write_hypervisor(struct daemon *d, struct vi_writer *w)
 static void write_mesh(struct daemon *d, struct vi_writer *w)
 {
     const struct mesh_counters *n = mesh_counters(mesh_io_core(d->mesh));
-    vi_write_str(w, "mesh");
-    vi_open_map(w);
+    put_map(w, "mesh");
     put_uint(w, "handshakes_done", n->handshakes_done);
     put_uint(w, "init_computed", n->init_computed);
     put_uint(w, "response_computed", n->response_computed);
@@ -46,8 +44,7 @@ static void write_mesh(struct daemon *d, struct vi_writer *w)
 /* The warnings again, each with what it means for guests and what to do. */
 static void write_findings(struct daemon *d, struct vi_writer *w, unsigned n)
 {
-    vi_write_str(w, "findings");
-    vi_write_array(w, n);
+    put_array_of(w, "findings", n);
     for (unsigned i = 0; i < WARNINGS; i++) {
         const struct advice *a = doctor_advice(daemon_warning_name(i));
         if (!daemon_warning(d, i)[0])
@@ -64,7 +61,6 @@ static void write_findings(struct daemon *d, struct vi_writer *w, unsigned n)
 
 void answers_do_status(struct daemon *d, struct rpc_call *call)
 {
-    char id[VI_ID_TEXT];
     unsigned warnings = 0, n_guests = 0;
     for (unsigned i = 0; i < WARNINGS; i++)
         warnings += daemon_warning(d, i)[0] != 0;
@@ -73,7 +69,7 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "version", violin_version());
     put_text(w, "host", d->me.name);
-    put_text(w, "peer", vi_id_format(&d->me.id, id));
+    put_id(w, "peer", &d->me.id);
     put_text(w, "domain", d->me.cert.domain);
     put_text(w, "mode", d->cfg.mode);
     policy_placement_write(d, w);
@@ -95,8 +91,7 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
     put_uint(w, "suggestions", answers_todo_count(d));
     write_mesh(d, w);
     protection_write_status(d, w);
-    vi_write_str(w, "warnings");
-    vi_write_array(w, warnings);
+    put_array_of(w, "warnings", warnings);
     for (unsigned i = 0; i < WARNINGS; i++)
         if (daemon_warning(d, i)[0])
             vi_write_str(w, daemon_warning(d, i));

@@ -110,8 +110,7 @@ void answers_do_todo(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", d->me.name);
     put_text(w, "mode", host_paused(d) ? "paused" : d->cfg.mode);
-    vi_write_str(w, "suggestions");
-    vi_write_array(w, answers_todo_count(d));
+    put_array_of(w, "suggestions", answers_todo_count(d));
     (void)of_guests(d, w);
     (void)of_envs(d, w);
     rpc_end(call);

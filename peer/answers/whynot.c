@@ -170,15 +170,6 @@ struct asking {
     struct places_fit fit;
 };
 
-static void write_reasons(struct vi_writer *w, const char *key, char (*list)[POLICY_REASON],
-                          unsigned n)
-{
-    vi_write_str(w, key);
-    vi_write_array(w, n);
-    for (unsigned i = 0; i < n; i++)
-        vi_write_str(w, list[i]);
-}
-
 static void answer(struct asking *q, const struct whynot_answer *a, const char *silent)
 {
     struct daemon *d = q->d;
@@ -196,18 +187,13 @@ static void answer(struct asking *q, const struct whynot_answer *a, const char *
     put_text(w, "on", net_member_name(d, &q->peer));
     put_number(w, "needs_mib", (double)q->needs.kb / 1024);
     put_number(w, "needs_pct", q->needs.pct);
-    write_reasons(w, "here", here, n);
+    put_texts(w, "here", here, n);
     if (g)
         answers_write_pace(d, w, g, &q->peer);
-    if (silent)
-        put_text(w, "silent", silent);
-    if (q->fit.cost[0])
-        put_text(w, "cost", q->fit.cost);
+    put_text_if_any(w, "silent", silent);
+    put_text_if_any(w, "cost", q->fit.cost);
     if (a) {
-        vi_write_str(w, "there");
-        vi_write_array(w, a->n);
-        for (unsigned i = 0; i < a->n; i++)
-            vi_write_str(w, a->reason[i]);
+        put_texts(w, "there", a->reason, a->n);
         put_bool(w, "ordered", a->ordered || a->n == 0);
         put_bool(w, "observes", a->observes);
         put_bool(w, "paused", a->paused);

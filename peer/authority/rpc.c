@@ -20,20 +20,18 @@ static const char *issuer_of(struct daemon *d, const struct cert *c)
 static void write_authorities(const struct daemon *d, struct vi_writer *w)
 {
     const struct trust *t = d->keyring->trust;
-    char id[VI_ID_TEXT];
     struct vi_id a;
     uint32_t n = t->n_former;
     for (unsigned i = 0; i < TRUST_MAX; i++)
         n += !strcmp(t->slot[i].domain, t->domain);
-    vi_write_str(w, "authorities");
-    vi_write_array(w, n);
+    put_array_of(w, "authorities", n);
     for (unsigned i = 0; i < TRUST_MAX; i++) {
         bool ends = t->until[i] != VI_NEVER;
         if (strcmp(t->slot[i].domain, t->domain))
             continue;
         cert_authority_id(&a, t->slot[i].authority);
         vi_open_map(w);
-        put_text(w, "id", vi_id_format(&a, id));
+        put_id(w, "id", &a);
         put_text(w, "state", i == 0 ? "newest" : "trusted");
         if (ends)
             put_number(w, "until", (double)t->until[i] / 1e6);
@@ -42,7 +40,7 @@ static void write_authorities(const struct daemon *d, struct vi_writer *w)
     for (unsigned i = 0; i < t->n_former; i++) {
         cert_authority_id(&a, t->former[i].authority);
         vi_open_map(w);
-        put_text(w, "id", vi_id_format(&a, id));
+        put_id(w, "id", &a);
         put_text(w, "state", "retired");
         vi_close(w);
     }
@@ -53,19 +51,19 @@ void authority_do_cert(struct daemon *d, struct rpc_call *call)
     const struct cert *c = &d->me.cert;
     vi_time wall = vi_clock_wall();
     uint32_t caps = keyring_caps(d->keyring, d->me.ed_pk, wall);
-    char id[VI_ID_TEXT], text[CAPS_TEXT];
+    char text[CAPS_TEXT];
     uint8_t secret[64];
     bool here = authority_authority(d, secret), trouble = d->authority->trouble[0] != 0;
     sodium_memzero(secret, sizeof secret);
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", c->host);
     put_text(w, "domain", c->domain);
-    put_text(w, "peer", vi_id_format(&d->me.id, id));
+    put_id(w, "peer", &d->me.id);
     put_text(w, "state",
              keyring_revoked(d->keyring, &d->me.id) ? "revoked"
              : wall - CERT_SKEW > c->not_after      ? "expired"
                                                     : "good");
-    put_text(w, "authority", vi_id_format(&c->authority, id));
+    put_id(w, "authority", &c->authority);
     put_text(w, "issued_by", issuer_of(d, c));
     put_number(w, "not_before", (double)c->not_before / 1e6);
     put_number(w, "not_after", (double)c->not_after / 1e6);
@@ -93,14 +91,13 @@ void authority_do_cert_renew(struct daemon *d, struct rpc_call *call)
 
 static void answer_peer(struct rpc_call *call, int err, const char *why, const struct vi_id *peer)
 {
-    char id[VI_ID_TEXT];
     if (err) {
         rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
         return;
     }
 
     struct vi_writer *w = rpc_begin_map(call);
-    put_text(w, "peer", vi_id_format(peer, id));
+    put_id(w, "peer", peer);
     rpc_end(call);
 }
 
@@ -119,19 +116,16 @@ void authority_do_revoke(struct daemon *d, struct rpc_call *call)
 void authority_do_revocations(struct daemon *d, struct rpc_call *call)
 {
     const struct blocklist *b = &d->keyring->revoked;
-    char id[VI_ID_TEXT];
     struct vi_writer *w = rpc_begin(call);
     vi_write_array(w, b->n);
     for (unsigned i = 0; i < b->n; i++) {
         const struct revocation *r = &b->e[i].r;
         vi_open_map(w);
-        put_text(w, "peer", vi_id_format(&b->e[i].peer, id));
-        if (r->host[0])
-            put_text(w, "host", r->host);
+        put_id(w, "peer", &b->e[i].peer);
+        put_text_if_any(w, "host", r->host);
         put_number(w, "at", (double)r->at / 1e6);
         put_text(w, "by", authority_issuer(d, r->delegated, &r->by));
-        if (r->why[0])
-            put_text(w, "why", r->why);
+        put_text_if_any(w, "why", r->why);
         vi_close(w);
     }
     rpc_end(call);

@@ -10,17 +10,15 @@
 static void answer(struct backup_job *j, struct rpc_call *call)
 {
     const struct hv_description *g = &j->m.guest;
-    char id[VI_UUID_TEXT];
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", g->name);
-    put_text(w, "uuid", vi_uuid_format(&g->uuid, id));
+    put_uuid(w, "uuid", &g->uuid);
     put_text(w, "environment", j->m.environment);
     put_text(w, "host", j->d->me.name);
-    put_text(w, "host_id", vi_id_format(&j->d->me.id, id));
+    put_id(w, "host_id", &j->d->me.id);
     put_bool(w, "new", j->is_new);
-    vi_write_str(w, "disks");
-    vi_write_array(w, j->m.disks.n);
+    put_array_of(w, "disks", j->m.disks.n);
     for (unsigned i = 0; i < j->m.disks.n; i++)
         vi_write_str(w, j->m.disks.disk[i].name);
     rpc_end(call);

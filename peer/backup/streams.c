@@ -122,7 +122,6 @@ void backup_do_stream(struct daemon *d, struct rpc_call *call)
 {
     struct backup_job *j = NULL;
     struct vi_id stream, to;
-    char id[VI_ID_TEXT];
     if (!backup_param_id(call, "stream", true, &stream) || !backup_param_id(call, "to", false, &to))
         return;
 
@@ -134,7 +133,7 @@ void backup_do_stream(struct daemon *d, struct rpc_call *call)
         return;
 
     struct vi_writer *w = rpc_begin_map(call);
-    put_text(w, "host_id", vi_id_format(&d->me.id, id));
+    put_id(w, "host_id", &d->me.id);
     int fd = rpc_end_and_take(call);
     if (fd < 0)
         return;

@@ -96,19 +96,16 @@ void event_write(struct vi_writer *w, const struct event *ev)
     put_uint(w, "seq", ev->seq);
     put_number(w, "at", (double)ev->wall / 1e6);
     put_text(w, "kind", ev->kind);
-    if (ev->subject[0])
-        put_text(w, "subject", ev->subject);
+    put_text_if_any(w, "subject", ev->subject);
     put_text(w, "text", ev->text);
 
-    vi_write_str(w, "numbers");
-    vi_open_map(w);
+    put_map(w, "numbers");
     for (unsigned i = 0; i < ev->n_numbers; i++)
         put_number(w, ev->numbers[i].name, ev->numbers[i].value);
     vi_close(w);
 
     if (ev->words_len) {
-        vi_write_str(w, "words");
-        vi_open_map(w);
+        put_map(w, "words");
         for (unsigned at = 0; at < ev->words_len; at += (unsigned)strlen(ev->words + at) + 1)
             vi_write_str(w, ev->words + at);
         vi_close(w);

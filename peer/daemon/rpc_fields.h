@@ -32,6 +32,23 @@ static inline void put_bool(struct vi_writer *w, const char *key, bool v)
     vi_write_bool(w, v);
 }
 
+void put_id(struct vi_writer *w, const char *key, const struct vi_id *id);
+void put_uuid(struct vi_writer *w, const char *key, const struct vi_id *id);
+
+/* These leave the field out if the value is false, NULL or "". */
+void put_flag(struct vi_writer *w, const char *key, bool v);
+void put_text_if_any(struct vi_writer *w, const char *key, const char *v);
+
+/* These open the field's value, which has all that is written until vi_close(). */
+void put_map(struct vi_writer *w, const char *key);
+void put_array(struct vi_writer *w, const char *key);
+/* n values follow, and nothing is closed. */
+void put_array_of(struct vi_writer *w, const char *key, uint32_t n);
+/* The first n texts of an array such as `char name[8][64]`. */
+#define put_texts(w, key, texts, n)                                                                \
+    put_text_rows(w, key, (const char *)(texts), sizeof(texts)[0], n)
+void put_text_rows(struct vi_writer *w, const char *key, const char *first, size_t row, uint32_t n);
+
 /* Sets the reader to a parameter's value, or to an error if the map can't be read. False: the call
  * has no such parameter. */
 bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *value);

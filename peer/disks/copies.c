@@ -35,8 +35,7 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
 static void write_copies(struct disk_copies *q, struct vi_writer *w)
 {
     char state[200];
-    vi_write_str(w, "copies");
-    vi_open_array(w);
+    put_array(w, "copies");
     for (unsigned i = 0; i < q->roll.n; i++) {
         const struct diskcopy *c = &q->copy[i];
         if (!q->roll.host[i].answered || !c->here)
@@ -46,8 +45,7 @@ static void write_copies(struct disk_copies *q, struct vi_writer *w)
         put_text(w, "state", disks_kind_text(c->kind, c->since, false, state, sizeof state));
         put_uint(w, "generation", c->generation);
         put_number(w, "since", (double)c->since);
-        if (c->displaced)
-            put_bool(w, "displaced", true);
+        put_flag(w, "displaced", c->displaced);
         vi_close(w);
     }
     vi_close(w);

@@ -121,7 +121,6 @@ static void create(struct order *o)
 {
     struct disks *all = host_disks(o->d)->ops;
     struct disk_making *m = making_place(o->d);
-    char id[VI_ID_TEXT];
     int err = m ? 0 : VI_EFULL;
     if (m) {
         memset(m, 0, sizeof *m);
@@ -144,7 +143,7 @@ static void create(struct order *o)
     }
 
     struct vi_writer *w = rpc_begin_map(o->call);
-    put_text(w, "id", vi_id_format(&m->id, id));
+    put_id(w, "id", &m->id);
     rpc_end(o->call);
     free(o);
 }

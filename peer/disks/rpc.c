@@ -206,22 +206,20 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
 
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k)
 {
-    char id[VI_ID_TEXT], state[200 + DISK_PATH], user[HV_NAME_MAX + 32];
+    char state[200 + DISK_PATH], user[HV_NAME_MAX + 32];
     put_text(w, "name", k->record.name);
-    put_text(w, "id", vi_id_format(&k->record.id, id));
+    put_id(w, "id", &k->record.id);
     put_uint(w, "size", k->record.sectors * 512);
     put_text(w, "kind", disk_kind_name(k->record.kind));
     put_text(w, "state", disks_state(d, k, state, sizeof state));
     put_uint(w, "generation", k->record.generation);
     put_bool(w, "busy", k->busy);
-    if (k->device[0])
-        put_text(w, "device", k->device);
-    if (k->record.below[0])
-        put_text(w, "adopted", k->record.below);
+    put_text_if_any(w, "device", k->device);
+    put_text_if_any(w, "adopted", k->record.below);
     if (disk_is_at_home(&k->record))
         put_text(w, "storage", home_kind_name(k->record.home.kind));
     if (!vi_id_is_zero(&k->record.by) && k->record.kind == DISK_OLD)
-        put_text(w, "handover", vi_id_format(&k->record.by, id));
+        put_id(w, "handover", &k->record.by);
     if (k->since > 0)
         put_number(w, "since", (double)k->since);
     if (disks_user(d, &k->record.id, user, sizeof user)[0])
@@ -234,8 +232,7 @@ static void answer_list(struct daemon *d, struct rpc_call *call)
     uint64_t promised = host_disk_room_promised(d, NULL);
     struct vi_writer *w = rpc_begin_map(call);
     put_uint(w, "room", all->known && all->room > promised ? (all->room - promised) * 512 : 0);
-    vi_write_str(w, "disks");
-    vi_write_array(w, all->n);
+    put_array_of(w, "disks", all->n);
     for (unsigned i = 0; i < all->n; i++) {
         vi_open_map(w);
         disks_write(d, w, &all->disk[i]);

@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/move_words.h"
 #include "peer/daemon/rpc_fields.h"
+#include "peer/envs/named.h"
 
 static const char *domain_name(struct daemon *d, const struct vi_id *id)
 {
@@ -52,16 +53,14 @@ static const char *guest_name(struct daemon *d, const struct vi_id *guest)
 
 static void write_guests(struct daemon *d, struct vi_writer *w, const struct envmove_view *v)
 {
-    char uuid[VI_UUID_TEXT];
-    vi_write_str(w, "guests");
-    vi_write_array(w, v->n);
+    put_array_of(w, "guests", v->n);
     for (unsigned i = 0; i < v->n; i++) {
         const char *name = guest_name(d, &v->guest[i].uuid);
         bool to = !vi_id_is_zero(&v->guest[i].to);
         vi_open_map(w);
         if (name)
             put_text(w, "name", name);
-        put_text(w, "uuid", vi_uuid_format(&v->guest[i].uuid, uuid));
+        put_uuid(w, "uuid", &v->guest[i].uuid);
         put_text(w, "from", net_member_name(d, &v->guest[i].from));
         if (to)
             put_text(w, "to", net_member_name(d, &v->guest[i].to));
@@ -85,10 +84,9 @@ static void write_move(struct daemon *d, struct vi_writer *w, const struct envmo
     /* A grant is kept for ten minutes after its end, in the phase that it had. */
     const char *phase = v->over && v->part == ENVMOVE_GRANT ? "over" : envmove_phase_text(v->phase);
     const struct env *e = envs_by_id(d, &v->env);
-    char id[VI_ID_TEXT];
     bool domain = v->part != ENVMOVE_LEASE;
     vi_open_map(w);
-    put_text(w, "id", vi_id_format(&v->id, id));
+    put_id(w, "id", &v->id);
     if (e)
         put_text(w, "environment", e->def.name);
     put_text(w, "part", parts[v->part]);
@@ -142,8 +140,7 @@ void envmove_counts(struct daemon *d, struct vi_writer *w)
         n[v.part] += !v.over;
         split += v.phase == LEAD_SPLIT;
     }
-    vi_write_str(w, "env_moves");
-    vi_open_map(w);
+    put_map(w, "env_moves");
     put_uint(w, "leading", n[ENVMOVE_LEAD]);
     put_uint(w, "asked", n[ENVMOVE_ROOM]);
     put_uint(w, "granted", n[ENVMOVE_GRANT]);
@@ -157,18 +154,9 @@ void envmove_counts(struct daemon *d, struct vi_writer *w)
 void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     vi_time offset = vi_clock_wall() - daemon_now();
-    vi_write_str(w, "allowed");
-    vi_write_array(w, e->def.n_allowed);
-    for (unsigned i = 0; i < e->def.n_allowed; i++)
-        vi_write_str(w, e->def.allowed[i]);
-    vi_write_str(w, "hosts");
-    vi_write_array(w, e->n_participants + (e->local_guests ? 1 : 0));
-    if (e->local_guests)
-        vi_write_str(w, d->me.name);
-    for (unsigned i = 0; i < e->n_participants; i++)
-        vi_write_str(w, net_member_name(d, &e->participants[i]));
-    vi_write_str(w, "decisions");
-    vi_open_array(w);
+    put_texts(w, "allowed", e->def.allowed, e->def.n_allowed);
+    envs_write_hosts(d, w, e);
+    put_array(w, "decisions");
     for (unsigned i = 0; i < ENVMOVE_NOTES; i++) { /* the newest first */
         const struct envmove_note *x =
             &d->envmove->note[(d->envmove->next_note + ENVMOVE_NOTES - 1 - i) % ENVMOVE_NOTES];
@@ -263,7 +251,7 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
 {
     static const char *const fields[] = {"phase", "over", "moved", "left", "of", "why"};
     struct vi_reader r;
-    char id[VI_ID_TEXT], full[120];
+    char full[120];
     snprintf(full, sizeof full,
              "too many moves are under way: at most %d environments can leave a domain at a time",
              ENVMOVE_LEADS);
@@ -290,7 +278,7 @@ static void answer(struct order *o, int err, const uint8_t *body, size_t len)
     }
 
     struct vi_writer *w = rpc_begin_map(o->call);
-    put_text(w, "id", vi_id_format(&o->move, id));
+    put_id(w, "id", &o->move);
     if (o->what == ENVMOVE_ASK_SHOW) {
         vi_reader_init(&r, body, len);
         (void)vi_read_array(&r, 6);

@@ -25,16 +25,14 @@ void ethernet_declared_write_env(struct daemon *d, struct vi_writer *w, const st
     if (!env_is_lan(&e->def))
         return;
 
-    vi_write_str(w, "lan");
-    vi_open_map(w);
+    put_map(w, "lan");
     put_text(w, "bridge", e->lan.bridge);
     put_text(w, "origin", net_member_name(d, &e->def.origin));
     put_text(w, "state", state_of(b, e));
     put_text(w, "why", b ? b->problem : "");
     if (b && !vi_id_is_zero(&b->carry.carrier))
         put_text(w, "carrier", net_member_name(d, &b->carry.carrier));
-    vi_write_str(w, "carries_for");
-    vi_open_array(w);
+    put_array(w, "carries_for");
     for (unsigned i = 0; b && i < b->carry.n; i++)
         if (carry_serves(&b->carry, &b->carry.host[i]))
             vi_write_str(w, net_member_name(d, &b->carry.host[i].id));

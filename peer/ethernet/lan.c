@@ -524,8 +524,7 @@ void ethernet_lan_write_env(struct daemon *d, struct vi_writer *w, const struct 
     static const char *const state[] = {"listening", "on", "held"};
     const struct lan *l = lan_of(d, &e->def.id);
     ethernet_declared_write_env(d, w, e);
-    vi_write_str(w, "attached");
-    vi_write_array(w, l ? 1 : 0);
+    put_array_of(w, "attached", l ? 1 : 0);
     if (!l)
         return;
     vi_open_map(w);

@@ -44,7 +44,6 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
 {
     const struct federation_limits *l = &f->trust.limits;
     bool rep = f->view.version != 0, fresh = f->heard && now - f->heard < FEDERATION_STALE;
-    char id[VI_ID_TEXT];
     struct vi_id a;
     unsigned here = 0;
     for (unsigned i = 0; i < d->federation->n_hosts; i++)
@@ -53,7 +52,7 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct fed
     vi_open_map(w);
     put_text(w, "domain", f->trust.with.domain);
     put_text(w, "state", state_of(f, now));
-    put_text(w, "authority", vi_id_format(&a, id));
+    put_id(w, "authority", &a);
     put_bool(w, "takes_guests", l->guests > 0);
     put_uint(w, "hosts_with_us", here);
     if (f->heard)
@@ -90,8 +89,7 @@ void federation_do_domains(struct daemon *d, struct rpc_call *call)
     if (rep)
         put_text(w, "representative",
                  vi_id_equal(rep, &d->me.id) ? d->me.name : net_member_name(d, rep));
-    vi_write_str(w, "domains");
-    vi_open_array(w);
+    put_array(w, "domains");
     for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
         if (d->federation->domain[i].used && !d->federation->domain[i].trust.withdrawn)
             write_domain(d, w, &d->federation->domain[i], now);
@@ -102,7 +100,7 @@ void federation_do_domains(struct daemon *d, struct rpc_call *call)
 void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
 {
     struct federation_card card;
-    char text[FEDERATION_CARD_TEXT], id[VI_ID_TEXT];
+    char text[FEDERATION_CARD_TEXT];
     struct vi_id a;
     uint64_t by_name = 0;
     if (!rpc_param_uint(call, "by_name", 1, &by_name))
@@ -117,13 +115,13 @@ void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "card", text);
     put_text(w, "domain", card.domain);
-    put_text(w, "authority", vi_id_format(&a, id));
+    put_id(w, "authority", &a);
     rpc_end(call);
 }
 
 void federation_do_federate(struct daemon *d, struct rpc_call *call)
 {
-    char text[2 * FEDERATION_CARD_TEXT], why[400] = "", id[VI_ID_TEXT];
+    char text[2 * FEDERATION_CARD_TEXT], why[400] = "";
     uint64_t guests = 0, memory = 0, cpu = 0;
     struct federation_limits limits;
     struct federation_card card;
@@ -149,7 +147,7 @@ void federation_do_federate(struct daemon *d, struct rpc_call *call)
     cert_authority_id(&a, card.authority);
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "domain", card.domain);
-    put_text(w, "authority", vi_id_format(&a, id));
+    put_id(w, "authority", &a);
     rpc_end(call);
 }
 

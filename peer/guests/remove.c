@@ -19,14 +19,12 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
                    bool removed)
 {
     struct hv_description desc;
-    char id[VI_UUID_TEXT];
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", g->name);
-    put_text(w, "uuid", vi_uuid_format(&g->uuid, id));
+    put_uuid(w, "uuid", &g->uuid);
     put_bool(w, "removed", removed);
-    vi_write_str(w, "disks");
-    vi_open_array(w);
+    put_array(w, "disks");
     for (unsigned i = 0, n = guest_described(g, &desc) ? desc.n_disks : 0; i < n; i++) {
         const struct disk_info *k =
             desc.disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &desc.disks[i].id) : NULL;
@@ -34,7 +32,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
             continue;
         vi_open_map(w);
         put_text(w, "name", k->record.name);
-        put_text(w, "id", vi_id_format(&k->record.id, id));
+        put_id(w, "id", &k->record.id);
         put_bool(w, "made_with", was_made_with(g, &k->record.id));
         vi_close(w);
     }

@@ -93,11 +93,10 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     const struct kept_guest *g = m->kept;
     const struct env *e = g ? envs_by_id(d, &g->is.env) : NULL;
     struct hv_description desc;
-    char uuid[VI_UUID_TEXT];
 
     vi_open_map(w);
     put_text(w, "name", m->name);
-    put_text(w, "uuid", vi_uuid_format(g ? &g->is.uuid : &m->listed->uuid, uuid));
+    put_uuid(w, "uuid", g ? &g->is.uuid : &m->listed->uuid);
     if (e)
         put_text(w, "environment", e->def.name);
     put_text(w, "state", state_of(d, m));
@@ -109,8 +108,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
         put_number(w, "boot_mib", MIB(desc.target_kb));
         put_text(w, "on_crash", guests_action_names[desc.on_crash]);
     }
-    if (g && g->starting && keeper_means_to_run(d->keeper, g))
-        put_bool(w, "starting", true);
+    put_flag(w, "starting", g && g->starting && keeper_means_to_run(d->keeper, g));
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
     vi_close(w);

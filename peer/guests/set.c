@@ -39,8 +39,7 @@ static void answer(struct setting *s)
     put_text(w, "name", s->name);
     put_bool(w, "made", s->made);
     put_bool(w, "off", !s->domid);
-    vi_write_str(w, "changes");
-    vi_write_array(w, s->n);
+    put_array_of(w, "changes", s->n);
     for (const struct change *c = s->change; c < s->change + s->n; c++) {
         vi_open_map(w);
         put_text(w, "setting", c->name);
@@ -49,8 +48,7 @@ static void answer(struct setting *s)
         else
             put_uint(w, "value", c->value);
         put_bool(w, "at_once", c->at_once);
-        if (c->why[0])
-            put_text(w, "why", c->why);
+        put_text_if_any(w, "why", c->why);
         vi_close(w);
     }
     rpc_end(s->call);

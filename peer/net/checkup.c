@@ -203,8 +203,7 @@ static void finish(void *state)
     put_text(w, "address", d->net->own_addr.family ? d->net->address : "");
     put_bool(w, "behind_nat", mesh_behind_nat(mesh_io_core(d->mesh)));
     put_uint(w, "unasked", r->unasked);
-    vi_write_str(w, "members");
-    vi_write_array(w, r->n);
+    put_array_of(w, "members", r->n);
     for (unsigned i = 0; i < r->n; i++)
         write_member(d, w, &r->asked[i]);
     rpc_end(r->call);

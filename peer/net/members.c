@@ -166,8 +166,7 @@ void net_write_standing(struct daemon *d, struct vi_writer *w)
     const struct gossip_counters *n = gossip_counters(d->gossip);
     struct gossip_gauges g;
     gossip_gauges(d->gossip, &g);
-    vi_write_str(w, "standing");
-    vi_open_map(w);
+    put_map(w, "standing");
     put_uint(w, "local_health", g.health);
     put_bool(w, "guarded", g.guarded);
     put_bool(w, "aside", g.aside);
@@ -195,8 +194,7 @@ void net_write_members_count(struct daemon *d, struct vi_writer *w)
         suspect += m.state == GOSSIP_SUSPECT;
         dead += m.state == GOSSIP_DEAD;
     }
-    vi_write_str(w, "members");
-    vi_open_map(w);
+    put_map(w, "members");
     put_uint(w, "alive", alive);
     put_uint(w, "suspect", suspect);
     put_uint(w, "dead", dead);

@@ -105,12 +105,12 @@ static void why_text(struct daemon *d, const struct mesh_path_info *p, bool know
 static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r, vi_time now)
 {
     struct mesh_path_info p;
-    char id[VI_ID_TEXT], text[MESH_ADDR_TEXT], why[160];
+    char text[MESH_ADDR_TEXT], why[160];
     bool known = mesh_path_find(mesh_io_core(d->mesh), &r->id, &p), loss = p.probes >= PROBES_FEW;
     bool retry = p.kind == MESH_PATH_RELAYED && p.retry != VI_NEVER && p.retry > now;
     why_text(d, &p, known, why, sizeof why);
     vi_open_map(w);
-    put_text(w, "id", vi_id_format(&r->id, id));
+    put_id(w, "id", &r->id);
     put_text(w, "name", r->name);
     if (r->state)
         put_text(w, "state", r->state);
@@ -125,12 +125,10 @@ static void write_row(struct daemon *d, struct vi_writer *w, const struct row *r
         put_number(w, "loss_pct", 100.0 * p.lost / p.probes);
     if (p.since)
         put_number(w, "since_s", (double)(now - p.since) / 1e6);
-    if (why[0])
-        put_text(w, "why", why);
+    put_text_if_any(w, "why", why);
     if (retry)
         put_number(w, "direct_tried_in_s", (double)(p.retry - now) / 1e6);
-    if (r->handshaking)
-        put_bool(w, "handshaking", true);
+    put_flag(w, "handshaking", r->handshaking);
     vi_close(w);
 }
 

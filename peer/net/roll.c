@@ -26,8 +26,7 @@ void roll_add_others(struct roll *r, const struct daemon *d)
 
 void roll_write_missing(struct vi_writer *w, const struct roll *r)
 {
-    vi_write_str(w, "silent");
-    vi_open_array(w);
+    put_array(w, "silent");
     for (unsigned i = 0; i < r->n; i++)
         if (!r->host[i].answered)
             vi_write_str(w, r->host[i].name);

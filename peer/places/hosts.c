@@ -314,8 +314,7 @@ int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
 
 void places_write_missing(struct vi_writer *w, const struct places_hosts *v)
 {
-    vi_write_str(w, "silent");
-    vi_open_array(w);
+    put_array(w, "silent");
     for (unsigned i = 0; i < v->n; i++)
         if (!v->view[i].known)
             vi_write_str(w, v->view[i].name);

@@ -43,16 +43,14 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct env 
 void places_rules_write(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     put_uint(w, "priority", e->priority);
-    vi_write_str(w, "rules");
-    vi_write_array(w, e->n_rules);
+    put_array_of(w, "rules", e->n_rules);
     for (unsigned i = 0; i < e->n_rules; i++) {
         const struct policy_rule *r = &e->rule[i];
         bool host = r->kind == POLICY_RULE_PIN || r->kind == POLICY_RULE_NEVER;
         vi_open_map(w);
         put_uint(w, "number", r->number);
         put_text(w, "kind", policy_rule_kind_text(r->kind));
-        vi_write_str(w, "guests");
-        vi_write_array(w, r->n);
+        put_array_of(w, "guests", r->n);
         for (unsigned k = 0; k < r->n; k++)
             write_guest(d, w, e, r->guest[k]);
         if (host)

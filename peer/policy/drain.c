@@ -207,8 +207,7 @@ void policy_drain_write(struct daemon *d, struct vi_writer *w)
 
 static void write_list(struct vi_writer *w, const char *key, const struct drainword *x)
 {
-    vi_write_str(w, key);
-    vi_write_array(w, x->n);
+    put_array_of(w, key, x->n);
     for (unsigned i = 0; i < x->n; i++) {
         vi_open_map(w);
         put_text(w, "name", x->guest[i].name);
@@ -228,8 +227,7 @@ static void answer(struct rpc_call *call, const char *host, const struct drainwo
     put_bool(w, "within", x->within);
     if (x->deadline_s)
         put_number(w, "deadline", (double)x->deadline_s);
-    if (x->stuck)
-        put_bool(w, "stuck", true);
+    put_flag(w, "stuck", x->stuck);
     put_uint(w, "guests_here", x->guests);
     write_list(w, "guests", x);
     if (left) {

@@ -17,8 +17,7 @@ void policy_io_write(struct vi_writer *w, const struct policy_load *l)
     put_number(w, "disk_busy_pct", round(100 * io->used[IO_DISK]));
     if (!policy_saturated(l))
         return;
-    vi_write_str(w, "saturated");
-    vi_write_array(w, (unsigned)uplink + io->saturated[IO_DISK]);
+    put_array_of(w, "saturated", (unsigned)uplink + io->saturated[IO_DISK]);
     if (uplink)
         vi_write_str(w, "uplink");
     if (io->saturated[IO_DISK])

@@ -7,14 +7,12 @@ static void write_one(struct vi_writer *w, const struct obstacle *o)
 {
     vi_open_map(w);
     put_text(w, "what", o->what);
-    if (o->remedy[0])
-        put_text(w, "remedy", o->remedy);
+    put_text_if_any(w, "remedy", o->remedy);
     if (o->setting[0]) {
         put_text(w, "setting", o->setting);
         put_text(w, "value", o->value);
     }
-    if (o->elsewhere)
-        put_bool(w, "elsewhere", true);
+    put_flag(w, "elsewhere", o->elsewhere);
     vi_close(w);
 }
 
@@ -27,8 +25,7 @@ void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct 
         obstacles_add(&all, "take its name out of `pinned`",
                       "it is pinned by the configuration of this host");
 
-    vi_write_str(w, "obstacles");
-    vi_open_array(w);
+    put_array(w, "obstacles");
     for (unsigned i = 0; obstacles_at(&all, i, &o); i++)
         write_one(w, &o);
     vi_close(w);

@@ -578,8 +578,7 @@ void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi
     put_text(w, "placement", l.packs ? "pack" : "balance");
     if (!l.draining && !l.paused)
         return;
-    vi_write_str(w, "ordered");
-    vi_write_array(w, l.draining && l.paused ? 2 : 1);
+    put_array_of(w, "ordered", l.draining && l.paused ? 2 : 1);
     if (l.draining)
         vi_write_str(w, l.drained ? "drained" : "draining");
     if (l.paused)
@@ -608,10 +607,9 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     bool known = policy_view(d->policy, daemon_now(), &g->uuid, &v);
     bool cpu = known && v.measured, memory = known && v.fresh_report,
          aged = known && v.report_age != VI_NEVER;
-    char uuid[VI_UUID_TEXT];
     vi_open_map(w);
     put_text(w, "name", g->name);
-    put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
+    put_uuid(w, "uuid", &g->uuid);
     if (e)
         put_text(w, "environment", e->def.name);
     put_text(w, "state", g->incoming ? "incoming" : hv_state_name(g->state));
@@ -640,8 +638,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
         put_number(w, "memory_utilisation", v.memory_utilisation);
     }
     policy_write_balloon(d, w, g);
-    if (known && v.stuck)
-        put_bool(w, "balloon_stuck", true);
+    put_flag(w, "balloon_stuck", known && v.stuck);
     if (aged)
         put_number(w, "report_age_s", (double)v.report_age / 1e6);
     vi_close(w);

@@ -263,8 +263,7 @@ void power_do_leave(struct daemon *d, struct rpc_call *call)
     put_text(w, "host", d->me.name);
     put_bool(w, "clear", is_clear(d, here) && !any_is_being_removed(d, now) && !needed);
     put_bool(w, "over", now >= d->power->time.until);
-    vi_write_str(w, "guests");
-    vi_write_array(w, here);
+    put_array_of(w, "guests", here);
 
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct hv_guest *g = &host_guests(d)->guest[i];

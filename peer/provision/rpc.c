@@ -311,9 +311,8 @@ static bool read_params(struct making *m)
 
 static void answer_job(struct rpc_call *call, const struct vi_id *id)
 {
-    char text[VI_ID_TEXT];
     struct vi_writer *w = rpc_begin_map(call);
-    put_text(w, "job", vi_id_format(id, text));
+    put_id(w, "job", id);
     rpc_end(call);
 }
 

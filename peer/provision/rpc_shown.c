@@ -66,11 +66,11 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     const struct env_closing *c = provision_closing(d, &v->id);
     bool waits = v->over && c && !c->over, failed = v->err || (c && c->over && c->err);
     const struct env *e = envs_by_id(d, &v->env);
-    char id[VI_ID_TEXT], unsure[PROVISION_WHY];
+    char unsure[PROVISION_WHY];
     vi_open_map(w);
     put_uint(w, "elsewhere", away);
     put_text(w, "where", where);
-    put_text(w, "id", vi_id_format(&v->id, id));
+    put_id(w, "id", &v->id);
     put_text(w, "environment", v->env_name);
     put_text(w, "kind", kind_word(v->kind));
     put_text(w, "phase", waits ? "closing" : v->over && failed ? "failed" : v->phase);
@@ -83,8 +83,7 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
         provision_unsure(d, e, unsure, sizeof unsure))
         put_text(w, "unsure", unsure);
     if (guests) {
-        vi_write_str(w, "guests");
-        vi_write_array(w, v->n);
+        put_array_of(w, "guests", v->n);
         for (unsigned i = 0; i < v->n; i++)
             write_item(d, w, v, &v->item[i]);
     }
@@ -123,8 +122,7 @@ void provision_write_env(struct daemon *d, struct vi_writer *w, const struct env
 {
     struct provision_guest_view v;
     unsigned pos = 0;
-    vi_write_str(w, "kept");
-    vi_open_array(w);
+    put_array(w, "kept");
     while (provision_guest_next(d->provision->core, &pos, &v)) {
         if (!vi_id_equal(&v.env, &e->def.id))
             continue;

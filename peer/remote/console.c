@@ -19,7 +19,6 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
 {
     struct opening *o = arg;
     struct vi_id ticket;
-    char text[VI_ID_TEXT];
 
     if (err) {
         rpc_error(o->call, err, "the %s of %s on %s can't be opened: %s",
@@ -27,7 +26,7 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
                   detail[0] ? detail : vi_strerror(err));
     } else if (remote_tunnel_offer(o->d, o->call, fd, &ticket)) {
         struct vi_writer *w = rpc_begin_map(o->call);
-        put_text(w, "ticket", vi_id_format(&ticket, text));
+        put_id(w, "ticket", &ticket);
         if (!o->screen)
             put_uint(w, "position", position);
         rpc_end(o->call);

@@ -18,8 +18,7 @@ static void write_addresses(struct vi_writer *w, const struct roster_entry *e)
     static const uint8_t v4[12] = {[10] = 0xff, 0xff};
     char text[INET6_ADDRSTRLEN];
 
-    vi_write_str(w, "addresses");
-    vi_write_array(w, e->n_ips);
+    put_array_of(w, "addresses", e->n_ips);
     for (unsigned i = 0; i < e->n_ips; i++) {
         size_t skip = memcmp(e->ip[i], v4, sizeof v4) ? 0 : sizeof v4;
         vi_write_str(w, inet_ntop(skip ? AF_INET : AF_INET6, e->ip[i] + skip, text, sizeof text));
@@ -30,14 +29,13 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
 {
     const struct env *env = envs_by_id(r->arg, &row->is.env);
     const struct vi_id *host = &r->host[row->host].id;
-    char id[VI_UUID_TEXT];
 
     vi_open_map(w);
     put_text(w, "name", row->is.name);
-    put_text(w, "uuid", vi_uuid_format(&row->is.id, id));
+    put_uuid(w, "uuid", &row->is.id);
     put_text(w, "host", net_member_name(r->arg, host));
     if (r->question.name[0]) {
-        put_text(w, "host_id", vi_id_format(host, id));
+        put_id(w, "host_id", host);
         put_bool(w, "here", vi_id_equal(host, &r->self));
     }
     put_text(w, "state", row->is.state);
@@ -65,8 +63,7 @@ static void write_missing(struct vi_writer *w, const struct roster *r)
 {
     char name[CERT_NAME_MAX + 1];
 
-    vi_write_str(w, "missing");
-    vi_open_array(w);
+    put_array(w, "missing");
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
         if (h->reply == ROSTER_ANSWERS)
             continue;

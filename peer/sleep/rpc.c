@@ -52,17 +52,16 @@ void sleep_write_member(struct daemon *d, struct vi_writer *w, const struct goss
 {
     const struct sleep_host *h = sleep_host_of(d->sleep->core, &m->id);
     vi_time since = vi_clock_wall() / VI_SEC - h->note.since_s;
-    char id[VI_ID_TEXT], reason[120];
+    char reason[120];
 
     vi_open_map(w);
-    put_text(w, "id", vi_id_format(&m->id, id));
+    put_id(w, "id", &m->id);
     put_text(w, "name", m->name);
     put_text(w, "state", "asleep");
     put_uint(w, "incarnation", m->incarnation);
     put_bool(w, "self", false);
     put_text(w, "reason", reason_of(h, reason, sizeof reason));
-    vi_write_str(w, "sleep");
-    vi_open_map(w);
+    put_map(w, "sleep");
     put_number(w, "since", h->note.since_s);
     put_number(w, "for_s", since > 0 ? (double)since : 0);
     put_bool(w, "waking", h->called != SLEEP_NO_CALL);
@@ -89,8 +88,7 @@ void sleep_status_write(struct daemon *d, struct vi_writer *w)
     if (!strcmp(d->cfg.sleep, "off") && !count_asleep(d))
         return;
 
-    vi_write_str(w, "sleep");
-    vi_open_map(w);
+    put_map(w, "sleep");
     put_text(w, "by", d->cfg.sleep);
     put_text(w, "awake_because", needed ? needed : sleep_why_awake(d->sleep->core, daemon_now()));
     put_uint(w, "asleep", count_asleep(d));

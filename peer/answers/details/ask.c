@@ -42,9 +42,8 @@ static void write_step(struct vi_writer *w, const struct load_step *s)
 
 static void write_guest(struct vi_writer *w, const struct details_guest *g)
 {
-    char uuid[VI_UUID_TEXT];
     vi_open_map(w);
-    put_text(w, "uuid", vi_uuid_format(&g->uuid, uuid));
+    put_uuid(w, "uuid", &g->uuid);
     put_uint(w, "vcpus", g->vcpus);
     if (g->started_here)
         put_uint(w, "uptime_s", g->uptime_s);
@@ -55,12 +54,10 @@ static void write_guest(struct vi_writer *w, const struct details_guest *g)
     if (g->disks_kb)
         put_uint(w, "disks_mib", g->disks_kb / 1024);
 
-    vi_write_str(w, "macs");
-    vi_write_array(w, g->n_macs);
+    put_array_of(w, "macs", g->n_macs);
     for (unsigned i = 0; i < g->n_macs; i++)
         answers_write_mac(w, g->mac[i]);
-    vi_write_str(w, "addresses");
-    vi_write_array(w, g->n_addresses);
+    put_array_of(w, "addresses", g->n_addresses);
     for (unsigned i = 0; i < g->n_addresses; i++)
         answers_write_ip(w, g->address[i]);
     vi_close(w);
@@ -69,8 +66,7 @@ static void write_guest(struct vi_writer *w, const struct details_guest *g)
 static void write_list(struct vi_writer *w, const struct told *h, bool guests)
 {
     struct details_page p;
-    vi_write_str(w, guests ? "guests" : "load");
-    vi_open_array(w);
+    put_array(w, guests ? "guests" : "load");
     for (unsigned i = 0; i < h->n; i++) {
         (void)details_page_decode(&p, h->page[i].bytes, h->page[i].len); /* as before */
         for (unsigned k = 0; guests && k < p.n_guests; k++)
@@ -83,12 +79,10 @@ static void write_list(struct vi_writer *w, const struct told *h, bool guests)
 
 static void write_host(struct vi_writer *w, const struct roll_host *who, const struct told *h)
 {
-    char id[VI_ID_TEXT];
     vi_open_map(w);
     put_text(w, "host", who->name);
-    put_text(w, "id", vi_id_format(&who->id, id));
-    if (h->next)
-        put_bool(w, "more", true);
+    put_id(w, "id", &who->id);
+    put_flag(w, "more", h->next);
     write_list(w, h, false);
     write_list(w, h, true);
     vi_close(w);
@@ -100,8 +94,7 @@ static void answer_client(void *state)
 
     struct vi_writer *w = rpc_begin_map(q->call);
     put_uint(w, "step_s", LOAD_STEP_S);
-    vi_write_str(w, "hosts");
-    vi_open_array(w);
+    put_array(w, "hosts");
     for (unsigned i = 0; i < q->roll.n; i++)
         if (q->roll.host[i].answered)
             write_host(w, &q->roll.host[i], &q->told[i]);
