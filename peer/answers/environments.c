@@ -137,9 +137,7 @@ void answers_do_env_limit(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "bandwidth_mib_s", ENV_BANDWIDTH_MAX, &bandwidth))
         return;
     err = envs_limit(d, name, (unsigned)bandwidth, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
-    else
+    if (!rpc_failed(call, err, why))
         answer_env(d, call, envs_by_name(d, name), NULL);
 }
 
@@ -163,9 +161,7 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 
     m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing};
     err = envs_set_migration(d, e, &m, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s", why);
-    else
+    if (!rpc_failed(call, err, why))
         answer_env(d, call, e, NULL);
 }
 

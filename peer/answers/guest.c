@@ -137,13 +137,12 @@ static bool one_guest(struct daemon *d, struct rpc_call *call, const char *name,
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         n += !strcmp(host_guests(d)->guest[i].name, name) &&
              envs_of_guest(d, &host_guests(d)->guest[i]);
-    if (n > 1) {
-        rpc_error(call, VI_EEXIST,
-                  "%u guests of this host are called `%s`: use the UUID, which `violin guests "
-                  "--json` shows",
-                  n, name);
-        return false;
-    }
+    if (n > 1)
+        return rpc_refuse(
+            call, VI_EEXIST,
+            "%u guests of this host are called `%s`: use the UUID, which `violin guests "
+            "--json` shows",
+            n, name);
     *g = host_guest_named(d, name);
     return true;
 }

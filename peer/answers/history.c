@@ -116,10 +116,8 @@ static bool subject(struct daemon *d, struct rpc_call *call, struct history_filt
         return false;
     }
     f->what = what;
-    if (strlen(name) >= sizeof f->subject) {
-        rpc_error(call, VI_EINVAL, "`%s` is too long to be a name", name);
-        return false;
-    }
+    if (strlen(name) >= sizeof f->subject)
+        return rpc_refuse(call, VI_EINVAL, "`%s` is too long to be a name", name);
     if (what != DAEMON_IS_HOST || strcmp(name, d->me.name)) /* else all events match */
         snprintf(f->subject, sizeof f->subject, "%s", name);
     return true;
@@ -134,12 +132,10 @@ static bool wanted(struct daemon *d, struct rpc_call *call, struct asked *a)
         !rpc_param_uint(call, "since_s", UINT32_MAX, &since) ||
         !rpc_param_uint(call, "limit", TOLD_MOST, &limit))
         return false;
-    if (kinds[0] && history_kinds(&a->filter, kinds, bad, sizeof bad)) {
-        rpc_error(call, VI_EINVAL,
-                  "`%s` is not a kind of event in the history; `violin history --help` lists them",
-                  bad);
-        return false;
-    }
+    if (kinds[0] && history_kinds(&a->filter, kinds, bad, sizeof bad))
+        return rpc_refuse(
+            call, VI_EINVAL,
+            "`%s` is not a kind of event in the history; `violin history --help` lists them", bad);
     a->filter.since = since ? vi_clock_wall() - (vi_time)since * VI_SEC : INT64_MIN;
     a->limit = (unsigned)limit;
     return true;

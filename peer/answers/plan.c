@@ -137,23 +137,21 @@ static bool change_guest(struct question *q, const struct places_hosts *v, struc
             g = &p->plan.guest[i];
             found++;
         }
-    if (found != 1) {
-        rpc_error(q->call, found ? VI_EEXIST : VI_ENOTFOUND,
-                  found ? "more than one guest is called `%s`: use HOST/%s or its UUID"
-                        : "there is no guest `%s` on the hosts that answered; `violin guests` "
-                          "lists those of a host%s",
-                  name, found ? name : "");
-        return false;
-    }
+    if (found != 1)
+        return rpc_refuse(
+            q->call, found ? VI_EEXIST : VI_ENOTFOUND,
+            found ? "more than one guest is called `%s`: use HOST/%s or its UUID"
+                  : "there is no guest `%s` on the hosts that answered; `violin guests` "
+                    "lists those of a host%s",
+            name, found ? name : "");
     mib = (double)g->size_kb / 1024;
     pct = g->pct;
     if ((q->memory[0] && hostview_amount(q->memory, mib, false, &mib)) ||
-        (q->cpu[0] && hostview_amount(q->cpu, pct, true, &pct))) {
-        rpc_error(q->call, VI_EINVAL,
-                  "use an amount of memory such as x2, +50%%, 4096M or 4G, and of CPU such as x2, "
-                  "+50%% or 150, in percent of one CPU");
-        return false;
-    }
+        (q->cpu[0] && hostview_amount(q->cpu, pct, true, &pct)))
+        return rpc_refuse(
+            q->call, VI_EINVAL,
+            "use an amount of memory such as x2, +50%%, 4096M or 4G, and of CPU such as x2, "
+            "+50%% or 150, in percent of one CPU");
     g->changed = true;
     g->kb = (uint64_t)(mib * 1024);
     g->pct = pct;
@@ -178,18 +176,15 @@ static bool take_away(struct question *q, const struct places_hosts *v, struct p
                 found++;
             }
         if (found == 1 && !v->view[at].known && vi_id_equal(&v->view[at].id, &v->d->me.id) &&
-            host_guests_unknown(v->d)) {
-            rpc_error(q->call, VI_EAGAIN, "%s", host_guests_unknown(v->d));
-            return false;
-        }
-        if (found != 1 || !v->view[at].known) {
-            rpc_error(q->call, found > 1 ? VI_EEXIST : VI_ENOTFOUND,
-                      found > 1 ? "more than one host is called `%s`"
-                      : found   ? "%s does not answer, so its guests aren't known"
-                                : "there is no living member `%s`; `violin members` shows them",
-                      q->without[k]);
-            return false;
-        }
+            host_guests_unknown(v->d))
+            return rpc_refuse(q->call, VI_EAGAIN, "%s", host_guests_unknown(v->d));
+        if (found != 1 || !v->view[at].known)
+            return rpc_refuse(q->call, found > 1 ? VI_EEXIST : VI_ENOTFOUND,
+                              found > 1 ? "more than one host is called `%s`"
+                              : found
+                                  ? "%s does not answer, so its guests aren't known"
+                                  : "there is no living member `%s`; `violin members` shows them",
+                              q->without[k]);
         p->plan.host[at].without = true;
     }
     return true;

@@ -64,10 +64,8 @@ static void checked(const struct protection_survey *s)
         return;
     }
     err = envs_protect(s->d, e, &s->wanted, why, sizeof why);
-    if (err) {
-        rpc_error(s->call, err, "%s", why);
+    if (rpc_failed(s->call, err, why))
         return;
-    }
     protection_judge(s, e, &v);
     struct vi_writer *w = rpc_begin_map(s->call);
     put_text(w, "name", e->def.name);

@@ -72,10 +72,8 @@ static void answer_waiting(struct daemon *d, int err, const char *why)
     d->authority->forced = false;
     if (!call)
         return;
-    if (err) {
-        rpc_error(call, err, "%s", why);
+    if (rpc_failed(call, err, why))
         return;
-    }
 
     struct vi_writer *w = rpc_begin_map(call);
     put_number(w, "not_after", (double)d->me.cert.not_after / 1e6);

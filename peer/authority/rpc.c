@@ -91,10 +91,8 @@ void authority_do_cert_renew(struct daemon *d, struct rpc_call *call)
 
 static void answer_peer(struct rpc_call *call, int err, const char *why, const struct vi_id *peer)
 {
-    if (err) {
-        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+    if (rpc_failed(call, err, why))
         return;
-    }
 
     struct vi_writer *w = rpc_begin_map(call);
     put_id(w, "peer", peer);
@@ -172,9 +170,7 @@ void authority_do_rollover(struct daemon *d, struct rpc_call *call)
         return;
     }
     err = authority_rollover(d, (vi_time)overlap * VI_SEC, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s", why);
-    else
+    if (!rpc_failed(call, err, why))
         answer_newest(d, call);
 }
 
@@ -186,9 +182,7 @@ void authority_do_retire(struct daemon *d, struct rpc_call *call)
     if (!rpc_param_uint(call, "force", 1, &force))
         return;
     err = authority_retire(d, force != 0, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s", why);
-    else
+    if (!rpc_failed(call, err, why))
         answer_newest(d, call);
 }
 
@@ -215,10 +209,8 @@ void authority_do_invite(struct daemon *d, struct rpc_call *call)
                        (vi_time)ttl * VI_SEC, operate,
                        d->cfg.advertise[0] ? d->cfg.advertise : net_address_text(d), token,
                        &expires, why, sizeof why);
-    if (err) {
-        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+    if (rpc_failed(call, err, why))
         return;
-    }
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "token", token);

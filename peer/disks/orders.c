@@ -388,10 +388,9 @@ static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struc
             continue;
         for (unsigned i = 0; i < desc.n_disks; i++)
             if (desc.disks[i].kind == HV_DISK_MOVABLE &&
-                vi_id_equal(&desc.disks[i].id, &k->record.id)) {
-                rpc_error(call, VI_ESTATE, "%s stays: %s has it, too", k->record.name, g->is.name);
-                return false;
-            }
+                vi_id_equal(&desc.disks[i].id, &k->record.id))
+                return rpc_refuse(call, VI_ESTATE, "%s stays: %s has it, too", k->record.name,
+                                  g->is.name);
     }
     return true;
 }
@@ -555,11 +554,9 @@ static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vd
     /* A device model emulates xvda to xvdd, or to xvdf with AHCI, from the guest's next start. It
      * can't be restricted then, or the guest couldn't migrate. */
     unsigned first = g->type == HV_HVM ? 6 : 0;
-    if (given && !hv_vdev_ok(vdev)) {
-        rpc_error(call, VI_EINVAL, "`%s` is no name for a disk in a guest: use one like `xvdb`",
-                  vdev);
-        return false;
-    }
+    if (given && !hv_vdev_ok(vdev))
+        return rpc_refuse(call, VI_EINVAL,
+                          "`%s` is no name for a disk in a guest: use one like `xvdb`", vdev);
     for (unsigned i = first; !given && i < LETTERS && (!vdev[0] || has_vdev(g, vdev)); i++)
         snprintf(vdev, 16, "xvd%c", (char)('a' + i));
     if (!has_vdev(g, vdev))

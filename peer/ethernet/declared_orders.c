@@ -113,10 +113,8 @@ void ethernet_declared_order(struct daemon *d, struct rpc_call *call, struct env
     int err;
     memcpy(had, e->lan.bridge, sizeof had);
     err = name_bridge(d, e, bridge, why, sizeof why);
-    if (err) {
-        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+    if (rpc_failed(call, err, why))
         return;
-    }
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "environment", e->def.name);

@@ -7,11 +7,6 @@
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
 
-static void answer_error(struct rpc_call *call, int err, const char *why)
-{
-    rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
-}
-
 /* If nothing was ever heard, the other domain may not trust this one yet. */
 static const char *state_of(const struct federation_domain *f, vi_time now)
 {
@@ -134,16 +129,12 @@ void federation_do_federate(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "cpu_pct", UINT32_MAX, &cpu))
         return;
     err = federation_card_decode(&card, text, &say);
-    if (err) {
-        rpc_error(call, err, "%s", say);
+    if (rpc_failed(call, err, say))
         return;
-    }
     limits = (struct federation_limits){(uint32_t)guests, (uint32_t)memory, (uint32_t)cpu};
     err = federation_federate(d, &card, &limits, why, sizeof why);
-    if (err) {
-        answer_error(call, err, why);
+    if (rpc_failed(call, err, why))
         return;
-    }
     cert_authority_id(&a, card.authority);
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "domain", card.domain);
@@ -158,9 +149,7 @@ void federation_do_unfederate(struct daemon *d, struct rpc_call *call)
     if (!rpc_param_text(call, "domain", true, domain, sizeof domain))
         return;
     err = federation_unfederate(d, domain, why, sizeof why);
-    if (err)
-        answer_error(call, err, why);
-    else
+    if (!rpc_failed(call, err, why))
         rpc_answer_nothing(call);
 }
 
@@ -174,8 +163,6 @@ void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "allow", 1, &allow))
         return;
     err = envs_allow(d, name, domain, allow, why, sizeof why);
-    if (err)
-        answer_error(call, err, why);
-    else
+    if (!rpc_failed(call, err, why))
         rpc_answer_nothing(call);
 }

@@ -60,10 +60,8 @@ static bool may_go(struct daemon *d, struct rpc_call *call, const struct meant *
 static bool remove_made(struct daemon *d, struct rpc_call *call, struct kept_guest *g)
 {
     keeper_want(d->keeper, g, WANT_REMOVE);
-    if (g->is.want != WANT_REMOVE) {
-        rpc_error(call, VI_EIO, "%s stays as it is: %s", g->is.name, g->why);
-        return false;
-    }
+    if (g->is.want != WANT_REMOVE)
+        return rpc_refuse(call, VI_EIO, "%s stays as it is: %s", g->is.name, g->why);
 
     daemon_history(
         d, daemon_event(d, EVENT_OF_GUEST, g->is.name, "%s is removed by an order", g->is.name));

@@ -29,10 +29,8 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
 {
     struct kept_guest *g;
     unsigned pos = 0, n;
-    if (host_guests_unknown(d)) {
-        rpc_error(call, VI_ESTATE, "%s", host_guests_unknown(d));
-        return false;
-    }
+    if (host_guests_unknown(d))
+        return rpc_refuse(call, VI_ESTATE, "%s", host_guests_unknown(d));
 
     *m = (struct meant){.listed = host_guest_named(d, name)};
     n = m->listed != NULL;
@@ -341,10 +339,8 @@ bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g
     struct vi_id uuid = g->is.uuid;
     char name[HV_NAME_MAX];
     memcpy(name, g->is.name, sizeof name);
-    if (keeper_forget(d->keeper, g)) {
-        rpc_error(call, VI_EIO, "%s", store_error(d->store));
-        return false;
-    }
+    if (keeper_forget(d->keeper, g))
+        return rpc_refuse(call, VI_EIO, "%s", store_error(d->store));
 
     guests_file_forget(d, &uuid);
     guests_tell(d);

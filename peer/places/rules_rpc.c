@@ -137,9 +137,7 @@ static void made(void *state)
                               m->name[i]);
     if (!err && !has_rule(m->d, m->env, &m->rule))
         err = places_rules_add(m->d, m->env, &m->rule, why, sizeof why);
-    if (err)
-        rpc_error(m->call, err, "%s", why[0] ? why : vi_strerror(err));
-    else
+    if (!rpc_failed(m->call, err, why))
         answer(m->d, m->call, m->env);
 }
 
@@ -303,9 +301,7 @@ void places_do_env_rule_remove(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "number", ENV_RULES, &number))
         return;
     err = places_rules_remove(d, name, (unsigned)number, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
-    else
+    if (!rpc_failed(call, err, why))
         answer(d, call, name);
 }
 
@@ -318,8 +314,6 @@ void places_do_env_priority(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority))
         return;
     err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
-    if (err)
-        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
-    else
+    if (!rpc_failed(call, err, why))
         answer(d, call, name);
 }

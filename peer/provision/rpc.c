@@ -147,12 +147,10 @@ static bool read_actions(struct rpc_call *call, struct provision_spec *s)
         char text[16];
         if (!rpc_param_text(call, of[i].key, false, text, sizeof text))
             return false;
-        if (!read_action(text, of[i].otherwise, to[i])) {
-            rpc_error(call, VI_EINVAL,
-                      "`%s` is not a value of %s: use `destroy`, `restart` or `preserve`", text,
-                      of[i].key);
-            return false;
-        }
+        if (!read_action(text, of[i].otherwise, to[i]))
+            return rpc_refuse(call, VI_EINVAL,
+                              "`%s` is not a value of %s: use `destroy`, `restart` or `preserve`",
+                              text, of[i].key);
         s->crash_ends |= to[i] == &s->on_crash && !strcmp(text, "destroy");
     }
     return true;
@@ -185,24 +183,21 @@ static bool read_boot(struct rpc_call *call, struct making *m)
         return false;
 
     s->uefi = !strcmp(firmware, "uefi");
-    if (firmware[0] && !s->uefi && strcmp(firmware, "bios") != 0) {
-        rpc_error(call, VI_EINVAL, "`%s` is not a firmware: use `bios` or `uefi`", firmware);
-        return false;
-    }
+    if (firmware[0] && !s->uefi && strcmp(firmware, "bios") != 0)
+        return rpc_refuse(call, VI_EINVAL, "`%s` is not a firmware: use `bios` or `uefi`",
+                          firmware);
     s->hvm = type[0] ? !strcmp(type, "hvm") : s->cloud || s->disc || firmware[0];
-    if (type[0] && !s->hvm && strcmp(type, "pvh") != 0) {
-        rpc_error(call, VI_EINVAL, "`%s` is not a type of guests: use `pvh` or `hvm`", type);
-        return false;
-    }
+    if (type[0] && !s->hvm && strcmp(type, "pvh") != 0)
+        return rpc_refuse(call, VI_EINVAL, "`%s` is not a type of guests: use `pvh` or `hvm`",
+                          type);
 
     if (!rpc_param_text(call, "kernel", !s->hvm && !s->cloud, m->file[0], FILE_TEXT) ||
         !rpc_param_text(call, "ramdisk", false, m->file[1], FILE_TEXT) ||
         !rpc_param_text(call, "cmdline", false, s->cmdline, sizeof s->cmdline))
         return false;
-    if (s->cloud && m->file[0][0]) {
-        rpc_error(call, VI_EINVAL, "a cloud image boots its own kernel: leave out `kernel`");
-        return false;
-    }
+    if (s->cloud && m->file[0][0])
+        return rpc_refuse(call, VI_EINVAL,
+                          "a cloud image boots its own kernel: leave out `kernel`");
     s->no_kernel = s->cloud ? s->hvm : m->file[0][0] == '\0';
     s->has_ramdisk = m->file[1][0] != '\0';
     return true;
@@ -215,24 +210,20 @@ static bool read_files(struct rpc_call *call, struct making *m)
         !rpc_param_text(call, "disks", false, disks, sizeof disks) ||
         !rpc_param_text(call, "network", false, net, sizeof net))
         return false;
-    if (!split_images(m, images)) {
-        rpc_error(call, VI_EINVAL,
-                  "`images` must be at most %d names or hashes of images, separated by commas",
-                  GUEST_DISKS);
-        return false;
-    }
-    if (disks[0] && (images[0] || !read_disks(m, disks))) {
-        rpc_error(call, VI_EINVAL,
-                  "`disks` must be at most %d of image=NAME, copy=NAME, copy=NAME:MIB and "
-                  "disk=MIB, separated by commas, and can't be used together with `images`; the "
-                  "first may be cloud=NAME:MIB, which counts twice, and the last cdrom=NAME",
-                  GUEST_DISKS);
-        return false;
-    }
-    if (net[0] && !read_network(&m->spec, net)) {
-        rpc_error(call, VI_EINVAL, "`network` must be a network such as 10.9.0.0/24");
-        return false;
-    }
+    if (!split_images(m, images))
+        return rpc_refuse(
+            call, VI_EINVAL,
+            "`images` must be at most %d names or hashes of images, separated by commas",
+            GUEST_DISKS);
+    if (disks[0] && (images[0] || !read_disks(m, disks)))
+        return rpc_refuse(
+            call, VI_EINVAL,
+            "`disks` must be at most %d of image=NAME, copy=NAME, copy=NAME:MIB and "
+            "disk=MIB, separated by commas, and can't be used together with `images`; the "
+            "first may be cloud=NAME:MIB, which counts twice, and the last cdrom=NAME",
+            GUEST_DISKS);
+    if (net[0] && !read_network(&m->spec, net))
+        return rpc_refuse(call, VI_EINVAL, "`network` must be a network such as 10.9.0.0/24");
     return true;
 }
 
@@ -283,13 +274,12 @@ static bool read_params(struct making *m)
         !read_boot(call, m) || !read_sizes(call, &m->spec) || !read_actions(call, &m->spec) ||
         !find_head_host(m, head_host))
         return false;
-    if (!env_name_valid(name)) {
-        rpc_error(call, VI_EINVAL,
-                  "`%.40s` is not a name for an environment: use 1 to %d letters, digits, '.', '_' "
-                  "and '-', beginning with a letter or digit",
-                  name, ENV_NAME_MAX - 1);
-        return false;
-    }
+    if (!env_name_valid(name))
+        return rpc_refuse(
+            call, VI_EINVAL,
+            "`%.40s` is not a name for an environment: use 1 to %d letters, digits, '.', '_' "
+            "and '-', beginning with a letter or digit",
+            name, ENV_NAME_MAX - 1);
     memcpy(m->name, name, strlen(name) + 1);
     m->guests = (unsigned)guests;
     m->first = (unsigned)first;
@@ -300,10 +290,8 @@ static bool read_params(struct making *m)
     m->strict = strict == 1;
     m->spread = spread == 1;
     m->priority = (unsigned)priority;
-    if (check_spec(m, why, sizeof why)) {
-        rpc_error(call, VI_EINVAL, "%s", why);
-        return false;
-    }
+    if (check_spec(m, why, sizeof why))
+        return rpc_refuse(call, VI_EINVAL, "%s", why);
     return provision_cloud_read(call, &m->spec, &m->seed);
 }
 
@@ -412,9 +400,7 @@ static void begin(struct making *m)
         (void)places_rules_remove(m->d, m->name, rule, gone, sizeof gone);
     if (err && fresh)
         (void)envs_remove(m->d, m->name, gone, sizeof gone);
-    if (err)
-        rpc_error(m->call, err, "%s", why[0] ? why : vi_strerror(err));
-    else
+    if (!rpc_failed(m->call, err, why))
         answer_job(m->call, &job);
     free(m);
 }
@@ -532,19 +518,16 @@ static bool size_copies(struct making *m)
 {
     for (unsigned i = m->spec.cloud; i < m->spec.n_disks; i++) {
         const struct image_file *f = m->copy[i] ? image_here(m->d, m->spec.disk[i]) : NULL;
-        if (m->copy[i] && !f && !m->spec.sectors[i]) {
-            rpc_error(m->call, VI_EINVAL,
-                      "the size of the image %s is not known on this host; give the copy's size, "
-                      "as in `--copy %s:4G`",
-                      m->file[2 + i], m->file[2 + i]);
-            return false;
-        }
-        if (f && m->spec.sectors[i] && f->size > m->spec.sectors[i] * 512) {
-            rpc_error(m->call, VI_EINVAL,
-                      "the image %s has %llu MiB, more than its copy would have", m->file[2 + i],
-                      (unsigned long long)((f->size + (1 << 20) - 1) >> 20));
-            return false;
-        }
+        if (m->copy[i] && !f && !m->spec.sectors[i])
+            return rpc_refuse(
+                m->call, VI_EINVAL,
+                "the size of the image %s is not known on this host; give the copy's size, "
+                "as in `--copy %s:4G`",
+                m->file[2 + i], m->file[2 + i]);
+        if (f && m->spec.sectors[i] && f->size > m->spec.sectors[i] * 512)
+            return rpc_refuse(
+                m->call, VI_EINVAL, "the image %s has %llu MiB, more than its copy would have",
+                m->file[2 + i], (unsigned long long)((f->size + (1 << 20) - 1) >> 20));
         if (f && !m->spec.sectors[i])
             m->spec.sectors[i] = (f->size + 4095) / 4096 * 8;
     }
@@ -654,9 +637,7 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
                           force, least, NULL, why, sizeof why);
     if (!err && partial)
         provision_order_partial(d->provision->core, &job, absent);
-    if (err)
-        rpc_error(call, err, "%s", why);
-    else
+    if (!rpc_failed(call, err, why))
         answer_job(call, &job);
 }
 
