@@ -39,6 +39,13 @@ void tell_self(struct node *n)
     assert_int_equal(mesh_step(n->m, w.now, &ev), 0);
 }
 
+void restart(struct node *n)
+{
+    mesh_free(n->m);
+    n->m = mesh_new(&n->cfg, &w.rng, w.now);
+    assert_non_null(n->m);
+}
+
 int mesh_world_up(void **state)
 {
     uint8_t pk[32];
@@ -52,8 +59,7 @@ int mesh_world_up(void **state)
         make_node(i);
         strcpy(w.n[i].trust.domain, "lab");
         memcpy(w.n[i].trust.authority, pk, 32);
-        w.n[i].m = mesh_new(&w.n[i].cfg, &w.rng, w.now);
-        assert_non_null(w.n[i].m);
+        restart(&w.n[i]);
         tell_self(&w.n[i]);
     }
     return 0;
@@ -136,11 +142,27 @@ static void put(struct node *n, const struct mesh_effect *fx)
         return;
     w.flying++;
     w.bytes += fx->len + 28;
-    p->at = w.now + w.delay + 5 * VI_MSEC + (vi_time)vi_rng_below(&w.rng, VI_MSEC);
+    p->at = w.now + w.delay + 5 * VI_MSEC +
+            (vi_time)vi_rng_below(&w.rng, (uint32_t)(VI_MSEC + w.jitter));
     p->from = translate_out(n, &fx->addr);
     p->to = fx->addr;
     p->len = fx->len;
     memcpy(p->data, fx->data, fx->len);
+}
+
+static void send_on(struct node *n, const struct mesh_effect *fx)
+{
+    if (w.passes && !w.passes(n, fx))
+        return;
+    put(n, fx);
+    if (w.dup && vi_rng_below(&w.rng, 100) < w.dup)
+        put(n, fx);
+}
+
+static void keep_last(struct node *n, const struct mesh_effect *fx)
+{
+    if (fx->len)
+        memcpy(n->last, fx->data, fx->len);
 }
 
 void drain(struct node *n)
@@ -149,13 +171,19 @@ void drain(struct node *n)
 
     while ((fx = mesh_effect(n->m)))
         switch (fx->kind) {
-        case MESH_FX_DATAGRAM: put(n, fx); break;
-        case MESH_FX_DELIVER: n->delivered++; break;
+        case MESH_FX_DATAGRAM: send_on(n, fx); break;
+        case MESH_FX_DELIVER:
+            n->delivered++;
+            keep_last(n, fx);
+            break;
         case MESH_FX_PEER_UP: n->ups++; break;
         case MESH_FX_PEER_DOWN:
             n->downs += !vi_id_equal(&fx->peer, &R->id); /* that one may be idle */
+            n->why = fx->why;
+            n->err = fx->err;
             break;
         case MESH_FX_KEYS:
+            n->withdrawn += fx->keys.withdrawn;
             if (!fx->keys.withdrawn &&
                 (vi_id_equal(&fx->peer, &A->id) || vi_id_equal(&fx->peer, &B->id)))
                 n->keys = fx->keys;
@@ -168,10 +196,12 @@ void drain(struct node *n)
         case MESH_FX_ADMISSION_REQUEST:
             n->requests++;
             n->admission = fx->admission;
+            keep_last(n, fx);
             break;
         case MESH_FX_ADMISSION_ANSWER:
             n->answers++;
             n->err = fx->err;
+            keep_last(n, fx);
             break;
         }
 }
@@ -182,6 +212,12 @@ int step(struct node *n, const struct mesh_event *ev)
 
     drain(n);
     return err;
+}
+
+void feed(struct node *n, const struct mesh_addr *from, const uint8_t *data, size_t len)
+{
+    step(n, &(struct mesh_event){.kind = MESH_EV_DATAGRAM,
+                                 .datagram = {.from = *from, .data = data, .len = len}});
 }
 
 static void arrive(struct packet *p)
@@ -196,9 +232,7 @@ static void arrive(struct packet *p)
     memcpy(p->from.at, p->to.ip, sizeof p->from.at);
     for (unsigned i = 0; i < NODES; i++)
         if (!w.dead[i] && !w.blocked[from][i] && lets_in(&w.n[i], p))
-            step(&w.n[i], &(struct mesh_event){
-                              .kind = MESH_EV_DATAGRAM,
-                              .datagram = {.from = p->from, .data = p->data, .len = p->len}});
+            feed(&w.n[i], &p->from, p->data, p->len);
 }
 
 void run(vi_time span)
@@ -250,12 +284,18 @@ void connect_to(struct node *a, struct node *b)
         0);
 }
 
+int send_text(struct node *a, struct node *b, const char *text)
+{
+    return step(a, &(struct mesh_event){.kind = MESH_EV_SEND,
+                                        .send = {.peer = b->id,
+                                                 .channel = 1,
+                                                 .data = (const uint8_t *)text,
+                                                 .len = strlen(text)}});
+}
+
 int send_to(struct node *a, struct node *b)
 {
-    return step(
-        a, &(struct mesh_event){
-               .kind = MESH_EV_SEND,
-               .send = {.peer = b->id, .channel = 1, .data = (const uint8_t *)"hello", .len = 5}});
+    return send_text(a, b, "hello");
 }
 
 struct mesh_path_info path(struct node *a, struct node *b)

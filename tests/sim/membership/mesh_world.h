@@ -38,10 +38,13 @@ struct node {
     unsigned nmap;
     uint16_t next_port;
     uint8_t x_pk[32];
-    unsigned delivered, ups, downs, datas, requests, answers; /* the last two: of admission */
-    uint32_t admission;                                       /* newest request */
-    int err;                                                  /* newest answer */
+    unsigned delivered, ups, downs, withdrawn, datas;
+    unsigned requests, answers; /* of admission */
+    uint32_t admission;         /* newest request */
+    int err;                    /* of the newest answer, or why a peer went down */
+    enum mesh_down why;
     struct mesh_keys keys;
+    uint8_t last[MESH_PAYLOAD_MAX]; /* the newest message, request or answer */
     uint8_t data[MESH_INNER_MAX];
     size_t data_len;
 };
@@ -59,9 +62,11 @@ struct mesh_world {
     struct node n[NODES];
     struct packet flight[FLIGHT];
     size_t flying;
-    size_t bytes; /* sent by all, with the headers of UDP and IPv4 */
-    unsigned loss;
-    vi_time delay; /* besides 5 ms */
+    size_t bytes;          /* sent by all, with the headers of UDP and IPv4 */
+    unsigned loss, dup;    /* percent */
+    vi_time delay, jitter; /* besides 5 to 6 ms */
+    /* Sees each datagram that is sent, and says whether it goes on its way. May be NULL. */
+    bool (*passes)(const struct node *from, const struct mesh_effect *fx);
     bool blocked[NODES][NODES], dead[NODES];
     bool no_first; /* only second uplinks work */
     uint8_t auth_sk[64];
@@ -77,14 +82,19 @@ extern struct mesh_world w;
 int mesh_world_up(void **state);
 int mesh_world_down(void **state);
 void tell_self(struct node *n); /* its addresses, to its own core */
+/* Its core begins anew, with what cfg says now. */
+void restart(struct node *n);
 /* Time goes on: packets arrive, timers run. */
 void run(vi_time span);
 int step(struct node *n, const struct mesh_event *ev);
 /* Takes n's effects: its datagrams go on their way, the rest is counted. */
 void drain(struct node *n);
+/* A datagram reaches n at once. */
+void feed(struct node *n, const struct mesh_addr *from, const uint8_t *data, size_t len);
 
 void connect_to(struct node *a, struct node *b);
-int send_to(struct node *a, struct node *b);
+int send_text(struct node *a, struct node *b, const char *text);
+int send_to(struct node *a, struct node *b); /* "hello" */
 struct mesh_path_info path(struct node *a, struct node *b);
 bool through(struct node *a, struct node *b, struct node *relay);
 bool at(struct node *a, struct node *b, const struct mesh_addr *addr);

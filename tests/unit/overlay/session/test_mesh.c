@@ -1,56 +1,16 @@
 /* Sessions between mesh cores on virtual time, over a network that loses, duplicates and reorders
  * packets. */
 #include <sodium.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "overlay/session/mesh.h"
 #include "overlay/session/token.h"
 #include "peer/base/err.h"
-#include "tests/unit/unit.h"
+#include "tests/sim/membership/mesh_world.h"
 
-#define WALL   (INT64_C(1700000000) * VI_SEC)
-#define FLIGHT 4096
-
-struct packet {
-    vi_time at;
-    struct mesh_addr from, to;
-    size_t len;
-    uint8_t data[1500];
-};
-
-struct node {
-    struct mesh *m;
-    struct mesh_config cfg;
-    struct mesh_trust trust;
-    struct vi_id id;
-    struct mesh_addr addr;
-    uint8_t ed_pk[32], ed_sk[64], x_pk[32];
-    unsigned delivered, ups, downs, keys, withdrawn, requests, answers;
-    enum mesh_down why;
-    int err;
-    uint8_t last[MESH_PAYLOAD_MAX];
-    size_t last_len;
-    struct mesh_keys newest;
-    uint32_t admission;
-};
-
-struct net {
-    vi_time now;
-    struct vi_rng rng;
-    struct node n[3];
-    struct packet *flight;
-    size_t flying;
-    unsigned loss, dup; /* percent */
-    vi_time jitter;
-    bool cut;
-    struct packet kept[8]; /* the first packets of a type, for replays */
-    unsigned nkept, keep_type;
-    uint8_t auth_pk[32], auth_sk[64];
-};
-
-static struct net w;
-static bool token_known = true;
+static bool cut;
+static struct packet kept[8]; /* the first packets of a type, for replays */
+static unsigned nkept, keep_type;
+static bool token_known;
 
 static bool lookup(void *arg, const struct vi_id *token, uint8_t psk[32])
 {
@@ -61,208 +21,41 @@ static bool lookup(void *arg, const struct vi_id *token, uint8_t psk[32])
 
 static void make_cert(struct node *n, const uint8_t auth_sk[64], const char *host)
 {
-    struct cert *c = &n->cfg.cert;
-
-    memset(c, 0, sizeof *c);
-    strcpy(c->domain, "lab");
-    strcpy(c->host, host);
-    memcpy(c->ed, n->ed_pk, 32);
-    memcpy(c->x, n->x_pk, 32);
-    c->not_before = WALL - VI_HOUR;
-    c->not_after = WALL + 24 * VI_HOUR;
-    assert_int_equal(cert_issue(c, auth_sk), 0);
+    strcpy(n->cfg.cert.host, host);
+    assert_int_equal(cert_issue(&n->cfg.cert, auth_sk), 0);
     n->cfg.has_cert = true;
 }
 
-static void start(struct node *n)
+static bool passes(const struct node *from, const struct mesh_effect *fx)
 {
-    n->m = mesh_new(&n->cfg, &w.rng, w.now);
-    assert_non_null(n->m);
+    (void)from;
+    assert_true(fx->len <= 1400);
+    if (nkept < 8 && fx->len && fx->data[0] == keep_type) {
+        kept[nkept].len = fx->len;
+        memcpy(kept[nkept++].data, fx->data, fx->len);
+    }
+    return !cut;
 }
 
 static int set_up(void **state)
 {
-    (void)state;
-    free(w.flight);
-    memset(&w, 0, sizeof w);
+    mesh_world_up(state);
+    w.passes = passes;
+    cut = false;
+    nkept = keep_type = 0;
     token_known = true;
-    w.now = 50 * VI_SEC;
-    w.flight = calloc(FLIGHT, sizeof *w.flight);
-    vi_rng_seed(&w.rng, 42);
-    crypto_sign_seed_keypair(w.auth_pk, w.auth_sk,
-                             (const uint8_t *)"authority authority authority 32");
-    for (unsigned i = 0; i < 3; i++) {
-        struct node *n = &w.n[i];
-        uint8_t seed[32];
-
-        vi_rng_bytes(&w.rng, seed, 32);
-        crypto_sign_seed_keypair(n->ed_pk, n->ed_sk, seed);
-        vi_rng_bytes(&w.rng, n->cfg.secret, 32);
-        crypto_scalarmult_base(n->x_pk, n->cfg.secret);
-        cert_peer_id(&n->id, n->ed_pk);
-        n->addr = (struct mesh_addr){.family = 4, .port = 7000, .ip = {10, 0, 0, (uint8_t)(i + 1)}};
-        strcpy(n->trust.domain, "lab");
-        memcpy(n->trust.authority, w.auth_pk, 32);
-        n->cfg.trust = &n->trust;
-        n->cfg.trusts = 1;
-        n->cfg.wall_minus_now = WALL;
+    for (struct node *n = A; n <= S; n++) {
         n->cfg.lookup_psk = lookup;
-        make_cert(n, w.auth_sk, "host");
-        start(n);
+        restart(n);
     }
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    (void)state;
-    for (unsigned i = 0; i < 3; i++)
-        mesh_free(w.n[i].m);
-    free(w.flight);
-    w.flight = NULL;
-    return 0;
+    assert_int_equal(A->datas + B->datas + S->datas, 0); /* nothing is relayed here */
+    return mesh_world_down(state);
 }
-
-static void put(const struct mesh_addr *from, const struct mesh_addr *to, const uint8_t *data,
-                size_t len)
-{
-    struct packet *p;
-
-    if (w.nkept < 8 && len && data[0] == w.keep_type) {
-        p = &w.kept[w.nkept++];
-        *p = (struct packet){.from = *from, .to = *to, .len = len};
-        memcpy(p->data, data, len);
-    }
-    for (unsigned copies = vi_rng_below(&w.rng, 100) < w.dup ? 2 : 1; copies; copies--) {
-        if (w.cut || vi_rng_below(&w.rng, 100) < w.loss || w.flying == FLIGHT)
-            continue;
-        p = &w.flight[w.flying++];
-        p->at =
-            w.now + VI_MSEC + (w.jitter ? (vi_time)vi_rng_below(&w.rng, (uint32_t)w.jitter) : 0);
-        p->from = *from;
-        p->to = *to;
-        p->len = len;
-        memcpy(p->data, data, len);
-    }
-}
-
-static void drain(struct node *n)
-{
-    const struct mesh_effect *fx;
-
-    while ((fx = mesh_effect(n->m))) {
-        switch (fx->kind) {
-        case MESH_FX_DATAGRAM:
-            assert_true(fx->len <= 1400);
-            put(&n->addr, &fx->addr, fx->data, fx->len);
-            break;
-        case MESH_FX_DELIVER:
-            n->delivered++;
-            n->last_len = fx->len;
-            memcpy(n->last, fx->data, fx->len);
-            break;
-        case MESH_FX_PEER_UP: n->ups++; break;
-        case MESH_FX_PEER_DOWN:
-            n->downs++;
-            n->why = fx->why;
-            n->err = fx->err;
-            break;
-        case MESH_FX_KEYS:
-            if (fx->keys.withdrawn) {
-                n->withdrawn++;
-            } else {
-                n->keys++;
-                n->newest = fx->keys;
-            }
-            break;
-        case MESH_FX_DATA: fail_msg("nothing is relayed here"); break;
-        case MESH_FX_ADMISSION_REQUEST:
-            n->requests++;
-            n->admission = fx->admission;
-            n->last_len = fx->len;
-            memcpy(n->last, fx->data, fx->len);
-            break;
-        case MESH_FX_ADMISSION_ANSWER:
-            n->answers++;
-            n->err = fx->err;
-            n->last_len = fx->len;
-            if (fx->len)
-                memcpy(n->last, fx->data, fx->len);
-            break;
-        }
-    }
-}
-
-static int step(struct node *n, const struct mesh_event *ev)
-{
-    int err = mesh_step(n->m, w.now, ev);
-
-    drain(n);
-    return err;
-}
-
-static void feed(struct node *n, const struct mesh_addr *from, const uint8_t *data, size_t len)
-{
-    step(n, &(struct mesh_event){.kind = MESH_EV_DATAGRAM,
-                                 .datagram = {.from = *from, .data = data, .len = len}});
-}
-
-static void run(vi_time span)
-{
-    vi_time end = w.now + span;
-
-    for (;;) {
-        vi_time next = end;
-        size_t first = w.flying;
-        struct node *due = NULL;
-
-        for (size_t i = 0; i < w.flying; i++)
-            if (w.flight[i].at <= next) {
-                if (first == w.flying || w.flight[i].at < w.flight[first].at)
-                    first = i;
-                next = w.flight[first].at;
-            }
-        for (unsigned i = 0; i < 3; i++)
-            if (mesh_deadline(w.n[i].m) < next) {
-                next = mesh_deadline(w.n[i].m);
-                due = &w.n[i];
-            }
-        if (next >= end && !due && first == w.flying)
-            break;
-        if (next > w.now)
-            w.now = next;
-        if (due) {
-            step(due, &(struct mesh_event){.kind = MESH_EV_TICK});
-        } else {
-            struct packet p = w.flight[first];
-
-            w.flight[first] = w.flight[--w.flying];
-            for (unsigned i = 0; i < 3; i++)
-                if (mesh_addr_equal(&w.n[i].addr, &p.to))
-                    feed(&w.n[i], &p.from, p.data, p.len);
-        }
-    }
-    w.now = end;
-}
-
-static int connect_to(struct node *a, struct node *b)
-{
-    return step(a, &(struct mesh_event){.kind = MESH_EV_CONNECT,
-                                        .connect = {.peer = b->id, .x = b->x_pk, .addr = b->addr}});
-}
-
-static int send_to(struct node *a, struct node *b, const char *text)
-{
-    return step(a, &(struct mesh_event){.kind = MESH_EV_SEND,
-                                        .send = {.peer = b->id,
-                                                 .channel = 1,
-                                                 .data = (const uint8_t *)text,
-                                                 .len = strlen(text)}});
-}
-
-#define A (&w.n[0])
-#define B (&w.n[1])
-#define C (&w.n[2])
 
 static void test_connect_and_send(void **state)
 {
@@ -270,32 +63,32 @@ static void test_connect_and_send(void **state)
     uint8_t k1[32], k2[32];
 
     (void)state;
-    assert_int_equal(connect_to(A, B), 0);
+    connect_to(A, B);
     for (int i = 0; i < 5; i++)
-        assert_int_equal(send_to(A, B, "hello"), 0); /* waits for the handshake */
+        assert_int_equal(send_text(A, B, "hello"), 0); /* waits for the handshake */
     run(VI_SEC);
     assert_int_equal(A->ups, 1);
     assert_int_equal(B->ups, 1);
     assert_int_equal(B->delivered, 5);
     assert_memory_equal(B->last, "hello", 5);
-    assert_int_equal(send_to(B, A, "back"), 0);
+    assert_int_equal(send_text(B, A, "back"), 0);
     run(VI_SEC);
     assert_int_equal(A->delivered, 1);
     /* the data path's keys agree, and differ by queue and direction */
-    assert_int_equal(A->newest.local, B->newest.remote);
-    assert_int_equal(B->newest.local, A->newest.remote);
-    assert_true(A->newest.send && B->newest.send);
-    mesh_queue_key(A->newest.tx_base, A->newest.cipher, 1, k1);
-    mesh_queue_key(B->newest.rx_base, B->newest.cipher, 1, k2);
+    assert_int_equal(A->keys.local, B->keys.remote);
+    assert_int_equal(B->keys.local, A->keys.remote);
+    assert_true(A->keys.send && B->keys.send);
+    mesh_queue_key(A->keys.tx_base, A->keys.cipher, 1, k1);
+    mesh_queue_key(B->keys.rx_base, B->keys.cipher, 1, k2);
     assert_memory_equal(k1, k2, 32);
-    mesh_queue_key(B->newest.rx_base, B->newest.cipher, 2, k2);
+    mesh_queue_key(B->keys.rx_base, B->keys.cipher, 2, k2);
     assert_memory_not_equal(k1, k2, 32);
-    mesh_queue_key(A->newest.rx_base, A->newest.cipher, 1, k2);
+    mesh_queue_key(A->keys.rx_base, A->keys.cipher, 1, k2);
     assert_memory_not_equal(k1, k2, 32);
     assert_true(mesh_peer_find(A->m, &B->id, &info));
     assert_true(info.up && info.has_cert);
     assert_string_equal(info.cert->host, "host");
-    assert_int_equal(send_to(A, C, "x"), VI_ENOTFOUND);
+    assert_int_equal(send_text(A, S, "x"), VI_ENOTFOUND);
 }
 
 static void test_bad_network(void **state)
@@ -310,7 +103,7 @@ static void test_bad_network(void **state)
     run(10 * VI_SEC);
     assert_int_equal(A->ups, 1);
     for (int i = 0; i < 3000; i++) {
-        sent += !send_to(A, B, "m");
+        sent += !send_text(A, B, "m");
         run(100 * VI_MSEC);
     }
     run(VI_SEC);
@@ -327,7 +120,7 @@ static void test_rekey_without_loss(void **state)
     connect_to(A, B);
     run(VI_SEC);
     for (int i = 0; i < 10000; i++) {
-        assert_int_equal(send_to(i % 2 ? A : B, i % 2 ? B : A, "m"), 0);
+        assert_int_equal(send_text(i % 2 ? A : B, i % 2 ? B : A, "m"), 0);
         run(50 * VI_MSEC);
     }
     run(VI_SEC);
@@ -335,25 +128,24 @@ static void test_rekey_without_loss(void **state)
     assert_in_range(mesh_counters(A->m)->handshakes_done, 4, 7);
     assert_int_equal(A->downs + B->downs, 0);
     assert_true(A->withdrawn >= 2 && B->withdrawn >= 2);
-    assert_int_equal(A->newest.local, B->newest.remote);
+    assert_int_equal(A->keys.local, B->keys.remote);
 }
 
 static void test_rekey_by_count(void **state)
 {
     (void)state;
-    mesh_free(A->m);
     A->cfg.rekey_messages = 100;
-    start(A);
+    restart(A);
     connect_to(A, B);
     run(VI_SEC);
     for (int i = 0; i < 350; i++) {
-        send_to(A, B, "m");
+        send_text(A, B, "m");
         run(10 * VI_MSEC);
     }
     assert_int_equal(B->delivered, 350);
     assert_in_range(mesh_counters(A->m)->handshakes_done, 4, 5);
     step(A, &(struct mesh_event){.kind = MESH_EV_USED,
-                                 .used = {.local = A->newest.local, .sent = 1000}});
+                                 .used = {.local = A->keys.local, .sent = 1000}});
     run(VI_SEC);
     assert_in_range(mesh_counters(A->m)->handshakes_done, 5, 6);
 }
@@ -363,14 +155,14 @@ static void test_simultaneous(void **state)
     (void)state;
     connect_to(A, B);
     connect_to(B, A);
-    send_to(A, B, "a");
-    send_to(B, A, "b");
+    send_text(A, B, "a");
+    send_text(B, A, "b");
     run(5 * VI_SEC);
     assert_int_equal(A->ups, 1);
     assert_int_equal(B->ups, 1);
     assert_int_equal(A->delivered, 1);
     assert_int_equal(B->delivered, 1);
-    assert_int_equal(A->newest.local, B->newest.remote);
+    assert_int_equal(A->keys.local, B->keys.remote);
     assert_int_equal(mesh_counters(A->m)->handshakes_done, 1);
     assert_int_equal(mesh_counters(B->m)->handshakes_done, 1);
 }
@@ -378,10 +170,10 @@ static void test_simultaneous(void **state)
 /* Tells a peer A's address, as its store would, without a session yet. */
 static void told_of(struct node *who, struct node *a)
 {
-    w.cut = true;
+    cut = true;
     connect_to(who, a);
     run(0);
-    w.cut = false;
+    cut = false;
 }
 
 static void test_restart_heals(void **state)
@@ -391,11 +183,10 @@ static void test_restart_heals(void **state)
 
     (void)state;
     connect_to(A, B);
-    send_to(A, B, "x");
+    send_text(A, B, "x");
     run(30 * VI_SEC);
-    mesh_free(B->m);
-    start(B); /* it knows nobody, and is silent until it is told where the members are */
-    send_to(A, B, "y");
+    restart(B); /* it knows nobody, and is silent until it is told where the members are */
+    send_text(A, B, "y");
     run(VI_SEC);
     assert_int_equal(mesh_counters(B->m)->hints_sent, 0);
     assert_true(mesh_counters(B->m)->rx_unknown_index > 0);
@@ -403,17 +194,16 @@ static void test_restart_heals(void **state)
     before = B->delivered;
     began = w.now;
     while (B->delivered == before && w.now - began < 20 * VI_SEC) {
-        send_to(A, B, "y");
+        send_text(A, B, "y");
         run(500 * VI_MSEC);
     }
     assert_true(w.now - began <= 2 * VI_SEC);
     assert_int_equal(mesh_counters(A->m)->hints_heeded, 1);
     assert_int_equal(A->downs, 0);
     /* the restarted host may begin the handshake, too */
-    mesh_free(B->m);
-    start(B);
+    restart(B);
     connect_to(B, A);
-    send_to(B, A, "z");
+    send_text(B, A, "z");
     before = A->delivered;
     run(VI_SEC);
     assert_int_equal(A->delivered, before + 1);
@@ -423,15 +213,15 @@ static void test_silent_restart(void **state)
 {
     (void)state;
     connect_to(A, B);
-    send_to(A, B, "x");
+    send_text(A, B, "x");
     run(VI_SEC);
-    w.cut = true;
-    send_to(A, B, "lost");
+    cut = true;
+    send_text(A, B, "lost");
     run(60 * VI_SEC);
     assert_int_equal(A->downs, 1);
     assert_int_equal(A->why, MESH_DOWN_TIMEOUT);
-    w.cut = false;
-    assert_int_equal(send_to(A, B, "again"), 0); /* the key and the address are still known */
+    cut = false;
+    assert_int_equal(send_text(A, B, "again"), 0); /* the key and the address are still known */
     run(2 * VI_SEC);
     assert_int_equal(A->ups, 2);
     assert_int_equal(B->delivered, 2);
@@ -443,7 +233,7 @@ static void test_idle_and_keepalive(void **state)
 
     (void)state;
     connect_to(A, B);
-    send_to(A, B, "x");
+    send_text(A, B, "x");
     run(30 * VI_SEC);
     tx = mesh_counters(A->m)->control_tx;
     run(300 * VI_SEC);
@@ -454,7 +244,7 @@ static void test_idle_and_keepalive(void **state)
     assert_true(A->withdrawn && B->withdrawn);
     assert_int_equal(mesh_counters(A->m)->handshakes_started, 1);
     assert_int_equal(mesh_counters(B->m)->handshakes_started, 0);
-    assert_int_equal(send_to(B, A, "x"), 0);
+    assert_int_equal(send_text(B, A, "x"), 0);
     run(VI_SEC);
     assert_int_equal(A->delivered, 1);
 }
@@ -468,13 +258,12 @@ static void test_clock_was_ahead(void **state)
     (void)state;
     mesh_set_wall(A->m, WALL + 10 * VI_MIN);
     connect_to(A, B);
-    send_to(A, B, "x");
+    send_text(A, B, "x");
     run(VI_SEC);
-    mesh_free(A->m);
-    start(A);
+    restart(A);
     before = B->delivered;
     connect_to(A, B);
-    send_to(A, B, "y");
+    send_text(A, B, "y");
     run(VI_SEC);
     assert_int_equal(mesh_counters(B->m)->rx_stale_init, 0);
     assert_int_equal(B->delivered, before + 1);
@@ -486,28 +275,27 @@ static void test_replay(void **state)
     struct mesh_addr evil = {.family = 4, .port = 1, .ip = {6, 6, 6, 6}};
 
     (void)state;
-    w.keep_type = MESH_INIT;
+    keep_type = MESH_INIT;
     connect_to(A, B);
     run(VI_SEC);
-    send_to(A, B, "x");
+    send_text(A, B, "x");
     run(VI_SEC);
-    assert_true(w.nkept >= 1);
+    assert_true(nkept >= 1);
     done = mesh_counters(B->m)->handshakes_done;
-    feed(B, &evil, w.kept[0].data, w.kept[0].len);
+    feed(B, &evil, kept[0].data, kept[0].len);
     assert_int_equal(mesh_counters(B->m)->rx_stale_init, 1);
     run(30 * VI_SEC);
-    feed(B, &evil, w.kept[0].data, w.kept[0].len); /* there may be an answer, but no session */
+    feed(B, &evil, kept[0].data, kept[0].len); /* there may be an answer, but no session */
     run(20 * VI_SEC);
     assert_int_equal(mesh_counters(B->m)->handshakes_done, done);
-    send_to(B, A, "still to A");
+    send_text(B, A, "still to A");
     run(VI_SEC);
     assert_int_equal(A->delivered, 1);
-    assert_int_equal(A->newest.local, B->newest.remote);
+    assert_int_equal(A->keys.local, B->keys.remote);
     /* to a peer that has restarted and forgotten everything */
-    mesh_free(B->m);
-    start(B);
-    w.cut = true;
-    feed(B, &evil, w.kept[0].data, w.kept[0].len);
+    restart(B);
+    cut = true;
+    feed(B, &evil, kept[0].data, kept[0].len);
     run(20 * VI_SEC);
     assert_int_equal(B->ups, 1);
 }
@@ -517,22 +305,22 @@ static void test_replayed_transport(void **state)
     (void)state;
     connect_to(A, B);
     run(VI_SEC);
-    w.keep_type = MESH_CONTROL;
-    w.nkept = 0;
-    send_to(A, B, "x");
+    keep_type = MESH_CONTROL;
+    nkept = 0;
+    send_text(A, B, "x");
     run(VI_SEC);
-    feed(B, &A->addr, w.kept[0].data, w.kept[0].len);
+    feed(B, &A->addr, kept[0].data, kept[0].len);
     assert_int_equal(B->delivered, 1);
     assert_true(mesh_counters(B->m)->rx_replay >= 1);
-    w.kept[0].data[8] ^= 0x40;
-    feed(B, &A->addr, w.kept[0].data, w.kept[0].len);
+    kept[0].data[8] ^= 0x40;
+    feed(B, &A->addr, kept[0].data, kept[0].len);
     assert_int_equal(mesh_counters(B->m)->rx_auth, 1);
 }
 
 static void refused(int err)
 {
     connect_to(A, B);
-    send_to(A, B, "x");
+    send_text(A, B, "x");
     run(30 * VI_SEC);
     assert_int_equal(A->ups + B->ups, 0);
     assert_int_equal(A->downs, 1);
@@ -547,9 +335,8 @@ static void test_wrong_domain(void **state)
 
     (void)state;
     crypto_sign_seed_keypair(pk, sk, (const uint8_t *)"another authority, not ours, 32.");
-    mesh_free(A->m);
     make_cert(A, sk, "stranger");
-    start(A);
+    restart(A);
     refused(VI_EAUTH);
     assert_int_equal(mesh_counters(B->m)->rx_cert_bad, 1);
 }
@@ -560,15 +347,14 @@ static void test_expired(void **state)
     A->cfg.cert.not_after = WALL - 2 * VI_HOUR;
     A->cfg.cert.not_before = WALL - 3 * VI_HOUR;
     cert_issue(&A->cfg.cert, w.auth_sk);
-    mesh_free(A->m);
-    start(A);
+    restart(A);
     refused(VI_EEXPIRED);
 }
 
 static void test_wrong_peer(void **state)
 {
     struct mesh_event ev = {.kind = MESH_EV_CONNECT,
-                            .connect = {.peer = C->id, .x = B->x_pk, .addr = B->addr}};
+                            .connect = {.peer = S->id, .x = B->x_pk, .addr = B->addr}};
 
     (void)state;
     assert_int_equal(step(A, &ev), 0);
@@ -584,11 +370,11 @@ static void test_roaming(void **state)
     connect_to(A, B);
     run(VI_SEC);
     A->addr.ip[3] = 77;
-    send_to(A, B, "from elsewhere");
+    send_text(A, B, "from elsewhere");
     run(VI_SEC);
     assert_int_equal(mesh_counters(B->m)->roamed, 1);
-    assert_int_equal(B->newest.addr.ip[3], 77);
-    send_to(B, A, "there");
+    assert_int_equal(B->keys.addr.ip[3], 77);
+    send_text(B, A, "there");
     run(VI_SEC);
     assert_int_equal(A->delivered, 1);
 }
@@ -596,13 +382,12 @@ static void test_roaming(void **state)
 static void test_load_asks_cookie(void **state)
 {
     (void)state;
-    mesh_free(B->m);
     B->cfg.load_threshold = 1;
-    start(B);
-    connect_to(C, B);
+    restart(B);
+    connect_to(S, B);
     connect_to(A, B);
     run(5 * VI_SEC);
-    assert_int_equal(A->ups + C->ups, 2);
+    assert_int_equal(A->ups + S->ups, 2);
     assert_true(mesh_counters(B->m)->rx_cookie_asked >= 1);
 }
 
@@ -614,30 +399,30 @@ static void test_garbage(void **state)
     (void)state;
     connect_to(A, B);
     run(VI_SEC);
-    w.keep_type = MESH_INIT;
-    w.nkept = 0;
-    connect_to(C, B);
-    p = w.kept[0];
+    keep_type = MESH_INIT;
+    nkept = 0;
+    connect_to(S, B);
+    p = kept[0];
     for (int i = 0; i < 20000; i++) {
         size_t len = vi_rng_below(&w.rng, sizeof buf);
 
         vi_rng_bytes(&w.rng, buf, len);
         if (len && i % 2)
             buf[0] = (uint8_t)(1 + i / 2 % 6);
-        feed(B, &C->addr, buf, len);
+        feed(B, &S->addr, buf, len);
         w.flying = 0;
     }
     for (size_t i = 0; i < p.len; i += 3) { /* a real INIT with one wrong bit makes no session */
         w.now += 100 * VI_MSEC;
         p.data[i] ^= 4;
-        feed(B, &C->addr, p.data, p.len);
+        feed(B, &S->addr, p.data, p.len);
         p.data[i] ^= 4;
     }
     w.flying = 0;
     assert_int_equal(B->ups, 1);
     assert_true(mesh_counters(B->m)->rx_mac1 > 200);
     assert_true(mesh_counters(B->m)->rx_garbage > 1000);
-    send_to(A, B, "still here");
+    send_text(A, B, "still here");
     run(VI_SEC);
     assert_memory_equal(B->last, "still here", 10);
 }
@@ -645,13 +430,13 @@ static void test_garbage(void **state)
 static void test_no_amplification(void **state)
 {
     (void)state;
-    w.keep_type = MESH_INIT;
+    keep_type = MESH_INIT;
     connect_to(A, B);
     w.flying = 0;
-    w.keep_type = MESH_RESPONSE;
-    feed(B, &A->addr, w.kept[0].data, w.kept[0].len);
-    assert_int_equal(w.nkept, 2);
-    assert_true(w.kept[1].len <= w.kept[0].len);
+    keep_type = MESH_RESPONSE;
+    feed(B, &A->addr, kept[0].data, kept[0].len);
+    assert_int_equal(nkept, 2);
+    assert_true(kept[1].len <= kept[0].len);
 }
 
 static void test_queue_bound(void **state)
@@ -659,10 +444,10 @@ static void test_queue_bound(void **state)
     int err = 0, n = 0;
 
     (void)state;
-    w.cut = true;
+    cut = true;
     connect_to(A, B);
     while (!err && n < 10000) {
-        err = send_to(A, B, "0123456789");
+        err = send_text(A, B, "0123456789");
         n++;
     }
     assert_int_equal(err, VI_EFULL);
@@ -694,9 +479,8 @@ static void test_admission(void **state)
 
     (void)state;
     memset(psk, 7, sizeof psk);
-    mesh_free(A->m);
     A->cfg.has_cert = false;
-    start(A);
+    restart(A);
     w.loss = 30;
     w.dup = 30;
     ev = join_event(psk);

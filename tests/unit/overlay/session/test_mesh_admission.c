@@ -17,11 +17,9 @@ static bool lookup(void *arg, const struct vi_id *token, uint8_t secret[32])
 static void all_ask(uint32_t places)
 {
     struct mesh_event ev = {.kind = MESH_EV_JOIN};
-    mesh_free(R->m);
     R->cfg.lookup_psk = lookup;
     R->cfg.max_admissions = places;
-    R->m = mesh_new(&R->cfg, &w.rng, w.now);
-    assert_non_null(R->m);
+    restart(R);
     ev.join.x = R->x_pk;
     ev.join.addr = R->addr;
     ev.join.peer = R->id;

@@ -29,12 +29,10 @@ static void test_no_nat(void **state)
 static void test_rekey_each_second(void **state)
 {
     (void)state;
-    mesh_free(A->m);
     A->cfg.rekey_after = MESH_REKEY_AFTER + 1; /* later than other hosts expect it, so refused */
     assert_null(mesh_new(&A->cfg, &w.rng, w.now));
     A->cfg.rekey_after = VI_SEC;
-    A->m = mesh_new(&A->cfg, &w.rng, w.now);
-    assert_non_null(A->m);
+    restart(A);
     connect_to(A, B);
     talk(A, B, 20 * VI_SEC);
     assert_in_range(mesh_counters(A->m)->handshakes_done, 17, 24);

@@ -35,9 +35,8 @@ static bool never(void *arg, const struct vi_id *from, const struct vi_id *to)
 static void test_owner_refuses(void **state)
 {
     (void)state;
-    mesh_free(R->m);
     R->cfg.relay = never;
-    R->m = mesh_new(&R->cfg, &w.rng, w.now);
+    restart(R);
     w.blocked[1][2] = w.blocked[2][1] = true;
     connect_to(A, R);
     connect_to(B, R);
@@ -66,9 +65,8 @@ static void test_data_and_limits(void **state)
     unsigned n = 0;
 
     (void)state;
-    mesh_free(R->m);
     R->cfg.relay_bytes = 100000;
-    R->m = mesh_new(&R->cfg, &w.rng, w.now);
+    restart(R);
     w.blocked[1][2] = w.blocked[2][1] = true;
     connect_to(A, R);
     connect_to(B, R);

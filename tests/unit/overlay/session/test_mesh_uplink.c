@@ -98,8 +98,7 @@ static void other_domains_are_not_told(void **state)
     for (struct node *n = A; n <= B; n++) {
         n->cfg.trust = both;
         n->cfg.trusts = 2;
-        mesh_free(n->m);
-        n->m = mesh_new(&n->cfg, &w.rng, w.now);
+        restart(n);
         second_uplink(n);
     }
     connect_to(A, B);
@@ -114,10 +113,8 @@ static void other_domains_are_not_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(answers_from_where_it_was_asked),
-        T(uses_the_other_network),
-        T(new_session_in_the_other_network),
-        T(no_nat_if_the_peer_tells_it),
+        T(answers_from_where_it_was_asked),  T(uses_the_other_network),
+        T(new_session_in_the_other_network), T(no_nat_if_the_peer_tells_it),
         T(other_domains_are_not_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
