@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "overlay/session/mesh.h"
-#include "tests/fuzz/two_peers.h"
+#include "tests/unit/overlay/members.h"
 
 #define KEPT 16
 
@@ -21,12 +21,6 @@ struct world {
     unsigned nkept;
 };
 
-static struct mesh_config cfg[2];
-static struct mesh_trust trust;
-static uint8_t x[2][32];
-static struct vi_id id[2];
-static struct mesh_addr addr[2];
-
 static bool lookup(void *arg, const struct vi_id *token, uint8_t psk[32])
 {
     (void)arg;
@@ -36,10 +30,8 @@ static bool lookup(void *arg, const struct vi_id *token, uint8_t psk[32])
 
 static void set_up(void)
 {
-    two_peers(&trust, cfg, x, 2);
+    make_members(0, 0);
     for (unsigned i = 0; i < 2; i++) {
-        cert_peer_id(&id[i], cfg[i].cert.ed);
-        addr[i] = (struct mesh_addr){.family = 4, .port = 1, .ip = {10, 0, 0, (uint8_t)i}};
         cfg[i].lookup_psk = lookup;
         cfg[i].rekey_messages = 50;
     }
@@ -70,7 +62,7 @@ static void pass(struct world *w, unsigned k, bool forget)
     unsigned to = w->kept[k].to;
     struct mesh_event ev = {
         .kind = MESH_EV_DATAGRAM,
-        .datagram = {.from = addr[1 - to], .data = data, .len = w->kept[k].len}};
+        .datagram = {.from = address_of(1 - to), .data = data, .len = w->kept[k].len}};
 
     memcpy(data, w->kept[k].data, w->kept[k].len);
     if (forget)
@@ -89,7 +81,7 @@ static size_t command(struct world *w, const uint8_t *d, size_t n)
         ev.kind = MESH_EV_CONNECT;
         ev.connect.peer = id[1 - i];
         ev.connect.x = x[1 - i];
-        ev.connect.addr = addr[1 - i];
+        ev.connect.addr = address_of(1 - i);
         step(w, i, &ev);
         return 1;
     case 1:
@@ -123,7 +115,7 @@ static size_t command(struct world *w, const uint8_t *d, size_t n)
         return 2;
     case 10: /* a stranger's datagram, of all that is left or some of it */
         ev.kind = MESH_EV_DATAGRAM;
-        ev.datagram.from = addr[1 - i];
+        ev.datagram.from = address_of(1 - i);
         ev.datagram.len = n > 2 ? (size_t)d[1] * 6 % (n - 1) : 0;
         ev.datagram.data = d + 1;
         step(w, i, &ev);

@@ -9,13 +9,12 @@
 #include "overlay/bulk/bulk.h"
 #include "overlay/session/mesh.h"
 #include "overlay/session/mesh_internal.h"
-#include "tests/fuzz/two_peers.h"
+#include "tests/unit/overlay/members.h"
 
-#define KEPT  32
-#define CORES 3
+#define KEPT 32
 
 struct world {
-    struct mesh *m[CORES];
+    struct mesh *m[MEMBERS];
     vi_time now;
     struct {
         unsigned from, to;
@@ -24,21 +23,6 @@ struct world {
     } kept[KEPT];
     unsigned nkept;
 };
-
-static struct mesh_config cfg[CORES];
-static struct mesh_trust trust;
-static uint8_t x[CORES][32];
-static struct vi_id id[CORES];
-static struct mesh_addr addr[CORES];
-
-static void set_up(void)
-{
-    two_peers(&trust, cfg, x, CORES);
-    for (unsigned i = 0; i < CORES; i++) {
-        cert_peer_id(&id[i], cfg[i].cert.ed);
-        addr[i] = (struct mesh_addr){.family = 4, .port = 1, .ip = {10, 0, 0, (uint8_t)i}};
-    }
-}
 
 static void drain(struct world *w, unsigned from)
 {
@@ -50,7 +34,7 @@ static void drain(struct world *w, unsigned from)
         if (!mesh_direct(&fx->addr) || fx->len > sizeof w->kept[0].data)
             abort(); /* what is relayed leaves inside a datagram */
         w->kept[w->nkept].from = from;
-        w->kept[w->nkept].to = fx->addr.ip[3] % CORES;
+        w->kept[w->nkept].to = fx->addr.ip[3] % MEMBERS;
         w->kept[w->nkept].len = fx->len;
         memcpy(w->kept[w->nkept++].data, fx->data, fx->len);
     }
@@ -66,8 +50,9 @@ static void pass(struct world *w, unsigned k, bool blocked)
 {
     uint8_t data[1600];
     unsigned to = w->kept[k].to, from = w->kept[k].from;
-    struct mesh_event ev = {.kind = MESH_EV_DATAGRAM,
-                            .datagram = {.from = addr[from], .data = data, .len = w->kept[k].len}};
+    struct mesh_event ev = {
+        .kind = MESH_EV_DATAGRAM,
+        .datagram = {.from = address_of(from), .data = data, .len = w->kept[k].len}};
 
     memcpy(data, w->kept[k].data, w->kept[k].len);
     w->kept[k] = w->kept[--w->nkept];
@@ -84,7 +69,7 @@ static void settle(struct world *w, unsigned rounds, bool blocked)
         for (unsigned k = 0; w->nkept && k < 200; k++)
             pass(w, 0, blocked);
         w->now += VI_SEC / 2;
-        for (unsigned i = 0; i < CORES; i++)
+        for (unsigned i = 0; i < MEMBERS; i++)
             step(w, i, &tick);
     }
 }
@@ -93,7 +78,7 @@ static void connect_to(struct world *w, unsigned a, unsigned b)
 {
     step(w, a,
          &(struct mesh_event){.kind = MESH_EV_CONNECT,
-                              .connect = {.peer = id[b], .x = x[b], .addr = addr[b]}});
+                              .connect = {.peer = id[b], .x = x[b], .addr = address_of(b)}});
 }
 
 /* As if a member had sealed it. */
@@ -101,6 +86,7 @@ static void hostile(struct world *w, unsigned at, unsigned from, bool relay, con
                     size_t n)
 {
     struct mesh_peer *p = mesh_peer_get(w->m[at], &id[from]);
+    struct mesh_addr addr = address_of(from);
     uint8_t buf[256];
 
     if (!p || !p->cur || !mesh_reserve(w->m[at], 16))
@@ -109,18 +95,18 @@ static void hostile(struct world *w, unsigned at, unsigned from, bool relay, con
     n = n < sizeof buf ? n : sizeof buf;
     memcpy(buf, d, n);
     if (n > MESH_RELAY_HEAD && d[1] < 8) /* one of us, or nobody */
-        memcpy(buf + 1, id[d[1] % CORES].b, VI_ID_SIZE);
+        memcpy(buf + 1, id[d[1] % MEMBERS].b, VI_ID_SIZE);
     w->m[at]->now = w->now;
     if (relay)
         mesh_relay_packet(w->m[at], p, buf, n, w->now);
     else
-        mesh_path_message(w->m[at], p, &addr[from], buf, n, w->now);
+        mesh_path_message(w->m[at], p, &addr, buf, n, w->now);
     drain(w, at);
 }
 
 static size_t command(struct world *w, const uint8_t *d, size_t n)
 {
-    unsigned i = (d[0] >> 4) % CORES, other = (i + 1 + (d[0] >> 7)) % CORES;
+    unsigned i = (d[0] >> 4) % MEMBERS, other = (i + 1 + (d[0] >> 7)) % MEMBERS;
     size_t len = n > 1 ? d[1] % 64 : 0;
     struct mesh_event ev = {.kind = MESH_EV_SEND};
 
@@ -161,7 +147,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (sodium_init() < 0 || size > 2048)
         return 0;
     if (!cfg[0].has_cert)
-        set_up();
+        make_members(0, 0);
     (void)bulk_hello_read(data, size, &kind, token);
     if (!mesh_path_read(&msg, data, size) &&
         (mesh_path_write(&msg, out) > size + 1 ||
@@ -170,7 +156,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memset(&w, 0, sizeof w);
     w.now = VI_SEC;
     vi_rng_seed(&rng, 1);
-    for (unsigned i = 0; i < CORES; i++)
+    for (unsigned i = 0; i < MEMBERS; i++)
         if (!(w.m[i] = mesh_new(&cfg[i], &rng, w.now)))
             abort();
     connect_to(&w, 1, 0);
@@ -185,7 +171,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         data += n;
         size -= n;
     }
-    for (unsigned i = 0; i < CORES; i++)
+    for (unsigned i = 0; i < MEMBERS; i++)
         mesh_free(w.m[i]);
     return 0;
 }

@@ -7,17 +7,14 @@
 #include <string.h>
 
 #include "overlay/bulk/stream.h"
-#include "tests/fuzz/two_peers.h"
+#include "tests/unit/overlay/members.h"
 
-static struct mesh_config cfg[2];
-static struct mesh_trust trust;
-static uint8_t x[2][32];
 static struct vi_rng rng;
 
 static void set_up(void)
 {
     vi_rng_seed(&rng, 1);
-    two_peers(&trust, cfg, x, 2);
+    make_members(0, 0);
 }
 
 static void feed(struct stream *s, const uint8_t *p, size_t len)

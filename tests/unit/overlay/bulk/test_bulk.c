@@ -14,7 +14,7 @@
 #include "overlay/bulk/bulk.h"
 #include "peer/base/err.h"
 #include "tests/unit/overlay/bulk/stall_watch.h"
-#include "tests/unit/overlay/bulk/two_members.h"
+#include "tests/unit/overlay/members.h"
 #include "tests/unit/unit.h"
 
 static uv_loop_t loop;

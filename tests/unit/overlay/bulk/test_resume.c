@@ -10,7 +10,7 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "tests/unit/overlay/bulk/stall_watch.h"
-#include "tests/unit/overlay/bulk/two_members.h"
+#include "tests/unit/overlay/members.h"
 #include "tests/unit/overlay/pack/made_up.h"
 #include "tests/unit/unit.h"
 

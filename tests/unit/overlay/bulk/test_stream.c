@@ -4,14 +4,12 @@
 
 #include "overlay/bulk/stream.h"
 #include "peer/base/err.h"
+#include "tests/unit/overlay/members.h"
 #include "tests/unit/unit.h"
 
 #define WALL (INT64_C(1700000000) * VI_SEC)
 
 struct side {
-    struct mesh_config cfg;
-    struct vi_id id;
-    uint8_t x[32], ed_sk[64];
     struct stream *s;
     unsigned opens, ends, fails;
     int err;
@@ -21,43 +19,16 @@ struct side {
 };
 
 static struct side a, b;
-static struct mesh_trust trust;
 static struct vi_rng rng;
-static uint8_t auth_pk[32], auth_sk[64];
-
-static void make(struct side *d, const uint8_t *sk)
-{
-    struct cert *c = &d->cfg.cert;
-    uint8_t seed[32];
-
-    memset(d, 0, sizeof *d);
-    vi_rng_bytes(&rng, seed, 32);
-    crypto_sign_seed_keypair(c->ed, d->ed_sk, seed);
-    vi_rng_bytes(&rng, d->cfg.secret, 32);
-    crypto_scalarmult_base(d->x, d->cfg.secret);
-    memcpy(c->x, d->x, 32);
-    strcpy(c->domain, "lab");
-    strcpy(c->host, "h");
-    c->not_before = WALL - VI_HOUR;
-    c->not_after = WALL + VI_HOUR;
-    assert_int_equal(cert_issue(c, sk), 0);
-    cert_peer_id(&d->id, c->ed);
-    d->cfg.has_cert = true;
-    d->cfg.trust = &trust;
-    d->cfg.trusts = 1;
-    d->cfg.wall_minus_now = WALL;
-}
 
 static int set_up(void **state)
 {
     (void)state;
     vi_rng_seed(&rng, 7);
-    strcpy(trust.domain, "lab");
-    memcpy(trust.authority, auth_pk, 32);
-    make(&a, auth_sk);
-    make(&b, auth_sk);
-    a.s = stream_new(&a.cfg, &rng, b.x, &b.id, "handover 1", 10, 0);
-    b.s = stream_new(&b.cfg, &rng, NULL, NULL, NULL, 0, 0);
+    make_members(WALL, 0);
+    a = b = (struct side){0};
+    a.s = stream_new(&cfg[0], &rng, x[1], &id[1], "handover 1", 10, 0);
+    b.s = stream_new(&cfg[1], &rng, NULL, NULL, NULL, 0, 0);
     assert_non_null(a.s);
     assert_non_null(b.s);
     return 0;
@@ -78,7 +49,7 @@ static void note(struct side *d, const struct stream_event *ev)
         d->purpose_len = ev->len;
         if (ev->len)
             memcpy(d->purpose, ev->data, ev->len);
-        assert_true(vi_id_equal(&ev->peer, d == &a ? &b.id : &a.id));
+        assert_true(vi_id_equal(&ev->peer, d == &a ? &id[1] : &id[0]));
         assert_string_equal(ev->cert->domain, "lab");
     } else if (ev->kind == STREAM_DATA) {
         for (size_t i = 0; i < ev->len; i++)
@@ -252,15 +223,15 @@ static void test_strangers(void **state)
     (void)state;
     crypto_sign_seed_keypair(pk, sk, (const uint8_t *)"another authority, not ours, 32.");
     stream_free(a.s);
-    make(&a, sk);
-    a.s = stream_new(&a.cfg, &rng, b.x, &b.id, NULL, 0, 0);
+    assert_int_equal(cert_issue(&cfg[0].cert, sk), 0);
+    a.s = stream_new(&cfg[0], &rng, x[1], &id[1], NULL, 0, 0);
     pump(100);
     assert_int_equal(b.err, VI_EAUTH);
     assert_int_equal(a.opens + b.opens, 0);
     tear_down(state);
     set_up(state);
     stream_free(a.s);
-    a.s = stream_new(&a.cfg, &rng, b.x, &a.id, NULL, 0, 0); /* not who was called */
+    a.s = stream_new(&cfg[0], &rng, x[1], &id[0], NULL, 0, 0); /* not who was called */
     pump(100);
     assert_int_equal(a.err, VI_EAUTH);
     assert_int_equal(a.opens + b.opens, 0);
@@ -275,6 +246,5 @@ int main(void)
 
     if (sodium_init() < 0)
         return 2;
-    crypto_sign_seed_keypair(auth_pk, auth_sk, (const uint8_t *)"authority authority authority 32");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

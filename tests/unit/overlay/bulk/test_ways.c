@@ -11,16 +11,13 @@
 #include "overlay/bulk/bulk.h"
 #include "peer/base/err.h"
 #include "tests/unit/overlay/bulk/stall_watch.h"
+#include "tests/unit/overlay/members.h"
 #include "tests/unit/unit.h"
 
 enum { SENDER, RECEIVER, RELAY, HOSTS };
 
 static uv_loop_t loop;
 static uv_timer_t limit; /* bounds a test that would hang */
-static struct mesh_config cfg[HOSTS];
-static struct mesh_trust trust;
-static struct vi_id id[HOSTS];
-static uint8_t x[HOSTS][32];
 static struct vi_rng rng;
 static struct bulk_server *server[HOSTS];
 static struct mesh_addr at[HOSTS];
@@ -134,26 +131,9 @@ static uint16_t free_port(void)
     return ntohs(a.sin_port);
 }
 
-static void make_host(unsigned i, const uint8_t sk[64])
+static void open_host(unsigned i)
 {
-    struct cert *c = &cfg[i].cert;
-    uint8_t ed_sk[64];
     char why[200];
-    memset(&cfg[i], 0, sizeof cfg[i]);
-    crypto_sign_keypair(c->ed, ed_sk);
-    randombytes_buf(cfg[i].secret, 32);
-    crypto_scalarmult_base(x[i], cfg[i].secret);
-    cert_peer_id(&id[i], c->ed);
-    strcpy(c->domain, "lab");
-    strcpy(c->host, "host");
-    memcpy(c->x, x[i], 32);
-    c->not_before = vi_clock_wall() - VI_HOUR;
-    c->not_after = vi_clock_wall() + VI_HOUR;
-    assert_int_equal(cert_issue(c, sk), 0);
-    cfg[i].has_cert = true;
-    cfg[i].trust = &trust;
-    cfg[i].trusts = 1;
-    cfg[i].wall_minus_now = vi_clock_wall() - vi_clock_boottime();
     at[i] = (struct mesh_addr){.family = 4, .port = free_port(), .ip = {127, 0, 0, 1}};
     server[i] = bulk_listen(&loop, "127.0.0.1", at[i].port, &cfg[i], &rng, on_accept, &server[i],
                             why, sizeof why);
@@ -162,17 +142,14 @@ static void make_host(unsigned i, const uint8_t sk[64])
 
 static int set_up(void **state)
 {
-    uint8_t pk[32], sk[64];
     (void)state;
     vi_rng_seed(&rng, 3);
     uv_loop_init(&loop);
     uv_timer_init(&loop, &limit);
     watch_for_stall(&limit);
-    crypto_sign_keypair(pk, sk);
-    strcpy(trust.domain, "lab");
-    memcpy(trust.authority, pk, 32);
+    make_hosts();
     for (unsigned i = 0; i < HOSTS; i++)
-        make_host(i, sk);
+        open_host(i);
     memset(ends, 0, sizeof ends);
     memset(&source, 0, sizeof source);
     memset(&sink, 0, sizeof sink);

@@ -4,16 +4,9 @@
 #include <stdlib.h>
 
 #include "overlay/session/mesh_internal.h"
-#include "tests/fuzz/two_peers.h"
+#include "tests/unit/overlay/members.h"
 
-#define HOSTS 3
-
-static struct mesh *m[HOSTS];
-static struct mesh_config cfg[HOSTS];
-static struct mesh_trust trust;
-static uint8_t x[HOSTS][32];
-static struct vi_id id[HOSTS];
-static struct mesh_addr addr[HOSTS];
+static struct mesh *m[MEMBERS];
 static vi_time now = VI_SEC;
 
 static bool lookup(void *arg, const struct vi_id *token, uint8_t psk[32])
@@ -28,19 +21,17 @@ static void deliver(bool init)
 {
     uint8_t data[1500];
 
-    for (unsigned i = 0, quiet = 0; quiet < HOSTS; i = (i + 1) % HOSTS) {
+    for (unsigned i = 0, quiet = 0; quiet < MEMBERS; i = (i + 1) % MEMBERS) {
         const struct mesh_effect *fx = mesh_effect(m[i]);
         struct mesh_event ev = {.kind = MESH_EV_DATAGRAM,
-                                .datagram = {.from = addr[i], .data = data}};
+                                .datagram = {.from = address_of(i), .data = data}};
 
         quiet = fx ? 0 : quiet + 1;
         if (!fx || fx->kind != MESH_FX_DATAGRAM || (init && fx->data[0] != MESH_INIT))
             continue;
         memcpy(data, fx->data, fx->len);
         ev.datagram.len = fx->len;
-        for (unsigned k = 0; k < HOSTS; k++)
-            if (mesh_addr_equal(&fx->addr, &addr[k]) && mesh_step(m[k], now, &ev))
-                fail();
+        assert_int_equal(mesh_step(m[fx->addr.ip[3]], now, &ev), 0);
     }
 }
 
@@ -48,10 +39,13 @@ static void join(unsigned i, unsigned at)
 {
     static const uint8_t psk[32] = {1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1,
                                     1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1};
-    struct mesh_event ev = {
-        .kind = MESH_EV_JOIN,
-        .join = {
-            .x = x[at], .addr = addr[at], .psk = psk, .trust = &trust, .request = psk, .len = 1}};
+    struct mesh_event ev = {.kind = MESH_EV_JOIN,
+                            .join = {.x = x[at],
+                                     .addr = address_of(at),
+                                     .psk = psk,
+                                     .trust = &trust,
+                                     .request = psk,
+                                     .len = 1}};
 
     assert_int_equal(mesh_step(m[i], now, &ev), 0);
 }
@@ -61,7 +55,7 @@ static void join(unsigned i, unsigned at)
 static void full_world(void)
 {
     struct mesh_event connect = {.kind = MESH_EV_CONNECT,
-                                 .connect = {.peer = id[1], .x = x[1], .addr = addr[1]}};
+                                 .connect = {.peer = id[1], .x = x[1], .addr = address_of(1)}};
     struct mesh_event send = {.kind = MESH_EV_SEND,
                               .send = {.peer = id[2], .channel = 1, .data = x[0], .len = 5}};
 
@@ -76,7 +70,7 @@ static void full_world(void)
     deliver(false);
     connect.connect.peer = id[2];
     connect.connect.x = x[2];
-    connect.connect.addr = addr[2];
+    connect.connect.addr = address_of(2);
     assert_int_equal(mesh_step(m[1], now, &connect), 0);
     assert_int_equal(mesh_step(m[1], now, &send), 0);
     join(1, 0);
@@ -145,10 +139,8 @@ static int set_up(void **state)
 
     (void)state;
     vi_rng_seed(&rng, 1);
-    two_peers(&trust, cfg, x, HOSTS);
-    for (unsigned i = 0; i < HOSTS; i++) {
-        cert_peer_id(&id[i], cfg[i].cert.ed);
-        addr[i] = (struct mesh_addr){.family = 4, .port = 1, .ip = {10, 0, 0, (uint8_t)i}};
+    make_members(0, 0);
+    for (unsigned i = 0; i < MEMBERS; i++) {
         cfg[i].lookup_psk = lookup;
         m[i] = mesh_new(&cfg[i], &rng, now);
         if (!m[i])
@@ -160,7 +152,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    for (unsigned i = 0; i < HOSTS; i++)
+    for (unsigned i = 0; i < MEMBERS; i++)
         mesh_free(m[i]);
     return 0;
 }

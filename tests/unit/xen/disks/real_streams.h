@@ -4,7 +4,7 @@
 
 #include "tests/unit/xen/disks/agents_world.h"
 
-#include "tests/unit/overlay/bulk/two_members.h"
+#include "tests/unit/overlay/members.h"
 
 #define PORT 7411
 
