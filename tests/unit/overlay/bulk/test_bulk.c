@@ -1,152 +1,34 @@
 /* Bulk streams over loopback: both ends of one loop, what feeds and drains them in threads. */
-#include <arpa/inet.h>
 #include <malloc.h>
 #include <poll.h>
-#include <pthread.h>
 #include <signal.h>
-#include <sodium.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include "overlay/bulk/bulk.h"
 #include "peer/base/err.h"
-#include "tests/unit/overlay/bulk/stall_watch.h"
-#include "tests/unit/overlay/members.h"
-#include "tests/unit/unit.h"
+#include "peer/base/file.h"
+#include "tests/unit/overlay/bulk/streams_loop.h"
 
-static uv_loop_t loop;
-static uv_timer_t limit; /* bounds a test that would hang */
-static struct vi_rng rng;
 static struct bulk_server *server;
-static uint16_t port;
+static struct mesh_addr there;
 
-struct end {
-    bool done;
-    int err;
-    uint64_t bytes;
-};
-static struct end out_end, in_end;
 static bool refuse;
-static unsigned accepted;
 static uint64_t bandwidth;
-
-/* What the bytes are: any of them tells its place. */
-static uint8_t byte_at(size_t i)
-{
-    return (uint8_t)((i * 2654435761U) >> 13 ^ i);
-}
-
-struct feed {
-    pthread_t thread;
-    int fd;
-    size_t total, done, chunk;
-    useconds_t pause;
-    bool good;
-};
-static struct feed source, sink;
-
-static void *write_all(void *arg)
-{
-    struct feed *f = arg;
-    uint8_t *b = malloc(f->chunk);
-    usleep(f->pause);
-    while (b && f->done < f->total) {
-        size_t n = f->total - f->done < f->chunk ? f->total - f->done : f->chunk;
-        ssize_t w;
-        for (size_t i = 0; i < n; i++)
-            b[i] = byte_at(f->done + i);
-        w = send(f->fd, b, n, MSG_NOSIGNAL);
-        if (w <= 0)
-            break;
-        f->done += (size_t)w;
-    }
-    free(b);
-    close(f->fd);
-    return NULL;
-}
-
-static void *read_all(void *arg)
-{
-    struct feed *f = arg;
-    uint8_t *b = malloc(f->chunk);
-    ssize_t n;
-    f->good = b != NULL;
-    while (b && (n = read(f->fd, b, f->chunk)) > 0) {
-        for (ssize_t i = 0; i < n; i++)
-            f->good &= b[i] == byte_at(f->done + (size_t)i);
-        f->done += (size_t)n;
-        note_progress();
-        if (f->pause)
-            usleep(f->pause);
-    }
-    free(b);
-    close(f->fd);
-    return NULL;
-}
-
-static void done(void *arg, int err, const char *why, uint64_t bytes)
-{
-    struct end *e = arg;
-    (void)why;
-    assert_false(e->done);
-    e->done = true;
-    e->err = err;
-    e->bytes = bytes;
-    if (out_end.done && (in_end.done || !accepted))
-        uv_stop(&loop);
-}
 
 static int on_accept(void *arg, const struct vi_id *peer, const uint8_t *purpose, size_t len,
                      bulk_done **d, void **d_arg)
 {
-    int pair[2];
     (void)arg;
-    assert_true(vi_id_equal(peer, &id[0]));
-    assert_int_equal(len, 7);
-    assert_memory_equal(purpose, "purpose", 7);
-    if (refuse)
-        return -1;
-    accepted++;
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
-    sink.fd = pair[0];
-    assert_int_equal(pthread_create(&sink.thread, NULL, read_all, &sink), 0);
-    *d = done;
-    *d_arg = &in_end;
-    return pair[1];
-}
-
-static uint16_t free_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &len), 0);
-    close(fd);
-    return ntohs(at.sin_port);
+    assert_is_ours(peer, purpose, len);
+    return refuse ? -1 : start_sink(d, d_arg);
 }
 
 static int set_up(void **state)
 {
-    char why[200];
     (void)state;
-    make_hosts();
-    vi_rng_seed(&rng, 3);
-    uv_loop_init(&loop);
-    uv_timer_init(&loop, &limit);
-    watch_for_stall(&limit);
-    port = free_port();
-    server = bulk_listen(&loop, "127.0.0.1", port, &cfg[1], &rng, on_accept, NULL, why, sizeof why);
-    assert_non_null(server);
-    memset(&out_end, 0, sizeof out_end);
-    memset(&in_end, 0, sizeof in_end);
-    source = (struct feed){.chunk = 65536, .fd = -1};
-    sink = (struct feed){.chunk = 65536, .fd = -1};
+    open_loop();
+    server = listen_as(1, &there, on_accept);
     refuse = false;
-    accepted = 0;
     bandwidth = 0;
     return 0;
 }
@@ -156,45 +38,38 @@ static int tear_down(void **state)
     (void)state;
     if (server)
         bulk_server_close(server);
-    uv_close((uv_handle_t *)&limit, NULL);
-    for (unsigned i = 0; i < 1000 && uv_run(&loop, UV_RUN_NOWAIT); i++)
-        usleep(1000);
-    return uv_loop_close(&loop);
+    return close_loop();
 }
 
-static struct bulk *send_to(uint16_t to_port, const uint8_t to_x[32], const struct vi_id *to,
-                            int *feeder)
+/* A stream to the host with these keys, whose bytes are read from fd. */
+static struct bulk *send_to(uint16_t port, unsigned host, int fd)
 {
-    struct mesh_addr at = {.family = 4, .port = to_port, .ip = {127, 0, 0, 1}};
-    int pair[2];
-    struct bulk *b;
-    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
-    *feeder = pair[0];
-    b = bulk_send(&loop, &cfg[0], &rng, &at, 0, to_x, to, "purpose", 7, pair[1], bandwidth, done,
-                  &out_end);
+    struct mesh_addr at = {.family = 4, .port = port, .ip = {127, 0, 0, 1}};
+    struct bulk *b = bulk_send(&loop, &cfg[0], &rng, &at, 0, x[host], &id[host], "purpose", 7, fd,
+                               bandwidth, done, &out_end);
     assert_non_null(b);
     return b;
 }
 
+/* The sender ends with an error, although nobody has written to its stream or closed it. */
+static void send_in_vain(uint16_t port, unsigned host)
+{
+    int pair[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
+    (void)send_to(port, host, pair[1]);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_true(out_end.done);
+    assert_int_not_equal(out_end.err, 0);
+    close(pair[0]);
+}
+
 static void transport(size_t total, size_t write_chunk, size_t read_chunk, useconds_t pause)
 {
-    source.total = total;
     source.chunk = write_chunk;
     sink.chunk = read_chunk;
     sink.pause = pause;
-    (void)send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    pthread_join(source.thread, NULL);
-    assert_int_equal(accepted, 1);
-    pthread_join(sink.thread, NULL);
-    assert_true(out_end.done && in_end.done);
-    assert_int_equal(out_end.err, 0);
-    assert_int_equal(in_end.err, 0);
-    assert_int_equal(out_end.bytes, total);
-    assert_int_equal(in_end.bytes, total);
-    assert_int_equal(sink.done, total);
-    assert_true(sink.good);
+    (void)send_to(there.port, 1, start_source(total));
+    comes_whole();
 }
 
 /* ---- */
@@ -228,9 +103,7 @@ static void without_the_loop(void **state)
     struct timespec until;
     int err;
     (void)state;
-    source.total = 64 << 20;
-    (void)send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
+    (void)send_to(there.port, 1, start_source(64 << 20));
     uv_timer_init(&loop, &t);
     uv_timer_start(&t, on_under_way, 1, 1);
     uv_run(&loop, UV_RUN_DEFAULT);
@@ -263,37 +136,22 @@ static void one_byte(void **state)
 
 static void refused(void **state)
 {
-    int feeder;
     (void)state;
     refuse = true;
-    (void)send_to(port, x[1], &id[1], &feeder);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    assert_true(out_end.done);
-    assert_int_not_equal(out_end.err, 0);
-    close(feeder);
+    send_in_vain(there.port, 1);
 }
 
 static void nobody_there(void **state)
 {
-    int feeder;
     (void)state;
-    (void)send_to(free_port(), x[1], &id[1], &feeder);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    assert_true(out_end.done);
-    assert_int_not_equal(out_end.err, 0);
-    close(feeder);
+    send_in_vain(free_port(SOCK_STREAM), 1);
 }
 
 static void another_host_there(void **state)
 {
-    int feeder;
     (void)state;
-    (void)send_to(port, x[0], &id[0], &feeder); /* the key of somebody else */
-    uv_run(&loop, UV_RUN_DEFAULT);
-    assert_true(out_end.done);
-    assert_int_not_equal(out_end.err, 0);
+    send_in_vain(there.port, 0); /* the key of somebody else */
     assert_int_equal(accepted, 0);
-    close(feeder);
 }
 
 static struct bulk *to_cancel;
@@ -317,16 +175,11 @@ static void cancelled(void **state)
 {
     static uv_timer_t t;
     (void)state;
-    source.total = (size_t)1 << 40;
     sink.pause = 1000;
-    to_cancel = send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
+    to_cancel = send_to(there.port, 1, start_source((size_t)1 << 40));
     uv_timer_init(&loop, &t);
     uv_timer_start(&t, on_cancel_time, 10, 10);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    pthread_join(source.thread, NULL);
-    assert_int_equal(accepted, 1);
-    pthread_join(sink.thread, NULL);
+    run_to_the_end();
     assert_int_equal(out_end.err, VI_ECANCELED);
     assert_true(in_end.done);
     assert_int_not_equal(in_end.err, 0);
@@ -349,15 +202,11 @@ static void cancelled_where_it_comes(void **state)
 {
     static uv_timer_t t;
     (void)state;
-    source.total = (size_t)1 << 40;
     sink.pause = 1000;
-    (void)send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
+    (void)send_to(there.port, 1, start_source((size_t)1 << 40));
     uv_timer_init(&loop, &t);
     uv_timer_start(&t, on_cancel_came, 10, 10);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    pthread_join(source.thread, NULL);
-    pthread_join(sink.thread, NULL);
+    run_to_the_end();
     assert_int_equal(in_end.err, VI_ECANCELED);
     assert_true(out_end.done);
     assert_int_not_equal(out_end.err, 0);
@@ -367,10 +216,8 @@ static void cancelled_where_it_comes(void **state)
 static void reader_goes(void **state)
 {
     (void)state;
-    source.total = (size_t)1 << 40;
     sink.chunk = 0; /* reads nothing, closes at once */
-    (void)send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
+    (void)send_to(there.port, 1, start_source((size_t)1 << 40));
     uv_run(&loop, UV_RUN_DEFAULT);
     pthread_join(source.thread, NULL);
     if (accepted)
@@ -438,16 +285,12 @@ static void a_limit_comes_later(void **state)
     static uv_timer_t t;
     vi_time began = vi_clock_boottime();
     (void)state;
-    source.total = 3 << 20;
     source.chunk = 65536;
     source.pause = 500000; /* it begins to flow when the limit is there already */
-    to_cancel = send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
+    to_cancel = send_to(there.port, 1, start_source(3 << 20));
     uv_timer_init(&loop, &t);
     uv_timer_start(&t, on_limit_time, 200, 0);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    pthread_join(source.thread, NULL);
-    pthread_join(sink.thread, NULL);
+    run_to_the_end();
     assert_int_equal(in_end.err, 0);
     assert_true(vi_clock_boottime() - began >
                 1000 * VI_MSEC); /* 3 MiB at 4 MiB/s, but for 250 ms' worth */
@@ -467,9 +310,7 @@ static void a_limit_comes_late(void **state)
 {
     uv_timer_t t; /* closed before this returns */
     (void)state;
-    source.total = 258 << 20;
-    to_cancel = send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
+    to_cancel = send_to(there.port, 1, start_source(258 << 20));
     uv_timer_init(&loop, &t);
     uv_timer_start(&t, on_much_sent, 1, 1);
     uv_run(&loop, UV_RUN_DEFAULT);
@@ -507,18 +348,9 @@ static bool bend(uint8_t *p, ssize_t n)
     return true;
 }
 
-static bool send_whole(int fd, const uint8_t *p, ssize_t n)
-{
-    for (ssize_t at = 0, w; at < n; at += w)
-        if ((w = send(fd, p + at, (size_t)(n - at), MSG_NOSIGNAL)) <= 0)
-            return false;
-    return true;
-}
-
 static void *run_wire(void *arg)
 {
-    struct sockaddr_in at = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in at = loopback(there.port);
     uint8_t b[16384];
     int fds[2];
     (void)arg;
@@ -532,7 +364,7 @@ static void *run_wire(void *arg)
             if (!p[i].revents)
                 continue;
             n = recv(fds[i], b, sizeof b, 0);
-            go = n > 0 && (i == 1 || bend(b, n)) && send_whole(fds[!i], b, n);
+            go = n > 0 && (i == 1 || bend(b, n)) && file_send_all(fds[!i], b, (size_t)n);
         }
     }
     close(fds[0]);
@@ -542,24 +374,16 @@ static void *run_wire(void *arg)
 
 static void over_wire(enum bend how)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
+    uint16_t port;
     memset(&wire, 0, sizeof wire);
     wire.how = how;
-    wire.fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(wire.fd, (struct sockaddr *)&at, sizeof at), 0);
+    wire.fd = bound_socket(SOCK_STREAM, &port);
     assert_int_equal(listen(wire.fd, 1), 0);
-    assert_int_equal(getsockname(wire.fd, (struct sockaddr *)&at, &len), 0);
     assert_int_equal(pthread_create(&wire.thread, NULL, run_wire, NULL), 0);
-    source.total = 8 << 20;
-    (void)send_to(ntohs(at.sin_port), x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    pthread_join(source.thread, NULL);
+    (void)send_to(port, 1, start_source(8 << 20));
+    run_to_the_end();
     pthread_join(wire.thread, NULL);
     close(wire.fd);
-    assert_int_equal(accepted, 1);
-    pthread_join(sink.thread, NULL);
     assert_true(out_end.done && in_end.done);
     assert_int_not_equal(out_end.err, 0);
     assert_true(sink.good); /* nothing that was not sent has come out */
@@ -605,15 +429,10 @@ static void server_closes_midway(void **state)
 {
     static uv_timer_t t;
     (void)state;
-    source.total = (size_t)1 << 40;
-    (void)send_to(port, x[1], &id[1], &source.fd);
-    assert_int_equal(pthread_create(&source.thread, NULL, write_all, &source), 0);
+    (void)send_to(there.port, 1, start_source((size_t)1 << 40));
     uv_timer_init(&loop, &t);
     uv_timer_start(&t, on_close_time, 10, 10);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    pthread_join(source.thread, NULL);
-    assert_int_equal(accepted, 1);
-    pthread_join(sink.thread, NULL);
+    run_to_the_end();
     assert_int_equal(in_end.err, VI_ECANCELED);
     assert_true(out_end.done);
     assert_int_not_equal(out_end.err, 0);
@@ -624,8 +443,7 @@ static atomic_bool talked;
 
 static void *talk_garbage(void *arg)
 {
-    struct sockaddr_in at = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in at = loopback(there.port);
     uint8_t junk[4096], byte;
     (void)arg;
     for (unsigned i = 0; i < BULK_STREAMS_MAX + 20; i++) {

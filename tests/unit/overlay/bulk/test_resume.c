@@ -1,26 +1,17 @@
 /* A packed stream over loopback, through a wire that breaks its connections. */
-#include <arpa/inet.h>
 #include <poll.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
-#include "tests/unit/overlay/bulk/stall_watch.h"
-#include "tests/unit/overlay/members.h"
+#include "tests/unit/overlay/bulk/streams_loop.h"
 #include "tests/unit/overlay/pack/made_up.h"
-#include "tests/unit/unit.h"
 
 #define TOTAL   (UNIT * 2 * ROUND)
 #define LIMITED 40000 /* KiB/s, with which it packs from the beginning */
 
 static uint8_t bytes[TOTAL];
-static uv_loop_t loop;
-static uv_timer_t limit;
-static struct vi_rng rng;
 static struct bulk_server *server;
 static struct mesh_addr server_at, wire_at;
 
@@ -34,10 +25,6 @@ static struct {
     atomic_uint cuts; /* that are left */
     size_t drained, on_wire;
     bool same;
-    struct end {
-        bool done;
-        int err;
-    } out, in;
     struct bulk_figures figures;
 } t;
 
@@ -86,12 +73,6 @@ static void pass_on(const int fds[2])
     t.on_wire += passed;
 }
 
-static struct sockaddr_in loopback(uint16_t port)
-{
-    return (struct sockaddr_in){
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-}
-
 static void *run_wire(void *arg)
 {
     struct sockaddr_in to = loopback(server_at.port);
@@ -108,28 +89,15 @@ static void *run_wire(void *arg)
     return NULL;
 }
 
-static int listen_at(struct mesh_addr *at)
+static void ended(void *arg, int err, const char *why, uint64_t n)
 {
-    struct sockaddr_in a = loopback(0);
-    socklen_t len = sizeof a;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-
-    assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
-    assert_int_equal(listen(fd, 4), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&a, &len), 0);
-    *at = (struct mesh_addr){.family = 4, .port = ntohs(a.sin_port), .ip = {127, 0, 0, 1}};
-    return fd;
-}
-
-static void done(void *arg, int err, const char *why, uint64_t n)
-{
-    (void)why, (void)n;
-    *(struct end *)arg = (struct end){true, err};
-    if (arg == &t.out)
+    (void)why;
+    *(struct end *)arg = (struct end){true, err, n};
+    if (arg == &out_end)
         bulk_figures(t.bulk, &t.figures);
-    if (arg == &t.out && t.again)
+    if (arg == &out_end && t.again)
         bulk_cancel(t.again);
-    if (t.out.done && t.in.done)
+    if (out_end.done && in_end.done)
         uv_stop(&loop);
 }
 
@@ -149,7 +117,7 @@ static void broken(void *arg)
     bulk_resume_purpose(t.bulk, purpose);
     assert_false(bulk_server_resumes(server, &id[1], purpose, sizeof purpose));
     if (t.forgets)
-        bulk_server_cancel(server, &t.in);
+        bulk_server_cancel(server, &in_end);
     t.again = bulk_send(&loop, &cfg[0], &rng, &wire_at, 0, x[1], &id[1], purpose, sizeof purpose,
                         -1, 0, again_done, NULL);
     bulk_continues(t.again, t.bulk);
@@ -165,27 +133,23 @@ static int on_accept(void *arg, const struct vi_id *peer, const uint8_t *purpose
     assert_int_equal(bulk_pair(pair), 0);
     t.drain = pair[0];
     assert_int_equal(pthread_create(&t.drainer, NULL, drain, NULL), 0);
-    *d = done;
-    *d_arg = &t.in;
-    bulk_server_unpack(server, &t.in, &(struct unpack_options){true, t.library, 0});
+    *d = ended;
+    *d_arg = &in_end;
+    bulk_server_unpack(server, &in_end, &(struct unpack_options){true, t.library, 0});
     return pair[1];
 }
 
 static int set_up(void **state)
 {
-    char why[200];
     (void)state;
 
     memset(&t, 0, sizeof t);
-    uv_loop_init(&loop);
-    uv_timer_init(&loop, &limit);
-    watch_for_stall(&limit);
-    close(listen_at(&server_at));
-    server = bulk_listen(&loop, "127.0.0.1", server_at.port, &cfg[1], &rng, on_accept, NULL, why,
-                         sizeof why);
-    t.listener = listen_at(&wire_at);
+    open_loop();
+    server = listen_as(1, &server_at, on_accept);
+    wire_at = server_at;
+    t.listener = bound_socket(SOCK_STREAM, &wire_at.port);
     t.library = library_new(x[0]);
-    return !server;
+    return listen(t.listener, 4);
 }
 
 static int tear_down(void **state)
@@ -193,9 +157,7 @@ static int tear_down(void **state)
     (void)state;
     library_release(t.library);
     bulk_server_close(server);
-    uv_close((uv_handle_t *)&limit, NULL);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    return uv_loop_close(&loop);
+    return close_loop();
 }
 
 static void transport(bool packs, bool resumes)
@@ -205,13 +167,13 @@ static void transport(bool packs, bool resumes)
     assert_int_equal(bulk_pair(pair), 0);
     t.feed = pair[0];
     t.bulk = bulk_send(&loop, &cfg[0], &rng, &wire_at, 0, x[1], &id[1], "p", 1, pair[1], LIMITED,
-                       done, &t.out);
+                       ended, &out_end);
     bulk_pack(t.bulk, &(struct pack_options){packs, true, &made_up}, resumes ? broken : NULL);
     assert_int_equal(pthread_create(&t.wire, NULL, run_wire, NULL), 0);
     assert_int_equal(pthread_create(&t.feeder, NULL, feed, NULL), 0);
     uv_run(&loop, UV_RUN_DEFAULT);
 
-    assert_true(t.out.done && t.in.done);
+    assert_true(out_end.done && in_end.done);
     shutdown(t.listener, SHUT_RDWR);
     pthread_join(t.wire, NULL);
     pthread_join(t.feeder, NULL);
@@ -222,8 +184,8 @@ static void transport(bool packs, bool resumes)
 
 static void assert_whole(void)
 {
-    assert_int_equal(t.out.err, 0);
-    assert_int_equal(t.in.err, 0);
+    assert_int_equal(out_end.err, 0);
+    assert_int_equal(in_end.err, 0);
     assert_int_equal(t.drained, TOTAL);
     assert_int_equal(t.figures.bytes, TOTAL);
     assert_int_equal(t.figures.delivered, TOTAL);
@@ -265,8 +227,8 @@ static void it_ends_if_the_receiver_has_given_up(void **state)
     t.cut_after = 1000000;
     t.forgets = true;
     transport(true, true);
-    assert_int_equal(t.out.err, VI_EIO);
-    assert_int_equal(t.in.err, VI_ECANCELED);
+    assert_int_equal(out_end.err, VI_EIO);
+    assert_int_equal(in_end.err, VI_ECANCELED);
     assert_true(t.drained < TOTAL);
 }
 
@@ -276,8 +238,8 @@ static void one_that_does_not_resume_ends_at_once(void **state)
     t.cuts = 1;
     t.cut_after = 1000000;
     transport(true, false);
-    assert_int_equal(t.out.err, VI_EIO);
-    assert_int_equal(t.in.err, VI_EIO);
+    assert_int_equal(out_end.err, VI_EIO);
+    assert_int_equal(in_end.err, VI_EIO);
 }
 
 int main(void)
@@ -293,8 +255,6 @@ int main(void)
     if (sodium_init() < 0)
         return 1;
     signal(SIGPIPE, SIG_IGN);
-    make_hosts();
-    vi_rng_seed(&rng, 3);
     for (size_t at = 0; at < TOTAL; at += 2 * UNIT) /* every other block has zeros */
         randombytes_buf(bytes + at, UNIT);
     return cmocka_run_group_tests(tests, NULL, NULL);
