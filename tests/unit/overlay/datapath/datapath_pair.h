@@ -5,7 +5,6 @@
 #ifndef TESTS_UNIT_DATAPATH_PAIR_H
 #define TESTS_UNIT_DATAPATH_PAIR_H
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
@@ -15,17 +14,16 @@
 #include <sched.h>
 #include <sodium.h>
 #include <dirent.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "overlay/overlay.h"
 #include "overlay/datapath/vnet.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/overlay/loopback.h"
 
 #define PATH_BYTES 1400  /* of a frame in one datagram */
 #define SOON       10000 /* ms; bounds what should come at once */
@@ -36,6 +34,7 @@ struct side {
     struct vi_id id;
     uint16_t port;
     uint8_t mac[6];
+    atomic_uint wakes;
 };
 
 static struct side a, b;
@@ -51,19 +50,9 @@ static uint16_t second_port;
 
 static inline void on_wake(void *arg)
 {
-    (void)arg;
-}
-
-static inline int udp_socket(uint16_t *port)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    assert_true(fd >= 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &len), 0);
-    *port = ntohs(at.sin_port);
-    return fd;
+    struct side *s = arg;
+    if (s)
+        s->wakes++;
 }
 
 static inline struct mesh_keys keys_for(const struct side *to, uint32_t local, uint32_t remote,
@@ -109,18 +98,18 @@ static inline void set_table(struct side *s, const struct side *other, uint16_t 
 
 static inline void open_side(struct side *s, uint8_t n)
 {
-    struct datapath_config c = {.wake = on_wake,
-                                .path_bytes = found_out ? 0 : PATH_BYTES + DATAPATH_OVERHEAD};
+    struct datapath_config c = {
+        .wake = on_wake, .arg = s, .path_bytes = found_out ? 0 : PATH_BYTES + DATAPATH_OVERHEAD};
     int pair[2];
     memset(s, 0, sizeof *s);
     memset(s->id.b, n, sizeof s->id.b);
     s->mac[0] = 2;
     s->mac[5] = n;
-    s->udp = udp_socket(&s->port);
+    s->udp = bound_socket(SOCK_DGRAM, &s->port);
     c.udp_fd[0] = s->udp;
     if (two_threads) {
         c.threads = 2;
-        c.udp_fd[1] = udp_socket(&second_port);
+        c.udp_fd[1] = bound_socket(SOCK_DGRAM, &second_port);
     }
     s->d = datapath_start(&c);
     assert_non_null(s->d);
@@ -130,20 +119,26 @@ static inline void open_side(struct side *s, uint8_t n)
     datapath_set_tap(s->d, &env, pair[1], true);
 }
 
-static inline int set_up(void **state)
+/* Both know the other's guest, and have no keys yet. */
+static inline void open_sides(void)
 {
-    (void)state;
-    struct mesh_keys k;
     memset(env.b, 0xe, sizeof env.b);
-    relay = udp_socket(&relay_port);
+    relay = bound_socket(SOCK_DGRAM, &relay_port);
     open_side(&a, 1);
     open_side(&b, 2);
+    set_table(&a, &b, 1);
+    set_table(&b, &a, 1);
+}
+
+static inline int set_up(void **state)
+{
+    struct mesh_keys k;
+    (void)state;
+    open_sides();
     k = keys_for(&b, 100, 200, 1);
     datapath_set_keys(a.d, &k);
     k = keys_for(&a, 200, 100, 1);
     datapath_set_keys(b.d, &k);
-    set_table(&a, &b, 1);
-    set_table(&b, &a, 1);
     return 0;
 }
 
@@ -190,9 +185,7 @@ static inline void take_packet(void)
 
 static inline void pass_packet(const struct side *to)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET,
-                             .sin_port = htons(to->port),
-                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in at = loopback(to->port);
     assert_int_equal(sendto(relay, packet, packet_len, 0, (struct sockaddr *)&at, sizeof at),
                      (ssize_t)packet_len);
 }

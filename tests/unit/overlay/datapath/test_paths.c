@@ -190,7 +190,7 @@ static void open_wide(struct side *s, uint8_t n, const char *tap, int *guest)
     s->mac[0] = 2;
     s->mac[5] = n;
     s->tap = -1;
-    close(udp_socket(&s->port));
+    s->port = free_port(SOCK_DGRAM);
     assert_int_equal(udp_open(&wide[n - 1], "127.0.0.1", s->port, QUEUES, why, sizeof why), 0);
     memcpy(c.udp_fd, wide[n - 1].data, sizeof c.udp_fd);
     s->d = datapath_start(&c);

@@ -1,14 +1,11 @@
 /* The port's sockets: what the kernel sorts to which, and what is said when the port can't be
  * had. */
-#include <arpa/inet.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "overlay/datapath/udp.h"
 #include "peer/base/err.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/overlay/loopback.h"
 
 #define SOON 10000 /* ms */
 
@@ -16,23 +13,12 @@ static struct udp_sockets u;
 static uint16_t port;
 static char why[300];
 
-static uint16_t free_port(void)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    int fd = socket(AF_INET, SOCK_DGRAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &len), 0);
-    close(fd);
-    return ntohs(at.sin_port);
-}
-
 static int set_up(void **state)
 {
     (void)state;
     u.control = u.first = -1;
     u.n = 0;
-    port = free_port();
+    port = free_port(SOCK_DGRAM);
     memset(why, 0, sizeof why);
     return 0;
 }
@@ -51,8 +37,7 @@ static int tear_down(void **state)
 /* A new socket each time, so that its own port would spread what isn't sorted. */
 static void say_v4(uint8_t first, size_t len)
 {
-    struct sockaddr_in to = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in to = loopback(port);
     uint8_t b[64] = {first};
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
     assert_int_equal(sendto(fd, b, len, 0, (struct sockaddr *)&to, sizeof to), (ssize_t)len);
@@ -170,8 +155,7 @@ static void what_cannot_be(void **state)
 /* What one queue sends comes to one socket, whatever port it comes from. */
 static void queues_have_their_sockets(void **state)
 {
-    struct sockaddr_in to = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in to = loopback(port);
     (void)state;
     assert_int_equal(udp_open(&u, "127.0.0.1", port, UDP_DATA_MAX + 1, why, sizeof why), VI_EINVAL);
     assert_int_equal(udp_open(&u, "127.0.0.1", port, 0, why, sizeof why), VI_EINVAL);

@@ -1,139 +1,37 @@
 /* Data paths whose peer is reached through a relay: packets are left for the owner and taken from
  * it. The test is the mesh and the relay between two of them; their sockets reach nobody. */
-#include <arpa/inet.h>
-#include <poll.h>
-#include <sodium.h>
-#include <stdatomic.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
+#include "tests/unit/overlay/datapath/datapath_pair.h"
 
-#include "overlay/overlay.h"
-#include "tests/unit/unit.h"
-
-#define SOON 10000 /* ms */
-
-struct side {
-    struct datapath *d;
-    int udp, tap; /* tap: the test's end */
-    uint16_t port;
-    struct vi_id id;
-    uint8_t mac[6];
-    _Atomic unsigned wakes;
-};
-
-static struct side a, b;
-static struct vi_id env;
-static uint64_t generation;
 static unsigned carried;
 static size_t longest;
 
-static void on_wake(void *arg)
+static struct mesh_keys keys_to(const struct side *to, uint32_t local, uint32_t remote, bool via)
 {
-    struct side *s = arg;
-    atomic_fetch_add(&s->wakes, 1);
-}
-
-static struct mesh_keys keys_for(const struct side *to, uint32_t local, uint32_t remote, bool via)
-{
-    struct mesh_keys k = {.peer = to->id,
-                          .local = local,
-                          .remote = remote,
-                          .generation = generation,
-                          .cipher = NOISE_CHACHAPOLY,
-                          .tx_queues = 2,
-                          .rx_queues = 2,
-                          .send = true,
-                          .born = vi_clock_boottime()};
-    memset(k.tx_base, local < remote ? 0x11 : 0x22, sizeof k.tx_base);
-    memset(k.rx_base, local < remote ? 0x22 : 0x11, sizeof k.rx_base);
+    struct mesh_keys k = keys_for(to, local, remote, 1);
+    k.addr.port = to->port;
     if (via) {
-        k.addr.family = MESH_VIA;
+        k.addr = (struct mesh_addr){.family = MESH_VIA, .to = to->id};
         memset(k.addr.ip, 9, 16);
-        k.addr.to = to->id;
-    } else {
-        k.addr = (struct mesh_addr){.family = 4, .port = to->port, .ip = {127, 0, 0, 1}};
     }
     return k;
 }
 
 static void set_keys(bool via)
 {
-    struct mesh_keys k = keys_for(&b, 100, 200, via);
+    struct mesh_keys k = keys_to(&b, 100, 200, via);
     datapath_set_keys(a.d, &k);
-    k = keys_for(&a, 200, 100, via);
+    k = keys_to(&a, 200, 100, via);
     datapath_set_keys(b.d, &k);
 }
 
-static void put_mac(struct switch_env_table *t, const uint8_t mac[6], bool local)
-{
-    switch_table_add(t, mac, local, 0);
-}
-
-static void set_table(struct side *s, const struct side *other)
-{
-    struct switch_table *t = calloc(1, sizeof *t);
-    assert_non_null(t);
-    t->envs[0] = switch_env_table_new(8, 8);
-    assert_non_null(t->envs[0]);
-    t->envs[0]->env = env;
-    t->envs[0]->used = true;
-    t->envs[0]->n_peers = 1;
-    t->envs[0]->peers[0] = other->id;
-    t->envs[0]->number[0] = 1;
-    put_mac(t->envs[0], s->mac, true);
-    put_mac(t->envs[0], other->mac, false);
-    datapath_set_table(s->d, t);
-}
-
-static void open_side(struct side *s, uint8_t n)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct datapath_config c = {.wake = on_wake, .arg = s};
-    socklen_t len = sizeof at;
-    int pair[2];
-    memset(s, 0, sizeof *s);
-    memset(s->id.b, n, sizeof s->id.b);
-    s->mac[0] = 2;
-    s->mac[5] = n;
-    s->udp = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(bind(s->udp, (struct sockaddr *)&at, sizeof at), 0);
-    assert_int_equal(getsockname(s->udp, (struct sockaddr *)&at, &len), 0);
-    s->port = ntohs(at.sin_port);
-    c.udp_fd[0] = s->udp;
-    s->d = datapath_start(&c);
-    assert_non_null(s->d);
-    assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair),
-                     0);
-    s->tap = pair[0];
-    datapath_set_tap(s->d, &env, pair[1], true);
-}
-
-static int set_up(void **state)
+static int set_up_relayed(void **state)
 {
     (void)state;
-    memset(env.b, 0xe, sizeof env.b);
-    open_side(&a, 1);
-    open_side(&b, 2);
-    generation = 1;
+    found_out = true;
+    open_sides();
     carried = 0;
     longest = 0;
     set_keys(true);
-    set_table(&a, &b);
-    set_table(&b, &a);
-    return 0;
-}
-
-static int tear_down(void **state)
-{
-    (void)state;
-    datapath_stop(a.d);
-    datapath_stop(b.d);
-    close(a.tap);
-    close(b.tap);
-    close(a.udp);
-    close(b.udp);
     return 0;
 }
 
@@ -177,12 +75,6 @@ static size_t make_frame(const struct side *from, const struct side *to, uint8_t
     return len + DATAPATH_VNET_HDR;
 }
 
-static bool readable(const struct side *s, int ms)
-{
-    struct pollfd p = {.fd = s->tap, .events = POLLIN};
-    return poll(&p, 1, ms) == 1;
-}
-
 static bool reads(struct side *s, const uint8_t *frame, size_t len)
 {
     uint8_t got[9300];
@@ -195,7 +87,7 @@ static bool comes(struct side *s, const uint8_t *frame, size_t len)
 {
     for (int i = 0; i < SOON; i += 5) {
         carry();
-        if (readable(s, 5))
+        if (readable(s->tap, 5))
             return reads(s, frame, len);
     }
     return false;
@@ -283,7 +175,7 @@ static void replays_and_forgeries(void **state)
     kept[2] = kept[3] = 0;
     datapath_inject(b.d, kept, kept_len); /* of no queue */
     assert_true(
-        readable(&b, SOON) &&
+        readable(b.tap, SOON) &&
         reads(&b, f, n)); /* a probe of the path's size, carried now, would be counted, too */
     for (int i = 0; i < SOON; i++) {
         datapath_counters(b.d, &c);
@@ -326,12 +218,13 @@ static void bounded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(frames_pass, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(ways_change, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(replays_and_forgeries, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(frames_pass, set_up_relayed, tear_down),
+        cmocka_unit_test_setup_teardown(ways_change, set_up_relayed, tear_down),
+        cmocka_unit_test_setup_teardown(replays_and_forgeries, set_up_relayed, tear_down),
+        cmocka_unit_test_setup_teardown(bounded, set_up_relayed, tear_down),
     };
     if (sodium_init() < 0)
         return 2;
+    own_namespace = make_namespace();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
