@@ -138,6 +138,29 @@ static inline void local(unsigned i, const uint8_t mac[6], uint64_t epoch, bool 
     switch_step(h[i].s, now, &ev);
 }
 
+/* The guest with mac1 is at host i, or is taken over by it. */
+static inline void has_guest(unsigned i, enum switch_event_kind kind, uint64_t epoch, bool pinned)
+{
+    struct switch_event ev = {.kind = kind,
+                              .env = env,
+                              .guest = guest,
+                              .on = true,
+                              .epoch = epoch,
+                              .pinned = pinned,
+                              .macs = &mac1,
+                              .n = 1};
+    switch_step(h[i].s, now, &ev);
+    settle();
+}
+
+/* Host i sees a frame from this address. */
+static inline void heard(unsigned i, const uint8_t mac[6])
+{
+    struct switch_event ev = {.kind = SWITCH_EV_LEARNED, .env = env};
+    memcpy(ev.mac, mac, 6);
+    switch_step(h[i].s, now, &ev);
+}
+
 /* -1: nobody; else the host that i's table sends frames for mac to (i itself: local). */
 static inline int where(unsigned i, const uint8_t mac[6])
 {

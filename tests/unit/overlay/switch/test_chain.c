@@ -241,18 +241,7 @@ static void bounds_of_what_is_kept(void **state)
 
 static void pins(unsigned i, uint64_t epoch)
 {
-    uint8_t macs[1][6];
-    struct switch_event ev = {.kind = SWITCH_EV_LOCAL,
-                              .env = env,
-                              .guest = guest,
-                              .on = true,
-                              .epoch = epoch,
-                              .n = 1,
-                              .pinned = true,
-                              .macs = (const uint8_t(*)[6])macs};
-    memcpy(macs[0], mac1, 6);
-    switch_step(h[i].s, now, &ev);
-    settle();
+    has_guest(i, SWITCH_EV_LOCAL, epoch, true);
     pass(VI_SEC);
 }
 
@@ -335,13 +324,6 @@ static void pinned_makes_room(void **state)
     now += 3600 * VI_SEC;
     pass(12 * VI_SEC);
     assert_int_equal(where(2, mac2), 1);
-}
-
-static void heard(unsigned i, const uint8_t mac[6])
-{
-    struct switch_event ev = {.kind = SWITCH_EV_LEARNED, .env = env};
-    memcpy(ev.mac, mac, 6);
-    switch_step(h[i].s, now, &ev);
 }
 
 static void stations_are_learned(void **state)

@@ -11,14 +11,6 @@ static const char *broken(void)
     return switch_broken(h[0].s);
 }
 
-static void learned(unsigned i, uint8_t last)
-{
-    struct switch_event ev = {.kind = SWITCH_EV_LEARNED, .env = env, .mac = {0, 0x16, 0x3e, 0, 0}};
-
-    ev.mac[5] = last;
-    switch_step(h[i].s, now, &ev);
-}
-
 static void address(uint8_t last)
 {
     struct switch_event ev = {.kind = SWITCH_EV_ADDRESS, .env = env, .ip = {10}};
@@ -43,8 +35,8 @@ static struct senv *full_world(void)
     local(1, mac2, 1, true);
     address(1);
     address(2);
-    learned(0, 3);
-    learned(1, 4);
+    heard(0, (uint8_t[6]){0, 0x16, 0x3e, 0, 0, 3});
+    heard(1, (uint8_t[6]){0, 0x16, 0x3e, 0, 0, 4});
     pass(VI_SEC);
     return switch_env(h[0].s, &env);
 }

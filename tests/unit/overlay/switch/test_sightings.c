@@ -5,13 +5,6 @@
 
 static const uint8_t shared[6] = {0, 0, 0x5e, 0, 1, 10}, box[6] = {2, 0x42, 0, 0, 0, 1};
 
-static void heard(unsigned i, const uint8_t mac[6])
-{
-    struct switch_event ev = {.kind = SWITCH_EV_LEARNED, .env = env};
-    memcpy(ev.mac, mac, 6);
-    switch_step(h[i].s, now, &ev);
-}
-
 static void all_find(const uint8_t mac[6], int at)
 {
     for (unsigned i = 0; i < HOSTS; i++)

@@ -8,20 +8,6 @@ static void protect(unsigned i, bool on)
     switch_step(h[i].s, now, &ev);
 }
 
-static void has_guest(unsigned i, enum switch_event_kind kind, uint64_t epoch, bool pinned)
-{
-    struct switch_event ev = {.kind = kind,
-                              .env = env,
-                              .guest = guest,
-                              .on = true,
-                              .epoch = epoch,
-                              .pinned = pinned,
-                              .macs = &mac1,
-                              .n = 1};
-    switch_step(h[i].s, now, &ev);
-    settle();
-}
-
 static void begin(bool on)
 {
     world(3);
