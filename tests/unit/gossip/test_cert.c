@@ -1,10 +1,8 @@
 /* Two gossip cores side by side: a member that gets a new certificate, one whose new certificate is
  * refused, one that is forgotten and not admitted again. */
-#include <string.h>
 
-#include "gossip/gossip.h"
 #include "peer/base/err.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/gossip/trusting.h"
 
 struct side {
     struct gossip *g;
@@ -16,21 +14,6 @@ struct side {
 static struct side s[2];
 static struct vi_rng rng;
 static vi_time now;
-
-static void sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_SIG])
-{
-    (void)arg;
-    memset(sig, (int)(len & 0x7f), GOSSIP_SIG);
-    sig[0] = data[len - 1];
-}
-
-static bool verify(void *arg, const uint8_t key[GOSSIP_KEY], const uint8_t *data, size_t len,
-                   const uint8_t sig[GOSSIP_SIG])
-{
-    (void)arg;
-    (void)key;
-    return sig[0] == data[len - 1];
-}
 
 static bool admit(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP_KEY],
                   const uint8_t *cert, size_t len)
@@ -82,14 +65,10 @@ static int set_up(void **unused)
     vi_rng_seed(&rng, 5);
     for (unsigned i = 0; i < 2; i++) {
         struct gossip_config *c = &s[i].cfg;
-        gossip_config_domain(c);
-        memset(c->key, (int)i + 1, sizeof c->key);
-        vi_id_hash(&c->id, "violin peer", c->key, sizeof c->key, NULL, 0);
+        trusting_config(c, (uint8_t)(i + 1));
         memset(c->cert, 'a', 100);
         c->cert_len = 100;
         c->arg = &s[i];
-        c->sign = sign;
-        c->verify = verify;
         c->admit = admit;
         s[i].g = gossip_new(c, &rng, now);
         assert_non_null(s[i].g);

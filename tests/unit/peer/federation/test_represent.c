@@ -6,32 +6,12 @@
 
 #include "peer/base/err.h"
 #include "peer/federation/represent.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/gossip/trusting.h"
 
 static struct gossip *g;
 static struct vi_rng rng;
 static struct vi_id self, key;
 static const vi_time now = VI_HOUR;
-
-static void do_sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_SIG])
-{
-    (void)arg, (void)data, (void)len;
-    memset(sig, 7, GOSSIP_SIG);
-}
-
-static bool do_verify(void *arg, const uint8_t k[GOSSIP_KEY], const uint8_t *data, size_t len,
-                      const uint8_t sig[GOSSIP_SIG])
-{
-    (void)arg, (void)k, (void)data, (void)len, (void)sig;
-    return true;
-}
-
-static bool admit(void *arg, const struct vi_id *id, const uint8_t k[GOSSIP_KEY],
-                  const uint8_t *cert, size_t len)
-{
-    (void)arg, (void)id, (void)k, (void)cert, (void)len;
-    return true;
-}
 
 static bool accept_all(void *arg, uint8_t kind, const struct vi_id *k, const struct vi_id *origin,
                        uint64_t version, const uint8_t *bytes, size_t len)
@@ -45,12 +25,8 @@ static int set_up(void **state)
     struct gossip_config c;
     (void)state;
     vi_rng_seed(&rng, 1);
-    gossip_config_domain(&c);
-    vi_id_hash(&self, "violin peer", c.key, GOSSIP_KEY, NULL, 0);
-    c.id = self;
-    c.sign = do_sign;
-    c.verify = do_verify;
-    c.admit = admit;
+    trusting_config(&c, 0);
+    self = c.id;
     c.accept = accept_all;
     g = gossip_new(&c, &rng, now);
     federation_domain_key(&key, "venus.example.org");
