@@ -1,15 +1,9 @@
 /* An environment's hourly budget of moves, over all hosts that it is on: what others do counts,
  * what was before is asked for, and when few are left the hosts take turns. */
-#include <string.h>
-
 #include "peer/base/err.h"
 #include "policy/host/internal.h"
-#include "tests/sim/balance/policy_host.h"
 #include "peer/base/epoch.h"
-#include "tests/unit/unit.h"
-
-static struct policy_host h;
-static struct policy_place place[40];
+#include "tests/unit/policy/host/one_host.h"
 
 static int set_up(void **unused)
 {
@@ -19,13 +13,6 @@ static int set_up(void **unused)
     h.s.self = ph_id('h', 50);
     h.s.rules = (struct policy_rules){.place = place};
     ph_guest(&h, 256, 128, 256);
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
     return 0;
 }
 

@@ -1,30 +1,5 @@
 /* Entitlements and weights: fair, bounded, quick to follow a load and slow to follow noise. */
-#include <math.h>
-#include <string.h>
-
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
-
-static struct policy_host h;
-
-static int set_up(void **unused)
-{
-    (void)unused;
-    ph_init(&h);
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
-    return 0;
-}
-
-static bool near(double a, double b)
-{
-    return fabs(a - b) < 0.01;
-}
+#include "tests/unit/policy/host/one_host.h"
 
 /* ---- dividing ---- */
 
@@ -243,7 +218,7 @@ static void test_follows_down_to_the_peak(void **unused)
     (void)unused;
     for (unsigned phase = 0; phase < 2; phase++) {
         unsigned g;
-        set_up(NULL);
+        set_up_empty(NULL);
         g = ph_guest(&h, 512, 256, 512);
         ph_open(&h);
         h.pct[g] = 150;
@@ -264,7 +239,7 @@ static unsigned changes(double (*load)(unsigned i, struct vi_rng *rng), bool rep
 {
     struct vi_rng rng;
     unsigned g, n;
-    set_up(NULL);
+    set_up_empty(NULL);
     vi_rng_seed(&rng, 3);
     g = ph_guest(&h, 512, 256, 512);
     h.guest[g].report = report;
@@ -404,19 +379,20 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_divide),
         cmocka_unit_test(test_divide_is_fair),
-        cmocka_unit_test_setup_teardown(test_three_to_one, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_newcomer_gets_its_part, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_environment_divides_its_shares, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_idle_shares_are_used, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_range, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_follows_down, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_three_to_one, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_newcomer_gets_its_part, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_environment_divides_its_shares, set_up_empty,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_idle_shares_are_used, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_range, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_follows_down, set_up_empty, tear_down),
         cmocka_unit_test(test_follows_down_to_the_peak),
-        cmocka_unit_test_setup_teardown(test_small_loads_do_not_flap, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_small_differences_stay, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_without_report, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_left_alone, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_weight_has_bounds, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_observing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_small_loads_do_not_flap, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_small_differences_stay, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_without_report, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_left_alone, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_weight_has_bounds, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_observing, set_up_empty, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

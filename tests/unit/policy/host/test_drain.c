@@ -1,12 +1,7 @@
 /* Draining: every guest that can leaves, the largest first, a few at a time; nobody comes. */
-#include <stdio.h>
-#include <string.h>
-
 #include "peer/base/err.h"
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/policy/host/one_host.h"
 
-static struct policy_host h;
 static unsigned small, large, middle, fixed;
 
 static int set_up(void **unused)
@@ -19,13 +14,6 @@ static int set_up(void **unused)
     fixed = ph_guest(&h, 2048, 1024, 2048);
     h.guest[fixed].movable = false;
     snprintf(h.guest[fixed].why_not, sizeof h.guest[fixed].why_not, "a device is passed through");
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
     return 0;
 }
 

@@ -1,22 +1,10 @@
 /* What can be expected of a guest and of the host, and what is done about it before the host is
  * full. */
-#include <math.h>
-#include <string.h>
-
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/policy/host/one_host.h"
 
-static struct policy_host h;
 static unsigned minute; /* in evaluations */
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
-    return 0;
-}
 
 /* Sixteen guests of about 20 %; every tenth evaluation all of them want much more. */
 static int set_up(void **unused)

@@ -1,13 +1,8 @@
 /* A host that is wanted much more of than it has: it looks again before its next evaluation, and
  * several guests leave at once; one that only flared up, or is a bit short, takes its time. */
-#include <string.h>
-
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/policy/host/one_host.h"
 
 #define PERIOD (5 * VI_SEC)
-
-static struct policy_host h;
 
 /* Ten guests that want a fifth of a CPU each, of 375 % that there are; and twelve idle hosts. */
 static int set_up(void **unused)
@@ -24,13 +19,6 @@ static int set_up(void **unused)
         ph_peer(&h, 8000, 50);
     ph_open(&h);
     ph_run(&h, 4);
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
     return 0;
 }
 

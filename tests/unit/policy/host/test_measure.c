@@ -1,11 +1,5 @@
 /* What a guest uses: from counters that begin anew, and from reports that can't be trusted. */
-#include <math.h>
-#include <string.h>
-
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
-
-static struct policy_host h;
+#include "tests/unit/policy/host/one_host.h"
 
 static int set_up(void **unused)
 {
@@ -13,18 +7,6 @@ static int set_up(void **unused)
     ph_init(&h);
     h.cfg.shrink_window = 100 * VI_SEC;
     return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
-    return 0;
-}
-
-static bool near(double a, double b)
-{
-    return fabs(a - b) < 0.01;
 }
 
 static void test_used(void **unused)

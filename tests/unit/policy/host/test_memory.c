@@ -1,27 +1,7 @@
 /* The local plan for memory: grown when full, shrunk by a window's peak, never more than there is.
  */
-#include <math.h>
-#include <string.h>
-
 #include "peer/base/err.h"
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
-
-static struct policy_host h;
-
-static int set_up(void **unused)
-{
-    (void)unused;
-    ph_init(&h);
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
-    return 0;
-}
+#include "tests/unit/policy/host/one_host.h"
 
 static uint64_t mib_of(unsigned g)
 {
@@ -94,7 +74,7 @@ static void test_range(void **unused)
     (void)unused;
     for (unsigned i = 0; i < sizeof cases / sizeof *cases; i++) {
         unsigned g;
-        set_up(NULL);
+        set_up_empty(NULL);
         g = ph_guest(&h, 1000, cases[i].used, 8000);
         ph_open(&h);
         ph_run(&h, 6);
@@ -213,7 +193,7 @@ static void test_never_too_much(void **unused)
     struct vi_rng rng;
     (void)unused;
     for (uint64_t seed = 1; seed <= 20; seed++) {
-        set_up(NULL);
+        set_up_empty(NULL);
         vi_rng_seed(&rng, seed);
         h.s.total_kb = 4096 * PH_MIB;
         h.cfg.shrink_window = 50 * VI_SEC;
@@ -618,7 +598,7 @@ static void decide(bool automatic, struct policy_decision first[3][POLICY_FAILED
                    struct ph_tally *t)
 {
     unsigned a, c;
-    set_up(NULL);
+    set_up_empty(NULL);
     h.obeys = false;
     h.cfg.automatic = automatic;
     h.cfg.shrink_window = 100 * VI_SEC;
@@ -678,37 +658,38 @@ static void test_suggestions_take_nothing(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_doubled, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_part_is_not_enough, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_what_is_owed_ends, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_doubled, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_part_is_not_enough, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_what_is_owed_ends, set_up_empty, tear_down),
         cmocka_unit_test(test_range),
-        cmocka_unit_test_setup_teardown(test_k_of_n, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_maximum, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_under_way, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_left_alone, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_by_the_book, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_in_fact, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_k_of_n, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_maximum, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_under_way, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_left_alone, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_by_the_book, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_in_fact, set_up_empty, tear_down),
         cmocka_unit_test(test_never_too_much),
-        cmocka_unit_test_setup_teardown(test_neediest_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_into_the_range_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_priority_grows_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_growth_is_kept_ready, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_kept_ready_up_to_the_maximum, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_suggestions_take_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_balloon_stuck, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_balloon_slow, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_balloon_takes_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_target_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_swap_stops_shrinking, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_shortage_is_said_once_a_minute, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_shrunk_after_a_window, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_in_steps, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_not_after_growing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_window_is_known, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_floor, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_swapping_is_not_shrunk, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_shrink_then_grow, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_full_host_takes_no_guest, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_neediest_first, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_into_the_range_first, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_priority_grows_first, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_growth_is_kept_ready, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_kept_ready_up_to_the_maximum, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_suggestions_take_nothing, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_balloon_stuck, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_balloon_slow, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_balloon_takes_nothing, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_target_refused, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_swap_stops_shrinking, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_shortage_is_said_once_a_minute, set_up_empty,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_shrunk_after_a_window, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_in_steps, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_not_after_growing, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_window_is_known, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_floor, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_swapping_is_not_shrunk, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_shrink_then_grow, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(test_full_host_takes_no_guest, set_up_empty, tear_down),
         cmocka_unit_test(test_observing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

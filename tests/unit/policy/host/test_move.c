@@ -1,12 +1,7 @@
 /* Moves: who may go, where to, whether it pays, and what is done when it doesn't work. */
-#include <stdio.h>
-#include <string.h>
-
 #include "peer/base/err.h"
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/policy/host/one_host.h"
 
-static struct policy_host h;
 static unsigned hungry, other;
 
 /* A full host: one guest wants 768 MiB more, another is content. */
@@ -21,13 +16,6 @@ static int set_up(void **unused)
     h.pct[other] = 20;
     h.guest[other].movable = false;
     snprintf(h.guest[other].why_not, sizeof h.guest[other].why_not, "a device is passed through");
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
     return 0;
 }
 

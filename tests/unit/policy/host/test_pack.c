@@ -1,11 +1,7 @@
 /* Placement "pack": who empties itself, where the guests go, and when it doesn't. */
-#include <string.h>
-
 #include "peer/base/err.h"
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/policy/host/one_host.h"
 
-static struct policy_host h;
 static unsigned a, b;
 
 /* Two small guests: 40 of 375 %. */
@@ -23,13 +19,6 @@ static int set_up(void **unused)
     h.env[1].shares = 100;
     h.s.n_envs = 2;
     h.guest[b].env = h.env[1].id;
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
     return 0;
 }
 

@@ -1,13 +1,7 @@
 /* What is preferred among equals: priorities, companions, traffic; and when traffic moves a guest
  * by itself. */
-#include <stdio.h>
-#include <string.h>
+#include "tests/unit/policy/host/one_host.h"
 
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
-
-static struct policy_host h;
-static struct policy_place place[8];
 static struct policy_talk talk[8];
 
 static int set_up(void **unused)
@@ -20,47 +14,15 @@ static int set_up(void **unused)
     return 0;
 }
 
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
-    return 0;
-}
-
 /* A guest elsewhere whose id is higher or lower than any here. */
 static struct vi_id elsewhere(char kind, unsigned n, unsigned peer)
 {
-    struct policy_place *p = &place[h.s.rules.n_places++];
-    memset(p, 0, sizeof *p);
-    p->env = h.env[0].id;
-    p->guest = ph_id(kind, n);
-    p->host = h.peer[peer].id;
-    policy_rule_tag(&p->guest, p->tag);
-    return p->guest;
+    return guest_at(ph_id(kind, n), &h.peer[peer].id);
 }
 
 static void talks(const struct vi_id *a, const struct vi_id *b, double mb_s)
 {
     talk[h.s.n_talks++] = (struct policy_talk){.a = *a, .b = *b, .bytes_s = mb_s * 1e6};
-}
-
-static unsigned run_answering(unsigned evaluations)
-{
-    for (unsigned i = 0; i < evaluations; i++) {
-        unsigned before = h.t.probes;
-        ph_evaluate(&h);
-        for (unsigned n = 0; n < h.n_peers && h.t.probes > before; n++)
-            ph_answer(&h, n, true);
-        for (unsigned g = 0; h.t.moves && g < h.s.n_guests; g++)
-            h.guest[g].frozen |= vi_id_equal(&h.guest[g].uuid, &h.t.move.guest);
-    }
-    return h.t.moves;
-}
-
-static bool goes_to(unsigned guest, unsigned peer)
-{
-    return vi_id_equal(&h.t.move.guest, &h.guest[guest].uuid) &&
-           vi_id_equal(&h.t.move.peer, &h.peer[peer].id);
 }
 
 /* Five guests want six CPUs of four: whichever goes, it helps. */

@@ -1,14 +1,8 @@
 /* Rules for where guests may be: what each forbids, what breaks it, and that every chooser keeps to
  * it. */
-#include <stdio.h>
-#include <string.h>
+#include "tests/unit/policy/host/one_host.h"
 
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
-
-static struct policy_host h;
 static struct policy_rule rule[4];
-static struct policy_place place[8];
 static struct vi_id self;
 
 static void name_guest(struct policy_rule *r, const struct vi_id *guest)
@@ -30,13 +24,7 @@ static struct policy_rule *add_rule(enum policy_rule_kind kind, const struct vi_
 
 static struct vi_id add_place(unsigned n, const struct vi_id *host)
 {
-    struct policy_place *p = &place[h.s.rules.n_places++];
-    memset(p, 0, sizeof *p);
-    p->env = h.env[0].id;
-    p->guest = ph_id('x', n);
-    p->host = *host;
-    policy_rule_tag(&p->guest, p->tag);
-    return p->guest;
+    return guest_at(ph_id('x', n), host);
 }
 
 static int set_up(void **unused)
@@ -47,34 +35,6 @@ static int set_up(void **unused)
     h.s.self = self;
     h.s.rules = (struct policy_rules){.rule = rule, .place = place};
     return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
-    return 0;
-}
-
-/* Many evaluations, every probe answered, who is told to go is being moved; how many moves were
- * asked for. */
-static unsigned run_answering(unsigned evaluations)
-{
-    for (unsigned i = 0; i < evaluations; i++) {
-        unsigned before = h.t.probes;
-        ph_evaluate(&h);
-        for (unsigned n = 0; n < h.n_peers && h.t.probes > before; n++)
-            ph_answer(&h, n, true);
-        for (unsigned g = 0; h.t.moves && g < h.s.n_guests; g++)
-            h.guest[g].frozen |= vi_id_equal(&h.guest[g].uuid, &h.t.move.guest);
-    }
-    return h.t.moves;
-}
-
-static bool goes_to(unsigned guest, unsigned peer)
-{
-    return vi_id_equal(&h.t.move.guest, &h.guest[guest].uuid) &&
-           vi_id_equal(&h.t.move.peer, &h.peer[peer].id);
 }
 
 /* ---- the questions ---- */
@@ -141,21 +101,13 @@ static void test_gathering(void **unused)
 
 /* ---- the choosers ---- */
 
-/* A short host; the emptiest other one is forbidden. */
-static void hungry_one(unsigned *g)
-{
-    *g = ph_guest(&h, 768, 690, 1536);
-    h.s.total_kb = (512 + 128 + 768) * PH_MIB;
-    h.pct[*g] = 60;
-}
-
 static void test_choice(void **unused)
 {
     unsigned g, best, next;
     struct vi_id x;
     struct policy_rule *r;
     (void)unused;
-    hungry_one(&g);
+    g = hungry_guest();
     best = ph_peer(&h, 12000, 10);
     next = ph_peer(&h, 4000, 200);
     x = add_place(0, &h.peer[best].id);
@@ -193,7 +145,7 @@ static void test_pinned_stays(void **unused)
     unsigned g;
     struct policy_rule *r;
     (void)unused;
-    hungry_one(&g);
+    g = hungry_guest();
     ph_peer(&h, 12000, 10);
     r = add_rule(POLICY_RULE_PIN, &self);
     name_guest(r, &h.guest[g].uuid);
@@ -210,7 +162,7 @@ static void test_together_is_preferred(void **unused)
     struct vi_id x;
     struct policy_rule *r;
     (void)unused;
-    hungry_one(&g);
+    g = hungry_guest();
     for (unsigned i = 0; i < 20; i++)
         ph_peer(&h, 12000, 10);
     with = ph_peer(&h, 4000, 200); /* fits, though it is the most utilised */

@@ -1,10 +1,6 @@
 /* Where a guest goes whose disks have a standby copy. */
-#include <string.h>
+#include "tests/unit/policy/host/one_host.h"
 
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
-
-static struct policy_host h;
 static unsigned hungry;
 
 /* It wants more memory than its host has. */
@@ -12,17 +8,8 @@ static int set_up(void **unused)
 {
     (void)unused;
     ph_init(&h);
-    hungry = ph_guest(&h, 768, 690, 1536);
-    h.s.total_kb = (512 + 128 + 768) * PH_MIB;
-    h.pct[hungry] = 60;
+    hungry = hungry_guest();
     h.guest[hungry].has_standby = true;
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
     return 0;
 }
 

@@ -1,13 +1,9 @@
 /* Hosts where a guest can't run, because of their CPU or Xen: no migration goes there, for whatever
  * reason it is made, and people read why. Hosts where it would read the time slowly come last. */
-#include <string.h>
-
 #include "peer/base/err.h"
-#include "tests/sim/balance/policy_host.h"
-#include "tests/unit/unit.h"
+#include "tests/unit/policy/host/one_host.h"
 
 static const char no[] = "Xen there is 4.17";
-static struct policy_host h;
 static unsigned guest, old, slow;
 
 static const char *unsuited(void *arg, const struct vi_id *g, const struct vi_id *host,
@@ -24,19 +20,10 @@ static int set_up(void **unused)
 {
     (void)unused;
     ph_init(&h);
-    guest = ph_guest(&h, 768, 690, 1536);
-    h.s.total_kb = (512 + 128 + 768) * PH_MIB;
-    h.pct[guest] = 60;
+    guest = hungry_guest();
     old = ph_peer(&h, 12000, 0);
     slow = ph_peer(&h, 9000, 0);
     h.cfg.unsuited = unsuited;
-    return 0;
-}
-
-static int tear_down(void **unused)
-{
-    (void)unused;
-    ph_close(&h);
     return 0;
 }
 
