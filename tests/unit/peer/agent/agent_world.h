@@ -1,5 +1,6 @@
 /* Two agents with simulated hypervisors for a test. Each is a process in a network namespace of its
- * own, and has a client in the test's process. Needs root and /dev/net/tun. */
+ * own, and has a client in the test's process. Needs root and /dev/net/tun, unless it sets
+ * `without_network`. */
 #ifndef TESTS_AGENT_WORLD_H
 #define TESTS_AGENT_WORLD_H
 
@@ -19,7 +20,6 @@
 #include "peer/agent/agent.h"
 #include "peer/link/client.h"
 #include "peer/link/link.h"
-#include "tests/unit/peer/agent/agent_link.h"
 #include "tests/unit/unit.h"
 
 #define WAIT 20 /* s */
@@ -27,15 +27,18 @@
 struct host {
     char dir[128], sim[160];
     pid_t pid;
+    int netns;
     const char *power_off, *power_on; /* the agent's commands; a test sets them before setup() */
     int control;                      /* the supervisor's end */
     struct agent_client *client;
     struct hypervisor *hv;
+    struct disks *disks;
     unsigned lost, events[HV_EV_NO_SOFT_RESET + 1];
 };
 
 static uv_loop_t loop;
 static struct host hosts[2];
+static bool without_network; /* the agents stay in the test's namespace */
 static char base[64], limbo[32], guest_ns[32];
 
 /* ---- what came back -------------------------------------------------------------------------- */
@@ -46,7 +49,8 @@ struct result {
     uint32_t domid;
     int tap;
     bool vnet;
-    unsigned n;
+    unsigned n; /* guests, disks, or reports of progress */
+    uint64_t to_copy;
     char detail[256];
     struct hv_guest guest;
     struct hv_description d;
@@ -137,19 +141,59 @@ static inline void until(const bool *done)
     assert_true(*done);
 }
 
+static inline int answer_to(struct result *r, int asked)
+{
+    assert_int_equal(asked, 0);
+    until(&r->done);
+    return r->err;
+}
+
+/* Makes a call whose answer goes to r, waits for it, and gives its error. */
+#define ASK(r, call) (memset(&(r), 0, sizeof(r)), answer_to(&(r), (call)))
+
 /* ---- hosts ----------------------------------------------------------------------------------- */
+
+/* Does what the supervisor does for an agent: gives it one end of a link to a peer. control is the
+ * supervisor's end of the agent's control channel. Returns the peer's end of the new link, which
+ * belongs to the caller. */
+static inline int agent_link_handed(int control)
+{
+    int fds[2];
+    union {
+        struct cmsghdr head;
+        char space[CMSG_SPACE(sizeof(int))];
+    } c;
+    uint8_t bytes[32];
+    struct vi_writer w;
+    vi_writer_init(&w, bytes, sizeof bytes);
+    link_write_notification(&w, "peer");
+    vi_write_nil(&w);
+    struct iovec iov = {bytes, w.len};
+    struct msghdr m = {
+        .msg_iov = &iov, .msg_iovlen = 1, .msg_control = &c, .msg_controllen = sizeof c.space};
+    assert_int_equal(link_pair(fds), 0);
+    memset(&c, 0, sizeof c);
+    c.head.cmsg_level = SOL_SOCKET;
+    c.head.cmsg_type = SCM_RIGHTS;
+    c.head.cmsg_len = CMSG_LEN(sizeof(int));
+    memcpy(CMSG_DATA(&c.head), &fds[0], sizeof(int));
+    assert_true(sendmsg(control, &m, 0) > 0);
+    close(fds[0]);
+    return fds[1];
+}
 
 static inline void hand_link(struct host *h)
 {
     h->client = agent_client_open(&loop, agent_link_handed(h->control), on_lost, h);
     assert_non_null(h->client);
     h->hv = agent_client_hypervisor(h->client);
+    h->disks = agent_client_disks(h->client);
     h->hv->on_event = on_event;
     h->hv->event_arg = h;
 }
 
 /* The namespace is made once and kept by a descriptor, so that an agent can start again in it. */
-static inline void start_agent(struct host *h, int *netns)
+static inline void start_agent(struct host *h)
 {
     int fds[2];
     assert_int_equal(link_pair(fds), 0);
@@ -157,17 +201,19 @@ static inline void start_agent(struct host *h, int *netns)
     if (h->pid == 0) {
         struct allowed allowed = {0};
         allowed_add(&allowed.image_dirs, h->dir);
+        allowed_add(&allowed.disk_adopt, h->dir);
         struct agent_options o = {.run_dir = h->dir,
                                   .hypervisor = "simulated",
                                   .simulated_dir = h->sim,
                                   .allowed = &allowed,
-                                  .outside_bridge = h == &hosts[1] ? "out0" : NULL,
+                                  .outside_bridge =
+                                      h == &hosts[1] && !without_network ? "out0" : NULL,
                                   .power_off = h->power_off,
                                   .power_on = h->power_on,
-                                  .simulated_limbo = limbo,
+                                  .simulated_limbo = without_network ? NULL : limbo,
                                   .control_fd = fds[1]};
         close(fds[0]);
-        if (setns(*netns, CLONE_NEWNET))
+        if (!without_network && setns(h->netns, CLONE_NEWNET))
             _exit(99);
         _exit(agent_main(&o));
     }
@@ -198,8 +244,6 @@ static inline void drop_client(struct host *h)
         uv_run(&loop, UV_RUN_NOWAIT);
 }
 
-static int netns[2];
-
 static inline int command(const char *fmt, const char *what)
 {
     char cmd[192];
@@ -207,28 +251,43 @@ static inline int command(const char *fmt, const char *what)
     return system(cmd);
 }
 
-static inline int setup(void **state)
+static inline void make_namespaces(void)
 {
-    (void)state;
     int self = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
-    snprintf(base, sizeof base, "/tmp/violin-agent-XXXXXX");
-    assert_non_null(mkdtemp(base));
     snprintf(limbo, sizeof limbo, "violin-l%d", (int)getpid());
     snprintf(guest_ns, sizeof guest_ns, "violin-g%d", (int)getpid());
     assert_int_equal(command("ip netns add %s", limbo), 0);
     assert_int_equal(command("ip netns add %s", guest_ns), 0);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(unshare(CLONE_NEWNET), 0);
+        hosts[i].netns = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
+        assert_int_equal(setns(self, CLONE_NEWNET), 0);
+    }
+    close(self);
+}
+
+static inline int remove_namespaces(void)
+{
+    close(hosts[0].netns);
+    close(hosts[1].netns);
+    return command("ip netns del %s", limbo) | command("ip netns del %s", guest_ns);
+}
+
+static inline int setup(void **state)
+{
+    (void)state;
+    snprintf(base, sizeof base, "/tmp/violin-agent-XXXXXX");
+    assert_non_null(mkdtemp(base));
+    if (!without_network)
+        make_namespaces();
     signal(SIGPIPE, SIG_IGN);
     uv_loop_init(&loop);
     for (int i = 0; i < 2; i++) {
         snprintf(hosts[i].dir, sizeof hosts[i].dir, "%s/h%d", base, i);
         snprintf(hosts[i].sim, sizeof hosts[i].sim, "%s/h%d/sim", base, i);
         assert_int_equal(mkdir(hosts[i].dir, 0700), 0);
-        assert_int_equal(unshare(CLONE_NEWNET), 0);
-        netns[i] = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
-        assert_int_equal(setns(self, CLONE_NEWNET), 0);
-        start_agent(&hosts[i], &netns[i]);
+        start_agent(&hosts[i]);
     }
-    close(self);
     return 0;
 }
 
@@ -240,10 +299,8 @@ static inline int teardown(void **state)
             drop_client(&hosts[i]);
         if (hosts[i].pid)
             stop_agent(&hosts[i], SIGTERM);
-        close(netns[i]);
     }
-    int err = command("ip netns del %s", limbo) | command("ip netns del %s", guest_ns) |
-              command("rm -rf %s", base);
+    int err = (without_network ? 0 : remove_namespaces()) | command("rm -rf %s", base);
     return err ? -1 : uv_loop_close(&loop);
 }
 
@@ -287,9 +344,7 @@ static inline struct vi_id id(const char *text)
 static inline struct result list(struct host *h)
 {
     struct result r = {.done = false};
-    assert_int_equal(h->hv->ops->list(h->hv, on_list, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, 0);
+    assert_int_equal(ASK(r, h->hv->ops->list(h->hv, on_list, &r)), 0);
     return r;
 }
 
@@ -297,8 +352,7 @@ static inline struct result env_open(struct host *h)
 {
     struct result r = {.tap = -1};
     struct vi_id e = id(ENV);
-    assert_int_equal(agent_env_open(h->client, &e, 1400, 2, on_env, &r), 0);
-    until(&r.done);
+    ASK(r, agent_env_open(h->client, &e, 1400, 2, on_env, &r));
     return r;
 }
 

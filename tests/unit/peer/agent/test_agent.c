@@ -30,16 +30,11 @@ static void environments_have_bridge_and_tap(void **state)
     }
     struct result r = {.done = false};
     struct vi_id other = id("11223344000000000000000000000000"), e = id(ENV);
-    assert_int_equal(agent_env_open(hosts[0].client, &other, 1400, 2, on_env, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, VI_EEXIST);
-    r = (struct result){.done = false};
-    assert_int_equal(agent_env_open(hosts[0].client, &other, 100, 2, on_env, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, VI_EPROTO);
-    r = (struct result){.done = false};
-    assert_int_equal(agent_env_queue(hosts[0].client, &e, on_queue, &r), 0);
-    until(&r.done);
+    assert_int_equal(ASK(r, agent_env_open(hosts[0].client, &other, 1400, 2, on_env, &r)),
+                     VI_EEXIST);
+    assert_int_equal(ASK(r, agent_env_open(hosts[0].client, &other, 100, 2, on_env, &r)),
+                     VI_EPROTO);
+    ASK(r, agent_env_queue(hosts[0].client, &e, on_queue, &r));
     assert_string_equal(r.detail, "");
     assert_int_equal(r.err, 0);
     assert_true(r.tap >= 0);
@@ -47,28 +42,17 @@ static void environments_have_bridge_and_tap(void **state)
     int udp = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0),
         tcp = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), bytes = 0;
     socklen_t size = sizeof bytes;
-    r = (struct result){.done = false};
-    assert_int_equal(agent_udp_buffers(hosts[0].client, udp, on_done, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, 0);
+    assert_int_equal(ASK(r, agent_udp_buffers(hosts[0].client, udp, on_done, &r)), 0);
     assert_int_equal(getsockopt(udp, SOL_SOCKET, SO_RCVBUF, &bytes, &size), 0);
     assert_true(bytes >= 4 << 20);
-    r = (struct result){.done = false};
-    assert_int_equal(agent_udp_buffers(hosts[0].client, tcp, on_done, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, VI_EINVAL);
+    assert_int_equal(ASK(r, agent_udp_buffers(hosts[0].client, tcp, on_done, &r)), VI_EINVAL);
     for (unsigned i = 1; i < 17; i++) {
-        r = (struct result){.done = false};
-        assert_int_equal(agent_udp_buffers(hosts[0].client, udp, on_done, &r), 0);
-        until(&r.done);
-        assert_int_equal(r.err, i < 16 ? 0 : VI_EFULL);
+        assert_int_equal(ASK(r, agent_udp_buffers(hosts[0].client, udp, on_done, &r)),
+                         i < 16 ? 0 : VI_EFULL);
     }
     close(udp);
     close(tcp);
-    r = (struct result){.done = false};
-    assert_int_equal(
-        agent_announce(hosts[0].client, &e, (uint8_t[6]){0, 22, 62, 1, 2, 3}, on_done, &r), 0);
-    until(&r.done);
+    ASK(r, agent_announce(hosts[0].client, &e, (uint8_t[6]){0, 22, 62, 1, 2, 3}, on_done, &r));
     assert_string_equal(r.detail, "");
     assert_int_equal(r.err, 0);
 }
@@ -87,9 +71,8 @@ static void tcp_buffers_only_grow(void **state)
     for (unsigned i = 0; i < 3; i++) {
         struct result r = {.done = false};
         assert_int_equal(
-            agent_tcp_buffers(hosts[0].client, asked[i].fd, asked[i].bytes, on_done, &r), 0);
-        until(&r.done);
-        assert_int_equal(r.err, asked[i].err);
+            ASK(r, agent_tcp_buffers(hosts[0].client, asked[i].fd, asked[i].bytes, on_done, &r)),
+            asked[i].err);
     }
     assert_int_equal(getsockopt(tcp, SOL_SOCKET, SO_SNDBUF, &bytes, &size), 0);
     assert_int_equal(bytes, 16 << 20);
@@ -104,8 +87,7 @@ static int asked_lan(int (*ask)(struct agent_client *, const struct vi_id *, con
                      const struct vi_id *e, const char *iface, const char *why)
 {
     struct result r = {.done = false};
-    assert_int_equal(ask(hosts[0].client, e, iface, on_done, &r), 0);
-    until(&r.done);
+    ASK(r, ask(hosts[0].client, e, iface, on_done, &r));
     if (why)
         assert_non_null(strstr(r.detail, why));
     return r.err;
@@ -115,7 +97,7 @@ static int asked_lan(int (*ask)(struct agent_client *, const struct vi_id *, con
 static int at_first_host(const char *cmd)
 {
     int self = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC), err;
-    assert_int_equal(setns(netns[0], CLONE_NEWNET), 0);
+    assert_int_equal(setns(hosts[0].netns, CLONE_NEWNET), 0);
     err = system(cmd);
     assert_int_equal(setns(self, CLONE_NEWNET), 0);
     close(self);
@@ -158,10 +140,7 @@ static void lans_are_attached_with_checks(void **state)
     assert_int_equal(asked_lan(agent_env_attach, &e, "lan0", NULL), 0); /* as it is */
     assert_int_equal(asked_lan(agent_env_attach, &e, "lan1", "lan0 is attached already"),
                      VI_EEXIST);
-    r = (struct result){.tap = -1};
-    assert_int_equal(agent_env_listen(hosts[0].client, &e, "lan0", on_queue, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, 0);
+    assert_int_equal(ASK(r, agent_env_listen(hosts[0].client, &e, "lan0", on_queue, &r)), 0);
     assert_int_equal(getsockopt(r.tap, SOL_SOCKET, SO_DOMAIN, &n, &(socklen_t){sizeof n}), 0);
     assert_int_equal(n, AF_UNIX);
     close(r.tap);
@@ -176,7 +155,7 @@ static int station(const char *iface, uint16_t type)
 {
     int self = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC), fd;
     struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(type)};
-    assert_int_equal(setns(netns[0], CLONE_NEWNET), 0);
+    assert_int_equal(setns(hosts[0].netns, CLONE_NEWNET), 0);
     fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
     at.sll_ifindex = (int)if_nametoindex(iface);
     assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
@@ -210,10 +189,7 @@ static void only_beacons_reach_a_lan(void **state)
     close(r.tap);
     assert_int_equal(
         at_first_host("ip link add near type veth peer name far && ip link set far up"), 0);
-    r = (struct result){.tap = -1};
-    assert_int_equal(agent_env_listen(hosts[0].client, &e, "near", on_queue, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, 0);
+    assert_int_equal(ASK(r, agent_env_listen(hosts[0].client, &e, "near", on_queue, &r)), 0);
     assert_int_equal(at_first_host("until ip link show near | grep -q 'state UP' && "
                                    "ip link show far | grep -q 'state UP'; do sleep 0.05; done"),
                      0);
@@ -271,17 +247,14 @@ static void a_guest_is_seen_and_given_memory(void **state)
     assert_string_equal(r.guest.name, "web");
     assert_int_equal(hosts[0].events[HV_EV_APPEARED], 2);
     struct vi_id u = id(UUID);
-    assert_int_equal(h->hv->ops->set_memory(h->hv, 1, &u, 512 * 1024, on_done, &m), 0);
-    until(&m.done);
-    assert_int_equal(m.err, 0);
+    assert_int_equal(ASK(m, h->hv->ops->set_memory(h->hv, 1, &u, 512 * 1024, on_done, &m)), 0);
     usleep(700000);
     r = list(h);
     assert_int_equal(r.guest.target_kb, 512 * 1024);
     assert_int_equal(r.guest.current_kb, 512 * 1024);
     assert_true(r.guest.cpu_time_ns > 0);
     struct result host = {.done = false};
-    assert_int_equal(h->hv->ops->host(h->hv, on_host, &host), 0);
-    until(&host.done);
+    ASK(host, h->hv->ops->host(h->hv, on_host, &host));
     assert_string_equal(host.host.kind, "simulated");
 }
 
@@ -307,8 +280,7 @@ static void an_enemy_is_refused(void **state)
     assert_int_equal(r[3].err, VI_EINVAL);
     assert_int_equal(r[4].err, VI_EINVAL);
     struct result d = {.done = false};
-    assert_int_equal(h->hv->ops->describe(h->hv, 1, &u, on_describe, &d), 0);
-    until(&d.done);
+    ASK(d, h->hv->ops->describe(h->hv, 1, &u, on_describe, &d));
     memset(&d.d.vifs[0].environment, 0xee, 16); /* not open here */
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
     assert_int_equal(hosts[1].hv->ops->restore(hosts[1].hv, &d.d, fds[0], on_restore, &r[5]), 0);
@@ -347,18 +319,14 @@ static void a_guest_moves(void **state)
     struct result r = {.done = false}, out = {.done = false}, in = {.done = false},
                   can = {.done = false};
     int fds[2];
-    assert_int_equal(s->hv->ops->describe(s->hv, 1, &u, on_describe, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, 0);
+    assert_int_equal(ASK(r, s->hv->ops->describe(s->hv, 1, &u, on_describe, &r)), 0);
     r.d.vifs[0].environment = e;
-    assert_int_equal(d->hv->ops->can_receive(d->hv, &r.d, on_done, &can), 0);
-    until(&can.done);
+    ASK(can, d->hv->ops->can_receive(d->hv, &r.d, on_done, &can));
     assert_string_equal(can.detail, "");
     assert_int_equal(can.err, 0);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
     assert_int_equal(d->hv->ops->restore(d->hv, &r.d, fds[1], on_restore, &in), 0);
-    assert_int_equal(s->hv->ops->suspend(s->hv, 1, &u, fds[0], on_done, &out), 0);
-    until(&out.done);
+    ASK(out, s->hv->ops->suspend(s->hv, 1, &u, fds[0], on_done, &out));
     until(&in.done);
     assert_int_equal(out.err, 0);
     assert_int_equal(in.err, 0);
@@ -369,12 +337,8 @@ static void a_guest_moves(void **state)
     assert_string_equal(l.guest.vifs[0].bridge, "vi-11223344");
     assert_int_equal(list(s).guest.state, HV_SUSPENDED);
     struct result un = {.done = false}, de = {.done = false};
-    assert_int_equal(d->hv->ops->unpause(d->hv, in.domid, &u, on_done, &un), 0);
-    until(&un.done);
-    assert_int_equal(un.err, 0);
-    assert_int_equal(s->hv->ops->destroy(s->hv, 1, &u, on_done, &de), 0);
-    until(&de.done);
-    assert_int_equal(de.err, 0);
+    assert_int_equal(ASK(un, d->hv->ops->unpause(d->hv, in.domid, &u, on_done, &un)), 0);
+    assert_int_equal(ASK(de, s->hv->ops->destroy(s->hv, 1, &u, on_done, &de)), 0);
     assert_int_equal(list(d).guest.state, HV_RUNNING);
     assert_false(list(d).guest.incoming);
     assert_int_equal(list(s).n, 1);
@@ -407,29 +371,22 @@ static void a_guest_with_a_namespace_moves(void **state)
     uint32_t domid = (uint32_t)atoi(answer + 9);
     assert_int_equal(command("ip -n %s link set eth0 up", guest_ns), 0);
     assert_true(carrier());
-    assert_int_equal(s->hv->ops->describe(s->hv, domid, &u, on_describe, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, 0);
+    assert_int_equal(ASK(r, s->hv->ops->describe(s->hv, domid, &u, on_describe, &r)), 0);
     r.d.vifs[0].environment = id(ENV);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
     assert_int_equal(d->hv->ops->restore(d->hv, &r.d, fds[1], on_restore, &in), 0);
-    assert_int_equal(s->hv->ops->suspend(s->hv, domid, &u, fds[0], on_done, &out), 0);
-    until(&out.done);
+    ASK(out, s->hv->ops->suspend(s->hv, domid, &u, fds[0], on_done, &out));
     until(&in.done);
     assert_int_equal(out.err, 0);
     assert_int_equal(in.err, 0);
     assert_false(carrier());
-    assert_int_equal(d->hv->ops->unpause(d->hv, in.domid, &u, on_done, &un), 0);
-    until(&un.done);
+    ASK(un, d->hv->ops->unpause(d->hv, in.domid, &u, on_done, &un));
     assert_string_equal(un.detail, "");
     assert_int_equal(un.err, 0);
     assert_true(carrier());
-    assert_int_equal(s->hv->ops->destroy(s->hv, domid, &u, on_done, &de), 0);
-    until(&de.done);
+    ASK(de, s->hv->ops->destroy(s->hv, domid, &u, on_done, &de));
     assert_true(carrier());
-    de = (struct result){.done = false};
-    assert_int_equal(d->hv->ops->destroy(d->hv, in.domid, &u, on_done, &de), 0);
-    until(&de.done);
+    ASK(de, d->hv->ops->destroy(d->hv, in.domid, &u, on_done, &de));
 }
 
 /* The source's peer vanishes in the middle of a migration: the stream ends, and the guest still
@@ -446,8 +403,7 @@ static void a_vanished_peer_ends_its_streams(void **state)
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
     setsockopt(fds[0], SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
     assert_int_equal(d->hv->ops->suspend(d->hv, domid, &u, fds[0], on_done, &out), 0);
-    assert_int_equal(agent_facts(d->client, on_facts, &f), 0);
-    until(&f.done);
+    ASK(f, agent_facts(d->client, on_facts, &f));
     assert_int_equal(f.facts.streams, 1);
     assert_int_equal(f.facts.environments, 1);
     assert_false(out.done);
@@ -457,9 +413,7 @@ static void a_vanished_peer_ends_its_streams(void **state)
         ;
     close(fds[1]);
     hand_link(d);
-    f = (struct result){.done = false};
-    assert_int_equal(agent_facts(d->client, on_facts, &f), 0);
-    until(&f.done);
+    ASK(f, agent_facts(d->client, on_facts, &f));
     assert_int_equal(f.facts.streams, 0);
     assert_int_equal(list(d).guest.state, HV_RUNNING);
     struct result r = env_open(d); /* the new peer gets the old one's TAP */
@@ -487,7 +441,7 @@ static void a_killed_agent_is_followed_by_another(void **state)
     assert_true(lost);
     drop_client(d);
     d->lost = 0;
-    start_agent(d, &netns[1]);
+    start_agent(d);
     r = list(d);
     assert_int_equal(r.n, 1);
     assert_string_equal(r.guest.name, "web");

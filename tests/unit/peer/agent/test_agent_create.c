@@ -23,8 +23,7 @@ static void on_image(void *arg, int err, const char *detail, const uint8_t hash[
 static struct result image(struct host *h, const char *name)
 {
     struct result r = {.done = false};
-    assert_int_equal(h->hv->ops->image(h->hv, name, on_image, &r), 0);
-    until(&r.done);
+    ASK(r, h->hv->ops->image(h->hv, name, on_image, &r));
     return r;
 }
 
@@ -32,10 +31,9 @@ static struct result create(struct host *h, const struct hv_description *d, bool
 {
     struct result r = {.done = false};
     if (only_ask)
-        assert_int_equal(h->hv->ops->can_create(h->hv, d, on_done, &r), 0);
+        ASK(r, h->hv->ops->can_create(h->hv, d, on_done, &r));
     else
-        assert_int_equal(h->hv->ops->create(h->hv, d, on_restore, &r), 0);
-    until(&r.done);
+        ASK(r, h->hv->ops->create(h->hv, d, on_restore, &r));
     return r;
 }
 
@@ -113,16 +111,11 @@ static void a_guest_is_made_from_an_image(void **state)
     d.uuid.b[0] ^= 1;
     assert_int_equal(create(h, &d, false).err, VI_EEXIST); /* its name and MAC exist here */
     d.uuid.b[0] ^= 1;
-    assert_int_equal(h->hv->ops->unpause(h->hv, r.domid, &d.uuid, on_done, &un), 0);
-    until(&un.done);
-    assert_int_equal(un.err, 0);
-    assert_int_equal(h->hv->ops->shutdown(h->hv, r.domid, &d.uuid, on_done, &off), 0);
-    until(&off.done);
-    assert_int_equal(off.err, 0); /* and then on_poweroff was carried out, so the guest is gone: */
-    off = (struct result){.done = false};
-    assert_int_equal(h->hv->ops->shutdown(h->hv, r.domid, &d.uuid, on_done, &off), 0);
-    until(&off.done);
-    assert_int_equal(off.err, VI_ENOTFOUND);
+    assert_int_equal(ASK(un, h->hv->ops->unpause(h->hv, r.domid, &d.uuid, on_done, &un)), 0);
+    assert_int_equal(ASK(off, h->hv->ops->shutdown(h->hv, r.domid, &d.uuid, on_done, &off)),
+                     0); /* and then on_poweroff was carried out, so the guest is gone: */
+    assert_int_equal(ASK(off, h->hv->ops->shutdown(h->hv, r.domid, &d.uuid, on_done, &off)),
+                     VI_ENOTFOUND);
 }
 
 static int pause_new(struct host *h, const char *name, const char *uuid, const char *more)
@@ -135,10 +128,8 @@ static int pause_new(struct host *h, const char *name, const char *uuid, const c
     sim(h, line, answer, sizeof answer);
     assert_memory_equal(answer, "ok domid=", 9);
 
-    assert_int_equal(
-        h->hv->ops->pause(h->hv, (uint32_t)strtoul(answer + 9, NULL, 10), &u, on_done, &r), 0);
-    until(&r.done);
-    return r.err;
+    return ASK(r,
+               h->hv->ops->pause(h->hv, (uint32_t)strtoul(answer + 9, NULL, 10), &u, on_done, &r));
 }
 
 static void a_guest_with_unknown_cards_is_not_one_without(void **state)
@@ -152,10 +143,7 @@ static void a_guest_with_unknown_cards_is_not_one_without(void **state)
         skip();
     close(r.tap);
 
-    r = (struct result){.done = false};
-    assert_int_equal(agent_env_bridge(h->client, &e, &none, on_done, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, 0);
+    assert_int_equal(ASK(r, agent_env_bridge(h->client, &e, &none, on_done, &r)), 0);
     assert_int_equal(pause_new(h, "alone", "c1b2c3d4-0000-4000-8000-000000000001", ""), 0);
     assert_int_equal(pause_new(h, "unread", "c1b2c3d4-0000-4000-8000-000000000002", " unread=yes"),
                      VI_ENOTFOUND);

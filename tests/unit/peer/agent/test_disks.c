@@ -1,165 +1,53 @@
 /* Disks over the agent link. Two agents with simulated hypervisors run as processes, with a client
  * of each in this process. The tests list disks in pages, copy a disk there and back with both
  * descriptors, send an enemy's requests, and let a peer vanish. */
-#include <string.h>
-#include <stdio.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <stdlib.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include "tests/unit/peer/agent/agent_world.h"
 
-#include "peer/agent/agent.h"
-#include "peer/link/client.h"
-#include "peer/link/link.h"
-#include "tests/unit/peer/agent/agent_link.h"
-#include "tests/unit/unit.h"
-
-#define WAIT    20 /* s */
 #define SECTORS 4096
 #define MANY    70 /* more than a page */
 
-struct host {
-    char dir[128], sim[160];
-    pid_t pid;
-    int control; /* the supervisor's end */
-    struct agent_client *client;
-    struct disks *disks;
-};
-
-struct result {
-    bool done;
-    int err;
-    char detail[256];
-    unsigned n, told;
-    uint64_t room, to_copy;
+struct listing {
+    struct result r; /* first, so that on_done() finds it */
+    uint64_t room;
     struct disk_info disks[DISKS_MAX];
 };
 
-static uv_loop_t loop;
-static struct host hosts[2];
-static char base[64];
 static const struct vi_id web = {.b = {0xd1}}, out = {.b = {0x71}}, back = {.b = {0x72}}, zero;
 
 /* ---- what came back */
 
-static void on_done(void *arg, int err, const char *detail)
+static void on_disks(void *arg, int err, const char *detail, const struct disk_info *d, unsigned n,
+                     uint64_t room)
 {
-    struct result *r = arg;
-    assert_false(r->done);
-    r->done = true;
-    r->err = err;
-    snprintf(r->detail, sizeof r->detail, "%s", detail);
-}
-
-static void on_list(void *arg, int err, const char *detail, const struct disk_info *d, unsigned n,
-                    uint64_t room)
-{
-    struct result *r = arg;
+    struct listing *l = arg;
     on_done(arg, err, detail);
-    r->n = n;
-    r->room = room;
-    memcpy(r->disks, d, n * sizeof *d);
+    l->r.n = n;
+    l->room = room;
+    memcpy(l->disks, d, n * sizeof *d);
 }
 
 static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
 {
     struct result *r = arg;
     assert_true(in_sync <= sectors && !r->done);
-    r->told++;
+    r->n++;
     r->to_copy = to_copy;
 }
 
-static void until(const bool *done)
+static struct listing disks_at(int host)
 {
-    vi_time end = vi_clock_boottime() + WAIT * VI_SEC;
-    while (!*done && vi_clock_boottime() < end) {
-        uv_run(&loop, UV_RUN_NOWAIT);
-        usleep(500);
-    }
-    assert_true(*done);
+    struct listing l;
+    assert_int_equal(ASK(l.r, hosts[host].disks->ops->list(hosts[host].disks, on_disks, &l)), 0);
+    return l;
 }
 
-#define ASK(r, call)                                                                               \
-    (memset(&(r), 0, sizeof(r)), assert_int_equal((call), 0), until(&(r).done), (r).err)
-
-/* ---- hosts */
-
-static void hand_link(struct host *h)
+static int end_in_order(void **state)
 {
-    h->client = agent_client_open(&loop, agent_link_handed(h->control), NULL, h);
-    assert_non_null(h->client);
-    h->disks = agent_client_disks(h->client);
-}
-
-static void start_agent(struct host *h)
-{
-    int fds[2];
-    assert_int_equal(link_pair(fds), 0);
-    h->pid = fork();
-    if (h->pid == 0) {
-        struct allowed allowed = {0};
-        struct agent_options o = {.run_dir = h->dir,
-                                  .hypervisor = "simulated",
-                                  .simulated_dir = h->sim,
-                                  .allowed = &allowed,
-                                  .control_fd = fds[1]};
-        allowed_add(&allowed.image_dirs, h->dir);
-        allowed_add(&allowed.disk_adopt, h->dir);
-        close(fds[0]);
-        _exit(agent_main(&o));
-    }
-    close(fds[1]);
-    h->control = fds[0];
-    hand_link(h);
-}
-
-static int setup(void **state)
-{
-    (void)state;
-    snprintf(base, sizeof base, "/tmp/violin-agent-disk-XXXXXX");
-    assert_non_null(mkdtemp(base));
-    signal(SIGPIPE, SIG_IGN);
-    uv_loop_init(&loop);
-    for (int i = 0; i < 2; i++) {
-        snprintf(hosts[i].dir, sizeof hosts[i].dir, "%s/h%d", base, i);
-        snprintf(hosts[i].sim, sizeof hosts[i].sim, "%s/h%d/sim", base, i);
-        assert_int_equal(mkdir(hosts[i].dir, 0700), 0);
-        start_agent(&hosts[i]);
-    }
-    return 0;
-}
-
-static void drop_client(struct host *h)
-{
-    agent_client_close(h->client);
-    for (int i = 0; i < 20; i++)
-        uv_run(&loop, UV_RUN_NOWAIT);
-}
-
-static int teardown(void **state)
-{
-    char command[96];
-    int status;
-    (void)state;
     for (int i = 0; i < 2; i++) {
         drop_client(&hosts[i]);
-        kill(hosts[i].pid, SIGTERM);
-        assert_int_equal(waitpid(hosts[i].pid, &status, 0), hosts[i].pid);
-        assert_int_equal(status, 0); /* it ended in order */
-        close(hosts[i].control);
+        assert_int_equal(stop_agent(&hosts[i], SIGTERM), 0);
     }
-    snprintf(command, sizeof command, "rm -rf %s", base);
-    return system(command) ? -1 : uv_loop_close(&loop);
-}
-
-static struct result list(int host)
-{
-    struct result r;
-    assert_int_equal(ASK(r, hosts[host].disks->ops->list(hosts[host].disks, on_list, &r)), 0);
-    return r;
+    return teardown(state);
 }
 
 static void pair(int fds[2])
@@ -171,7 +59,8 @@ static void pair(int fds[2])
 
 static void lists_come_in_pages(void **state)
 {
-    static struct result r, all;
+    static struct result r;
+    static struct listing all;
     (void)state;
     for (unsigned i = 0; i < MANY; i++) {
         struct vi_id id = {.b = {0xe0, (uint8_t)i}};
@@ -182,8 +71,8 @@ static void lists_come_in_pages(void **state)
                          0);
         usleep(6000); /* 200 requests a second */
     }
-    all = list(0);
-    assert_int_equal(all.n, MANY);
+    all = disks_at(0);
+    assert_int_equal(all.r.n, MANY);
     assert_true(all.room > 0);
     for (unsigned i = 0; i < MANY; i++) {
         assert_int_equal(all.disks[i].record.sectors, 8);
@@ -194,7 +83,7 @@ static void lists_come_in_pages(void **state)
                          0);
         usleep(6000);
     }
-    assert_int_equal(list(0).n, 0);
+    assert_int_equal(disks_at(0).r.n, 0);
 }
 
 static uint64_t move(int from, int to, const struct vi_id *handover, bool base_there,
@@ -213,7 +102,7 @@ static uint64_t move(int from, int to, const struct vi_id *handover, bool base_t
     assert_int_equal(ASK(mirror, a->ops->mirror(a, handover, &web, data[0], hashes[0], on_progress,
                                                 on_done, &mirror)),
                      0);
-    assert_true(mirror.told > 0);
+    assert_true(mirror.n > 0);
     assert_int_equal(ASK(r, a->ops->finish(a, handover, &web, on_done, &r)), 0);
     assert_int_equal(ASK(r, b->ops->complete(b, handover, &web, on_done, &r)), 0);
     until(&serve.done);
@@ -231,10 +120,10 @@ static void a_disk_moves_and_comes_back(void **state)
                                                         NULL, on_done, &r)),
                      0);
     assert_int_equal(move(0, 1, &out, false, 1), SECTORS);
-    assert_int_equal(list(0).disks[0].record.kind, DISK_OLD);
-    assert_true(vi_id_equal(&list(0).disks[0].record.by, &out));
+    assert_int_equal(disks_at(0).disks[0].record.kind, DISK_OLD);
+    assert_true(vi_id_equal(&disks_at(0).disks[0].record.by, &out));
     assert_int_equal(move(1, 0, &back, true, 2), 0); /* nothing was written */
-    assert_int_equal(list(0).disks[0].record.generation, 3);
+    assert_int_equal(disks_at(0).disks[0].record.generation, 3);
 }
 
 static void an_enemy_is_refused(void **state)
@@ -281,7 +170,7 @@ static void an_enemy_is_refused(void **state)
         VI_ENOTFOUND);
     close(data[1]);
     close(hashes[1]);
-    assert_int_equal(list(0).n, 1);
+    assert_int_equal(disks_at(0).r.n, 1);
 }
 
 /* The vanished peer's copies end and the disk stays usable. The next peer finds everything
@@ -295,13 +184,13 @@ static void a_peer_vanishes(void **state)
     pair(data);
     assert_int_equal(
         hosts[0].disks->ops->mirror(hosts[0].disks, &out, &web, data[0], -1, NULL, on_done, &m), 0);
-    assert_true(list(0).disks[0].busy);
+    assert_true(disks_at(0).disks[0].busy);
     drop_client(&hosts[0]);
     close(data[1]);
     assert_true(m.done);
     assert_int_equal(m.err, VI_ECANCELED);
     hand_link(&hosts[0]);
-    for (int i = 0; list(0).disks[0].busy; i++) {
+    for (int i = 0; disks_at(0).disks[0].busy; i++) {
         assert_true(i < WAIT * 20);
         usleep(50000);
     }
@@ -318,5 +207,6 @@ int main(void)
         cmocka_unit_test(an_enemy_is_refused),
         cmocka_unit_test(a_peer_vanishes),
     };
-    return cmocka_run_group_tests(tests, setup, teardown);
+    without_network = true;
+    return cmocka_run_group_tests(tests, setup, end_in_order);
 }

@@ -22,8 +22,7 @@ static void fence(unsigned n, vi_time tenure, vi_time reset)
         t[i].guest.b[4] = (uint8_t)i;
         t[i].guest.b[5] = (uint8_t)(i >> 8);
     }
-    assert_int_equal(agent_fence(host->client, 7, t, n, on_fence, &r), 0);
-    until(&r.done);
+    ASK(r, agent_fence(host->client, 7, t, n, on_fence, &r));
 }
 
 static void xl(const char *line)
@@ -47,7 +46,7 @@ static void until_paused(void)
 static void start_again(void)
 {
     drop_client(host);
-    start_agent(host, &netns[0]);
+    start_agent(host);
 }
 
 static void a_guest_is_paused_and_stays_so(void **state)
@@ -59,9 +58,8 @@ static void a_guest_is_paused_and_stays_so(void **state)
     until_paused();
     assert_false(armed());
     struct hv_guest g = list(host).guest;
-    assert_int_equal(host->hv->ops->unpause(host->hv, g.domid, &g.uuid, on_done, &r), 0);
-    until(&r.done);
-    assert_int_equal(r.err, VI_EAGAIN);
+    assert_int_equal(ASK(r, host->hv->ops->unpause(host->hv, g.domid, &g.uuid, on_done, &r)),
+                     VI_EAGAIN);
     xl("unpause g");
     until_paused();
 }

@@ -8,11 +8,8 @@
 static int power(struct host *h, const char *host)
 {
     struct result r = {.done = false};
-    assert_int_equal(host ? agent_power_on(h->client, host, on_done, &r)
-                          : agent_power_off(h->client, on_done, &r),
-                     0);
-    until(&r.done);
-    return r.err;
+    return ASK(r, host ? agent_power_on(h->client, host, on_done, &r)
+                       : agent_power_off(h->client, on_done, &r));
 }
 
 static void only_configured_commands_run(void **state)
