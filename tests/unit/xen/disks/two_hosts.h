@@ -48,8 +48,8 @@ static void on_done(void *arg, int err, const char *detail)
     snprintf(r->why, sizeof r->why, "%s", detail);
 }
 
-static void on_list(void *arg, int err, const char *detail, const struct disk_info *d, unsigned n,
-                    uint64_t room)
+static inline void on_list(void *arg, int err, const char *detail, const struct disk_info *d,
+                           unsigned n, uint64_t room)
 {
     struct result *r = arg;
     on_done(arg, err, detail);
@@ -74,17 +74,22 @@ static void on_late(uv_timer_t *t)
     *(bool *)t->data = true;
 }
 
-static void until(const struct result *r)
+static void run_until(const struct result *r, unsigned ms)
 {
     bool late = false;
     uv_timer_t t;
     uv_timer_init(&loop, &t);
     t.data = &late;
-    uv_timer_start(&t, on_late, WAIT_MS, 0);
+    uv_timer_start(&t, on_late, ms, 0);
     while (!r->done && !late)
         uv_run(&loop, UV_RUN_ONCE);
     uv_close((uv_handle_t *)&t, NULL);
     uv_run(&loop, UV_RUN_NOWAIT);
+}
+
+static void until(const struct result *r)
+{
+    run_until(r, WAIT_MS);
     assert_int_equal(r->done, 1);
 }
 
@@ -174,7 +179,7 @@ static inline void pair(int fds[2])
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
 }
 
-static enum disk_kind kind_at(int host, const struct vi_id *id)
+static inline enum disk_kind kind_at(int host, const struct vi_id *id)
 {
     struct result r;
     assert_int_equal(ASK(r, hosts[host]->ops->list(hosts[host], on_list, &r)), 0);
