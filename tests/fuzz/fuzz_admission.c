@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "overlay/overlay.h"
 #include "peer/authority/invites.h"
+#include "tests/unit/folder.h"
 
 #define KEPT 16
 
@@ -40,12 +40,9 @@ static struct token token;
 
 static void clean(void)
 {
-    char path[96];
     invites_free(invites);
     store_close(store);
-    snprintf(path, sizeof path, "%s/violin.db", dir);
-    unlink(path);
-    rmdir(dir);
+    folder_remove(dir);
 }
 
 static void keys(struct identity *me, uint8_t n)

@@ -3,12 +3,32 @@
 #define TESTS_UNIT_FOLDER_H
 
 #include <dirent.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-/* Removes it with all that is in it. */
-static inline void folder_remove(const char *folder)
+/* Writes a file below the folder, and makes the folders between them. Without a text it makes only
+ * the folders. */
+static inline void folder_put(const char *folder, const char *name, const char *text)
+{
+    char path[PATH_MAX];
+    FILE *f;
+    snprintf(path, sizeof path, "%s/%s", folder, name);
+    for (char *p = path + strlen(folder) + 1; (p = strchr(p, '/')); *p++ = '/') {
+        *p = 0;
+        (void)mkdir(path, 0755);
+    }
+    if (text && (!(f = fopen(path, "w")) || fputs(text, f) < 0 || fclose(f))) {
+        perror(path);
+        abort();
+    }
+}
+
+/* Removes it with all that is in it. Returns 0, or -1 if something is left. */
+static inline int folder_remove(const char *folder)
 {
     char path[400];
     struct dirent *e;
@@ -21,7 +41,7 @@ static inline void folder_remove(const char *folder)
     }
     if (d)
         closedir(d);
-    rmdir(folder);
+    return rmdir(folder);
 }
 
 #endif

@@ -7,20 +7,11 @@
 #include <sodium.h>
 
 #include "peer/base/err.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 #include "xen/images.h"
 
 static char folder[64], other[64];
-
-static void put(const char *dir, const char *name, const char *text)
-{
-    char path[256];
-    snprintf(path, sizeof path, "%s/%s", dir, name);
-    FILE *f = fopen(path, "w");
-    assert_non_null(f);
-    fputs(text, f);
-    fclose(f);
-}
 
 static void hash_of(const char *text, uint8_t hash[IMAGES_HASH])
 {
@@ -37,10 +28,8 @@ static int setup(void **state)
 
 static int teardown(void **state)
 {
-    char cmd[256];
     (void)state;
-    snprintf(cmd, sizeof cmd, "rm -rf %s %s", folder, other);
-    return system(cmd);
+    return folder_remove(folder) | folder_remove(other);
 }
 
 static struct images *both(void)
@@ -57,9 +46,9 @@ static void test_lookup(void **state)
     uint8_t h[IMAGES_HASH], want[IMAGES_HASH];
     char path[IMAGES_PATH], full[256];
     (void)state;
-    put(folder, "vmlinux", "kernel bytes");
-    put(other, "initrd", "ramdisk bytes");
-    put(folder, ".hidden", "hidden bytes");
+    folder_put(folder, "vmlinux", "kernel bytes");
+    folder_put(other, "initrd", "ramdisk bytes");
+    folder_put(folder, ".hidden", "hidden bytes");
     struct images *im = both();
     hash_of("kernel bytes", want);
     snprintf(full, sizeof full, "%s/vmlinux", folder);
@@ -83,13 +72,13 @@ static void test_changes(void **state)
     uint8_t was[IMAGES_HASH], now[IMAGES_HASH], h[IMAGES_HASH];
     char path[IMAGES_PATH], full[256];
     (void)state;
-    put(folder, "disk", "one");
+    folder_put(folder, "disk", "one");
     struct images *im = both();
     snprintf(full, sizeof full, "%s/disk", folder);
     hash_of("one", was);
     hash_of("two and more", now);
     assert_int_equal(images_path_of(im, was, path), 0);
-    put(folder, "disk", "two and more");
+    folder_put(folder, "disk", "two and more");
     /* Changed but not hashed again: known by neither. */
     assert_int_equal(images_path_of(im, was, path), VI_ENOTFOUND);
     assert_int_equal(images_hash_of(im, full, h), VI_EAGAIN);
@@ -112,9 +101,9 @@ static void test_folder_of_another(void **state)
     (void)state;
     if (geteuid() != 0)
         skip();
-    put(other, "own", "what the user wrote");
-    put(other, "roots", "another name of root's file");
-    put(folder, "secret", "for root's eyes");
+    folder_put(other, "own", "what the user wrote");
+    folder_put(other, "roots", "another name of root's file");
+    folder_put(folder, "secret", "for root's eyes");
     snprintf(full, sizeof full, "%s/own", other);
     assert_int_equal(chown(full, 65534, 65534), 0);
     assert_int_equal(chown(other, 65534, 65534), 0);
@@ -152,7 +141,7 @@ static void test_bound(void **state)
     (void)state;
     for (int i = 0; i < IMAGES_MAX + 10; i++) {
         snprintf(name, sizeof name, "f%d", i);
-        put(folder, name, name);
+        folder_put(folder, name, name);
     }
     snprintf(name, sizeof name, "fifo");
     char path[256];

@@ -20,6 +20,7 @@
 #include "peer/agent/agent.h"
 #include "peer/link/client.h"
 #include "peer/link/link.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 #define WAIT 20 /* s */
@@ -300,7 +301,7 @@ static inline int teardown(void **state)
         if (hosts[i].pid)
             stop_agent(&hosts[i], SIGTERM);
     }
-    int err = (without_network ? 0 : remove_namespaces()) | command("rm -rf %s", base);
+    int err = (without_network ? 0 : remove_namespaces()) | folder_remove(base);
     return err ? -1 : uv_loop_close(&loop);
 }
 

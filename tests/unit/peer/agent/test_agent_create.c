@@ -82,16 +82,9 @@ static void a_guest_is_made_from_an_image(void **state)
                                .has_kernel = true,
                                .kept = true};
     struct result r, un = {.done = false}, off = {.done = false};
-    char path[800];
-    FILE *f;
     (void)state;
-    for (int i = 0; i < 2; i++) {
-        snprintf(path, sizeof path, "%s/vmlinuz", hosts[i].dir);
-        f = fopen(path, "w");
-        assert_non_null(f);
-        fprintf(f, "a kernel");
-        fclose(f);
-    }
+    for (int i = 0; i < 2; i++)
+        folder_put(hosts[i].dir, "vmlinuz", "a kernel");
     assert_int_equal(image(h, "nosuch").err, VI_ENOTFOUND);
     for (const char *const *bad = (const char *const[]){"../vmlinuz", ".hidden", "", NULL}; *bad;
          bad++)

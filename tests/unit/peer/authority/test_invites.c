@@ -2,11 +2,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 #include <sodium.h>
 
 #include "peer/base/err.h"
 #include "peer/authority/invites.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 static char dir[64], why[400];
@@ -39,14 +39,10 @@ static int set_up(void **unused)
 
 static int tear_down(void **unused)
 {
-    char path[128];
     (void)unused;
     invites_free(invites);
     store_close(store);
-    snprintf(path, sizeof path, "%s/violin.db", dir);
-    unlink(path);
-    rmdir(dir);
-    return 0;
+    return folder_remove(dir);
 }
 
 static struct token invite(unsigned uses, vi_time ttl)

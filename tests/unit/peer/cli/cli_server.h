@@ -15,6 +15,7 @@
 #include "peer/base/err.h"
 #include "peer/base/wire.h"
 #include "peer/cli/cli.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 /* Writes whole messages in answer to a request: a response with this id, and what else it likes. */
@@ -134,9 +135,7 @@ static inline int tear_down(void **unused)
     shutdown(listener, SHUT_RDWR);
     pthread_join(thread, NULL);
     close(listener);
-    unlink(path);
-    rmdir(dir);
-    return 0;
+    return folder_remove(dir);
 }
 
 /* ---- the client ---- */

@@ -11,6 +11,7 @@
 #include "peer/base/err.h"
 #include "peer/base/store.h"
 #include "peer/daemon/journal.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 #define MANY 1000
@@ -62,9 +63,7 @@ static int tear_down(void **unused)
     journal_close(journal);
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&loop), 0);
-    unlink(file);
-    rmdir(dir);
-    return 0;
+    return folder_remove(dir);
 }
 
 static bool collect(void *arg, const struct vi_id *id, const void *p, size_t len)

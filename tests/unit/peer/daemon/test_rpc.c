@@ -14,6 +14,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 static char dir[64], path[96];
@@ -85,9 +86,7 @@ static int stop_server(void **unused)
     (void)unused;
     kill(server, SIGKILL);
     waitpid(server, &st, 0);
-    unlink(path);
-    rmdir(dir);
-    return 0;
+    return folder_remove(dir);
 }
 
 static int client(void)

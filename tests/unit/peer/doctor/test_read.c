@@ -7,6 +7,7 @@
 
 #include "peer/doctor/doctor.h"
 #include "peer/doctor/hooks.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 static char root[] = "/tmp/violin-doctor-XXXXXX";
@@ -21,23 +22,6 @@ static const char *below(const char *path)
     return joined;
 }
 
-/* Writes a file, and makes the folders above it. */
-static void put(const char *path, const char *text)
-{
-    char whole[300];
-    FILE *out;
-    snprintf(whole, sizeof whole, "%s%s", root, path);
-    for (char *p = whole + strlen(root) + 1; (p = strchr(p, '/')); p++) {
-        *p = 0;
-        (void)mkdir(whole, 0755);
-        *p = '/';
-    }
-    out = fopen(whole, "w");
-    assert_non_null(out);
-    fputs(text, out);
-    fclose(out);
-}
-
 static void look(void)
 {
     memset(&f, 0, sizeof f);
@@ -49,10 +33,10 @@ static void test_modules(void **unused)
     (void)unused;
     look();
     assert_int_equal(f.modules[0], ANSWER_UNKNOWN); /* there is no list */
-    put("/proc/modules", "nf_tables 1 2 - Live 0x0\nnbd_other 1 2 - Live 0x0\n");
-    put("/proc/sys/kernel/osrelease", "6.1.0\n");
-    put("/lib/modules/6.1.0/modules.builtin", "kernel/drivers/md/dm-mod.ko\n");
-    put("/sys/module/loop/parameters/max_loop", "8\n");
+    folder_put(root, "proc/modules", "nf_tables 1 2 - Live 0x0\nnbd_other 1 2 - Live 0x0\n");
+    folder_put(root, "proc/sys/kernel/osrelease", "6.1.0\n");
+    folder_put(root, "lib/modules/6.1.0/modules.builtin", "kernel/drivers/md/dm-mod.ko\n");
+    folder_put(root, "sys/module/loop/parameters/max_loop", "8\n");
     look();
     for (unsigned i = 0; i < DOCTOR_MODULES; i++) {
         const char *name = doctor_modules[i].name;
@@ -67,25 +51,25 @@ static void test_xendomains(void **unused)
     (void)unused;
     look();
     assert_int_equal(f.xendomains, ANSWER_NO);
-    put("/etc/rc2.d/S03xendomains", "");
-    put("/etc/default/xendomains",
-        "# XENDOMAINS_SAVE=x\nXENDOMAINS_SAVE=/save\nXENDOMAINS_RESTORE=true\n");
-    put("/save/web", "");
+    folder_put(root, "etc/rc2.d/S03xendomains", "");
+    folder_put(root, "etc/default/xendomains",
+               "# XENDOMAINS_SAVE=x\nXENDOMAINS_SAVE=/save\nXENDOMAINS_RESTORE=true\n");
+    folder_put(root, "save/web", "");
     look();
     assert_int_equal(f.xendomains, ANSWER_YES);
     assert_string_equal(f.xendomains_save, "/save");
     assert_true(f.xendomains_restore);
     assert_int_equal(f.saved, 1);
     assert_string_equal(f.saved_name, "web");
-    put("/etc/default/xendomains", "XENDOMAINS_SAVE=\"\"\nXENDOMAINS_RESTORE=\"\"\n");
+    folder_put(root, "etc/default/xendomains", "XENDOMAINS_SAVE=\"\"\nXENDOMAINS_RESTORE=\"\"\n");
     look();
     assert_string_equal(f.xendomains_save, "");
     assert_false(f.xendomains_restore);
-    put("/usr/lib/systemd/system/xendomains.service.d/violin.conf", "");
+    folder_put(root, "usr/lib/systemd/system/xendomains.service.d/violin.conf", "");
     look();
     assert_int_equal(f.xendomains, ANSWER_NO); /* it is kept away from Violin's guests */
     assert_int_equal(unlink(below("/usr/lib/systemd/system/xendomains.service.d/violin.conf")), 0);
-    put("/etc/systemd/system/x", "");
+    folder_put(root, "etc/systemd/system/x", "");
     assert_int_equal(symlink("/dev/null", below("/etc/systemd/system/xendomains.service")), 0);
     look();
     assert_int_equal(f.xendomains, ANSWER_NO); /* it is masked */
@@ -100,7 +84,7 @@ static void test_xen(void **unused)
     f.peer = PEER_SILENT;
     doctor_read(&f, &c, root);
     assert_int_equal(f.xen, ANSWER_NO);
-    put("/proc/xen/capabilities", "control_d\n");
+    folder_put(root, "proc/xen/capabilities", "control_d\n");
     memset(&f, 0, sizeof f);
     f.peer = PEER_SILENT;
     doctor_read(&f, &c, root);
@@ -119,11 +103,11 @@ static const char *why_not(const char *name)
 static void test_hooks(void **unused)
 {
     (void)unused;
-    put("/hooks/b", "");
-    put("/hooks/a", "");
-    put("/hooks/a~", "");
-    put("/hooks/.hidden", "");
-    put("/hooks/a.dpkg-old", "");
+    folder_put(root, "hooks/b", "");
+    folder_put(root, "hooks/a", "");
+    folder_put(root, "hooks/a~", "");
+    folder_put(root, "hooks/.hidden", "");
+    folder_put(root, "hooks/a.dpkg-old", "");
     assert_int_equal(chmod(below("/hooks/a"), 0755), 0);
     assert_string_equal(why_not("a"), "");
     assert_string_equal(why_not("b"), "it isn't executable");
@@ -156,10 +140,8 @@ static int begin(void **unused)
 
 static int end(void **unused)
 {
-    char command[100];
     (void)unused;
-    snprintf(command, sizeof command, "rm -rf %s", root);
-    return system(command);
+    return folder_remove(root);
 }
 
 int main(void)

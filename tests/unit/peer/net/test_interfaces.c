@@ -10,38 +10,20 @@
 
 #define UP (IFF_UP | IFF_RUNNING)
 
-static void make(const char *root, const char *path, const char *text)
-{
-    char whole[400];
-    FILE *f;
-    snprintf(whole, sizeof whole, "%s/%s", root, path);
-    if (!text) {
-        assert_int_equal(mkdir(whole, 0755), 0);
-        return;
-    }
-    f = fopen(whole, "w");
-    assert_non_null(f);
-    fputs(text, f);
-    fclose(f);
-}
-
 static void test_rank(void **unused)
 {
     char root[] = "/tmp/violin-interfaces-XXXXXX";
-    static const char *const folders[] = {"eth0",    "eth0/device",  "br0",   "br0/brif",
-                                          "docker0", "docker0/brif", "veth1", "tun0",
-                                          "wg0",     "bond0",        "br1",   "br1/brif"};
     (void)unused;
     assert_non_null(mkdtemp(root));
-    for (unsigned i = 0; i < sizeof folders / sizeof *folders; i++)
-        make(root, folders[i], NULL);
-    make(root, "br0/brif/veth1", "");
-    make(root, "br0/brif/eth0", "");
-    make(root, "docker0/brif/veth1", "");
-    make(root, "bond0/lower_eth0", "");
-    make(root, "br1/brif/bond0", "");
-    make(root, "tun0/tun_flags", "0x1001\n");
-    make(root, "wg0/uevent", "DEVTYPE=wireguard\nINTERFACE=wg0\n");
+    folder_put(root, "eth0/device/", NULL);
+    folder_put(root, "veth1/", NULL);
+    folder_put(root, "br0/brif/veth1", "");
+    folder_put(root, "br0/brif/eth0", "");
+    folder_put(root, "docker0/brif/veth1", "");
+    folder_put(root, "bond0/lower_eth0", "");
+    folder_put(root, "br1/brif/bond0", "");
+    folder_put(root, "tun0/tun_flags", "0x1001\n");
+    folder_put(root, "wg0/uevent", "DEVTYPE=wireguard\nINTERFACE=wg0\n");
     assert_int_equal(interface_rank(root, "eth0", UP), INTERFACE_OUTWARD);
     assert_int_equal(interface_rank(root, "br0", UP), INTERFACE_OUTWARD);
     assert_int_equal(interface_rank(root, "br1", UP), INTERFACE_OUTWARD);

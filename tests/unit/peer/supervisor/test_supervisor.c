@@ -19,6 +19,7 @@
 #include "peer/link/fence.h"
 #include "peer/supervisor/notify.h"
 #include "peer/supervisor/supervisor.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 static char base[64], state_dir[96], run_dir[96], config_file[96];
@@ -167,17 +168,14 @@ static int set_up(void **state)
     snprintf(state_dir, sizeof state_dir, "%s/state", base);
     snprintf(run_dir, sizeof run_dir, "%s/run", base);
     snprintf(config_file, sizeof config_file, "%s/conf", base);
-    FILE *f = fopen(config_file, "w");
-    assert_true(f && fputs("port = 9\n", f) > 0 && !fclose(f));
+    folder_put(base, "conf", "port = 9\n");
     return 0;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    char cmd[128];
-    snprintf(cmd, sizeof cmd, "rm -rf %s", base);
-    return system(cmd);
+    return folder_remove(base);
 }
 
 static void children_come_back(void **state)
@@ -260,10 +258,8 @@ static void a_second_one_ends(void **state)
 static void a_bad_configuration_ends_it(void **state)
 {
     (void)state;
-    char path[128];
     int n[64], status;
-    snprintf(path, sizeof path, "%s/bad-config", base);
-    close(open(path, O_CREAT | O_WRONLY, 0600));
+    folder_put(base, "bad-config", "");
     pid_t s = start();
     assert_int_equal(waitpid(s, &status, 0), s);
     assert_int_equal(WEXITSTATUS(status), EXIT_CONFIGURATION);

@@ -1,5 +1,4 @@
 /* Network and disk counters, from a folder that looks like sysfs. */
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/rng.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 #include "xen/libxl/meter.h"
 
@@ -17,17 +17,10 @@ static struct meter m;
 
 static void put(const char *device, const char *file, const char *text)
 {
-    char path[256];
-    FILE *f;
+    char path[256], line[256];
     snprintf(path, sizeof path, "%s/%s", device, file);
-    for (char *p = path; (p = strchr(p, '/')); *p++ = '/') {
-        *p = 0;
-        mkdir(path, 0700);
-    }
-    f = fopen(path, "w");
-    assert_non_null(f);
-    fprintf(f, "%s\n", text);
-    fclose(f);
+    snprintf(line, sizeof line, "%s\n", text);
+    folder_put(sys, path, line);
 }
 
 static void traffic(const char *device, const char *tx, const char *rx)
@@ -140,12 +133,6 @@ static void numbers_are_read_as_written(void **state)
     }
 }
 
-static int remove_one(const char *path, const struct stat *s, int kind, struct FTW *at)
-{
-    (void)s, (void)kind, (void)at;
-    return remove(path);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_busiest_card_counts),
@@ -156,5 +143,5 @@ int main(void)
     if (!mkdtemp(sys) || chdir(sys))
         return 1;
     failed = cmocka_run_group_tests(tests, NULL, NULL);
-    return nftw(sys, remove_one, 16, FTW_DEPTH | FTW_PHYS) || failed;
+    return folder_remove(sys) || failed;
 }

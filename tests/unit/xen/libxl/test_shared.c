@@ -16,8 +16,6 @@ static struct obstacles found;
 
 static int make_host(void **unused)
 {
-    static const char mounts[] = "a / ext4 rw 0 0\nb /mnt/nfs nfs4 rw 0 0\n";
-    char path[300];
     (void)unused;
 
     memset(&lx, 0, sizeof lx);
@@ -26,8 +24,8 @@ static int make_host(void **unused)
     libxl_device_disk_init(&disk);
     if (!mkdtemp(lx.root) || !(lx.images = images_new(NULL, 0)))
         return -1;
-    snprintf(path, sizeof path, "%s/proc", lx.root);
-    return mkdir(path, 0700) || file_replace(strcat(path, "/mounts"), mounts, strlen(mounts), 0);
+    folder_put(lx.root, "proc/mounts", "a / ext4 rw 0 0\nb /mnt/nfs nfs4 rw 0 0\n");
+    return 0;
 }
 
 static int remove_host(void **unused)

@@ -7,7 +7,6 @@
 #ifndef TESTS_TWO_HOSTS_H
 #define TESTS_TWO_HOSTS_H
 
-#include <ftw.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -17,6 +16,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/text.h"
+#include "tests/unit/folder.h"
 #include "xen/libxl/internal.h"
 
 #define HOST_CPUS 64
@@ -162,12 +162,6 @@ static inline struct two_hosts *two_hosts_open(void)
     return t;
 }
 
-static inline int remove_one(const char *path, const struct stat *st, int kind, struct FTW *where)
-{
-    (void)st, (void)kind, (void)where;
-    return remove(path);
-}
-
 static inline void two_hosts_close(struct two_hosts *t)
 {
     t->from->disks->ops->close(t->from->disks);
@@ -180,7 +174,7 @@ static inline void two_hosts_close(struct two_hosts *t)
     images_free(t->to->images);
     free(t->from);
     free(t->to);
-    nftw(t->folder, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    folder_remove(t->folder);
     free(t);
 }
 
