@@ -3,6 +3,8 @@
 #ifndef TESTS_UNIT_CLI_SERVER_H
 #define TESTS_UNIT_CLI_SERVER_H
 
+#include <ctype.h>
+#include <jansson.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -204,16 +206,86 @@ static inline void response(struct vi_writer *w, uint64_t id)
     vi_write_nil(w);
 }
 
-static inline void text(struct vi_writer *w, const char *key, const char *value)
+static inline void text(struct vi_writer *w, const char *key, const char *v)
 {
     vi_write_str(w, key);
-    vi_write_str(w, value);
+    vi_write_str(w, v);
 }
 
-static inline void number(struct vi_writer *w, const char *key, double value)
+static inline void number(struct vi_writer *w, const char *key, double v)
 {
     vi_write_str(w, key);
-    vi_write_double(w, value);
+    vi_write_double(w, v);
+}
+
+static inline void flag(struct vi_writer *w, const char *key, bool v)
+{
+    vi_write_str(w, key);
+    vi_write_bool(w, v);
+}
+
+static inline void pack(struct vi_writer *w, json_t *v)
+{
+    if (json_is_object(v)) {
+        vi_write_map(w, (uint32_t)json_object_size(v));
+        for (void *i = json_object_iter(v); i; i = json_object_iter_next(v, i)) {
+            vi_write_str(w, json_object_iter_key(i));
+            pack(w, json_object_iter_value(i));
+        }
+    } else if (json_is_array(v)) {
+        vi_write_array(w, (uint32_t)json_array_size(v));
+        for (size_t i = 0; i < json_array_size(v); i++)
+            pack(w, json_array_get(v, i));
+    } else if (json_is_string(v)) {
+        vi_write_str(w, json_string_value(v));
+    } else if (json_is_boolean(v)) {
+        vi_write_bool(w, json_is_true(v));
+    } else {
+        vi_write_double(w, json_number_value(v));
+    }
+}
+
+/* Writes a map or a list that is given as JSON, with ' for " except inside a word. All numbers
+ * become doubles. */
+static inline void value(struct vi_writer *w, const char *json)
+{
+    char quoted[4096];
+    json_error_t e;
+    json_t *v;
+
+    snprintf(quoted, sizeof quoted, "%s", json);
+    for (char *p = quoted; (p = strchr(p, '\'')); p++)
+        if (!isalpha((unsigned char)p[-1]) || !isalpha((unsigned char)p[1]))
+            *p = '"';
+
+    if (!(v = json_loads(quoted, JSON_DECODE_INT_AS_REAL, &e))) {
+        fprintf(stderr, "%s in %s\n", e.text, json);
+        abort();
+    }
+    pack(w, v);
+    json_decref(v);
+}
+
+static inline void field(struct vi_writer *w, const char *key, const char *json)
+{
+    vi_write_str(w, key);
+    value(w, json);
+}
+
+static const char *constant;
+
+static inline void answer_constant(const char *method, uint64_t id, struct vi_writer *w)
+{
+    (void)method;
+    response(w, id);
+    value(w, constant);
+}
+
+/* Whatever is asked, this is the result. */
+static inline answer_fn *always(const char *json)
+{
+    constant = json;
+    return answer_constant;
 }
 
 static inline void refuse(const char *method, uint64_t id, struct vi_writer *w)

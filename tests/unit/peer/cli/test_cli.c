@@ -17,9 +17,7 @@ static void status(const char *method, uint64_t id, struct vi_writer *w)
     vi_write_map(w, 1);
     vi_write_str(w, "alive");
     vi_write_uint(w, 3);
-    vi_write_str(w, "warnings");
-    vi_write_array(w, 1);
-    vi_write_str(w, "one copy is suspended");
+    field(w, "warnings", "['one copy is suspended']");
     text(w, "of_a_later_version", "\"quoted\\\"\n\x01\xff");
 }
 
@@ -31,26 +29,20 @@ static void without_xen(const char *method, uint64_t id, struct vi_writer *w)
         vi_write_array(w, 0);
         return;
     }
-    vi_write_map(w, 2);
-    text(w, "placement", "balance");
-    vi_write_str(w, "hypervisor");
-    vi_write_map(w, 1);
-    text(w, "state", "not there");
+    value(w, "{'placement': 'balance',"
+             " 'hypervisor': {'state': 'not there'}}");
 }
 
 static void members(const char *method, uint64_t id, struct vi_writer *w)
 {
     (void)method;
     response(w, id);
-    vi_write_array(w, 2);
-    vi_write_map(w, 4);
-    text(w, "name", "north");
-    text(w, "id", "00112233445566778899aabbccddeeff");
-    text(w, "state", "alive");
-    number(w, "memory_free_mib", 1024.4);
-    vi_write_map(w, 2);
-    text(w, "name", "a-much-longer-name");
-    text(w, "state", "suspect");
+    value(w, "[{'name': 'north',"
+             "  'id': '00112233445566778899aabbccddeeff',"
+             "  'state': 'alive',"
+             "  'memory_free_mib': 1024.4},"
+             " {'name': 'a-much-longer-name',"
+             "  'state': 'suspect'}]");
 }
 
 static unsigned shown;
@@ -61,8 +53,7 @@ static void moving(const char *method, uint64_t id, struct vi_writer *w)
     response(w, id);
     if (!strcmp(method, "migrate")) {
         shown = 0;
-        vi_write_map(w, 1);
-        text(w, "handover", "0123");
+        value(w, "{'handover': '0123'}");
         return;
     }
     vi_write_map(w, 4);
@@ -90,8 +81,7 @@ static void making(const char *method, uint64_t id, struct vi_writer *w)
     response(w, id);
     if (!strcmp(method, "env.make")) {
         shown = 0;
-        vi_write_map(w, 1);
-        text(w, "job", "0123");
+        value(w, "{'job': '0123'}");
         return;
     }
     shown++;
@@ -99,8 +89,7 @@ static void making(const char *method, uint64_t id, struct vi_writer *w)
     text(w, "phase", over ? "done" : "placing");
     number(w, "done", over ? 40 : 0);
     number(w, "total", 40);
-    vi_write_str(w, "over");
-    vi_write_bool(w, over);
+    flag(w, "over", over);
     text(w, "why", "");
     vi_write_str(w, "guests");
     vi_write_array(w, 40);
@@ -110,19 +99,12 @@ static void making(const char *method, uint64_t id, struct vi_writer *w)
         text(w, "name", name);
         text(w, "host", "a-host-with-a-name");
         text(w, "state", over ? "running" : "asked");
-        vi_write_str(w, "done");
-        vi_write_bool(w, over);
+        flag(w, "done", over);
     }
 }
 
-static void token(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 2);
-    text(w, "token", "violin1-abc");
-    number(w, "expires_at", 1700000000);
-}
+static const char token[] = "{'token': 'violin1-abc',"
+                            " 'expires_at': 1700000000}";
 
 static void hang_up(const char *method, uint64_t id, struct vi_writer *w)
 {
@@ -155,25 +137,15 @@ static void deep(const char *method, uint64_t id, struct vi_writer *w)
     w->len = 40;
 }
 
-static void cert(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 5);
-    text(w, "host", "north");
-    text(w, "issued_by", "the authority");
-    number(w, "not_after", 1700000000);
-    text(w, "capabilities", "admit,renew");
-    vi_write_str(w, "authorities");
-    vi_write_array(w, 2);
-    vi_write_map(w, 2);
-    text(w, "id", "aa11");
-    text(w, "state", "newest");
-    vi_write_map(w, 3);
-    text(w, "id", "bb22");
-    text(w, "state", "trusted");
-    number(w, "until", 1700000000);
-}
+static const char cert[] = "{'host': 'north',"
+                           " 'issued_by': 'the authority',"
+                           " 'not_after': 1700000000,"
+                           " 'capabilities': 'admit,renew',"
+                           " 'authorities': [{'id': 'aa11',"
+                           "                  'state': 'newest'},"
+                           "                 {'id': 'bb22',"
+                           "                  'state': 'trusted',"
+                           "                  'until': 1700000000}]}";
 
 static void revocations(const char *method, uint64_t id, struct vi_writer *w)
 {
@@ -192,7 +164,7 @@ static void revocations(const char *method, uint64_t id, struct vi_writer *w)
 static void test_keys(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("cert", cert), CLI_OK);
+    assert_int_equal(run("cert", always(cert)), CLI_OK);
     says(out, "issued by");
     says(out, "the authority");
     says(out, "admit,renew");
@@ -527,21 +499,18 @@ static void reach(const char *method, uint64_t id, struct vi_writer *w)
     response(w, id);
     vi_write_array(w, 1);
     if (reach_asked++ < 2) {
-        vi_write_map(w, 3);
-        text(w, "name", "south");
-        text(w, "path", "none");
-        vi_write_str(w, "handshaking");
-        vi_write_bool(w, true);
+        value(w, "{'name': 'south',"
+                 " 'path': 'none',"
+                 " 'handshaking': true}");
         return;
     }
-    vi_write_map(w, 7);
-    text(w, "name", "south");
-    text(w, "path", "relayed");
-    text(w, "via", "north");
-    number(w, "rtt_ms", 12.25);
-    number(w, "loss_pct", 25);
-    number(w, "since_s", 7);
-    text(w, "why", "nothing passes directly, either way");
+    value(w, "{'name': 'south',"
+             " 'path': 'relayed',"
+             " 'via': 'north',"
+             " 'rtt_ms': 12.25,"
+             " 'loss_pct': 25,"
+             " 'since_s': 7,"
+             " 'why': 'nothing passes directly, either way'}");
 }
 
 static void test_reachability(void **unused)
@@ -578,17 +547,15 @@ static void picture(const char *method, uint64_t id, struct vi_writer *w)
     }
     response(w, id);
     vi_write_array(w, 3);
-    vi_write_map(w, 1);
-    text(w, "name", "new");
-    vi_write_map(w, 8);
-    text(w, "name", "web");
-    text(w, "state", "running");
-    number(w, "vcpus", 2);
-    number(w, "cpu_pct", 50);
-    number(w, "entitlement_pct", 100);
-    number(w, "memory_mib", 200);
-    number(w, "used_mib", 150);
-    number(w, "weight", 256);
+    value(w, "{'name': 'new'}");
+    value(w, "{'name': 'web',"
+             " 'state': 'running',"
+             " 'vcpus': 2,"
+             " 'cpu_pct': 50,"
+             " 'entitlement_pct': 100,"
+             " 'memory_mib': 200,"
+             " 'used_mib': 150,"
+             " 'weight': 256}");
     vi_write_map(w, 5);
     text(w, "name", "a\x1b[2Jliar");
     number(w, "vcpus", 1);
@@ -659,7 +626,7 @@ static void test_making(void **unused)
 static void test_invite(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("invite", token), CLI_OK);
+    assert_int_equal(run("invite", always(token)), CLI_OK);
     assert_string_equal(out, "violin join violin1-abc\n"); /* alone on its way to a script */
     says(err, "22:13:20");
 }

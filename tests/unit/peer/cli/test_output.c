@@ -27,40 +27,19 @@ static void wide(const char *method, uint64_t id, struct vi_writer *w)
 }
 
 /* Hosts in two states; the second has a reason that is long. */
-static void states(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_array(w, 2);
-    vi_write_map(w, 2);
-    text(w, "name", "north");
-    text(w, "state", "alive");
-    vi_write_map(w, 5);
-    text(w, "name", "south");
-    text(w, "state", "suspect");
-    text(w, "path", "relayed");
-    number(w, "since_s", 7);
-    text(w, "why", "nothing passes directly between the two, neither this way nor the other way");
-}
+static const char states[] =
+    "[{'name': 'north',"
+    "  'state': 'alive'},"
+    " {'name': 'south',"
+    "  'state': 'suspect',"
+    "  'path': 'relayed',"
+    "  'since_s': 7,"
+    "  'why': 'nothing passes directly between the two, neither this way nor the other way'}]";
 
-static void warning(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 1);
-    vi_write_str(w, "warnings");
-    vi_write_array(w, 1);
-    vi_write_str(w, "one copy is suspended");
-}
+static const char warning[] = "{'warnings': ['one copy is suspended']}";
 
-static void times(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 2);
-    number(w, "not_after", 1700000000);
-    number(w, "expires_at", 1700000000);
-}
+static const char times[] = "{'not_after': 1700000000,"
+                            " 'expires_at': 1700000000}";
 
 /* In a file or a pipe all of a table is there, however long its lines are. */
 static void test_wide_table(void **unused)
@@ -98,15 +77,8 @@ static void test_long_value(void **unused)
 }
 
 /* One event. */
-static void event(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_array(w, 1);
-    vi_write_map(w, 2);
-    number(w, "at", 1700000000.5);
-    text(w, "kind", "mode");
-}
+static const char event[] = "[{'at': 1700000000.5,"
+                            "  'kind': 'mode'}]";
 
 static const char *at_columns;
 
@@ -155,12 +127,12 @@ static void test_terminal(void **unused)
             if (cli_width(line) > columns)
                 fail_msg("%s at %u columns: %s", at_columns, columns, line);
     }
-    on_terminal("members", states, 80, "");
+    on_terminal("members", always(states), 80, "");
     says(out, "\033[32malive\033[0m");
     says(out, "\033[33msuspect\033[0m");
-    on_terminal("reachability", states, 76, "1");
+    on_terminal("reachability", always(states), 76, "1");
     says(out, "neither this\r\n");
-    on_terminal("status", warning, 80, "");
+    on_terminal("status", always(warning), 80, "");
     says(out, "\033[33mwarning:\033[0m one copy is suspended");
 }
 
@@ -182,11 +154,11 @@ static void test_output(void **unused)
 static void test_times(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("cert --json", times), CLI_OK);
+    assert_int_equal(run("cert --json", always(times)), CLI_OK);
     says(out, "\"not_after\":1700000000,\"not_after_time\":\"2023-11-14T22:13:20+00:00\"");
-    assert_int_equal(run("invite --json", times), CLI_OK);
+    assert_int_equal(run("invite --json", always(times)), CLI_OK);
     says(out, "\"expires_at\":1700000000,\"expires_time\":\"2023-11-14T22:13:20+00:00\"");
-    assert_int_equal(run("events --json", event), CLI_OK);
+    assert_int_equal(run("events --json", always(event)), CLI_OK);
     says(out, "[{\"at\":1700000000.5,\"time\":\"2023-11-14T22:13:20+00:00\",\"kind\":\"mode\"}]");
 }
 

@@ -6,12 +6,6 @@
 
 static unsigned shown;
 
-static void flag(struct vi_writer *w, const char *key, bool v)
-{
-    vi_write_str(w, key);
-    vi_write_bool(w, v);
-}
-
 static void a_disk(struct vi_writer *w, const char *name, const char *state, const char *guest)
 {
     vi_write_map(w, guest ? 6 : 5);
@@ -37,35 +31,19 @@ static void disk_list(const char *method, uint64_t id, struct vi_writer *w)
     a_disk(w, "logs", "old copy, of 10:12, kept as a base until its room is needed", NULL);
 }
 
-static void nothing_there(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 2);
-    number(w, "room", 0);
-    vi_write_str(w, "disks");
-    vi_write_array(w, 0);
-}
+static const char nothing_there[] = "{'room': 0,"
+                                    " 'disks': []}";
 
-static void disk_show(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 6);
-    text(w, "name", "data");
-    text(w, "id", "0123");
-    text(w, "state", "true copy");
-    vi_write_str(w, "copies");
-    vi_write_array(w, 1);
-    vi_write_map(w, 3);
-    text(w, "host", "host2");
-    text(w, "state", "old copy, of 10:12, kept as a base until its room is needed");
-    number(w, "generation", 3);
-    vi_write_str(w, "silent");
-    vi_write_array(w, 1);
-    vi_write_str(w, "host3");
-    number(w, "unasked", 2);
-}
+static const char disk_show[] =
+    "{'name': 'data',"
+    " 'id': '0123',"
+    " 'state': 'true copy',"
+    " 'copies':"
+    "   [{'host': 'host2',"
+    "     'state': 'old copy, of 10:12, kept as a base until its room is needed',"
+    "     'generation': 3}],"
+    " 'silent': ['host3'],"
+    " 'unasked': 2}";
 
 /* Copied in three looks. */
 static void creating(const char *method, uint64_t id, struct vi_writer *w)
@@ -74,8 +52,7 @@ static void creating(const char *method, uint64_t id, struct vi_writer *w)
     response(w, id);
     if (!strcmp(method, "disk.create")) {
         shown = 0;
-        vi_write_map(w, 1);
-        text(w, "id", "0123");
+        value(w, "{'id': '0123'}");
         return;
     }
     shown++;
@@ -106,23 +83,12 @@ static void adopting(const char *method, uint64_t id, struct vi_writer *w)
     a_disk(w, "data", "true copy", NULL);
 }
 
-static void attaching(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 4);
-    text(w, "disk", "data");
-    text(w, "guest", "web-1");
-    text(w, "vdev", "xvdb");
-    text(w, "why", "");
-}
+static const char attaching[] = "{'disk': 'data',"
+                                " 'guest': 'web-1',"
+                                " 'vdev': 'xvdb',"
+                                " 'why': ''}";
 
-static void nothing(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 0);
-}
+static const char nothing[] = "{}";
 
 static void test_list(void **unused)
 {
@@ -137,14 +103,14 @@ static void test_list(void **unused)
     says(out, "room for more: 512 MiB\n");
     assert_int_equal(run("disk list --json", disk_list), CLI_OK);
     says(out, "\"room\":536870912");
-    assert_int_equal(run("disk list", nothing_there), CLI_OK);
+    assert_int_equal(run("disk list", always(nothing_there)), CLI_OK);
     says(out, "violin disk create NAME SIZE");
 }
 
 static void test_show(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("disk show data", disk_show), CLI_OK);
+    assert_int_equal(run("disk show data", always(disk_show)), CLI_OK);
     assert_string_equal(asked, "disk.show {disk data}\n");
     says(out, "host2");
     says(out, "old copy, of 10:12");
@@ -153,25 +119,18 @@ static void test_show(void **unused)
 }
 
 /* A host's old copy of a disk that may be in another domain: nobody here says that it is gone. */
-static void moved_out(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 6);
-    text(w, "name", "data");
-    text(w, "kind", "old");
-    text(w, "state", "old copy, of 10:12; it went to host3.venus.example.org");
-    vi_write_str(w, "copies");
-    vi_write_array(w, 0);
-    vi_write_str(w, "silent");
-    vi_write_array(w, 0);
-    number(w, "unasked", 0);
-}
+static const char moved_out[] =
+    "{'name': 'data',"
+    " 'kind': 'old',"
+    " 'state': 'old copy, of 10:12; it went to host3.venus.example.org',"
+    " 'copies': [],"
+    " 'silent': [],"
+    " 'unasked': 0}";
 
 static void test_show_moved_out(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("disk show data", moved_out), CLI_OK);
+    assert_int_equal(run("disk show data", always(moved_out)), CLI_OK);
     says(out, "it went to host3.venus.example.org\n");
     says(out,
          "no other host of this domain has a copy of it; the true copy is where its guest went "
@@ -213,22 +172,16 @@ static void test_adopt(void **unused)
     says(asked, "path /");
 }
 
-static void grown(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 5);
-    text(w, "name", "data");
-    text(w, "guest", "web-1");
-    number(w, "size", 2147483648.0);
-    number(w, "former_size", 1073741824);
-    flag(w, "standby_renewed", true);
-}
+static const char grown[] = "{'name': 'data',"
+                            " 'guest': 'web-1',"
+                            " 'size': 2147483648,"
+                            " 'former_size': 1073741824,"
+                            " 'standby_renewed': true}";
 
 static void test_grow(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("disk grow data 2G", grown), CLI_OK);
+    assert_int_equal(run("disk grow data 2G", always(grown)), CLI_OK);
     assert_string_equal(asked, "disk.grow {disk data size 2147483648}\n");
     says(out, "disk data has grown to 2");
     says(out, "file system in web-1\n");
@@ -246,23 +199,23 @@ static void test_others(void **unused)
     };
     (void)unused;
     for (unsigned i = 0; i < sizeof t / sizeof *t; i++) {
-        assert_int_equal(run(t[i].words, nothing), CLI_OK);
+        assert_int_equal(run(t[i].words, always(nothing)), CLI_OK);
         assert_string_equal(asked, t[i].asks);
         assert_string_equal(out, "");
         assert_int_equal(run(t[i].words, refuse), CLI_FAILED);
     }
-    assert_int_equal(run("disk attach data web-1", attaching), CLI_OK);
+    assert_int_equal(run("disk attach data web-1", always(attaching)), CLI_OK);
     assert_string_equal(asked, "disk.attach {disk data guest web-1}\n");
     assert_string_equal(out, "web-1 has data as xvdb\n");
-    assert_int_equal(run("disk detach data", attaching), CLI_OK);
+    assert_int_equal(run("disk detach data", always(attaching)), CLI_OK);
     assert_string_equal(asked, "disk.detach {disk data}\n");
     assert_string_equal(out,
                         "data is taken from web-1; it stays here, even if the guest is removed "
                         "(violin disk remove data)\n");
     assert_int_equal(run("disk detach data", refuse), CLI_FAILED);
-    assert_int_equal(run("disk remove data --force", disk_show), CLI_OK);
+    assert_int_equal(run("disk remove data --force", always(disk_show)), CLI_OK);
     says(out, "old copies stay on host2: to remove them, use `violin disk remove 0123` there\n");
-    assert_int_equal(run("disk attach data web-1 xvdb --json", attaching), CLI_OK);
+    assert_int_equal(run("disk attach data web-1 xvdb --json", always(attaching)), CLI_OK);
     assert_string_equal(asked, "disk.attach {disk data guest web-1 vdev xvdb}\n");
     says(out, "\"guest\":\"web-1\"");
 }
@@ -291,7 +244,7 @@ static void test_wrong_use(void **unused)
                                       "disk list x"};
     (void)unused;
     for (unsigned i = 0; i < sizeof bad / sizeof *bad; i++) {
-        assert_int_equal(run(bad[i], nothing), CLI_USAGE);
+        assert_int_equal(run(bad[i], always(nothing)), CLI_USAGE);
         assert_string_equal(asked, "");
         assert_string_not_equal(err, "");
     }
@@ -312,7 +265,7 @@ static void test_missing(void **unused)
              {"disk paint data", "`disk paint` is not a command"}};
     (void)unused;
     for (unsigned i = 0; i < sizeof t / sizeof *t; i++) {
-        assert_int_equal(run(t[i].words, nothing), CLI_USAGE);
+        assert_int_equal(run(t[i].words, always(nothing)), CLI_USAGE);
         says(err, t[i].says);
     }
 }

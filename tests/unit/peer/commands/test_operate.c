@@ -2,86 +2,48 @@
  * todo, drain. */
 #include "tests/unit/peer/cli/cli_server.h"
 
-static void record(struct vi_writer *w, const char *kind, const char *what, const char *line)
-{
-    bool move = strcmp(kind, "balloon") != 0;
-    vi_write_map(w, move ? 6 : 4);
-    number(w, "at", 1000000000);
-    text(w, "kind", kind);
-    text(w, "subject", what);
-    text(w, "text", line);
-    if (!move)
-        return;
-    vi_write_str(w, "words");
-    vi_write_map(w, 3);
-    text(w, "from", "north");
-    text(w, "to", "south");
-    text(w, "why", "ordered by an operator");
-    vi_write_str(w, "numbers");
-    vi_write_map(w, 4);
-    number(w, "memory_mib", 256);
-    number(w, "bytes", 1048576 * 20);
-    number(w, "duration_s", 1.25);
-    number(w, "pause_s", 0.125);
-}
+static const char history[] = "{'host': 'north',"
+                              " 'kept': {'records': 9,"
+                              "          'since': 999999999},"
+                              " 'summary': {'records': 2,"
+                              "             'moved': 1,"
+                              "             'arrived': 0,"
+                              "             'failed': 3,"
+                              "             'bytes': 20971520,"
+                              "             'mean_pause_s': 0.125},"
+                              " 'records': [{'at': 1000000000,"
+                              "              'kind': 'balloon',"
+                              "              'subject': 'web',"
+                              "              'text': 'web: memory 256 → 512 MiB'},"
+                              "             {'at': 1000000000,"
+                              "              'kind': 'moved',"
+                              "              'subject': 'web',"
+                              "              'text': 'web moved to south',"
+                              "              'words': {'from': 'north',"
+                              "                        'to': 'south',"
+                              "                        'why': 'ordered by an operator'},"
+                              "              'numbers': {'memory_mib': 256,"
+                              "                          'bytes': 20971520,"
+                              "                          'duration_s': 1.25,"
+                              "                          'pause_s': 0.125}}]}";
 
-static void history(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 4);
-    text(w, "host", "north");
-    vi_write_str(w, "kept");
-    vi_write_map(w, 2);
-    number(w, "records", 9);
-    number(w, "since", 999999999);
-    vi_write_str(w, "summary");
-    vi_write_map(w, 6);
-    number(w, "records", 2);
-    number(w, "moved", 1);
-    number(w, "arrived", 0);
-    number(w, "failed", 3);
-    number(w, "bytes", 1048576 * 20);
-    number(w, "mean_pause_s", 0.125);
-    vi_write_str(w, "records");
-    vi_write_array(w, 2);
-    record(w, "balloon", "web", "web: memory 256 \xe2\x86\x92 512 MiB");
-    record(w, "moved", "web", "web moved to south");
-}
-
-static void no_history(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 2);
-    text(w, "host", "north");
-    vi_write_str(w, "records");
-    vi_write_array(w, 0);
-}
+static const char no_history[] = "{'host': 'north',"
+                                 " 'records': []}";
 
 /* What was kept is said on a line of its own where both don't fit on one. */
-static void wide_history(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 3);
-    text(w, "host", "north");
-    vi_write_str(w, "kept");
-    vi_write_map(w, 2);
-    number(w, "records", 8);
-    number(w, "since", 999999999);
-    vi_write_str(w, "summary");
-    vi_write_map(w, 4);
-    number(w, "records", 8);
-    number(w, "bytes", 1048576 * 20);
-    number(w, "mean_pause_s", 0.125);
-    number(w, "environments", 1);
-}
+static const char wide_history[] = "{'host': 'north',"
+                                   " 'kept': {'records': 8,"
+                                   "          'since': 999999999},"
+                                   " 'summary': {'records': 8,"
+                                   "             'bytes': 20971520,"
+                                   "             'mean_pause_s': 0.125,"
+                                   "             'environments': 1}}";
 
 static void test_history(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("history web --since 24h --kind move,balloon --limit 5", history), CLI_OK);
+    assert_int_equal(run("history web --since 24h --kind move,balloon --limit 5", always(history)),
+                     CLI_OK);
     assert_string_equal(asked, "history {since_s 86400 limit 5 subject web kind move,balloon}\n");
     says(out, "2001-09-09 01:46:40  balloon  web: memory 256 \xe2\x86\x92 512 MiB\n");
     says(out, "moved    web  north \xe2\x86\x92 south  256 MiB, 20 MiB sent in 1.2 s, pause 0.12 s "
@@ -89,25 +51,19 @@ static void test_history(void **unused)
     says(out,
          "north: 1 migrated away (20 MiB sent, mean pause 0.12 s), 0 arrived, 3 failed; 2 records "
          "of 9 since 2001-09-09 01:46:39\n");
-    assert_int_equal(run("history", wide_history), CLI_OK);
+    assert_int_equal(run("history", always(wide_history)), CLI_OK);
     says(out, "0 failed, 1 environments moved to other domains; 8 records of 8 since 2001-09-09 "
               "01:46:39\n");
-    assert_int_equal(run("history", no_history), CLI_OK);
+    assert_int_equal(run("history", always(no_history)), CLI_OK);
     assert_string_equal(asked, "history {since_s 0 limit 100}\n");
     says(out,
          "this host's history has no such records\n\nnorth: 0 migrated away, 0 arrived, 0 failed; "
          "0 records\n");
-    assert_int_equal(run("history --json", history), CLI_OK);
+    assert_int_equal(run("history --json", always(history)), CLI_OK);
     says(out, "{\"host\":\"north\",\"kept\":");
-    assert_int_equal(run("history --since soon", history), CLI_USAGE);
-    assert_int_equal(run("history --limit 1001", history), CLI_USAGE);
+    assert_int_equal(run("history --since soon", always(history)), CLI_USAGE);
+    assert_int_equal(run("history --limit 1001", always(history)), CLI_USAGE);
     assert_string_equal(asked, "");
-}
-
-static void boolean(struct vi_writer *w, const char *key, bool v)
-{
-    vi_write_str(w, key);
-    vi_write_bool(w, v);
 }
 
 static void a_move(struct vi_writer *w, const char *guest, bool makes_room)
@@ -119,22 +75,9 @@ static void a_move(struct vi_writer *w, const char *guest, bool makes_room)
     number(w, "memory_mib", 512);
     number(w, "seconds", 10.2);
     number(w, "cpu_pct", 20);
-    boolean(w, "makes_room", makes_room);
+    flag(w, "makes_room", makes_room);
     text(w, "why", makes_room ? "" : "its host is to be empty");
     text(w, "command", "violin migrate web south");
-}
-
-static void a_host(struct vi_writer *w)
-{
-    vi_write_map(w, 8);
-    text(w, "host", "north");
-    boolean(w, "known", true);
-    number(w, "memory_before", 0.5);
-    number(w, "memory_after", 0.25);
-    number(w, "cpu_before", 0.1);
-    number(w, "cpu_after", 0);
-    number(w, "guests_before", 2);
-    number(w, "guests_after", 1);
 }
 
 static void plan(const char *method, uint64_t id, struct vi_writer *w)
@@ -146,34 +89,31 @@ static void plan(const char *method, uint64_t id, struct vi_writer *w)
     vi_write_array(w, 2);
     a_move(w, "web", false);
     a_move(w, "small", true);
-    vi_write_str(w, "stuck");
-    vi_write_array(w, 1);
-    vi_write_map(w, 3);
-    text(w, "guest", "db");
-    text(w, "host", "north");
-    text(w, "why", "no other host has room for it");
-    vi_write_str(w, "hosts");
-    vi_write_array(w, 1);
-    a_host(w);
-    vi_write_str(w, "silent");
-    vi_write_array(w, 1);
-    vi_write_str(w, "west");
-    vi_write_str(w, "notes");
-    vi_write_array(w, 1);
-    vi_write_str(w, "it can grow to 512 MiB only");
-    vi_write_str(w, "without");
-    vi_write_array(w, 1);
-    vi_write_str(w, "north");
-    vi_write_str(w, "elsewhere");
-    vi_write_map(w, 8);
-    text(w, "environment", "shop");
-    text(w, "domain", "venus");
-    number(w, "guests", 2);
-    number(w, "stay", 1);
-    number(w, "memory_mib", 800);
-    number(w, "cpu_pct", 40);
-    boolean(w, "fits", false);
-    text(w, "why", "it has 100 MiB free, 800 are needed");
+    field(w, "stuck",
+          "[{'guest': 'db',"
+          "  'host': 'north',"
+          "  'why': 'no other host has room for it'}]");
+    field(w, "hosts",
+          "[{'host': 'north',"
+          "  'known': true,"
+          "  'memory_before': 0.5,"
+          "  'memory_after': 0.25,"
+          "  'cpu_before': 0.1,"
+          "  'cpu_after': 0,"
+          "  'guests_before': 2,"
+          "  'guests_after': 1}]");
+    field(w, "silent", "['west']");
+    field(w, "notes", "['it can grow to 512 MiB only']");
+    field(w, "without", "['north']");
+    field(w, "elsewhere",
+          "{'environment': 'shop',"
+          " 'domain': 'venus',"
+          " 'guests': 2,"
+          " 'stay': 1,"
+          " 'memory_mib': 800,"
+          " 'cpu_pct': 40,"
+          " 'fits': false,"
+          " 'why': 'it has 100 MiB free, 800 are needed'}");
 }
 
 static void test_plan(void **unused)
@@ -200,135 +140,84 @@ static void test_plan(void **unused)
     says(out, "{\"moves\":[");
 }
 
-static void refused_there(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 7);
-    text(w, "guest", "web");
-    text(w, "from", "north");
-    text(w, "on", "south");
-    number(w, "needs_mib", 512);
-    number(w, "needs_pct", 20);
-    vi_write_str(w, "here");
-    vi_write_array(w, 1);
-    vi_write_str(w, "it was moved a short while ago");
-    vi_write_str(w, "there");
-    vi_write_array(w, 2);
-    vi_write_str(w, "this host is being drained");
-    vi_write_str(w, "an image is missing");
-}
+static const char refused_there[] = "{'guest': 'web',"
+                                    " 'from': 'north',"
+                                    " 'on': 'south',"
+                                    " 'needs_mib': 512,"
+                                    " 'needs_pct': 20,"
+                                    " 'here': ['it was moved a short while ago'],"
+                                    " 'there': ['this host is being drained',"
+                                    "           'an image is missing']}";
 
-static void taken_there(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 7);
-    text(w, "guest", "web");
-    text(w, "from", "north");
-    text(w, "on", "south");
-    vi_write_str(w, "there");
-    vi_write_array(w, 0);
-    number(w, "utilisation_there", 0.71);
-    number(w, "rank", 2);
-    number(w, "of", 3);
-}
+static const char taken_there[] = "{'guest': 'web',"
+                                  " 'from': 'north',"
+                                  " 'on': 'south',"
+                                  " 'there': [],"
+                                  " 'utilisation_there': 0.71,"
+                                  " 'rank': 2,"
+                                  " 'of': 3}";
 
-static void host(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 10);
-    text(w, "host", "south");
-    text(w, "mode", "observe");
-    text(w, "draining", "yes");
-    number(w, "memory_total_mib", 4096);
-    number(w, "memory_free_mib", 1024);
-    number(w, "cpu_wanted_pct", 120);
-    number(w, "cpu_capacity_pct", 375);
-    vi_write_str(w, "takes");
-    vi_write_map(w, 1);
-    text(w, "why_not", "it is being drained");
-    vi_write_str(w, "guests");
-    vi_write_array(w, 0);
-    vi_write_str(w, "why");
-    vi_write_array(w, 1);
-    vi_write_str(w, "nothing is short");
-}
+static const char host[] = "{'host': 'south',"
+                           " 'mode': 'observe',"
+                           " 'draining': 'yes',"
+                           " 'memory_total_mib': 4096,"
+                           " 'memory_free_mib': 1024,"
+                           " 'cpu_wanted_pct': 120,"
+                           " 'cpu_capacity_pct': 375,"
+                           " 'takes': {'why_not': 'it is being drained'},"
+                           " 'guests': [],"
+                           " 'why': ['nothing is short']}";
 
-static void fixed_guest(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 4);
-    text(w, "guest", "web");
-    text(w, "environment", "e");
-    text(w, "state", "running");
-    vi_write_str(w, "advice");
-    vi_write_array(w, 1);
-    vi_write_str(w, "its disk xvda is this host's alone, so that it can't move");
-}
+static const char fixed_guest[] =
+    "{'guest': 'web',"
+    " 'environment': 'e',"
+    " 'state': 'running',"
+    " 'advice': ['its disk xvda is this host's alone, so that it can't move']}";
 
 static void test_explain(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("explain web", fixed_guest), CLI_OK);
+    assert_int_equal(run("explain web", always(fixed_guest)), CLI_OK);
     says(out, "web of e, running\n");
     says(out, "\nTo do\n  its disk xvda is this host's alone, so that it can't move\n");
-    assert_int_equal(run("explain web --on south", refused_there), CLI_OK);
+    assert_int_equal(run("explain web --on south", always(refused_there)), CLI_OK);
     assert_string_equal(asked, "explain {guest web on south}\n");
     says(out,
          "web, of north, on south? It needs 512 MiB and 20 % of a CPU.\nsouth would refuse it:\n  "
          "this host is being drained\n  an image is missing\n"
          "the policy of north does not migrate it there by itself:\n  it was moved a short while "
          "ago\n");
-    assert_int_equal(run("explain web --on south", taken_there), CLI_OK);
+    assert_int_equal(run("explain web --on south", always(taken_there)), CLI_OK);
     says(out, "south would take it; it would be 71 % utilised then: place 2 of 3 that fit\nan "
               "operator may migrate it: violin migrate web south\n");
-    assert_int_equal(run("explain --host south", host), CLI_OK);
+    assert_int_equal(run("explain --host south", always(host)), CLI_OK);
     assert_string_equal(asked, "explain {guest host:south}\n");
     says(out, "south, mode observe, being drained\n  memory  3072 of 4096 MiB used, 1024 free\n  "
               "CPU     120 % demanded of 375 %\n"
               "  takes   no guest: it is being drained\n\nno guest of an environment is on "
               "it\n\nnothing is short\n");
-    assert_int_equal(run("explain", host), CLI_USAGE);
-    assert_int_equal(run("explain web --host south", host), CLI_USAGE);
-    assert_int_equal(run("explain --host south --on north", host), CLI_USAGE);
+    assert_int_equal(run("explain", always(host)), CLI_USAGE);
+    assert_int_equal(run("explain web --host south", always(host)), CLI_USAGE);
+    assert_int_equal(run("explain --host south --on north", always(host)), CLI_USAGE);
 }
 
-static void todo(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 2);
-    text(w, "mode", "observe");
-    vi_write_str(w, "suggestions");
-    vi_write_array(w, 2);
-    vi_write_map(w, 2);
-    text(w, "command", "xl mem-set web 512m");
-    text(w, "text", "web: memory 256 to 512 MiB");
-    vi_write_map(w, 4);
-    text(w, "command", "violin migrate db south");
-    text(w, "text", "db should move");
-    number(w, "gain_cpu_s", 60);
-    number(w, "cost_cpu_s", 2.5);
-}
+static const char todo[] = "{'mode': 'observe',"
+                           " 'suggestions': [{'command': 'xl mem-set web 512m',"
+                           "                  'text': 'web: memory 256 to 512 MiB'},"
+                           "                 {'command': 'violin migrate db south',"
+                           "                  'text': 'db should move',"
+                           "                  'gain_cpu_s': 60,"
+                           "                  'cost_cpu_s': 2.5}]}";
 
-static void nothing_to_do(const char *method, uint64_t id, struct vi_writer *w)
-{
-    (void)method;
-    response(w, id);
-    vi_write_map(w, 1);
-    text(w, "mode", "auto");
-}
+static const char nothing_to_do[] = "{'mode': 'auto'}";
 
 static void test_todo(void **unused)
 {
     (void)unused;
-    assert_int_equal(run("todo", todo), CLI_OK);
+    assert_int_equal(run("todo", always(todo)), CLI_OK);
     assert_string_equal(out, "xl mem-set web 512m\n    web: memory 256 to 512 MiB\nviolin migrate "
                              "db south\n    db should move: gains 60 CPU seconds, costs 2.5\n");
-    assert_int_equal(run("todo", nothing_to_do), CLI_OK);
+    assert_int_equal(run("todo", always(nothing_to_do)), CLI_OK);
     assert_string_equal(out, "nothing to do: in mode auto the policy acts by itself\n");
 }
 
@@ -340,17 +229,16 @@ static void draining(const char *method, uint64_t id, struct vi_writer *w)
     response(w, id);
     vi_write_map(w, 6);
     text(w, "host", "south");
-    boolean(w, "draining", strcmp(method, "undrain") != 0);
-    boolean(w, "drained", over);
-    boolean(w, "within", true);
+    flag(w, "draining", strcmp(method, "undrain") != 0);
+    flag(w, "drained", over);
+    flag(w, "within", true);
     number(w, "guests_here", over ? 0 : 40); /* more than are told of */
     vi_write_str(w, "guests");
     vi_write_array(w, over ? 0 : 1);
     if (over)
         return;
-    vi_write_map(w, 2);
-    text(w, "name", "web");
-    text(w, "why_here", "it is being moved");
+    value(w, "{'name': 'web',"
+             " 'why_here': 'it is being moved'}");
 }
 
 static void test_drain(void **unused)
@@ -380,16 +268,12 @@ static void stuck(const char *method, uint64_t id, struct vi_writer *w)
         return;
     }
     response(w, id);
-    vi_write_map(w, 5);
-    text(w, "host", "south");
-    boolean(w, "draining", true);
-    boolean(w, "stuck", true);
-    number(w, "guests_here", 20);
-    vi_write_str(w, "guests");
-    vi_write_array(w, 1);
-    vi_write_map(w, 2);
-    text(w, "name", "web");
-    text(w, "why_here", "no other host has room for it");
+    value(w, "{'host': 'south',"
+             " 'draining': true,"
+             " 'stuck': true,"
+             " 'guests_here': 20,"
+             " 'guests': [{'name': 'web',"
+             "             'why_here': 'no other host has room for it'}]}");
 }
 
 /* The command doesn't wait for ever: it ends, and says who is left and what would help. */

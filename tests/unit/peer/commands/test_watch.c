@@ -61,9 +61,7 @@ static void happening(const char *method, uint64_t id, struct vi_writer *w)
     vi_write_str(w, "words");
     vi_write_map(w, 1);
     text(w, "accuser", "west\x1b[2J");
-    vi_write_str(w, "numbers");
-    vi_write_map(w, 1);
-    number(w, "asked", 3);
+    field(w, "numbers", "{'asked': 3}");
     vi_write_str(w, "no message of the protocol");
     w->data[w->len++] = 0xc1;
 }
@@ -83,8 +81,7 @@ static void standing(struct vi_writer *w, bool aside)
     vi_write_map(w, 5);
     vi_write_str(w, "local_health");
     vi_write_uint(w, 2);
-    vi_write_str(w, "aside");
-    vi_write_bool(w, aside);
+    flag(w, "aside", aside);
     number(w, "probes", 40);
     number(w, "probes_failed", 7);
     number(w, "accused", 1);
@@ -97,46 +94,32 @@ static void doubts(const char *method, uint64_t id, struct vi_writer *w)
     (void)method;
     response(w, id);
     vi_write_map(w, 2);
-    vi_write_str(w, "members");
-    vi_write_array(w, 3);
-    vi_write_map(w, 4);
-    text(w, "name", "south");
-    text(w, "state", "dead");
-    number(w, "since_s", 12);
-    vi_write_str(w, "doubts");
-    vi_write_array(w, 1);
-    vi_write_map(w, 9);
-    number(w, "at", 1700000000);
-    text(w, "accuser", "north");
-    text(w, "reason", "no answer to a probe");
-    text(w, "path", "own probe");
-    number(w, "asked", 3);
-    number(w, "nacks", 2);
-    number(w, "local_health", 1);
-    number(w, "dead_after_s", 5);
-    vi_write_str(w, "confirmed_by");
-    vi_write_array(w, 2);
-    vi_write_str(w, "east");
-    vi_write_str(w, "west");
-    vi_write_map(w, 3);
-    text(w, "name", "east");
-    text(w, "state", "alive");
-    vi_write_str(w, "doubts");
-    vi_write_array(w, 1);
-    vi_write_map(w, 8);
-    number(w, "at", 1700000000);
-    text(w, "accuser", "west");
-    text(w, "reason", "a member said so");
-    text(w, "path", "relayed");
-    text(w, "via", "north");
-    text(w, "end", "refuted");
-    number(w, "ended_after_s", 3);
-    text(w, "end_via", "south");
-    vi_write_map(w, 3);
-    text(w, "name", "west");
-    text(w, "state", "alive");
-    vi_write_str(w, "doubts");
-    vi_write_array(w, 0);
+    field(w, "members",
+          "[{'name': 'south',"
+          "  'state': 'dead',"
+          "  'since_s': 12,"
+          "  'doubts': [{'at': 1700000000,"
+          "              'accuser': 'north',"
+          "              'reason': 'no answer to a probe',"
+          "              'path': 'own probe',"
+          "              'asked': 3,"
+          "              'nacks': 2,"
+          "              'local_health': 1,"
+          "              'dead_after_s': 5,"
+          "              'confirmed_by': ['east', 'west']}]},"
+          " {'name': 'east',"
+          "  'state': 'alive',"
+          "  'doubts': [{'at': 1700000000,"
+          "              'accuser': 'west',"
+          "              'reason': 'a member said so',"
+          "              'path': 'relayed',"
+          "              'via': 'north',"
+          "              'end': 'refuted',"
+          "              'ended_after_s': 3,"
+          "              'end_via': 'south'}]},"
+          " {'name': 'west',"
+          "  'state': 'alive',"
+          "  'doubts': []}]");
     standing(w, true);
 }
 

@@ -20,12 +20,6 @@ int clock_gettime(clockid_t clock, struct timespec *t)
     return 0;
 }
 
-static void flag(struct vi_writer *w, const char *key, bool v)
-{
-    vi_write_str(w, key);
-    vi_write_bool(w, v);
-}
-
 static void list_of_one(struct vi_writer *w, const char *key, uint32_t fields)
 {
     vi_write_str(w, key);
@@ -118,14 +112,11 @@ static void test_move_in_words(void **unused)
 
 static void taken_over(struct vi_writer *w)
 {
-    vi_write_map(w, 1);
-    list_of_one(w, "records", 3);
-    text(w, "kind", "protect");
-    text(w, "text", "south takes web over from north, which has fallen silent");
-    vi_write_str(w, "words");
-    vi_write_map(w, 2);
-    text(w, "from", "north");
-    text(w, "to", "south");
+    value(w, "{'records':"
+             "   [{'kind': 'protect',"
+             "     'text': 'south takes web over from north, which has fallen silent',"
+             "     'words': {'from': 'north',"
+             "               'to': 'south'}}]}");
 }
 
 static void guest(const char *method, uint64_t id, struct vi_writer *w)
@@ -138,9 +129,7 @@ static void guest(const char *method, uint64_t id, struct vi_writer *w)
 
     vi_write_map(w, 3);
     text(w, "guest", "web");
-    vi_write_str(w, "numbers");
-    vi_write_map(w, 1);
-    number(w, "cpu_utilisation", 1.37137);
+    field(w, "numbers", "{'cpu_utilisation': 1.37137}");
     vi_write_str(w, "decisions");
     vi_write_array(w, 3);
     for (unsigned i = 0; i < 3; i++) {
@@ -149,11 +138,10 @@ static void guest(const char *method, uint64_t id, struct vi_writer *w)
         text(w, "kind", "grow");
         text(w, "text", i ? "earlier" : "latest");
         flag(w, "done", false);
-        vi_write_str(w, "numbers");
-        vi_write_map(w, 3);
-        number(w, "before_mib", 256);
-        number(w, "utilisation", 0.9);
-        number(w, "shares", 33.3333);
+        field(w, "numbers",
+              "{'before_mib': 256,"
+              " 'utilisation': 0.9,"
+              " 'shares': 33.3333}");
     }
 }
 
@@ -180,9 +168,7 @@ static void guests_elsewhere(const char *method, uint64_t id, struct vi_writer *
         return;
     }
 
-    vi_write_str(w, "hosts");
-    vi_write_array(w, 1);
-    vi_write_str(w, "south");
+    field(w, "hosts", "['south']");
 }
 
 static void test_things_elsewhere(void **unused)
