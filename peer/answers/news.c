@@ -219,5 +219,5 @@ int answers_news_own(struct daemon *d, const struct news_question *q, uint8_t *o
 int answers_news_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
     struct news_question q;
-    return news_question_decode(&q, body, len) ? VI_EPROTO : answers_news_own(d, &q, out);
+    return decode_as(news_question, &q, body, len) ? VI_EPROTO : answers_news_own(d, &q, out);
 }

@@ -163,7 +163,8 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     struct news_round *q = state;
     struct news_question question = {.since_s = q->since_s, .at = q->told[host].at};
     *to = q->roll.host[host].id;
-    return host == THIS_HOST ? GATHER_SKIP : news_question_encode(&question, out, CALL_BODY_MAX);
+    return host == THIS_HOST ? GATHER_SKIP
+                             : encode_as(news_question, &question, out, CALL_BODY_MAX);
 }
 
 static void free_pages(void *state)

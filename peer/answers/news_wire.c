@@ -1,7 +1,6 @@
 /* Encodes and decodes what news_wire.h describes. */
 #include "peer/answers/news_wire.h"
 
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 #define VERSION     1
@@ -9,7 +8,7 @@
 #define MOST_NUMBER ((uint64_t)1 << 62)
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(news_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec news_question_codec = CODEC(news_question, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_UINT(news_question, since_s, NEWS_SINCE_MAX),
     F_UINT(news_question, at.kind, NEWS_MOVED),
@@ -59,16 +58,6 @@ bool news_is_behind(const struct news_item *i, const struct news_place *at)
         return true;
     /* What is over comes the latest first. */
     return at->kind == NEWS_MOVED ? i->number < at->number : i->number > at->number;
-}
-
-int news_question_encode(const struct news_question *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int news_question_decode(struct news_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
 }
 
 /* A clock that was set can give any time. */

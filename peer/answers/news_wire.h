@@ -4,10 +4,7 @@
 #ifndef PEER_NEWS_WIRE_H
 #define PEER_NEWS_WIRE_H
 
-#include <stdbool.h>
-#include <stddef.h>
-
-#include "peer/base/id.h"
+#include "peer/base/codec.h"
 
 #define NEWS_PAGE      16  /* items on one page */
 #define NEWS_TEXT      400 /* bytes of a text with its NUL; longer ones are cut */
@@ -61,9 +58,9 @@ struct news_page {
     struct news_item item[NEWS_PAGE];
 };
 
+extern const struct codec news_question_codec;
+
 /* Encoders return the length or VI_EFULL, decoders 0 or VI_EPROTO. */
-int news_question_encode(const struct news_question *q, uint8_t *out, size_t cap);
-int news_question_decode(struct news_question *q, const uint8_t *data, size_t len);
 /* Encodes as many of the page's items as fit, and sets `more` if some don't. */
 int news_page_encode(const struct news_page *p, uint8_t *out, size_t cap);
 int news_page_decode(struct news_page *p, const uint8_t *data, size_t len);

@@ -129,7 +129,7 @@ static int page_question(const struct protection_survey *s, unsigned host, uint8
 {
     struct protection_question q = {
         .ask = s->ask, .env = s->env, .after = s->host[host].after, .id = s->id};
-    return protection_question_encode(&q, out, CALL_BODY_MAX);
+    return encode_as(protection_question, &q, out, CALL_BODY_MAX);
 }
 
 static void take_own_pages(struct protection_survey *s, unsigned host)

@@ -161,7 +161,7 @@ int answers_protection_answer(struct daemon *d, const struct vi_id *from, const 
 {
     struct protection_question q;
     struct protection_page p = {.n = 0};
-    if (protection_question_decode(&q, body, len))
+    if (decode_as(protection_question, &q, body, len))
         return VI_EPROTO;
     p.host = protection_own_host(d);
     if (host_guests_unknown(d))

@@ -1,13 +1,12 @@
 /* Encodes and decodes what protection_wire.h describes. */
 #include "peer/answers/protection_wire.h"
 
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 #define VERSION 1
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(protection_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec protection_question_codec = CODEC(protection_question, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_UINT(protection_question, ask, PROTECTION_TAKE),
     F_BYTES(protection_question, env),
@@ -41,16 +40,6 @@ static const struct codec page_codec = CODEC(protection_page, CODEC_UNBOUNDED, F
     F_LIST(protection_page, guest, n, F_STRUCT(protection_page, guest[0], guest_codec)),
     F_OPTIONAL(F_BOOL(protection_page, shared))));
 /* clang-format on */
-
-int protection_question_encode(const struct protection_question *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int protection_question_decode(struct protection_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
-}
 
 int protection_page_encode(const struct protection_page *p, uint8_t *out, size_t cap)
 {

@@ -4,6 +4,7 @@
 #ifndef PEER_ANSWERS_PROTECTION_WIRE_H
 #define PEER_ANSWERS_PROTECTION_WIRE_H
 
+#include "peer/base/codec.h"
 #include "peer/protect/protect.h"
 
 #define PROTECTION_PAGE 12 /* guests on one page, at most */
@@ -47,9 +48,9 @@ struct protection_page {
     struct protection_guest guest[PROTECTION_PAGE];
 };
 
+extern const struct codec protection_question_codec;
+
 /* Encoders return the length or VI_EFULL, decoders 0 or VI_EPROTO. */
-int protection_question_encode(const struct protection_question *q, uint8_t *out, size_t cap);
-int protection_question_decode(struct protection_question *q, const uint8_t *data, size_t len);
 /* Encodes as many guests as fit, and sets `more` if some don't. One always fits CALL_BODY_MAX. */
 int protection_page_encode(const struct protection_page *p, uint8_t *out, size_t cap);
 /* Refuses a page that doesn't go on behind `after`, since asking would never end. */

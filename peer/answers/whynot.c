@@ -130,18 +130,19 @@ int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint
     struct whynot *n;
     char rule[POLICY_RULE_TEXT], beyond[POLICY_REASON] = "";
     const struct env *e = NULL;
-    if (whynot_question_decode(&q, body, len) || hv_description_decode(&desc, q.description, q.len))
+    if (decode_as(whynot_question, &q, body, len) ||
+        hv_description_decode(&desc, q.description, q.len))
         return VI_EPROTO;
     if (host_witness_only(d)) {
         add(&a, "it " HOST_WITNESS_ONLY);
-        return whynot_answer_encode(&a, out, CALL_BODY_MAX);
+        return encode_as(whynot_answer, &a, out, CALL_BODY_MAX);
     }
     e = envs_by_id(d, &desc.vifs[0].environment);
     if (!e || !e->open)
         add(&a, "its environment isn't known there");
     if (!host_hypervisor_there(d) || !host_recovered(d)) {
         add(&a, "its hypervisor can't be reached");
-        return whynot_answer_encode(&a, out, CALL_BODY_MAX);
+        return encode_as(whynot_answer, &a, out, CALL_BODY_MAX);
     }
     n = place_for(d, from, &desc.uuid);
     if (!n || (!n->asked && !ask_hypervisor(d, n, from, &desc)))
@@ -156,7 +157,7 @@ int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint
     a.ordered = a.n == 0 && beyond[0];
     if (beyond[0])
         add(&a, beyond);
-    return whynot_answer_encode(&a, out, CALL_BODY_MAX);
+    return encode_as(whynot_answer, &a, out, CALL_BODY_MAX);
 }
 
 /* ---- the question of a person ---- */
@@ -212,7 +213,7 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
     struct asking *q = arg;
     struct whynot_answer a;
     if (!err)
-        err = whynot_answer_decode(&a, body, len);
+        err = decode_as(whynot_answer, &a, body, len);
     if (q->fit.err) {
         if (err)
             memset(&a, 0, sizeof a);
@@ -267,7 +268,7 @@ static void ask(struct asking *q, int err, const char *why)
         x.len = (size_t)n;
         if (x.kb < desc->target_kb)
             x.kb = desc->target_kb;
-        n = whynot_question_encode(&x, b, sizeof b);
+        n = encode_as(whynot_question, &x, b, sizeof b);
         why = "its description is larger than a question can hold";
     }
     if (n >= 0) {

@@ -3,9 +3,7 @@
 #ifndef PEER_WHYNOT_H
 #define PEER_WHYNOT_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "peer/base/codec.h"
 
 #define WHYNOT_DESCRIPTION 900
 #define WHYNOT_REASONS     6
@@ -28,10 +26,6 @@ struct whynot_answer {
     uint8_t summary[WHYNOT_SUMMARY]; /* its present load, by policy_summary_encode() */
 };
 
-/* Encoders return the length or VI_EFULL, decoders 0 or VI_EPROTO. */
-int whynot_question_encode(const struct whynot_question *q, uint8_t *out, size_t cap);
-int whynot_question_decode(struct whynot_question *q, const uint8_t *data, size_t len);
-int whynot_answer_encode(const struct whynot_answer *a, uint8_t *out, size_t cap);
-int whynot_answer_decode(struct whynot_answer *a, const uint8_t *data, size_t len);
+extern const struct codec whynot_question_codec, whynot_answer_codec;
 
 #endif

@@ -31,6 +31,11 @@ int codec_decode(const struct codec *c, void *into, const uint8_t *data, size_t 
 /* For a decoder that finds fault with the meaning: zeroes the struct, too, and returns err. */
 int codec_refuse(const struct codec *c, void *into, int err);
 
+/* A message that needs no check beyond its table has no functions of its own. Its header declares
+ * the table of a `struct T` as T_codec, and these see to it that the two belong together. */
+#define encode_as(T, from, out, cap)  codec_encode(&T##_codec, (const struct T *){from}, out, cap)
+#define decode_as(T, into, data, len) codec_decode(&T##_codec, (struct T *){into}, data, len)
+
 /* Encodes or decodes in the midst of other values. Errors stay in the writer or reader. */
 void codec_write(struct vi_writer *w, const struct codec *c, const void *from);
 void codec_read(struct vi_reader *r, const struct codec *c, void *into);

@@ -80,7 +80,7 @@ static int ask_for_copy(void *state, unsigned host, struct vi_id *to, uint8_t ou
 static bool take_copy(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
     struct disk_copies *q = state;
-    q->roll.host[host].answered = !err && !diskcopy_decode(&q->copy[host], body, len);
+    q->roll.host[host].answered = !err && !decode_as(diskcopy, &q->copy[host], body, len);
     return false;
 }
 

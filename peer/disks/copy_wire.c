@@ -1,8 +1,6 @@
 /* Encodes and decodes the question which copy of a disk a host has: see copy_wire.h. */
 #include "peer/disks/copy_wire.h"
 
-#include "peer/base/codec.h"
-
 #define VERSION 1
 #define LATEST  ((int64_t)1 << 40) /* seconds since 1970 */
 
@@ -11,7 +9,7 @@ static const struct codec question_codec = CODEC(vi_id, DISKCOPY_MAX, F_TUPLE(
     F_CONST(VERSION),
     F_BYTES(vi_id, b)));
 
-static const struct codec answer_codec = CODEC(diskcopy, DISKCOPY_MAX, F_TUPLE(
+const struct codec diskcopy_codec = CODEC(diskcopy, DISKCOPY_MAX, F_TUPLE(
     F_CONST(VERSION),
     F_TUPLE(F_OPTIONAL_IF(diskcopy, here,
         F_UINT(diskcopy, kind, DISK_STANDBY),
@@ -35,10 +33,5 @@ int diskcopy_encode(const struct diskcopy *c, uint8_t out[DISKCOPY_MAX])
     struct diskcopy told = *c;
     if (told.since < 0 || told.since > LATEST)
         told.since = 0;
-    return codec_encode(&answer_codec, &told, out, DISKCOPY_MAX);
-}
-
-int diskcopy_decode(struct diskcopy *c, const uint8_t *data, size_t len)
-{
-    return codec_decode(&answer_codec, c, data, len);
+    return codec_encode(&diskcopy_codec, &told, out, DISKCOPY_MAX);
 }

@@ -5,6 +5,7 @@
 #ifndef PEER_DISKCOPY_H
 #define PEER_DISKCOPY_H
 
+#include "peer/base/codec.h"
 #include "xen/disks/store.h"
 
 #define DISKCOPY_MAX 64 /* bytes of a question or an answer */
@@ -17,10 +18,12 @@ struct diskcopy {
     bool displaced; /* in `disk-folder`, although it was a volume or file of the operator's */
 };
 
-/* diskcopy_ask() and diskcopy_encode() return a length or a vi_err, the others 0 or VI_EPROTO. */
+extern const struct codec diskcopy_codec;
+
+/* diskcopy_ask() and diskcopy_encode() return a length or a vi_err, diskcopy_asked() 0 or
+ * VI_EPROTO. */
 int diskcopy_ask(const struct vi_id *disk, uint8_t out[DISKCOPY_MAX]);
 int diskcopy_asked(struct vi_id *disk, const uint8_t *data, size_t len);
 int diskcopy_encode(const struct diskcopy *c, uint8_t out[DISKCOPY_MAX]);
-int diskcopy_decode(struct diskcopy *c, const uint8_t *data, size_t len);
 
 #endif

@@ -174,7 +174,7 @@ int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t
     const struct file_job *j;
     char text[XL_FILE_SIZE];
     struct file_question q;
-    if (file_question_decode(&q, body, len))
+    if (decode_as(file_question, &q, body, len))
         return VI_EPROTO;
     if (foreign && !is_destination_or_owner(d, from, &q.guest))
         return VI_EREFUSED;

@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include "peer/base/codec.h"
-
 struct page {
     struct vi_id hash; /* of the whole text */
     const uint8_t *bytes;
@@ -12,7 +10,7 @@ struct page {
 };
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(file_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec file_question_codec = CODEC(file_question, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(file_question, guest),
     F_UINT(file_question, offset, HV_FILE_MAX),
     F_LATER));
@@ -25,12 +23,7 @@ static const struct codec page_codec = CODEC(page, CODEC_UNBOUNDED, F_TUPLE(
 
 size_t file_question_encode(const struct file_question *q, uint8_t out[FILE_QUESTION])
 {
-    return codec_encode_fitting(&question_codec, q, out, FILE_QUESTION);
-}
-
-int file_question_decode(struct file_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
+    return codec_encode_fitting(&file_question_codec, q, out, FILE_QUESTION);
 }
 
 static struct vi_id hash_of(const char *text, size_t len)

@@ -3,6 +3,7 @@
 #ifndef PEER_GUESTS_FILE_WIRE_H
 #define PEER_GUESTS_FILE_WIRE_H
 
+#include "peer/base/codec.h"
 #include "xen/xl_file.h"
 
 #define FILE_PAGE     900
@@ -19,8 +20,9 @@ struct file_pages {
     char text[XL_FILE_SIZE];
 };
 
+extern const struct codec file_question_codec;
+
 size_t file_question_encode(const struct file_question *q, uint8_t out[FILE_QUESTION]);
-int file_question_decode(struct file_question *q, const uint8_t *data, size_t len);
 
 /* Returns the length of the answer, or a vi_err. */
 int file_page_encode(const char *text, size_t offset, uint8_t *out, size_t cap);

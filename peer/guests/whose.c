@@ -98,7 +98,7 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
     struct whose_question q;
     struct whose_answer a = {0};
     vi_time age = daemon_now() - host_guests(d)->at;
-    if (whose_question_decode(&q, body, len))
+    if (decode_as(whose_question, &q, body, len))
         return VI_EPROTO;
     if (!host_hypervisor_there(d) || !host_recovered(d) || !host_guests(d)->known)
         return VI_EAGAIN; /* this host doesn't know its guests yet */
@@ -107,7 +107,7 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
         find(d, from, &q, a.n, &a.guest[a.n]);
     if (age > LIST_OLD) /* the asker may want to know it of a later time */
         host_look_again(d);
-    return whose_answer_encode(&a, out, CALL_BODY_MAX);
+    return encode_as(whose_answer, &a, out, CALL_BODY_MAX);
 }
 
 /* ---- asking ---- */
@@ -291,7 +291,7 @@ static bool take_answer(void *state, unsigned host, int err, const uint8_t *body
         return false;
 
     r->unsure |= err == VI_EAGAIN || err == VI_ETIMEDOUT || err == VI_EUNSUPPORTED;
-    if (!err && whose_answer_decode(&a, body, len) == 0 && a.n == r->n_guests)
+    if (!err && decode_as(whose_answer, &a, body, len) == 0 && a.n == r->n_guests)
         for (unsigned i = 0; i < a.n; i++) {
             struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
             if (w)
@@ -315,7 +315,7 @@ static int ask_whose(void *state, unsigned host, struct vi_id *to, uint8_t out[C
 
     *to = r->peer[host];
     r->asked_at[host] = daemon_now();
-    len = whose_question_encode(&q, out, CALL_BODY_MAX);
+    len = encode_as(whose_question, &q, out, CALL_BODY_MAX);
     r->unsure |= len < 0;
     return len;
 }

@@ -362,7 +362,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
         return;
     if (err == VI_EUNSUPPORTED || err == VI_EREFUSED || (err && !host_copy(d, &g->uuid)))
         guess(d, cf, g, &a.guest[0]);
-    else if (err || whose_answer_decode(&a, body, len) || a.n != 1) {
+    else if (err || decode_as(whose_answer, &a, body, len) || a.n != 1) {
         cf->gone = 0;
         return;
     }
@@ -381,7 +381,7 @@ static void ask(struct daemon *d, struct conflict *cf, const struct host_copy *c
     q.guest[0].uuid = c ? c->original : cf->guest;
     if (!c)
         memcpy(q.guest[0].mac, cf->mac, 6);
-    n = whose_question_encode(&q, b, sizeof b);
+    n = encode_as(whose_question, &q, b, sizeof b);
     if (!a || n < 0) {
         free(a);
         return;

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 #define VERSION  1
@@ -12,7 +11,7 @@
 #define MOST_PCT ((uint64_t)100 * 65536) /* 65,536 CPUs */
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(hostview_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec hostview_question_codec = CODEC(hostview_question, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_UINT(hostview_question, first, HOSTVIEW_GUESTS),
     F_OPTIONAL(F_BOOL(hostview_question, unmanaged))));
@@ -48,16 +47,6 @@ static const struct codec page_codec = CODEC(hostview_page, CODEC_UNBOUNDED, F_T
     F_UINT(hostview_page, first, HOSTVIEW_GUESTS),
     F_LIST(hostview_page, guest, n, F_STRUCT(hostview_page, guest[0], guest_codec))));
 /* clang-format on */
-
-int hostview_question_encode(const struct hostview_question *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int hostview_question_decode(struct hostview_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
-}
 
 int hostview_encode(const struct hostview *h, const struct hostview_guest *guests, unsigned first,
                     uint8_t *out, size_t cap)

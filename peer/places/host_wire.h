@@ -4,10 +4,7 @@
 #ifndef PEER_HOSTVIEW_H
 #define PEER_HOSTVIEW_H
 
-#include <stdbool.h>
-#include <stddef.h>
-
-#include "peer/base/id.h"
+#include "peer/base/codec.h"
 
 #define HOSTVIEW_GUESTS 1024 /* guests of one host */
 /* Release 0.2 refuses a page of a host that has more. */
@@ -61,8 +58,7 @@ struct hostview_question {
      * Release 0.2 refuses the question then. */
     bool unmanaged;
 };
-int hostview_question_encode(const struct hostview_question *q, uint8_t *out, size_t cap);
-int hostview_question_decode(struct hostview_question *q, const uint8_t *data, size_t len);
+extern const struct codec hostview_question_codec;
 
 /* Reads an amount as people write it for `violin plan`: "x2", "+50%", "-25%", "+512M", or a number.
  * Memory is in MiB, or has the unit M or G. CPU (percent) is in percent of one CPU, without a unit.

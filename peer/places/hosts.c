@@ -112,7 +112,7 @@ int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_
     static struct hostview_guest guests[HOSTVIEW_GUESTS];
     struct hostview h;
     struct hostview_question q;
-    if (hostview_question_decode(&q, body, len))
+    if (decode_as(hostview_question, &q, body, len))
         return VI_EPROTO;
     if (!host_hypervisor_there(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
@@ -157,10 +157,10 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     if (!x->guest && !(x->guest = calloc(HOSTVIEW_GUESTS, sizeof *x->guest)))
         return GATHER_SKIP;
 
+    struct hostview_question q = {x->n, !x->older};
     *to = x->id;
     if (!vi_id_equal(to, &v->d->me.id))
-        return hostview_question_encode(&(struct hostview_question){x->n, !x->older}, out,
-                                        CALL_BODY_MAX);
+        return encode_as(hostview_question, &q, out, CALL_BODY_MAX);
 
     x->known = host_hypervisor_there(v->d) && host_recovered(v->d);
     if (x->known) {

@@ -3,12 +3,10 @@
 
 #include <string.h>
 
-#include "peer/base/codec.h"
-
 #define VERSION 1
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(whose_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec whose_question_codec = CODEC(whose_question, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_UINT(whose_question, here, WHOSE_PAUSED_HERE),
     F_REST(whose_question, guest, n, F_TUPLE(
@@ -25,7 +23,7 @@ static const struct codec found_codec = CODEC(whose_found, CODEC_UNBOUNDED, F_TU
         F_WHEN(whose_found, state, IS(WHOSE_GIVEN), F_BYTES(whose_found, to)),
         F_WHEN(whose_found, state, ~IS(WHOSE_GIVEN), F_TEXT(whose_found, name)))));
 
-static const struct codec answer_codec = CODEC(whose_answer, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec whose_answer_codec = CODEC(whose_answer, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_ANY(whose_answer, age_ms),
     F_REST(whose_answer, guest, n, F_STRUCT(whose_answer, guest[0], found_codec))));
@@ -36,24 +34,4 @@ struct vi_id whose_named(const struct vi_id *env, const char *name)
     struct vi_id id;
     vi_id_hash(&id, "violin named", env, sizeof *env, name, strlen(name));
     return id;
-}
-
-int whose_question_encode(const struct whose_question *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int whose_question_decode(struct whose_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
-}
-
-int whose_answer_encode(const struct whose_answer *a, uint8_t *out, size_t cap)
-{
-    return codec_encode(&answer_codec, a, out, cap);
-}
-
-int whose_answer_decode(struct whose_answer *a, const uint8_t *data, size_t len)
-{
-    return codec_decode(&answer_codec, a, data, len);
 }

@@ -4,10 +4,7 @@
 #ifndef PEER_PLACES_WHOSE_H
 #define PEER_PLACES_WHOSE_H
 
-#include <stdbool.h>
-#include <stddef.h>
-
-#include "peer/base/id.h"
+#include "peer/base/codec.h"
 
 #define WHOSE_GUESTS 12 /* in one question */
 #define WHOSE_NAME   40 /* with NUL; longer names are cut */
@@ -51,10 +48,6 @@ struct whose_answer {
  * another MAC address each time, if its configuration has none. */
 struct vi_id whose_named(const struct vi_id *env, const char *name);
 
-/* Encoders return the length or VI_EFULL, decoders 0 or VI_EPROTO. */
-int whose_question_encode(const struct whose_question *q, uint8_t *out, size_t cap);
-int whose_question_decode(struct whose_question *q, const uint8_t *data, size_t len);
-int whose_answer_encode(const struct whose_answer *a, uint8_t *out, size_t cap);
-int whose_answer_decode(struct whose_answer *a, const uint8_t *data, size_t len);
+extern const struct codec whose_question_codec, whose_answer_codec;
 
 #endif

@@ -298,7 +298,7 @@ int policy_drain_asked(struct daemon *d, const struct vi_id *from, const uint8_t
 {
     static struct drainword w;
     struct drainword_order o;
-    if (drainword_order_decode(&o, body, len))
+    if (decode_as(drainword_order, &o, body, len))
         return VI_EPROTO;
     if ((o.what == DRAIN_BEGIN || o.what == DRAIN_END) &&
         !(net_caps_of(d, from) & (CERT_ADMIT | CERT_REVOKE | CERT_OPERATE)))
@@ -328,7 +328,7 @@ static void on_left(void *arg, int err, const uint8_t *body, size_t len)
 static int ask(struct asking *q, const struct drainword_order *o, call_done *done)
 {
     uint8_t b[32];
-    int n = drainword_order_encode(o, b, sizeof b);
+    int n = encode_as(drainword_order, o, b, sizeof b);
     return n < 0 ? n
                  : calls_ask(q->d->calls, daemon_now(), &q->id, CALL_DRAIN, b, (size_t)n, done, q);
 }

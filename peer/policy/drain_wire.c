@@ -1,13 +1,12 @@
 /* Encodes and decodes the messages of drain_wire.h. */
 #include "peer/policy/drain_wire.h"
 
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 #define VERSION 1
 
 /* clang-format off */
-static const struct codec order_codec = CODEC(drainword_order, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec drainword_order_codec = CODEC(drainword_order, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_RANGE(drainword_order, what, DRAIN_SHOW, DRAIN_LEFT),
     F_UINT(drainword_order, deadline_s, DRAINWORD_MOST_S),
@@ -23,16 +22,6 @@ static const struct codec answer_codec = CODEC(drainword, CODEC_UNBOUNDED, F_TUP
         F_TEXT(drainword, guest[0].name),
         F_TEXT(drainword, guest[0].why)))));
 /* clang-format on */
-
-int drainword_order_encode(const struct drainword_order *o, uint8_t *out, size_t cap)
-{
-    return codec_encode(&order_codec, o, out, cap);
-}
-
-int drainword_order_decode(struct drainword_order *o, const uint8_t *data, size_t len)
-{
-    return codec_decode(&order_codec, o, data, len);
-}
 
 int drainword_encode(const struct drainword *d, uint8_t *out, size_t cap)
 {

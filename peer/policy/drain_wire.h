@@ -3,9 +3,7 @@
 #ifndef PEER_DRAINWORD_H
 #define PEER_DRAINWORD_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "peer/base/codec.h"
 
 #define DRAINWORD_GUESTS 256
 #define DRAINWORD_NAME   64
@@ -38,10 +36,10 @@ struct drainword {
     } guest[DRAINWORD_GUESTS];
 };
 
+extern const struct codec drainword_order_codec;
+
 /* Encoders return the length or VI_EFULL, decoders 0 or VI_EPROTO. drainword_encode() leaves out
  * guests that don't fit. */
-int drainword_order_encode(const struct drainword_order *o, uint8_t *out, size_t cap);
-int drainword_order_decode(struct drainword_order *o, const uint8_t *data, size_t len);
 int drainword_encode(const struct drainword *w, uint8_t *out, size_t cap);
 int drainword_decode(struct drainword *w, const uint8_t *data, size_t len);
 

@@ -120,7 +120,7 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 static void ask(struct remote_call *r, vi_time now)
 {
     uint8_t b[CALL_BODY_MAX];
-    size_t len = (size_t)remote_question_encode(&r->q, b, sizeof b);
+    size_t len = (size_t)encode_as(remote_question, &r->q, b, sizeof b);
     bool asked = !calls_ask(r->d->calls, now, &r->host, CALL_REMOTE, b, len, on_answer, r);
     r->due = asked ? VI_NEVER : now + WAIT_FIRST;
 }

@@ -49,7 +49,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
 static int page_question(struct roster *r, unsigned host, uint8_t out[CALL_BODY_MAX])
 {
     r->question.after = r->host[host].after;
-    return roster_question_encode(&r->question, out, CALL_BODY_MAX);
+    return encode_as(roster_question, &r->question, out, CALL_BODY_MAX);
 }
 
 static void take_own_pages(struct roster *r, unsigned host)

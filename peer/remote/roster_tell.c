@@ -78,7 +78,7 @@ int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint
 {
     struct roster_question q;
     struct roster_page p = {.unknown = !host_witness_only(d) && host_guests_unknown(d)};
-    if (roster_question_decode(&q, body, len))
+    if (decode_as(roster_question, &q, body, len))
         return VI_EPROTO;
 
     if (q.disks) {

@@ -3,13 +3,12 @@
 
 #include <string.h>
 
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 #define VERSION 1
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(roster_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec roster_question_codec = CODEC(roster_question, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),
     F_BOOL(roster_question, disks),
     F_TEXT(roster_question, name),
@@ -52,16 +51,6 @@ void roster_page_add(struct roster_page *p, const struct vi_id *after, const str
 
     memmove(&p->entry[at + 1], &p->entry[at], (p->n - 1 - at) * sizeof *e);
     p->entry[at] = *e;
-}
-
-int roster_question_encode(const struct roster_question *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int roster_question_decode(struct roster_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
 }
 
 int roster_page_encode(const struct roster_page *p, uint8_t *out, size_t cap)

@@ -3,10 +3,7 @@
 #ifndef PEER_REMOTE_ROSTER_WIRE_H
 #define PEER_REMOTE_ROSTER_WIRE_H
 
-#include <stdbool.h>
-#include <stddef.h>
-
-#include "peer/base/id.h"
+#include "peer/base/codec.h"
 
 #define ROSTER_NAME      64
 #define ROSTER_STATE     16
@@ -39,9 +36,9 @@ struct roster_page {
 void roster_page_add(struct roster_page *p, const struct vi_id *after,
                      const struct roster_entry *e);
 
+extern const struct codec roster_question_codec;
+
 /* Encoders return the length; decoders 0, VI_EPROTO or VI_EVERSION. */
-int roster_question_encode(const struct roster_question *q, uint8_t *out, size_t cap);
-int roster_question_decode(struct roster_question *q, const uint8_t *data, size_t len);
 /* Leaves the entries that don't fit to the next page. */
 int roster_page_encode(const struct roster_page *p, uint8_t *out, size_t cap);
 /* Refuses a page that doesn't get on from `after`. */

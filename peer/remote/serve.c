@@ -85,12 +85,12 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
     struct remote_answer a = {.state = REMOTE_OTHER_RUN, .run = d->remote->run};
     struct remote_question q;
     struct outcome *o;
-    if (remote_question_decode(&q, body, len))
+    if (decode_as(remote_question, &q, body, len))
         return VI_EPROTO;
     if (d->stopping)
         return CALL_LATER;
     if (!vi_id_equal(&q.run, &a.run))
-        return remote_answer_encode(&a, out, CALL_BODY_MAX);
+        return encode_as(remote_answer, &a, out, CALL_BODY_MAX);
 
     a.state = REMOTE_FORGOTTEN;
     o = outcome_find(&d->remote->outcomes, daemon_now(), from, &q.id);
@@ -100,5 +100,5 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
     }
     if (o)
         tell(o, q.offset, &a);
-    return remote_answer_encode(&a, out, CALL_BODY_MAX);
+    return encode_as(remote_answer, &a, out, CALL_BODY_MAX);
 }

@@ -1,14 +1,13 @@
 /* See wire.h. */
 #include "peer/remote/wire.h"
 
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 
 #define VERSION   1
 #define CODE_MOST 1000
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(remote_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec remote_question_codec = CODEC(remote_question, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),
     F_BYTES(remote_question, id),
     F_BYTES(remote_question, run),
@@ -16,7 +15,7 @@ static const struct codec question_codec = CODEC(remote_question, CODEC_UNBOUNDE
     F_TEXT(remote_question, method),
     F_BIN(remote_question, params, n_params)));
 
-static const struct codec answer_codec = CODEC(remote_answer, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec remote_answer_codec = CODEC(remote_answer, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),
     F_UINT(remote_answer, state, REMOTE_FORGOTTEN),
     F_BYTES(remote_answer, run),
@@ -26,25 +25,10 @@ static const struct codec answer_codec = CODEC(remote_answer, CODEC_UNBOUNDED, F
     F_LATER));
 /* clang-format on */
 
-int remote_question_encode(const struct remote_question *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int remote_question_decode(struct remote_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
-}
-
-int remote_answer_encode(const struct remote_answer *a, uint8_t *out, size_t cap)
-{
-    return codec_encode(&answer_codec, a, out, cap);
-}
-
 int remote_answer_decode(struct remote_answer *a, const uint8_t *data, size_t len)
 {
-    int err = codec_decode(&answer_codec, a, data, len);
+    int err = codec_decode(&remote_answer_codec, a, data, len);
     if (!err && (a->n > a->total || (a->state == REMOTE_FAILED) != (a->code != 0)))
-        return codec_refuse(&answer_codec, a, VI_EPROTO);
+        return codec_refuse(&remote_answer_codec, a, VI_EPROTO);
     return err;
 }

@@ -6,9 +6,7 @@
 #ifndef PEER_REMOTE_WIRE_H
 #define PEER_REMOTE_WIRE_H
 
-#include <stddef.h>
-
-#include "peer/base/id.h"
+#include "peer/base/codec.h"
 
 #define REMOTE_METHOD     32
 #define REMOTE_PARAMS_MAX 860
@@ -40,10 +38,9 @@ struct remote_answer {
     uint8_t piece[REMOTE_PIECE];
 };
 
-/* Encoders return the length; decoders 0, VI_EPROTO or VI_EVERSION. */
-int remote_question_encode(const struct remote_question *q, uint8_t *out, size_t cap);
-int remote_question_decode(struct remote_question *q, const uint8_t *data, size_t len);
-int remote_answer_encode(const struct remote_answer *a, uint8_t *out, size_t cap);
+extern const struct codec remote_question_codec, remote_answer_codec;
+
+/* Returns 0, VI_EPROTO or VI_EVERSION. */
 int remote_answer_decode(struct remote_answer *a, const uint8_t *data, size_t len);
 
 #endif

@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include "peer/base/codec.h"
-
 static uint64_t hash_of(const char *target)
 {
     struct vi_id all;
@@ -56,7 +54,7 @@ static bool is_printable(const char *text)
 }
 
 /* clang-format off */
-static const struct codec disks_codec = CODEC(shared_disks, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec shared_disks_codec = CODEC(shared_disks, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(shared_disks, guest),
     F_LIST(shared_disks, disk, n, F_TUPLE(
         F_ANY(shared_disks, disk[0].target),
@@ -65,28 +63,8 @@ static const struct codec disks_codec = CODEC(shared_disks, CODEC_UNBOUNDED, F_T
         F_BOOL(shared_disks, disk[0].readonly))),
     F_LATER));
 
-static const struct codec rival_codec = CODEC(shared_rival, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec shared_rival_codec = CODEC(shared_rival, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(shared_rival, disk, HV_DISKS_MAX - 1),
     F_NAME(shared_rival, name, is_printable),
     F_LATER));
 /* clang-format on */
-
-int shared_disks_encode(const struct shared_disks *s, uint8_t *out, size_t cap)
-{
-    return codec_encode(&disks_codec, s, out, cap);
-}
-
-int shared_disks_decode(struct shared_disks *s, const uint8_t *data, size_t len)
-{
-    return codec_decode(&disks_codec, s, data, len);
-}
-
-int shared_rival_encode(const struct shared_rival *r, uint8_t *out, size_t cap)
-{
-    return codec_encode(&rival_codec, r, out, cap);
-}
-
-int shared_rival_decode(struct shared_rival *r, const uint8_t *data, size_t len)
-{
-    return codec_decode(&rival_codec, r, data, len);
-}

@@ -26,15 +26,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
 
     memcpy(exact, data, size);
-    if (!details_question_decode(&q, exact, size)) {
-        n = details_question_encode(&q, out, sizeof out);
-        if (n < 0 || details_question_decode(&q_again, out, (size_t)n) || q.place != q_again.place)
+    if (!decode_as(details_question, &q, exact, size)) {
+        n = encode_as(details_question, &q, out, sizeof out);
+        if (n < 0 || decode_as(details_question, &q_again, out, (size_t)n) ||
+            q.place != q_again.place)
             abort();
     }
-    if (!details_page_decode(&p, exact, size)) {
+    if (!decode_as(details_page, &p, exact, size)) {
         n = details_page_encode(&p, 0, out, sizeof out);
-        if (n < 0 || details_page_decode(&again, out, (size_t)n) || again.n_steps != p.n_steps ||
-            again.n_guests != p.n_guests)
+        if (n < 0 || decode_as(details_page, &again, out, (size_t)n) ||
+            again.n_steps != p.n_steps || again.n_guests != p.n_guests)
             abort();
     }
     if (!load_day_decode(&day, exact, size))

@@ -18,9 +18,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(exact, data, size);
     if (diskcopy_asked(&disk, exact, size) == 0 && diskcopy_ask(&disk, out) < 0)
         abort();
-    if (diskcopy_decode(&c, exact, size) == 0) {
+    if (decode_as(diskcopy, &c, exact, size) == 0) {
         n = diskcopy_encode(&c, out);
-        if (n < 0 || diskcopy_decode(&again, out, (size_t)n) || again.here != c.here ||
+        if (n < 0 || decode_as(diskcopy, &again, out, (size_t)n) || again.here != c.here ||
             again.generation != c.generation)
             abort();
     }

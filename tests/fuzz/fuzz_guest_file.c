@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct file_question q;
     char out[HERE_SIZE];
 
-    (void)file_question_decode(&q, data, size);
+    (void)decode_as(file_question, &q, data, size);
     (void)file_page_take(&pages, data, size);
     if (!size || size > HV_FILE_MAX)
         return 0;

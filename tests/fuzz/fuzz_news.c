@@ -14,9 +14,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!exact)
         return 0;
     memcpy(exact, data, size);
-    if (!news_question_decode(&q, exact, size)) {
-        n = news_question_encode(&q, out, sizeof out);
-        if (n < 0 || news_question_decode(&q_again, out, (size_t)n) || q.since_s != q_again.since_s)
+    if (!decode_as(news_question, &q, exact, size)) {
+        n = encode_as(news_question, &q, out, sizeof out);
+        if (n < 0 || decode_as(news_question, &q_again, out, (size_t)n) ||
+            q.since_s != q_again.since_s)
             abort();
     }
     if (!news_page_decode(&p, exact, size)) {

@@ -36,15 +36,15 @@ static void whynot(const uint8_t *data, size_t size)
     static struct whynot_question q, q2;
     static struct whynot_answer a, a2;
     int len;
-    if (!whynot_question_decode(&q, data, size)) {
-        len = whynot_question_encode(&q, bytes, sizeof bytes);
-        if (len < 0 || whynot_question_decode(&q2, bytes, (size_t)len) || q.kb != q2.kb ||
+    if (!decode_as(whynot_question, &q, data, size)) {
+        len = encode_as(whynot_question, &q, bytes, sizeof bytes);
+        if (len < 0 || decode_as(whynot_question, &q2, bytes, (size_t)len) || q.kb != q2.kb ||
             q.len != q2.len)
             abort();
     }
-    if (!whynot_answer_decode(&a, data, size)) {
-        len = whynot_answer_encode(&a, bytes, sizeof bytes);
-        if (len < 0 || whynot_answer_decode(&a2, bytes, (size_t)len) || a.n != a2.n ||
+    if (!decode_as(whynot_answer, &a, data, size)) {
+        len = encode_as(whynot_answer, &a, bytes, sizeof bytes);
+        if (len < 0 || decode_as(whynot_answer, &a2, bytes, (size_t)len) || a.n != a2.n ||
             strcmp(a.reason[0], a2.reason[0]) != 0)
             abort();
     }
@@ -55,9 +55,9 @@ static void drain(const uint8_t *data, size_t size)
     static struct drainword w, w2;
     struct drainword_order o, o2;
     int len;
-    if (!drainword_order_decode(&o, data, size)) {
-        len = drainword_order_encode(&o, bytes, sizeof bytes);
-        if (len < 0 || drainword_order_decode(&o2, bytes, (size_t)len) || o.what != o2.what ||
+    if (!decode_as(drainword_order, &o, data, size)) {
+        len = encode_as(drainword_order, &o, bytes, sizeof bytes);
+        if (len < 0 || decode_as(drainword_order, &o2, bytes, (size_t)len) || o.what != o2.what ||
             o.deadline_s != o2.deadline_s)
             abort();
     }
@@ -74,7 +74,7 @@ static void amount(const uint8_t *data, size_t size)
     char text[64];
     double v;
     size_t n = size < sizeof text - 1 ? size : sizeof text - 1;
-    (void)hostview_question_decode(&(struct hostview_question){0}, data, size);
+    (void)decode_as(hostview_question, &(struct hostview_question){0}, data, size);
     if (n)
         memcpy(text, data, n);
     text[n] = 0;

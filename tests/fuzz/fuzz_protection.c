@@ -12,9 +12,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct protection_page p, again;
     uint8_t out[CALL_BODY_MAX];
     int n;
-    if (!protection_question_decode(&q, data, size)) {
-        n = protection_question_encode(&q, out, sizeof out);
-        if (n < 0 || protection_question_decode(&q_again, out, (size_t)n) ||
+    if (!decode_as(protection_question, &q, data, size)) {
+        n = encode_as(protection_question, &q, out, sizeof out);
+        if (n < 0 || decode_as(protection_question, &q_again, out, (size_t)n) ||
             memcmp(&q, &q_again, sizeof q))
             abort();
     }

@@ -14,14 +14,14 @@ static void calls(const uint8_t *data, size_t size)
     uint8_t out[CALL_BODY_MAX];
     int n;
 
-    if (!remote_question_decode(&q, data, size)) {
-        n = remote_question_encode(&q, out, sizeof out);
-        if (n < 0 || remote_question_decode(&q_again, out, (size_t)n) ||
+    if (!decode_as(remote_question, &q, data, size)) {
+        n = encode_as(remote_question, &q, out, sizeof out);
+        if (n < 0 || decode_as(remote_question, &q_again, out, (size_t)n) ||
             memcmp(&q, &q_again, sizeof q))
             abort();
     }
     if (!remote_answer_decode(&a, data, size)) {
-        n = remote_answer_encode(&a, out, sizeof out);
+        n = encode_as(remote_answer, &a, out, sizeof out);
         if (n < 0 || remote_answer_decode(&a_again, out, (size_t)n) ||
             memcmp(&a, &a_again, sizeof a))
             abort();
@@ -36,7 +36,8 @@ static void rosters(const uint8_t *data, size_t size)
     uint8_t out[CALL_BODY_MAX];
     int n;
 
-    if (!roster_question_decode(&q, data, size) && roster_question_encode(&q, out, sizeof out) < 0)
+    if (!decode_as(roster_question, &q, data, size) &&
+        encode_as(roster_question, &q, out, sizeof out) < 0)
         abort();
     if (!roster_page_decode(&p, &first, data, size)) {
         n = roster_page_encode(&p, out, sizeof out);

@@ -15,10 +15,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct shared_rival rival;
     struct mark mark;
 
-    if (!shared_disks_decode(&disks, data, size) &&
-        shared_disks_encode(&disks, out, sizeof out) <= 0)
+    if (!decode_as(shared_disks, &disks, data, size) &&
+        encode_as(shared_disks, &disks, out, sizeof out) <= 0)
         abort();
-    if (!shared_rival_decode(&rival, data, size) && rival.disk >= HV_DISKS_MAX)
+    if (!decode_as(shared_rival, &rival, data, size) && rival.disk >= HV_DISKS_MAX)
         abort();
     if (!mark_decode(&mark, data, size)) {
         mark_add_proof(&mark, 1);

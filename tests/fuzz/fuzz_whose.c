@@ -13,14 +13,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct whose_answer a, a2;
     uint8_t out[CALL_BODY_MAX];
     int n;
-    if (!whose_question_decode(&q, data, size)) {
-        n = whose_question_encode(&q, out, sizeof out);
-        if (n < 0 || whose_question_decode(&q2, out, (size_t)n) || memcmp(&q, &q2, sizeof q) != 0)
+    if (!decode_as(whose_question, &q, data, size)) {
+        n = encode_as(whose_question, &q, out, sizeof out);
+        if (n < 0 || decode_as(whose_question, &q2, out, (size_t)n) ||
+            memcmp(&q, &q2, sizeof q) != 0)
             __builtin_trap(); /* what was believed can be said */
     }
-    if (!whose_answer_decode(&a, data, size)) {
-        n = whose_answer_encode(&a, out, sizeof out);
-        if (n < 0 || whose_answer_decode(&a2, out, (size_t)n) || memcmp(&a, &a2, sizeof a) != 0)
+    if (!decode_as(whose_answer, &a, data, size)) {
+        n = encode_as(whose_answer, &a, out, sizeof out);
+        if (n < 0 || decode_as(whose_answer, &a2, out, (size_t)n) || memcmp(&a, &a2, sizeof a) != 0)
             __builtin_trap();
     }
     return 0;

@@ -68,7 +68,7 @@ static void write_list(struct vi_writer *w, const struct told *h, bool guests)
     struct details_page p;
     put_array(w, guests ? "guests" : "load");
     for (unsigned i = 0; i < h->n; i++) {
-        (void)details_page_decode(&p, h->page[i].bytes, h->page[i].len); /* as before */
+        (void)decode_as(details_page, &p, h->page[i].bytes, h->page[i].len); /* as before */
         for (unsigned k = 0; guests && k < p.n_guests; k++)
             write_guest(w, &p.guest[k]);
         for (unsigned k = 0; !guests && k < p.n_steps; k++)
@@ -109,7 +109,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     struct told *h = &q->told[host];
     struct details_page p;
     struct body *more;
-    if (err || len > CALL_BODY_MAX || details_page_decode(&p, bytes, len) ||
+    if (err || len > CALL_BODY_MAX || decode_as(details_page, &p, bytes, len) ||
         (p.next && p.next <= h->next) || !(more = realloc(h->page, (h->n + 1) * sizeof *more)))
         return false;
 
@@ -126,7 +126,8 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     struct details_round *q = state;
     struct details_question question = {.place = q->told[host].next};
     *to = q->roll.host[host].id;
-    return host == THIS_HOST ? GATHER_SKIP : details_question_encode(&question, out, CALL_BODY_MAX);
+    return host == THIS_HOST ? GATHER_SKIP
+                             : encode_as(details_question, &question, out, CALL_BODY_MAX);
 }
 
 static void free_pages(void *state)

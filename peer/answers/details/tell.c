@@ -65,6 +65,6 @@ int answers_details_own(struct daemon *d, uint32_t place, uint8_t *out)
 int answers_details_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
     struct details_question q;
-    int err = details_question_decode(&q, body, len);
+    int err = decode_as(details_question, &q, body, len);
     return err ? err : answers_details_own(d, q.place, out);
 }

@@ -4,7 +4,7 @@
 #define VERSION 1
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(details_question, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec details_question_codec = CODEC(details_question, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),
     F_ANY(details_question, place),
     F_LATER));
@@ -20,7 +20,7 @@ static const struct codec guest_codec = CODEC(details_guest, CODEC_UNBOUNDED, F_
     F_BIN(details_guest, address, n_addresses),
     F_LATER));
 
-static const struct codec page_codec = CODEC(details_page, CODEC_UNBOUNDED, F_TUPLE(
+const struct codec details_page_codec = CODEC(details_page, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(VERSION),
     F_ANY(details_page, next),
     F_LIST(details_page, step, n_steps, F_STRUCT(details_page, step[0], load_step_codec)),
@@ -28,26 +28,11 @@ static const struct codec page_codec = CODEC(details_page, CODEC_UNBOUNDED, F_TU
     F_LATER));
 /* clang-format on */
 
-int details_question_encode(const struct details_question *q, uint8_t *out, size_t cap)
-{
-    return codec_encode(&question_codec, q, out, cap);
-}
-
-int details_question_decode(struct details_question *q, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, q, data, len);
-}
-
 int details_page_encode(const struct details_page *p, uint32_t place, uint8_t *out, size_t cap)
 {
     struct details_page fits = *p;
     int len;
-    while ((len = codec_encode(&page_codec, &fits, out, cap)) < 0 && fits.n_guests > 1)
+    while ((len = codec_encode(&details_page_codec, &fits, out, cap)) < 0 && fits.n_guests > 1)
         fits.next = place + --fits.n_guests;
     return len;
-}
-
-int details_page_decode(struct details_page *p, const uint8_t *data, size_t len)
-{
-    return codec_decode(&page_codec, p, data, len);
 }

@@ -5,7 +5,7 @@
 #define PEER_ANSWERS_DETAILS_WIRE_H
 
 #include "peer/answers/details/load_day.h"
-#include "peer/base/id.h"
+#include "peer/base/codec.h"
 
 #define DETAILS_STEPS     32 /* on one page */
 #define DETAILS_GUESTS    16 /* on one page */
@@ -37,12 +37,10 @@ struct details_page {
     struct details_guest guest[DETAILS_GUESTS];
 };
 
-/* Encoders return the length or VI_EFULL, decoders 0 or an error. */
-int details_question_encode(const struct details_question *q, uint8_t *out, size_t cap);
-int details_question_decode(struct details_question *q, const uint8_t *data, size_t len);
+extern const struct codec details_question_codec, details_page_codec;
+
 /* Encodes as many of the guests as fit, and lets the next page begin with the others. place: that
- * of the page's first guest. */
+ * of the page's first guest. Returns the length or VI_EFULL. */
 int details_page_encode(const struct details_page *p, uint32_t place, uint8_t *out, size_t cap);
-int details_page_decode(struct details_page *p, const uint8_t *data, size_t len);
 
 #endif

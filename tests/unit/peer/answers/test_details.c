@@ -91,11 +91,11 @@ static void test_guests(void **unused)
             make_up(&p.guest[i], &rng);
         len = details_page_encode(&p, 200, b, sizeof b);
         assert_in_range(len, 1, sizeof b);
-        assert_int_equal(details_page_decode(&back, b, (size_t)len), 0);
+        assert_int_equal(decode_as(details_page, &back, b, (size_t)len), 0);
         assert_in_range(back.n_guests, 1, p.n_guests);
         assert_int_equal(back.next, back.n_guests < p.n_guests ? 200 + back.n_guests : 0);
         assert_memory_equal(back.guest, p.guest, back.n_guests * sizeof *p.guest);
-        assert_true(details_page_decode(&back, b, vi_rng_below(&rng, (uint32_t)len)) < 0);
+        assert_true(decode_as(details_page, &back, b, vi_rng_below(&rng, (uint32_t)len)) < 0);
     }
 }
 

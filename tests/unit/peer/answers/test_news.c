@@ -52,9 +52,9 @@ static void test_pages(void **unused)
     (void)unused;
     while (more) {
         struct news_page p = {.suggestions = 5}, back;
-        int len = news_question_encode(&q, b, sizeof b);
+        int len = encode_as(news_question, &q, b, sizeof b);
         assert_true(len > 0);
-        assert_int_equal(news_question_decode(&heard, b, (size_t)len), 0);
+        assert_int_equal(decode_as(news_question, &heard, b, (size_t)len), 0);
         for (unsigned i = 0; i < n; i++) {
             if (!news_is_behind(&all[i], &heard.at))
                 continue;
@@ -93,12 +93,12 @@ static void test_refuses(void **unused)
     p.more = true; /* more, but nothing to go on from */
     len = news_page_encode(&p, b, BODY);
     assert_true(news_page_decode(&back, b, (size_t)len) < 0);
-    len = news_question_encode(&q, b, BODY);
+    len = encode_as(news_question, &q, b, BODY);
     for (size_t cut = 0; cut < (size_t)len; cut++)
-        assert_true(news_question_decode(&heard, b, cut) < 0);
+        assert_true(decode_as(news_question, &heard, b, cut) < 0);
     q.since_s++;
-    len = news_question_encode(&q, b, BODY);
-    assert_true(news_question_decode(&heard, b, (size_t)len) < 0);
+    len = encode_as(news_question, &q, b, BODY);
+    assert_true(decode_as(news_question, &heard, b, (size_t)len) < 0);
 }
 
 /* The longest texts fit into one datagram. */

@@ -96,9 +96,10 @@ static void questions_come_back(void **state)
         vi_rng_id(&rng, &q.env);
         vi_rng_id(&rng, &q.after);
         vi_rng_id(&rng, &q.id);
-        n = (size_t)protection_question_encode(&q, b, sizeof b);
-        assert_int_equal(protection_question_decode(&back, b, up_to((unsigned)n - 1)), VI_EPROTO);
-        assert_int_equal(protection_question_decode(&back, b, n),
+        n = (size_t)encode_as(protection_question, &q, b, sizeof b);
+        assert_int_equal(decode_as(protection_question, &back, b, up_to((unsigned)n - 1)),
+                         VI_EPROTO);
+        assert_int_equal(decode_as(protection_question, &back, b, n),
                          q.ask > PROTECTION_TAKE ? VI_EPROTO : 0);
         if (q.ask <= PROTECTION_TAKE)
             assert_memory_equal(&q, &back, sizeof q);

@@ -104,21 +104,21 @@ static void test_view_absurd(void **unused)
 static int decode_question(const uint8_t *b, size_t len)
 {
     struct hostview_question q;
-    return hostview_question_decode(&q, b, len);
+    return decode_as(hostview_question, &q, b, len);
 }
 
 static void test_question(void **unused)
 {
     uint8_t b[32];
     struct hostview_question q;
-    int len = hostview_question_encode(&(struct hostview_question){.first = 77}, b, sizeof b);
+    int len = encode_as(hostview_question, &(struct hostview_question){.first = 77}, b, sizeof b);
     (void)unused;
-    assert_int_equal(hostview_question_decode(&q, b, (size_t)len), 0);
+    assert_int_equal(decode_as(hostview_question, &q, b, (size_t)len), 0);
     assert_int_equal(q.first, 77);
     REFUSES_CUT(decode_question, b, len);
-    len = hostview_question_encode(&(struct hostview_question){.first = HOSTVIEW_GUESTS + 1}, b,
-                                   sizeof b);
-    assert_true(hostview_question_decode(&q, b, (size_t)len) < 0);
+    len = encode_as(hostview_question, &(struct hostview_question){.first = HOSTVIEW_GUESTS + 1}, b,
+                    sizeof b);
+    assert_true(decode_as(hostview_question, &q, b, (size_t)len) < 0);
 }
 
 static void amounts(const char *text, double now, bool percent, double want)
@@ -172,13 +172,13 @@ static void test_amounts(void **unused)
 static int decode_whynot_question(const uint8_t *b, size_t len)
 {
     static struct whynot_question q;
-    return whynot_question_decode(&q, b, len);
+    return decode_as(whynot_question, &q, b, len);
 }
 
 static int decode_whynot(const uint8_t *b, size_t len)
 {
     struct whynot_answer a;
-    return whynot_answer_decode(&a, b, len);
+    return decode_as(whynot_answer, &a, b, len);
 }
 
 static void test_whynot(void **unused)
@@ -190,17 +190,17 @@ static void test_whynot(void **unused)
                               .summary_len = WHYNOT_SUMMARY},
                          b2;
     uint8_t b[BODY + 1];
-    int len = whynot_question_encode(&q, b, BODY);
+    int len = encode_as(whynot_question, &q, b, BODY);
     (void)unused;
     assert_in_range(len, 1, BODY); /* the longest description fits */
-    assert_int_equal(whynot_question_decode(&back, b, (size_t)len), 0);
+    assert_int_equal(decode_as(whynot_question, &back, b, (size_t)len), 0);
     assert_memory_equal(&q, &back, sizeof q);
     REFUSES_CUT(decode_whynot_question, b, len);
     for (unsigned i = 0; i < a.n; i++)
         memset(a.reason[i], 'r', WHYNOT_REASON - 1);
-    len = whynot_answer_encode(&a, b, BODY);
+    len = encode_as(whynot_answer, &a, b, BODY);
     assert_in_range(len, 1, BODY); /* and so do the longest reasons */
-    assert_int_equal(whynot_answer_decode(&b2, b, (size_t)len), 0);
+    assert_int_equal(decode_as(whynot_answer, &b2, b, (size_t)len), 0);
     assert_memory_equal(&a, &b2, sizeof a);
     REFUSES_CUT(decode_whynot, b, len);
 }
@@ -208,7 +208,7 @@ static void test_whynot(void **unused)
 static int decode_order(const uint8_t *b, size_t len)
 {
     struct drainword_order o;
-    return drainword_order_decode(&o, b, len);
+    return decode_as(drainword_order, &o, b, len);
 }
 
 static int decode_drain(const uint8_t *b, size_t len)
@@ -231,16 +231,16 @@ static void test_drain(void **unused)
                                 .within = true},
                            o2;
     uint8_t b[BODY + 1];
-    int len = drainword_order_encode(&o, b, BODY);
+    int len = encode_as(drainword_order, &o, b, BODY);
     (void)unused;
-    assert_int_equal(drainword_order_decode(&o2, b, (size_t)len), 0);
+    assert_int_equal(decode_as(drainword_order, &o2, b, (size_t)len), 0);
     assert_true(o2.what == DRAIN_BEGIN && o2.deadline_s == DRAINWORD_MOST_S && o2.within);
     REFUSES_CUT(decode_order, b, len);
     o.what = 0;
-    len = drainword_order_encode(&o, b, BODY);
+    len = encode_as(drainword_order, &o, b, BODY);
     assert_true(decode_order(b, (size_t)len) < 0);
     o = (struct drainword_order){.what = DRAIN_BEGIN, .deadline_s = DRAINWORD_MOST_S + 1};
-    len = drainword_order_encode(&o, b, BODY);
+    len = encode_as(drainword_order, &o, b, BODY);
     assert_true(decode_order(b, (size_t)len) < 0);
     for (unsigned i = 0; i < w.n; i++) {
         snprintf(w.guest[i].name, sizeof w.guest[i].name, "g%u", i);

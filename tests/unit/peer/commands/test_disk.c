@@ -284,15 +284,15 @@ static void test_copies(void **unused)
         assert_int_equal(diskcopy_asked(&got, buf, (size_t)cut), VI_EPROTO);
     n = diskcopy_encode(&a, buf);
     assert_true(n > 0);
-    assert_int_equal(diskcopy_decode(&b, buf, (size_t)n), 0);
+    assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)n), 0);
     assert_true(b.here && b.kind == DISK_OLD && b.generation == 7 && b.since == 1700000000);
     for (int cut = 0; cut < n; cut++)
-        assert_int_equal(diskcopy_decode(&b, buf, (size_t)cut), VI_EPROTO);
+        assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)cut), VI_EPROTO);
     buf[n] = 0;
-    assert_int_equal(diskcopy_decode(&b, buf, (size_t)n + 1), VI_EPROTO);
+    assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)n + 1), VI_EPROTO);
     a.here = false;
     n = diskcopy_encode(&a, buf);
-    assert_int_equal(diskcopy_decode(&b, buf, (size_t)n), 0);
+    assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)n), 0);
     assert_false(b.here);
 }
 

@@ -17,15 +17,15 @@ static void questions(void **unused)
         q.guest[i].mac[5] = (uint8_t)i;
         q.guest[i].named = whose_named(&q.guest[i].uuid, "db");
     }
-    n = whose_question_encode(&q, b, sizeof b);
+    n = encode_as(whose_question, &q, b, sizeof b);
     assert_true(n > 0);
-    assert_int_equal(whose_question_decode(&r, b, (size_t)n), 0);
+    assert_int_equal(decode_as(whose_question, &r, b, (size_t)n), 0);
     assert_memory_equal(&q, &r, sizeof q);
     for (int i = 0; i < n; i++)
-        assert_int_equal(whose_question_decode(&r, b, (size_t)i), VI_EPROTO);
-    assert_int_equal(whose_question_encode(&q, b, 40), VI_EFULL);
+        assert_int_equal(decode_as(whose_question, &r, b, (size_t)i), VI_EPROTO);
+    assert_int_equal(encode_as(whose_question, &q, b, 40), VI_EFULL);
     b[1] = 2; /* of a version to come */
-    assert_int_equal(whose_question_decode(&r, b, (size_t)n), VI_EPROTO);
+    assert_int_equal(decode_as(whose_question, &r, b, (size_t)n), VI_EPROTO);
 }
 
 /* The longest answer fits into a datagram. */
@@ -44,12 +44,12 @@ static void answers(void **unused)
     }
     a.guest[2] = (struct whose_found){.state = WHOSE_GIVEN, .to = {{7}}};
     a.guest[4] = (struct whose_found){.state = WHOSE_NONE};
-    n = whose_answer_encode(&a, b, sizeof b);
+    n = encode_as(whose_answer, &a, b, sizeof b);
     assert_true(n > 0);
-    assert_int_equal(whose_answer_decode(&r, b, (size_t)n), 0);
+    assert_int_equal(decode_as(whose_answer, &r, b, (size_t)n), 0);
     assert_memory_equal(&a, &r, sizeof a);
     for (int i = 0; i < n; i++)
-        assert_int_equal(whose_answer_decode(&r, b, (size_t)i), VI_EPROTO);
+        assert_int_equal(decode_as(whose_answer, &r, b, (size_t)i), VI_EPROTO);
 }
 
 int main(void)

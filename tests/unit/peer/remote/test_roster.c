@@ -36,7 +36,7 @@ static int tell(void *arg, const uint8_t *body, size_t len, uint8_t *out)
     const unsigned *host = arg;
     struct roster_question q;
     struct roster_page p = {0};
-    assert_int_equal(roster_question_decode(&q, body, len), 0);
+    assert_int_equal(decode_as(roster_question, &q, body, len), 0);
     for (unsigned i = 0; i < EACH; i++)
         roster_page_add(&p, &q.after, &guests[*host][i]);
     return roster_page_encode(&p, out, CALL_BODY_MAX);

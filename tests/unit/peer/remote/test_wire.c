@@ -34,19 +34,19 @@ static void test_calls_come_back(void **unused)
         memset(q.method, 'm', REMOTE_METHOD - 1);
         q.n_params = i ? vi_rng_below(&rng, REMOTE_PARAMS_MAX) : REMOTE_PARAMS_MAX;
         vi_rng_bytes(&rng, q.params, q.n_params);
-        int n = remote_question_encode(&q, b, sizeof b);
+        int n = encode_as(remote_question, &q, b, sizeof b);
         assert_true(n > 0);
-        assert_int_equal(remote_question_decode(&q_back, b, (size_t)n), 0);
+        assert_int_equal(decode_as(remote_question, &q_back, b, (size_t)n), 0);
         assert_memory_equal(&q, &q_back, sizeof q);
-        assert_int_not_equal(remote_question_decode(&q_back, b, vi_rng_below(&rng, (uint32_t)n)),
-                             0);
+        assert_int_not_equal(
+            decode_as(remote_question, &q_back, b, vi_rng_below(&rng, (uint32_t)n)), 0);
 
         a.state = REMOTE_FAILED;
         a.code = 1 + i;
         a.total = REMOTE_RESULT_MAX;
         a.n = i ? vi_rng_below(&rng, REMOTE_PIECE) : REMOTE_PIECE;
         vi_rng_bytes(&rng, a.piece, a.n);
-        n = remote_answer_encode(&a, b, sizeof b);
+        n = encode_as(remote_answer, &a, b, sizeof b);
         assert_true(n > 0);
         assert_int_equal(remote_answer_decode(&a_back, b, (size_t)n), 0);
         assert_memory_equal(&a, &a_back, sizeof a);

@@ -32,7 +32,7 @@ static size_t encode_proofs(uint8_t out[CALL_BODY_MAX])
     struct shared_disks proofs;
 
     shared_disks_of(&proofs, &owner.uuid, owner.disks, owner.n_disks);
-    int len = shared_disks_encode(&proofs, out, CALL_BODY_MAX);
+    int len = encode_as(shared_disks, &proofs, out, CALL_BODY_MAX);
     assert_true(len > 0);
     return (size_t)len;
 }
@@ -43,7 +43,7 @@ static void test_proofs_fit_one_answer(void **unused)
     struct shared_disks proofs;
     (void)unused;
 
-    assert_int_equal(shared_disks_decode(&proofs, bytes, encode_proofs(bytes)), 0);
+    assert_int_equal(decode_as(shared_disks, &proofs, bytes, encode_proofs(bytes)), 0);
     assert_true(shared_disks_prove(&proofs, &standby));
     assert_memory_equal(standby.disks, owner.disks, sizeof owner.disks);
 
@@ -66,7 +66,7 @@ static void test_damaged(void **unused)
         struct hv_description d = standby;
         size_t len = encode_proofs(bytes);
         bytes[vi_rng_below(&rng, (uint32_t)len)] = (uint8_t)vi_rng_below(&rng, 256);
-        if (!shared_disks_decode(&proofs, bytes, len))
+        if (!decode_as(shared_disks, &proofs, bytes, len))
             (void)shared_disks_prove(&proofs, &d);
 
         for (unsigned k = 0; k < d.n_disks; k++)
@@ -81,11 +81,11 @@ static void test_a_rival_has_a_printable_name(void **unused)
     uint8_t bytes[CALL_BODY_MAX];
     (void)unused;
 
-    size_t len = (size_t)shared_rival_encode(&sent, bytes, sizeof bytes);
-    assert_int_equal(shared_rival_decode(&got, bytes, len), 0);
+    size_t len = (size_t)encode_as(shared_rival, &sent, bytes, sizeof bytes);
+    assert_int_equal(decode_as(shared_rival, &got, bytes, len), 0);
     assert_true(got.disk == 2 && !strcmp(got.name, "twin"));
     bytes[len - 1] = '\033';
-    assert_int_equal(shared_rival_decode(&got, bytes, len), VI_EPROTO);
+    assert_int_equal(decode_as(shared_rival, &got, bytes, len), VI_EPROTO);
 }
 
 int main(void)
