@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/move_words.h"
 #include "peer/daemon/rpc_fields.h"
@@ -106,23 +107,15 @@ static void write_move(struct daemon *d, struct vi_writer *w, const struct envmo
     vi_close(w);
 }
 
-static unsigned views(struct daemon *d, const struct vi_id *env)
-{
-    static struct envmove_view v;
-    unsigned pos = 0, n = 0;
-    while (envmove_next(d->envmove->core, &pos, &v))
-        n += !env || vi_id_equal(&v.env, env);
-    return n;
-}
-
 static void write_moves(struct daemon *d, struct vi_writer *w, const struct vi_id *env)
 {
     static struct envmove_view v;
     unsigned pos = 0;
-    vi_write_array(w, views(d, env));
+    vi_open_array(w);
     while (envmove_next(d->envmove->core, &pos, &v))
         if (!env || vi_id_equal(&v.env, env))
             write_move(d, w, &v);
+    vi_close(w);
 }
 
 void envmove_do_env_moves(struct daemon *d, struct rpc_call *call)
@@ -172,9 +165,35 @@ void envmove_explain(struct daemon *d, struct vi_writer *w, const struct env *e)
     write_moves(d, w, &e->def.id);
 }
 
-/* ---- orders (CALL_ENVMOVE) ----
- * The question is [what, move, env, domain]. ENVMOVE_ASK_SHOW is answered with
- * [phase, over, moved, left, of, why], the others with nothing. */
+/* ---- orders (CALL_ENVMOVE) ---- */
+
+struct move_order {
+    unsigned what;
+    struct vi_id move, env, domain;
+};
+
+/* The answer to ENVMOVE_ASK_SHOW. The other orders are answered with nothing. */
+struct move_shown {
+    char phase[ENVMOVE_WHY], why[ENVMOVE_WHY];
+    bool over;
+    unsigned moved, left, of;
+};
+
+/* clang-format off */
+static const struct codec move_order_codec = CODEC(move_order, CODEC_UNBOUNDED, F_TUPLE(
+    F_RANGE(move_order, what, ENVMOVE_ASK_START, ENVMOVE_ASK_CANCEL),
+    F_BYTES(move_order, move),
+    F_BYTES(move_order, env),
+    F_BYTES(move_order, domain)));
+
+static const struct codec move_shown_codec = CODEC(move_shown, CODEC_UNBOUNDED, F_TUPLE(
+    F_TEXT(move_shown, phase),
+    F_BOOL(move_shown, over),
+    F_UINT(move_shown, moved, ENVMOVE_GUESTS),
+    F_UINT(move_shown, left, ENVMOVE_GUESTS),
+    F_UINT(move_shown, of, ENVMOVE_GUESTS),
+    F_TEXT(move_shown, why)));
+/* clang-format on */
 
 static bool find_lead(struct daemon *d, const struct vi_id *id, struct envmove_view *v)
 {
@@ -185,48 +204,35 @@ static bool find_lead(struct daemon *d, const struct vi_id *id, struct envmove_v
     return false;
 }
 
-static int show(struct daemon *d, const struct vi_id *id, uint8_t *out)
+static int show(const struct envmove_view *v, uint8_t *out)
 {
-    static struct envmove_view v;
-    struct vi_writer w;
-    if (!find_lead(d, id, &v))
-        return VI_ENOTFOUND;
-    vi_writer_init(&w, out, CALL_BODY_MAX);
-    vi_write_array(&w, 6);
-    vi_write_str(&w, envmove_phase_text(v.phase));
-    vi_write_bool(&w, v.over);
-    vi_write_uint(&w, count(&v, ENVMOVE_MOVED));
-    vi_write_uint(&w, count(&v, ENVMOVE_LEFT));
-    vi_write_uint(&w, v.n);
-    vi_write_str(&w, v.why);
-    return w.err ? w.err : (int)w.len;
+    struct move_shown s = {.over = v->over,
+                           .moved = count(v, ENVMOVE_MOVED),
+                           .left = count(v, ENVMOVE_LEFT),
+                           .of = v->n};
+    snprintf(s.phase, sizeof s.phase, "%s", envmove_phase_text(v->phase));
+    snprintf(s.why, sizeof s.why, "%s", v->why);
+    return encode_as(move_shown, &s, out, CALL_BODY_MAX);
 }
 
-int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
-                        uint8_t *out)
+int envmove_answer_peer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
-    struct envmove_event ev = {.kind = ENVMOVE_EV_START};
-    struct vi_reader r;
-    uint64_t what;
-    (void)from;
-    vi_reader_init(&r, body, len);
-    if (vi_read_array(&r, 4) != 4)
+    static struct envmove_view v;
+    struct move_order o;
+    if (decode_as(move_order, &o, body, len))
         return VI_EPROTO;
-    what = vi_read_uint(&r, ENVMOVE_ASK_CANCEL);
-    vi_read_id(&r, &ev.id);
-    vi_read_id(&r, &ev.env);
-    vi_read_id(&r, &ev.domain);
-    if (vi_read_end(&r) || what == 0)
-        return VI_EPROTO;
-    if (what == ENVMOVE_ASK_SHOW)
-        return show(d, &ev.id, out);
-    if (what == ENVMOVE_ASK_CANCEL)
-        ev.kind = ENVMOVE_EV_CANCEL;
-    else {
-        static struct envmove_view v;
-        if (find_lead(d, &ev.id, &v))
-            return 0; /* the question came twice */
-    }
+
+    bool leads = find_lead(d, &o.move, &v);
+    if (o.what == ENVMOVE_ASK_SHOW)
+        return leads ? show(&v, out) : VI_ENOTFOUND;
+    if (o.what == ENVMOVE_ASK_START && leads)
+        return 0; /* the question came twice */
+
+    struct envmove_event ev = {.kind = o.what == ENVMOVE_ASK_START ? ENVMOVE_EV_START
+                                                                   : ENVMOVE_EV_CANCEL,
+                               .id = o.move,
+                               .env = o.env,
+                               .domain = o.domain};
     return host_recovered(d) ? envmoves_step(d->envmove->core, daemon_now(), &ev) : VI_ESTATE;
 }
 
@@ -234,8 +240,7 @@ int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_
 struct order {
     struct daemon *d;
     struct rpc_call *call;
-    struct vi_id move, env;
-    unsigned what;
+    struct move_order is;
     void (*done)(struct daemon *d, const struct vi_id *env, int err);
 };
 
@@ -247,122 +252,105 @@ static const char *too_early_or_late(unsigned what)
                  "for the other domain; see `violin domains`, then try again";
 }
 
-static void answer(struct order *o, int err, const uint8_t *body, size_t len)
+static void refuse(const struct order *o, int err)
 {
-    static const char *const fields[] = {"phase", "over", "moved", "left", "of", "why"};
-    struct vi_reader r;
     char full[120];
     snprintf(full, sizeof full,
              "too many moves are under way: at most %d environments can leave a domain at a time",
              ENVMOVE_LEADS);
-    if (!o->call) {
-        if (o->done)
-            o->done(o->d, &o->env, err);
-        free(o);
-        return;
-    }
-    if (err) {
-        rpc_error(o->call, err, "%s",
-                  err == VI_ESTATE   ? too_early_or_late(o->what)
-                  : err == VI_EEXIST ? "it is moving already"
-                  : err == VI_EFULL  ? full
-                  : err == VI_ENOTFOUND
-                      ? (o->what == ENVMOVE_ASK_START
-                             ? "the environment or the other domain's representative isn't known; "
-                               "see `violin env list` and `violin domains`"
-                             : "there is no such move, or it ended long ago; `violin env moves` "
-                               "shows them")
-                      : vi_strerror(err));
-        free(o);
-        return;
-    }
+    rpc_error(o->call, err, "%s",
+              err == VI_ESTATE   ? too_early_or_late(o->is.what)
+              : err == VI_EEXIST ? "it is moving already"
+              : err == VI_EFULL  ? full
+              : err == VI_ENOTFOUND
+                  ? (o->is.what == ENVMOVE_ASK_START
+                         ? "the environment or the other domain's representative isn't known; "
+                           "see `violin env list` and `violin domains`"
+                         : "there is no such move, or it ended long ago; `violin env moves` "
+                           "shows them")
+                  : vi_strerror(err));
+}
 
-    struct vi_writer *w = rpc_begin_map(o->call);
-    put_id(w, "id", &o->move);
-    if (o->what == ENVMOVE_ASK_SHOW) {
-        vi_reader_init(&r, body, len);
-        (void)vi_read_array(&r, 6);
-        for (unsigned i = 0; i < 6; i++) {
-            char text[ENVMOVE_WHY];
-            vi_write_str(w, fields[i]);
-            if (i == 1)
-                vi_write_bool(w, vi_read_bool(&r));
-            else if (i > 1 && i < 5)
-                vi_write_uint(w, vi_read_uint(&r, ENVMOVE_GUESTS));
-            else {
-                vi_read_cstr(&r, text, sizeof text);
-                vi_write_str(w, r.err ? "?" : text);
-            }
-        }
+static void write_shown(struct vi_writer *w, const uint8_t *body, size_t len)
+{
+    struct move_shown s;
+    if (decode_as(move_shown, &s, body, len))
+        s = (struct move_shown){.phase = "?", .why = "?"};
+
+    put_text(w, "phase", s.phase);
+    put_bool(w, "over", s.over);
+    put_uint(w, "moved", s.moved);
+    put_uint(w, "left", s.left);
+    put_uint(w, "of", s.of);
+    put_text(w, "why", s.why);
+}
+
+/* Frees the order. */
+static void answer(void *order, int err, const uint8_t *body, size_t len)
+{
+    struct order *o = order;
+    if (o->call && err) {
+        refuse(o, err);
+    } else if (o->call) {
+        struct vi_writer *w = rpc_begin_map(o->call);
+        put_id(w, "id", &o->is.move);
+        if (o->is.what == ENVMOVE_ASK_SHOW)
+            write_shown(w, body, len);
+        rpc_end(o->call);
+    } else if (o->done) {
+        o->done(o->d, &o->is.env, err);
     }
-    rpc_end(o->call);
     free(o);
 }
 
-static void on_asked(void *arg, int err, const uint8_t *body, size_t len)
+/* Sends the order to the representative, which may be this host. */
+static void pass_on(const struct order *given)
 {
-    answer(arg, err, body, len);
-}
-
-/* Sends the order to the representative, which may be this host. Frees o when it is answered. */
-static void pass_on(struct daemon *d, struct order *o, const struct vi_id *domain)
-{
+    struct daemon *d = given->d;
     const struct vi_id *rep = federation_representative(d);
     uint8_t b[128], out[CALL_BODY_MAX];
-    struct vi_writer w;
-    int n;
-    if (!rep) {
-        if (o->call)
-            rpc_error(
-                o->call, VI_ESTATE,
-                "this domain has no representative at the moment; try again in a few seconds");
-        else if (o->done)
-            o->done(d, &o->env, VI_ESTATE);
-        free(o);
+    size_t len = codec_encode_fitting(&move_order_codec, &given->is, b, sizeof b);
+    if (!rep && given->call) {
+        rpc_error(given->call, VI_ESTATE,
+                  "this domain has no representative at the moment; try again in a few seconds");
         return;
     }
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, o->what);
-    vi_write_id(&w, &o->move);
-    vi_write_id(&w, &o->env);
-    vi_write_id(&w, domain);
-    if (vi_id_equal(rep, &d->me.id)) {
-        n = envmove_answer_peer(d, rep, b, w.len, out);
+
+    struct order *o = malloc(sizeof *o);
+    if (!o) {
+        if (given->call)
+            rpc_error(given->call, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    *o = *given;
+    if (!rep) {
+        answer(o, VI_ESTATE, NULL, 0);
+    } else if (vi_id_equal(rep, &d->me.id)) {
+        int n = envmove_answer_peer(d, b, len, out);
         answer(o, n < 0 ? n : 0, out, n > 0 ? (size_t)n : 0);
-    } else if (calls_ask(d->calls, daemon_now(), rep, CALL_ENVMOVE, b, w.len, on_asked, o))
+    } else if (calls_ask(d->calls, daemon_now(), rep, CALL_ENVMOVE, b, len, answer, o)) {
         answer(o, VI_EFULL, NULL, 0);
+    }
 }
 
-static void order(struct daemon *d, struct rpc_call *call, unsigned what, const struct vi_id *move,
-                  const struct vi_id *env, const struct vi_id *domain)
+static struct move_order new_move(struct daemon *d, const struct vi_id *env, const char *domain)
 {
-    struct order *o = calloc(1, sizeof *o);
-    if (!o) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return;
-    }
-    *o = (struct order){.d = d, .call = call, .move = *move, .env = *env, .what = what};
-    pass_on(d, o, domain);
+    struct move_order o = {ENVMOVE_ASK_START, .env = *env};
+    vi_rng_id(&d->rng, &o.move);
+    federation_domain_key(&o.domain, domain);
+    return o;
 }
 
 void envmove_order(struct daemon *d, const struct vi_id *env, const char *domain,
                    void (*done)(struct daemon *d, const struct vi_id *env, int err))
 {
-    struct order *o = calloc(1, sizeof *o);
-    struct vi_id to;
-    if (!o)
-        return;
-    *o = (struct order){.d = d, .env = *env, .what = ENVMOVE_ASK_START, .done = done};
-    vi_rng_id(&d->rng, &o->move);
-    federation_domain_key(&to, domain);
-    pass_on(d, o, &to);
+    pass_on(&(struct order){d, .is = new_move(d, env, domain), .done = done});
 }
 
 void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
 {
     char name[128], domain[CERT_NAME_MAX + 1];
-    struct vi_id move, to;
     const struct env *e;
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
         !rpc_param_text(call, "domain", true, domain, sizeof domain))
@@ -387,11 +375,8 @@ void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
     else if (!env_allows(&e->def, domain))
         rpc_error(call, VI_EAUTH, "%s may not be in %s; `violin env allow %s %s` allows it", name,
                   domain, name, domain);
-    else {
-        vi_rng_id(&d->rng, &move);
-        federation_domain_key(&to, domain);
-        order(d, call, ENVMOVE_ASK_START, &move, &e->def.id, &to);
-    }
+    else
+        pass_on(&(struct order){d, call, .is = new_move(d, &e->def.id, domain)});
 }
 
 /* Reads the id of a move: a whole one, or the first 4 digits or more of one that this host knows.
@@ -419,14 +404,14 @@ static bool move_param(struct daemon *d, struct rpc_call *call, struct vi_id *id
 
 void envmove_do_env_move_show(struct daemon *d, struct rpc_call *call)
 {
-    struct vi_id id, none = {{0}};
-    if (move_param(d, call, &id))
-        order(d, call, ENVMOVE_ASK_SHOW, &id, &none, &none);
+    struct order o = {d, call, .is.what = ENVMOVE_ASK_SHOW};
+    if (move_param(d, call, &o.is.move))
+        pass_on(&o);
 }
 
 void envmove_do_env_move_cancel(struct daemon *d, struct rpc_call *call)
 {
-    struct vi_id id, none = {{0}};
-    if (move_param(d, call, &id))
-        order(d, call, ENVMOVE_ASK_CANCEL, &id, &none, &none);
+    struct order o = {d, call, .is.what = ENVMOVE_ASK_CANCEL};
+    if (move_param(d, call, &o.is.move))
+        pass_on(&o);
 }

@@ -429,7 +429,7 @@ void federation_record(struct daemon *d, unsigned kind, const struct vi_id *key)
 
 /* ---- our card ---- */
 
-static void card_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a)
+void federation_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a)
 {
     char text[MESH_ADDR_TEXT];
     memset(s, 0, sizeof *s);
@@ -459,7 +459,7 @@ int federation_own_card(struct daemon *d, struct federation_card *card, bool by_
     snprintf(card->domain, sizeof card->domain, "%s", d->me.cert.domain);
     memcpy(card->authority, trust_newest(d->keyring->trust), CERT_KEY);
     if (net_own_address(d)->family) {
-        card_seed(&card->seed[card->seeds], &d->me.cert, net_own_address(d));
+        federation_seed(&card->seed[card->seeds], &d->me.cert, net_own_address(d));
         if (by_name)
             card_name(d, &card->seed[card->seeds]);
         card->seeds++;
@@ -472,7 +472,7 @@ int federation_own_card(struct daemon *d, struct federation_card *card, bool by_
             continue;
         net_gossip_addr(&a, &m.addr);
         if (a.family)
-            card_seed(&card->seed[card->seeds++], &c, &a);
+            federation_seed(&card->seed[card->seeds++], &c, &a);
     }
     return card->seeds ? 0 : VI_ESTATE;
 }

@@ -73,6 +73,8 @@ struct federation {
 bool federation_gone(const struct daemon *d, const struct vi_id *peer);
 /* NULL if no such host is known. */
 struct federation_host *federation_host_of(const struct daemon *d, const struct vi_id *peer);
+/* How the host with this certificate is reached. */
+void federation_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a);
 void federation_drop_host(struct daemon *d, struct federation_host *h);
 bool federation_judge_trust(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
                             uint64_t version, const uint8_t *bytes, size_t len);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/base/wire.h"
@@ -73,6 +72,9 @@ static const struct codec summary_fields = CODEC(federation_summary, CODEC_UNBOU
 
 static const struct codec card_codec = CODEC(federation_card, CODEC_UNBOUNDED, F_TUPLE(
     F_FIELDS_OF(card_fields)));
+
+const struct codec federation_redirect_codec = CODEC(seed, CODEC_UNBOUNDED, F_TUPLE(
+    F_FIELDS_OF(seed_fields)));
 
 static const struct codec trust_codec = CODEC(federation_trust, BODY_MAX, F_TUPLE(
     F_VERSION(VERSION),

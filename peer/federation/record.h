@@ -20,6 +20,7 @@
 #define PEER_FEDERATION_H
 
 #include "overlay/overlay.h"
+#include "peer/base/codec.h"
 #include "peer/envs/record.h"
 
 /* Kinds of records in the gossips. */
@@ -118,5 +119,8 @@ int federation_presence_decode(struct federation_presence *p, const uint8_t *dat
 int federation_verify(unsigned kind, const uint8_t *data, size_t len, const uint8_t pk[32]);
 /* The key under which the gossip keeps the record about a domain. */
 void federation_domain_key(struct vi_id *key, const char *domain);
+
+/* Of the struct seed that CALL_REDIRECT tells. */
+extern const struct codec federation_redirect_codec;
 
 #endif

@@ -249,9 +249,9 @@ static void redirect(struct daemon *d, const struct vi_id *to)
     uint8_t b[SEED_TEXT];
     struct gossip_member m;
     struct mesh_addr a;
-    struct vi_writer w;
+    struct seed s;
     struct cert c;
-    char text[MESH_ADDR_TEXT];
+    size_t len;
     if (!rep || daemon_now() - d->federation->redirected_at < VI_SEC / 4 ||
         !gossip_member_find(d->gossip, rep, &m) || m.self || cert_decode(&c, m.cert, m.cert_len))
         return;
@@ -259,14 +259,10 @@ static void redirect(struct daemon *d, const struct vi_id *to)
     if (!a.family)
         return;
     d->federation->redirected_at = daemon_now();
-    vi_writer_init(&w, b, sizeof b);
-    vi_write_array(&w, 3);
-    vi_write_bin(&w, c.ed, CERT_KEY);
-    vi_write_bin(&w, c.x, CERT_KEY);
-    vi_write_str(&w, mesh_addr_format(&a, text));
-    if (w.err)
+    federation_seed(&s, &c, &a);
+    if (codec_encode_len(&federation_redirect_codec, &s, b, sizeof b, &len))
         return;
-    calls_tell(d->calls, to, CALL_REDIRECT, b, w.len);
+    calls_tell(d->calls, to, CALL_REDIRECT, b, len);
     if (!federation_takes_part(d, to))
         mesh_io_forget(d->mesh, to); /* it has no other reason for a session */
 }
@@ -326,20 +322,11 @@ void federation_redirected(struct daemon *d, const struct vi_id *from, const uin
     struct vi_id *old = &f->redirect[f->next_redirect];
     struct gossip_event forget = {.kind = GOSSIP_EV_FORGET, .peer = *old};
     struct gossip_member m;
-    struct vi_reader r;
     struct mesh_addr a;
     struct seed s;
     struct vi_id id;
-    if (!f->gossip)
-        return;
-    memset(&s, 0, sizeof s);
-    vi_reader_init(&r, body, len);
-    if (vi_read_array(&r, 3) != 3)
-        return;
-    vi_read_bytes(&r, s.ed, CERT_KEY);
-    vi_read_bytes(&r, s.x, CERT_KEY);
-    vi_read_cstr(&r, s.addr, sizeof s.addr);
-    if (vi_read_end(&r) || mesh_addr_parse(&a, s.addr))
+    if (!f->gossip || codec_decode(&federation_redirect_codec, &s, body, len) ||
+        mesh_addr_parse(&a, s.addr))
         return;
     cert_peer_id(&id, s.ed);
     if (!is_believed(d, from, &id))
@@ -674,7 +661,6 @@ static void publish_view(struct daemon *d, const struct gossip_member *m, const 
     uint8_t b[FEDERATION_RECORD_MAX];
     struct mesh_addr a;
     struct vi_id key;
-    char text[MESH_ADDR_TEXT];
     int n;
     if (!f)
         return;
@@ -682,9 +668,7 @@ static void publish_view(struct daemon *d, const struct gossip_member *m, const 
     represent_view(d->federation->gossip, &key, c->domain, (uint64_t)vi_clock_wall(),
                    f->view.version, &v);
     net_gossip_addr(&a, &m->addr);
-    memcpy(v.rep.ed, c->ed, CERT_KEY);
-    memcpy(v.rep.x, c->x, CERT_KEY);
-    snprintf(v.rep.addr, sizeof v.rep.addr, "%s", mesh_addr_format(&a, text));
+    federation_seed(&v.rep, c, &a);
     snprintf(v.representative_host, sizeof v.representative_host, "%s", c->host);
     n = federation_view_encode(&v, d->me.ed_sk, b, sizeof b);
     if (n > 0 &&

@@ -1,48 +1,63 @@
-/* See archive.h. The file is a msgpack array: label, version, domain, host, ops, memory, salt,
- * nonce, box. The box has another array: domain, host, and for each file its name and its bytes. */
+/* See archive.h. */
 #include "peer/keys/archive.h"
 
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 #define LABEL   "violin host backup"
 #define VERSION 1
 #define HEAD    1024 /* more than everything but the files' bytes takes */
 
+/* The file. */
 struct box {
+    char domain[CERT_NAME_MAX + 1], host[CERT_NAME_MAX + 1];
     uint64_t ops, memory;
     uint8_t salt[16], nonce[crypto_secretbox_NONCEBYTES];
-    const uint8_t *bytes;
+    const uint8_t *bytes; /* the struct archive, encrypted */
     size_t len;
 };
 
-static int seal(const struct archive *a, const struct box *b, const uint8_t key[32],
-                const uint8_t *plain, size_t n, uint8_t **out, size_t *len)
+static bool file_name_ok(const char *name)
 {
-    uint8_t *box = malloc(n + crypto_secretbox_MACBYTES);
-    size_t cap = n + HEAD;
-    struct vi_writer w;
-    *out = box ? malloc(cap) : NULL;
+    return name[0] && name[0] != '.' && !strchr(name, '/');
+}
+
+/* clang-format off */
+static const struct codec box_codec = CODEC(box, CODEC_UNBOUNDED, F_TUPLE(
+    F_LABEL(LABEL),
+    F_VERSION(VERSION),
+    F_NAME(box, domain, cert_name_ok),
+    F_NAME(box, host, cert_name_ok),
+    F_RANGE(box, ops, 1, BACKUP_OPS_MAX),
+    F_RANGE(box, memory, 8192, BACKUP_MEMORY_MAX),
+    F_BYTES(box, salt),
+    F_BYTES(box, nonce),
+    F_VIEW(box, bytes, len, ARCHIVE_MOST)));
+
+static const struct codec archive_codec = CODEC(archive, CODEC_UNBOUNDED, F_TUPLE(
+    F_TEXT(archive, domain),
+    F_TEXT(archive, host),
+    F_REST(archive, file, n,
+        F_NAME(archive, file[0].name, file_name_ok),
+        F_VIEW(archive, file[0].data, file[0].len, ARCHIVE_MOST))));
+/* clang-format on */
+
+static int seal(struct box *b, const uint8_t key[32], const uint8_t *plain, size_t n, uint8_t **out,
+                size_t *len)
+{
+    uint8_t *sealed = malloc(n + crypto_secretbox_MACBYTES);
+    *out = sealed ? malloc(n + HEAD) : NULL;
     if (*out) {
-        crypto_secretbox_easy(box, plain, n, b->nonce, key);
-        vi_writer_init(&w, *out, cap);
-        vi_write_array(&w, 9);
-        vi_write_str(&w, LABEL);
-        vi_write_uint(&w, VERSION);
-        vi_write_str(&w, a->domain);
-        vi_write_str(&w, a->host);
-        vi_write_uint(&w, b->ops);
-        vi_write_uint(&w, b->memory);
-        vi_write_bin(&w, b->salt, sizeof b->salt);
-        vi_write_bin(&w, b->nonce, sizeof b->nonce);
-        vi_write_bin(&w, box, n + crypto_secretbox_MACBYTES);
-        *len = w.len;
+        crypto_secretbox_easy(sealed, plain, n, b->nonce, key);
+        b->bytes = sealed;
+        b->len = n + crypto_secretbox_MACBYTES;
+        *len = codec_encode_fitting(&box_codec, b, *out, n + HEAD);
     }
-    free(box);
+    free(sealed);
     return *out ? 0 : VI_ENOMEM;
 }
 
@@ -51,7 +66,6 @@ int archive_make(const struct archive *a, const char *passphrase, uint8_t **out,
     struct box b = {.ops = BACKUP_OPS, .memory = BACKUP_MEMORY};
     size_t sum = HEAD, n = strlen(passphrase);
     uint8_t key[32], *plain;
-    struct vi_writer w;
     int err;
     if (!cert_name_ok(a->domain) || !cert_name_ok(a->host) || a->n > ARCHIVE_FILES ||
         n < BACKUP_PASSPHRASE_MIN || n > BACKUP_PASSPHRASE_MAX)
@@ -64,19 +78,15 @@ int archive_make(const struct archive *a, const char *passphrase, uint8_t **out,
     plain = malloc(sum);
     if (!plain)
         return VI_ENOMEM;
-    vi_writer_init(&w, plain, sum);
-    vi_write_array(&w, 2 + 2 * a->n);
-    vi_write_str(&w, a->domain);
-    vi_write_str(&w, a->host);
-    for (unsigned i = 0; i < a->n; i++) {
-        vi_write_str(&w, a->file[i].name);
-        vi_write_bin(&w, a->file[i].data, a->file[i].len);
-    }
+    memcpy(b.domain, a->domain, sizeof b.domain);
+    memcpy(b.host, a->host, sizeof b.host);
     randombytes_buf(b.salt, sizeof b.salt);
     randombytes_buf(b.nonce, sizeof b.nonce);
-    err = w.err ? w.err : backup_key(passphrase, b.salt, b.ops, b.memory, key);
+    err = codec_encode_len(&archive_codec, a, plain, sum, &n);
     if (!err)
-        err = seal(a, &b, key, plain, w.len, out, len);
+        err = backup_key(passphrase, b.salt, b.ops, b.memory, key);
+    if (!err)
+        err = seal(&b, key, plain, n, out, len);
     sodium_memzero(key, sizeof key);
     sodium_memzero(plain, sum);
     free(plain);
@@ -85,30 +95,11 @@ int archive_make(const struct archive *a, const char *passphrase, uint8_t **out,
 
 static int read_head(struct archive *a, struct box *b, const uint8_t *data, size_t len)
 {
-    char label[sizeof LABEL];
-    const uint8_t *p;
-    struct vi_reader r;
+    int err = decode_as(box, b, data, len);
     memset(a, 0, sizeof *a);
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 9) != 9)
-        return VI_EPROTO;
-    vi_read_cstr(&r, label, sizeof label);
-    if (r.err || strcmp(label, LABEL))
-        return VI_EPROTO;
-    if (vi_read_uint(&r, UINT32_MAX) != VERSION)
-        return r.err ? VI_EPROTO : VI_EVERSION;
-    vi_read_cstr(&r, a->domain, sizeof a->domain);
-    vi_read_cstr(&r, a->host, sizeof a->host);
-    b->ops = vi_read_uint(&r, BACKUP_OPS_MAX);
-    b->memory = vi_read_uint(&r, BACKUP_MEMORY_MAX);
-    vi_read_bytes(&r, b->salt, sizeof b->salt);
-    vi_read_bytes(&r, b->nonce, sizeof b->nonce);
-    p = vi_read_bin(&r, ARCHIVE_MOST, &b->len);
-    b->bytes = p;
-    return vi_read_end(&r) || !cert_name_ok(a->domain) || !cert_name_ok(a->host) || b->ops < 1 ||
-                   b->memory < 8192 || b->len < crypto_secretbox_MACBYTES
-               ? VI_EPROTO
-               : 0;
+    memcpy(a->domain, b->domain, sizeof a->domain);
+    memcpy(a->host, b->host, sizeof a->host);
+    return !err && b->len < crypto_secretbox_MACBYTES ? VI_EPROTO : err;
 }
 
 int archive_look(struct archive *a, const uint8_t *data, size_t len)
@@ -120,23 +111,14 @@ int archive_look(struct archive *a, const uint8_t *data, size_t len)
 /* The passphrase was right, so this was written by archive_make(), or by somebody who knows it. */
 static int read_files(struct archive *a)
 {
-    char domain[sizeof a->domain], host[sizeof a->host];
-    struct vi_reader r;
-    uint32_t n;
-    vi_reader_init(&r, a->plain, a->plain_len);
-    n = vi_read_array(&r, 2 + 2 * ARCHIVE_FILES);
-    vi_read_cstr(&r, domain, sizeof domain);
-    vi_read_cstr(&r, host, sizeof host);
-    if (r.err || n < 2 || n % 2 || strcmp(domain, a->domain) || strcmp(host, a->host))
+    struct archive inside;
+    if (decode_as(archive, &inside, a->plain, a->plain_len) || strcmp(inside.domain, a->domain) ||
+        strcmp(inside.host, a->host))
         return VI_EAUTH;
-    for (a->n = 0; a->n < n / 2 - 1; a->n++) {
-        struct archive_file *f = &a->file[a->n];
-        vi_read_cstr(&r, f->name, sizeof f->name);
-        f->data = vi_read_bin(&r, ARCHIVE_MOST, &f->len);
-        if (!f->name[0] || f->name[0] == '.' || strchr(f->name, '/'))
-            return VI_EAUTH;
-    }
-    return vi_read_end(&r) ? VI_EAUTH : 0;
+
+    a->n = inside.n;
+    memcpy(a->file, inside.file, sizeof a->file);
+    return 0;
 }
 
 int archive_open(struct archive *a, const uint8_t *data, size_t len, const char *passphrase)
