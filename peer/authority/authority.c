@@ -168,10 +168,7 @@ static int keep(struct daemon *d, unsigned kind, const uint8_t *bytes, size_t le
         return VI_EPROTO;
     b[0] = (uint8_t)kind;
     memcpy(b + 1, bytes, len);
-    if (store_put(d->store, STORE_STATEMENT, &key, b, len + 1) == 0)
-        return 0;
-    daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    return VI_EIO;
+    return daemon_store_put(d, STORE_STATEMENT, &key, b, len + 1);
 }
 
 /* If the delegation is this host's own, it may do more or less from now on. */
@@ -189,9 +186,8 @@ static void own_delegation(struct daemon *d, const struct delegation *e)
         daemon_warn(d, WARN_STORE, "%s", why);
     d->me.delegation = e->d;
     d->me.has_delegation = true;
-    daemon_event_done(d, daemon_event(d, EVENT_OF_KEYS, d->me.name,
-                                      "this host may now act for the authority: %s",
-                                      caps_format(e->d.caps, caps)));
+    daemon_tell(d, EVENT_OF_KEYS, d->me.name, "this host may now act for the authority: %s",
+                caps_format(e->d.caps, caps));
 }
 
 /* Acts on a new statement. */
@@ -207,17 +203,15 @@ static void changed(struct daemon *d, unsigned kind, const uint8_t *bytes, size_
         vi_id_format(&id, text);
         text[8] = 0;
         d->authority->enforce = true;
-        daemon_event_done(
-            d, daemon_event(d, EVENT_OF_REVOKED, r.host[0] ? r.host : text,
-                            "%s (%s) was revoked by %s%s%s", r.host[0] ? r.host : "a host", text,
-                            authority_issuer(d, r.delegated, &r.by), r.why[0] ? ": " : "", r.why));
+        daemon_tell(d, EVENT_OF_REVOKED, r.host[0] ? r.host : text, "%s (%s) was revoked by %s%s%s",
+                    r.host[0] ? r.host : "a host", text, authority_issuer(d, r.delegated, &r.by),
+                    r.why[0] ? ": " : "", r.why);
     } else if (kind == KEY_RECORD_DELEGATION && !delegation_decode(&e, bytes, len)) {
         own_delegation(d, &e);
     } else if (kind == KEY_RECORD_ROLLOVER && !rollover_decode(&o, bytes, len)) {
-        daemon_event_done(
-            d, daemon_event(d, EVENT_OF_KEYS, d->me.cert.domain,
-                            o.retired ? "an authority of %s is retired" : "%s has a new authority",
-                            d->me.cert.domain));
+        daemon_tell(d, EVENT_OF_KEYS, d->me.cert.domain,
+                    o.retired ? "an authority of %s is retired" : "%s has a new authority",
+                    d->me.cert.domain);
         d->authority->next = 0;
         d->authority->rechecks = RECHECKS;
         if (o.retired)
@@ -364,8 +358,7 @@ static void turn_out(struct daemon *d, struct revoked *e)
     }
     net_forget(d, &e->peer);
     d->authority->hooks->turned_out(d, &e->peer);
-    if (store_delete(d->store, STORE_PEER, &e->peer))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_delete(d, STORE_PEER, &e->peer);
 }
 
 static void enforce(struct daemon *d)
@@ -412,9 +405,8 @@ void authority_turn(struct daemon *d, vi_time now)
     k->next = now + VI_SEC;
     follow_clock(d);
     if (keyring_tick(&k->ring, vi_clock_wall()))
-        daemon_event_done(d, daemon_event(d, EVENT_OF_KEYS, d->me.cert.domain,
-                                          "an old authority of %s is no longer trusted",
-                                          d->me.cert.domain));
+        daemon_tell(d, EVENT_OF_KEYS, d->me.cert.domain,
+                    "an old authority of %s is no longer trusted", d->me.cert.domain);
     /* Members may have had their new certificates before this host knew the new authority. */
     if (k->rechecks && now >= k->recheck_at) {
         net_recheck(d);

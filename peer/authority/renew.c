@@ -118,10 +118,9 @@ static int take_cert(struct daemon *d, const struct cert *c, char *why, size_t c
     ev.self.cert_len = (uint16_t)len;
     net_gossip_self(d, &ev);
     strftime(until, sizeof until, "%Y-%m-%d %H:%M:%S", localtime_r(&t, &tm));
-    daemon_event_done(d, daemon_event(d, EVENT_OF_KEYS, d->me.name,
-                                      "certificate renewed by %s until %s%s",
-                                      authority_issuer(d, c->delegated, &c->by), until,
-                                      other ? ", of the new authority" : ""));
+    daemon_tell(d, EVENT_OF_KEYS, d->me.name, "certificate renewed by %s until %s%s",
+                authority_issuer(d, c->delegated, &c->by), until,
+                other ? ", of the new authority" : "");
     d->authority->retry = d->authority->retry_at = 0;
     d->authority->rest_until =
         daemon_now() + (cut_short(c) ? 0 : (c->not_after - c->not_before) / 6);

@@ -77,6 +77,8 @@ vi_time daemon_now(void);
  * and words to it until the next event, and then calls daemon_event_done() or daemon_history(). */
 struct event *daemon_event(struct daemon *d, enum event_kind kind, const char *subject,
                            const char *fmt, ...) __attribute__((format(printf, 4, 5)));
+/* The same for an event that is complete with its text. */
+#define daemon_tell(d, ...) daemon_event_done(d, daemon_event(d, __VA_ARGS__))
 /* Sends a finished event to the clients that follow events. */
 void daemon_event_done(struct daemon *d, const struct event *ev);
 /* Does the same, and also keeps the event in the store for `violin history`. */
@@ -155,6 +157,14 @@ typedef void record_done(struct daemon *d, const struct vi_id *id, int err, cons
 int daemon_journal(struct daemon *d, const struct vi_id *id, record_done *done, const uint8_t *data,
                    size_t len);
 void daemon_journal_forget(struct daemon *d, const struct vi_id *id);
+/* As store_put(), store_delete() and store_each(), but a failure is also a warning. */
+int daemon_store_put(struct daemon *d, enum store_kind kind, const struct vi_id *key,
+                     const void *value, size_t len);
+int daemon_store_delete(struct daemon *d, enum store_kind kind, const struct vi_id *key);
+int daemon_store_each(struct daemon *d, enum store_kind kind,
+                      bool (*each)(void *arg, const struct vi_id *key, const void *value,
+                                   size_t len),
+                      void *arg);
 /* Keeps a number in the store, and warns if that fails. */
 void daemon_keep_number(struct daemon *d, const char *name, int64_t value);
 

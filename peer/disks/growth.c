@@ -107,8 +107,8 @@ static void fail(struct daemon *d, int err, const char *why)
     if (g->call) {
         rpc_error(g->call, err, "%s", why);
     } else if (err != VI_ECANCELED) {
-        daemon_event_done(d, daemon_event(d, EVENT_OF_DISK, g->name,
-                                          "disk %s can't take its new size yet: %s", g->name, why));
+        daemon_tell(d, EVENT_OF_DISK, g->name, "disk %s can't take its new size yet: %s", g->name,
+                    why);
         d->disk_orders->next_notice = daemon_now() + NOTICE_AGAIN;
     }
     next(d);
@@ -119,11 +119,10 @@ static void succeed(struct daemon *d, const struct disk_info *k)
     const struct disk_growth *g = d->disk_orders->growth;
 
     if (k->record.sectors > g->former)
-        daemon_event_done(d, daemon_event(d, EVENT_OF_DISK, g->name,
-                                          "disk %s has grown to %llu MiB%s%s", g->name,
-                                          (unsigned long long)k->record.sectors / SECTORS_MIB,
-                                          g->call ? "" : ", as its volume or file has",
-                                          g->had_standby ? "; its standby copy is made anew" : ""));
+        daemon_tell(d, EVENT_OF_DISK, g->name, "disk %s has grown to %llu MiB%s%s", g->name,
+                    (unsigned long long)k->record.sectors / SECTORS_MIB,
+                    g->call ? "" : ", as its volume or file has",
+                    g->had_standby ? "; its standby copy is made anew" : "");
     if (g->call)
         answer(d, g, k);
     next(d);

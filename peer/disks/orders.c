@@ -41,8 +41,7 @@ static struct order *order_new(struct daemon *d, struct rpc_call *call)
 
 static void said(const struct order *o, const char *what)
 {
-    daemon_event_done(o->d,
-                      daemon_event(o->d, EVENT_OF_DISK, o->name, "disk %s %s", o->name, what));
+    daemon_tell(o->d, EVENT_OF_DISK, o->name, "disk %s %s", o->name, what);
     host_disks_changed(o->d);
 }
 
@@ -105,7 +104,7 @@ static void on_created(void *arg, int err, const char *detail)
              m->name, m->why);
     if (err == VI_ECANCELED)
         return; /* the daemon is ending */
-    daemon_event_done(m->d, daemon_event(m->d, EVENT_OF_DISK, m->name, "%s", text));
+    daemon_tell(m->d, EVENT_OF_DISK, m->name, "%s", text);
     host_disks_changed(m->d);
 }
 

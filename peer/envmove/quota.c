@@ -213,10 +213,8 @@ static void set_cap(struct daemon *d, const struct hv_guest *g, uint32_t cap)
 
     if (!lowers && stored && g->cap == own)
         (void)store_delete(d->store, STORE_OWN_CAP, &g->uuid);
-    if (lowers && !stored && store_put(d->store, STORE_OWN_CAP, &g->uuid, b, len)) {
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (lowers && !stored && daemon_store_put(d, STORE_OWN_CAP, &g->uuid, b, len))
         return; /* the quota's cap would pass for the guest's own */
-    }
 
     if (lowers ? !g->cap || g->cap > cap || g->cap + CAP_STEP <= cap : g->cap != own) {
         (void)h->ops->set_sched(h, g->domid, &g->uuid, g->weight, lowers ? cap : own, on_set, NULL);

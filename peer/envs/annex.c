@@ -36,17 +36,11 @@ bool envs_annex_load(struct daemon *d, unsigned kind, const struct env *e, struc
     return true;
 }
 
-void envs_annex_keep(struct daemon *d, const struct gossip_record *r)
-{
-    if (store_put(d->store, STORE_RECORD, &r->key, r->bytes, r->len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-}
-
 void envs_annex_forget(struct daemon *d, unsigned kind, const struct env *e)
 {
     struct stored_annex s;
-    if (read_stored(d, kind, e, &s) && store_delete(d->store, STORE_RECORD, &s.key))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (read_stored(d, kind, e, &s))
+        daemon_store_delete(d, STORE_RECORD, &s.key);
 }
 
 bool envs_annex_outdated(struct daemon *d, unsigned kind, const struct env *e, bool all)

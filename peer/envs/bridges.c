@@ -50,15 +50,12 @@ int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool pr
 {
     struct kept_bridge k = {.name = ""};
     uint8_t b[48];
-    size_t len;
     snprintf(k.name, sizeof k.name, "%s", bridge);
     if (proved)
         k.proved_for = e->def.origin;
-    if (codec_encode_len(&kept_codec, &k, b, sizeof b, &len) ||
-        store_put(d->store, STORE_ATTACHED, &e->def.id, b, len)) {
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (daemon_store_put(d, STORE_ATTACHED, &e->def.id, b,
+                         codec_encode_fitting(&kept_codec, &k, b, sizeof b)))
         return VI_EIO;
-    }
 
     envs_bridge_load(d, e);
     host_look_again(d);

@@ -148,8 +148,7 @@ void envs_turn(struct daemon *d, vi_time now)
 
 static void forget_env(struct daemon *d, struct env *e)
 {
-    daemon_event_done(
-        d, daemon_event(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name));
+    daemon_tell(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name);
     d->envs->hooks->closing(d, e);
     envs_annex_forget(d, ENV_RECORD_PROTECTION, e);
     envs_annex_forget(d, ENV_RECORD_MIGRATION, e);
@@ -176,11 +175,10 @@ static void say_settings(struct daemon *d, const struct env_definition *had,
     if ((had->shares == def->shares && had->strict == def->strict) || !signed_here(d, had) ||
         signed_here(d, def))
         return;
-    daemon_event_done(
-        d, daemon_event(d, EVENT_OF_ENV, def->name,
-                        "environment %s had been created on another host, and that host's settings "
-                        "count: %u shares, %s",
-                        def->name, def->shares, def->strict ? "strict" : "not strict"));
+    daemon_tell(d, EVENT_OF_ENV, def->name,
+                "environment %s had been created on another host, and that host's settings "
+                "count: %u shares, %s",
+                def->name, def->shares, def->strict ? "strict" : "not strict");
 }
 
 /* The environment that has a bridge's name first keeps it. */
@@ -242,9 +240,8 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         envs_protection_load(d, e);
         envs_migration_load(d, e);
         d->envs->hooks->known(d, e);
-        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, def->name,
-                                          "environment %s is known, bridge %s", def->name,
-                                          def->bridge[0] ? def->bridge : bridge));
+        daemon_tell(d, EVENT_OF_ENV, def->name, "environment %s is known, bridge %s", def->name,
+                    def->bridge[0] ? def->bridge : bridge);
         open_env(d, e);
         envs_participants(d);
         return;
@@ -282,10 +279,10 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
         return;
     /* Another domain doesn't repeat for ever that it has removed an environment, so the store
      * doesn't keep that either. */
-    if (def.removed && strcmp(def.home, d->me.cert.domain)
-            ? store_delete(d->store, STORE_RECORD, key)
-            : store_put(d->store, STORE_RECORD, key, r.bytes, r.len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (def.removed && strcmp(def.home, d->me.cert.domain))
+        daemon_store_delete(d, STORE_RECORD, key);
+    else
+        daemon_store_put(d, STORE_RECORD, key, r.bytes, r.len);
     take_definition(d, &def);
 }
 
@@ -655,18 +652,16 @@ void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned 
         struct env *e = envs_of_guest(d, &guests[i]);
         if (e && !guests[i].incoming &&
             !was_there(host_guests(d)->guest, host_guests(d)->n, &guests[i]))
-            daemon_event_done(d,
-                              daemon_event(d, EVENT_OF_GUEST, guests[i].name,
-                                           "guest %s of %s is on this host now, %s", guests[i].name,
-                                           e->def.name, hv_state_name(guests[i].state)));
+            daemon_tell(d, EVENT_OF_GUEST, guests[i].name, "guest %s of %s is on this host now, %s",
+                        guests[i].name, e->def.name, hv_state_name(guests[i].state));
     }
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
         if (e && !host_guests(d)->guest[i].incoming &&
             !was_there(guests, n, &host_guests(d)->guest[i]))
-            daemon_event_done(d, daemon_event(d, EVENT_OF_GUEST, host_guests(d)->guest[i].name,
-                                              "guest %s of %s is no longer on this host",
-                                              host_guests(d)->guest[i].name, e->def.name));
+            daemon_tell(d, EVENT_OF_GUEST, host_guests(d)->guest[i].name,
+                        "guest %s of %s is no longer on this host", host_guests(d)->guest[i].name,
+                        e->def.name);
     }
 }
 

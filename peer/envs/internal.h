@@ -51,7 +51,6 @@ struct stored_annex {
 };
 /* Reads the stored record, and gives it to the gossip. False: the environment has none. */
 bool envs_annex_load(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s);
-void envs_annex_keep(struct daemon *d, const struct gossip_record *r);
 void envs_annex_forget(struct daemon *d, unsigned kind, const struct env *e);
 /* Must this host sign it again? `all` as for envs_resign(). */
 bool envs_annex_outdated(struct daemon *d, unsigned kind, const struct env *e, bool all);

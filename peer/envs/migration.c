@@ -14,7 +14,7 @@ void envs_migration_came(struct daemon *d, const struct gossip_record *r)
     if (!e)
         return;
 
-    envs_annex_keep(d, r);
+    daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
     e->migration = m.is;
 }
 

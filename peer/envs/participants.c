@@ -116,9 +116,8 @@ void envs_list_came(struct daemon *d, const struct gossip_record *r)
         common = e && (!gossip_is_large(d->gossip) || envs_takes_part(e));
     }
     /* A list that is stored must not stay behind: it says what an absent host may have. */
-    if ((common || (t.n && !gossip_is_large(d->gossip)) || is_stored(d, &r->key)) &&
-        store_put(d->store, STORE_TAKES_PART, &r->key, r->bytes, r->len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if ((common || (t.n && !gossip_is_large(d->gossip)) || is_stored(d, &r->key)))
+        daemon_store_put(d, STORE_TAKES_PART, &r->key, r->bytes, r->len);
     if (common)
         envs_participants(d);
     else

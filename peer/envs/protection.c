@@ -33,7 +33,7 @@ void envs_protection_came(struct daemon *d, const struct gossip_record *r)
     struct env *e = env_protection_decode(&p, r->bytes, r->len) ? NULL : envs_by_id(d, &p.env);
     if (!e)
         return;
-    envs_annex_keep(d, r);
+    daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
     take(d, e, &p.is);
 }
 

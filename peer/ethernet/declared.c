@@ -249,10 +249,9 @@ static void tell_switch(struct declared *b, struct env *e)
     b->carry.changed = !switch_has(b->d->vswitch, &b->env);
 
     if (carries != e->lan.carries)
-        daemon_event_done(b->d,
-                          daemon_event(b->d, EVENT_OF_ATTACH, e->def.name,
-                                       "this host %s the LAN of %s to hosts that lack it",
-                                       carries ? "carries" : "no longer carries", e->def.name));
+        daemon_tell(b->d, EVENT_OF_ATTACH, e->def.name,
+                    "this host %s the LAN of %s to hosts that lack it",
+                    carries ? "carries" : "no longer carries", e->def.name);
     e->lan.carries = carries;
 }
 

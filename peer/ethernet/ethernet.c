@@ -161,7 +161,7 @@ static void said_conflict(struct daemon *d, const struct switch_effect *fx)
     if (fx->decided == SWITCH_UNDECIDED)
         daemon_warn(d, WARN_CONFLICT, "%s", line);
     else
-        daemon_event_done(d, daemon_event(d, EVENT_OF_CONFLICT, e ? e->def.name : "?", "%s", line));
+        daemon_tell(d, EVENT_OF_CONFLICT, e ? e->def.name : "?", "%s", line);
 }
 
 /* Clears the warning when no conflict is undecided any more. */
@@ -197,8 +197,7 @@ static void keep_transfer(struct daemon *d, const struct switch_effect *fx)
     b[have] = (uint8_t)(fx->len >> 8);
     b[have + 1] = (uint8_t)fx->len;
     memcpy(b + have + 2, fx->data, fx->len);
-    if (store_put(d->store, STORE_TRANSFERS, &fx->peer, b, have + 2 + fx->len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_TRANSFERS, &fx->peer, b, have + 2 + fx->len);
 }
 
 /* This host has signed that a guest migrated away, and doesn't know it any more: its store was

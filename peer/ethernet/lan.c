@@ -176,11 +176,9 @@ static void keep(struct lan *l)
 {
     struct kept_lan k = {.rank = l->rank, .spare = l->spare};
     uint8_t b[64];
-    size_t len;
     snprintf(k.iface, sizeof k.iface, "%s", l->iface);
-    if (codec_encode_len(&kept_codec, &k, b, sizeof b, &len) ||
-        store_put(l->d->store, STORE_ATTACHED, &l->env, b, len))
-        daemon_warn(l->d, WARN_STORE, "%s", store_error(l->d->store));
+    daemon_store_put(l->d, STORE_ATTACHED, &l->env, b,
+                     codec_encode_fitting(&kept_codec, &k, b, sizeof b));
 }
 
 static void on_joined(void *arg, int err, const char *detail)
@@ -205,8 +203,8 @@ static void on_joined(void *arg, int err, const char *detail)
     l->announces = ANNOUNCES;
     l->announce_at = 0;
     take_part(d, &l->env, true);
-    daemon_event_done(d, daemon_event(d, EVENT_OF_ATTACH, env_name(d, &l->env),
-                                      "%s is attached to %s", l->iface, env_name(d, &l->env)));
+    daemon_tell(d, EVENT_OF_ATTACH, env_name(d, &l->env), "%s is attached to %s", l->iface,
+                env_name(d, &l->env));
     write_answer(l);
 }
 
@@ -281,8 +279,7 @@ static void heard(struct lan *l, const struct attach_beacon *b)
                  env_name(l->d, &l->env), who);
     snprintf(l->problem, sizeof l->problem, "%.159s", text);
     ask_bridge(l, false);
-    daemon_event_done(l->d,
-                      daemon_event(l->d, EVENT_OF_ATTACH, env_name(l->d, &l->env), "%s", text));
+    daemon_tell(l->d, EVENT_OF_ATTACH, env_name(l->d, &l->env), "%s", text);
 }
 
 static void on_frame(void *arg, const struct attach_beacon *b, const uint8_t *frame)
@@ -514,8 +511,8 @@ void ethernet_do_env_detach(struct daemon *d, struct rpc_call *call)
     rpc_end(call);
     (void)store_delete(d->store, STORE_ATTACHED, &e->def.id);
     (void)part(l);
-    daemon_event_done(d, daemon_event(d, EVENT_OF_ATTACH, e->def.name,
-                                      "%s is no longer attached to %s", l->iface, e->def.name));
+    daemon_tell(d, EVENT_OF_ATTACH, e->def.name, "%s is no longer attached to %s", l->iface,
+                e->def.name);
     end_lan(l);
 }
 

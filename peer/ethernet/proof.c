@@ -72,9 +72,8 @@ static void take_answer(struct declared *b, struct env *e, const struct vi_id *h
 
     if (e->lan.proved || is_taken(d, e) || envs_bridge_set(d, e, b->is.name, true))
         return;
-    daemon_event_done(d, daemon_event(d, EVENT_OF_ATTACH, e->def.name,
-                                      "%s is the LAN of %s: %s has answered there", b->is.name,
-                                      e->def.name, net_member_name(d, host)));
+    daemon_tell(d, EVENT_OF_ATTACH, e->def.name, "%s is the LAN of %s: %s has answered there",
+                b->is.name, e->def.name, net_member_name(d, host));
 }
 
 static bool is_for_us(const struct declared *b, const struct attach_beacon *f)

@@ -399,8 +399,8 @@ static void take_view(struct daemon *d, const uint8_t *bytes, size_t len)
     f->viewed = true;
     f->view = v;
     federation_domain_key(&key, v.summary.domain);
-    if (other && store_put(d->store, STORE_FEDERATION_VIEW, &key, bytes, len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (other)
+        daemon_store_put(d, STORE_FEDERATION_VIEW, &key, bytes, len);
     if (other)
         represent_seeds(d);
 }

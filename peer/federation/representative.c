@@ -118,8 +118,8 @@ static void begin(struct daemon *d)
     if (!f->gossip)
         return;
     f->publish_at = f->view_at = 0;
-    daemon_event_done(d, daemon_event(d, EVENT_OF_FEDERATION, d->me.cert.domain,
-                                      "this host represents %s from now on", d->me.cert.domain));
+    daemon_tell(d, EVENT_OF_FEDERATION, d->me.cert.domain, "this host represents %s from now on",
+                d->me.cert.domain);
     represent_seeds(d);
 }
 
@@ -132,9 +132,8 @@ static void end(struct daemon *d)
     carry_out(d);
     gossip_free(d->federation->gossip);
     d->federation->gossip = NULL;
-    daemon_event_done(d,
-                      daemon_event(d, EVENT_OF_FEDERATION, d->me.cert.domain,
-                                   "this host does not represent %s any more", d->me.cert.domain));
+    daemon_tell(d, EVENT_OF_FEDERATION, d->me.cert.domain,
+                "this host does not represent %s any more", d->me.cert.domain);
 }
 
 static void seed_at(struct daemon *d, const struct seed *s, const struct mesh_addr *a)
@@ -412,11 +411,10 @@ static void member_changed(struct daemon *d, const struct gossip_effect *fx)
     else if (fx->change == GOSSIP_DOWN || fx->change == GOSSIP_GOODBYE)
         represent_seeds(d);
     if (fx->change == GOSSIP_UP)
-        daemon_event_done(d, daemon_event(d, EVENT_OF_FEDERATION, c.domain, "%s represents %s",
-                                          c.host, c.domain));
+        daemon_tell(d, EVENT_OF_FEDERATION, c.domain, "%s represents %s", c.host, c.domain);
     else if (fx->change == GOSSIP_DOWN)
-        daemon_event_done(d, daemon_event(d, EVENT_OF_FEDERATION, c.domain,
-                                          "%s, which represented %s, is dead", c.host, c.domain));
+        daemon_tell(d, EVENT_OF_FEDERATION, c.domain, "%s, which represented %s, is dead", c.host,
+                    c.domain);
     d->federation->view_at = 0;
 }
 

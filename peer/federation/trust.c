@@ -101,9 +101,7 @@ static void keep_statement(struct daemon *d, const uint8_t *bytes, size_t len)
                "some of them when it starts again");
         return;
     }
-    if (store_put(d->store, STORE_FEDERATION_KEYS, &key, bytes, len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    else
+    if (!daemon_store_put(d, STORE_FEDERATION_KEYS, &key, bytes, len))
         d->federation->statements++;
 }
 
@@ -265,8 +263,7 @@ void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len)
     federation_domain_key(&key, t.with.domain);
     if (outdated(d, &key, t.version))
         return;
-    if (store_put(d->store, STORE_FEDERATION, &key, bytes, len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_FEDERATION, &key, bytes, len);
     /* A new authority cuts the old domain off, unless it is the old one's known successor. */
     if (was && (t.withdrawn || (memcmp(f->trust.with.authority, t.with.authority, CERT_KEY) &&
                                 !trust_has(d->keyring->trust, t.with.domain, t.with.authority))))
@@ -282,12 +279,10 @@ void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len)
     if (was && t.withdrawn)
         daemon_warn(d, WARN_FEDERATION, NULL);
     if (was == t.withdrawn)
-        daemon_event_done(
-            d, daemon_event(d, EVENT_OF_FEDERATION, t.with.domain,
-                            t.withdrawn
-                                ? "no longer federated with %s"
+        daemon_tell(d, EVENT_OF_FEDERATION, t.with.domain,
+                    t.withdrawn ? "no longer federated with %s"
                                 : "%s is trusted; they are federated once it trusts this domain",
-                            t.with.domain));
+                    t.with.domain);
     if (!t.withdrawn)
         represent_seeds(d);
 }

@@ -51,8 +51,7 @@ static void store(struct daemon *d, const struct vi_id *guest, const char *text,
     if (!text[0] || (guests_file_stored(d, guest, before) && (!replaces || !strcmp(before, text))))
         return;
 
-    if (store_put(d->store, STORE_GUEST_FILE, guest, text, strlen(text)))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_GUEST_FILE, guest, text, strlen(text));
 }
 
 void guests_file_forget(struct daemon *d, const struct vi_id *guest)

@@ -27,13 +27,7 @@ static int save(void *arg, enum guest_row row, const struct vi_id *key, const ui
 
 static int forget(void *arg, enum guest_row row, const struct vi_id *key)
 {
-    struct daemon *d = arg;
-    int err = store_delete(d->store, kind_of[row], key);
-    if (!err || err == VI_ENOTFOUND)
-        return 0;
-
-    daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    return err;
+    return daemon_store_delete(arg, kind_of[row], key);
 }
 
 static void facts(void *arg, const struct guest_record *g, struct run_facts *out)
@@ -123,8 +117,7 @@ void guests_load(struct daemon *d)
     /* If there were too many, this host's own guests have their places first. */
     static const enum guest_row order[GUEST_ROWS] = {ROW_MADE, ROW_MIGRATED, ROW_OWNER};
     for (unsigned i = 0; i < GUEST_ROWS; i++)
-        if (store_each(d->store, kind_of[order[i]], load_row, &(struct loading){d, order[i]}))
-            daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+        daemon_store_each(d, kind_of[order[i]], load_row, &(struct loading){d, order[i]});
 }
 
 void guests_boot(struct daemon *d)

@@ -82,10 +82,10 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
 
     if (err) {
         const struct env *e = envs_by_id(d, &offered->env);
-        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, e ? e->def.name : NULL,
-                                          "%.64s has arrived, but its record can't be written: it "
-                                          "won't be started after a reboot of this host",
-                                          desc->name));
+        daemon_tell(d, EVENT_OF_ENV, e ? e->def.name : NULL,
+                    "%.64s has arrived, but its record can't be written: it "
+                    "won't be started after a reboot of this host",
+                    desc->name);
     }
     return err;
 }

@@ -32,8 +32,7 @@ static void keep(struct daemon *d)
 {
     uint8_t b[AGES_RECORD_MAX];
     size_t len = ages_encode(&d->host->ages, &d->host->machine.boot_id, b);
-    if (store_put(d->store, STORE_AGES, &only_key, b, len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_AGES, &only_key, b, len);
 }
 
 void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n)

@@ -35,9 +35,8 @@ static const struct codec copy_codec = CODEC(host_copy, CODEC_UNBOUNDED, F_TUPLE
 static void keep(struct daemon *d, const struct host_copy *c)
 {
     uint8_t b[3 * (VI_ID_SIZE + 2) + 8 + HOST_COPY_NAME + 8];
-    if (store_put(d->store, STORE_COPY, &c->guest, b,
-                  codec_encode_fitting(&copy_codec, c, b, sizeof b)))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_COPY, &c->guest, b,
+                     codec_encode_fitting(&copy_codec, c, b, sizeof b));
 }
 
 bool host_copy_set(struct daemon *d, const struct host_copy *is)
@@ -57,11 +56,11 @@ bool host_copy_set(struct daemon *d, const struct host_copy *is)
 void host_copy_forget(struct daemon *d, const struct vi_id *guest)
 {
     struct host_copy *c = host_copy(d, guest);
-    int err = c ? store_delete(d->store, STORE_COPY, guest) : 0;
-    if (c)
-        memset(c, 0, sizeof *c);
-    if (err && err != VI_ENOTFOUND)
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (!c)
+        return;
+
+    daemon_store_delete(d, STORE_COPY, guest);
+    memset(c, 0, sizeof *c);
 }
 
 static bool stored(void *arg, const struct vi_id *key, const void *value, size_t len)

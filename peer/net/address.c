@@ -243,8 +243,7 @@ void net_gossip_address(struct daemon *d, vi_time now)
     net_find_address(d, NULL);
     if (mesh_addr_equal(&before, &d->net->own_addr))
         return;
-    daemon_event_done(d, daemon_event(d, EVENT_OF_ADDRESS, d->me.name, "this host is at %s now",
-                                      d->net->address));
+    daemon_tell(d, EVENT_OF_ADDRESS, d->me.name, "this host is at %s now", d->net->address);
     net_home_moved(d);
     d->net->next_reach = 0; /* the former one is among the others now */
     net_gossip_encode_addr(&a, &d->net->own_addr);

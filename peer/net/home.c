@@ -53,9 +53,7 @@ static void read_home(struct daemon *d, struct home *h)
 static void write_home(struct daemon *d, const struct home *h)
 {
     uint8_t b[256];
-    if (store_put(d->store, STORE_HOME, &h->key, b,
-                  codec_encode_fitting(&home_codec, h, b, sizeof b)))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_HOME, &h->key, b, codec_encode_fitting(&home_codec, h, b, sizeof b));
 }
 
 /* The system's name up to its first dot; "" if it has none yet. */
@@ -76,9 +74,8 @@ static void find_name(struct daemon *d, struct home *h)
     if (!h->name[0])
         memcpy(h->name, d->me.cert.host, sizeof h->name);
     else if (now[0] && !strcmp(h->system, h->name) && strcmp(now, h->name) != 0) {
-        daemon_event_done(d, daemon_event(d, EVENT_OF_NAME, now,
-                                          "%s is called %s now, because the system's name changed",
-                                          h->name, now));
+        daemon_tell(d, EVENT_OF_NAME, now, "%s is called %s now, because the system's name changed",
+                    h->name, now);
         memcpy(h->name, now, sizeof h->name);
     }
     if (now[0])

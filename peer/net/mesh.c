@@ -84,9 +84,8 @@ static void on_admission(void *arg, const struct mesh_effect *fx)
     ev.admission_reply.len = len;
     mesh_step(mesh_io_core(d->mesh), daemon_now(), &ev);
     if (admitted[0])
-        daemon_event_done(d, daemon_event(d, EVENT_OF_ADMITTED, admitted,
-                                          "%s at %s was admitted to the domain", admitted,
-                                          mesh_addr_format(&fx->addr, text)));
+        daemon_tell(d, EVENT_OF_ADMITTED, admitted, "%s at %s was admitted to the domain", admitted,
+                    mesh_addr_format(&fx->addr, text));
 }
 
 static void calls_send(void *arg, const struct vi_id *peer, const uint8_t *data, size_t len)

@@ -136,9 +136,9 @@ static void fall_silent(struct daemon *d)
     mesh_io_mute(d->mesh);
     for (size_t pos = 0; mesh_peer_next(mesh_io_core(d->mesh), &pos, &p); pos = 0)
         mesh_io_forget(d->mesh, &p.id);
-    daemon_event_done(d, daemon_event(d, EVENT_OF_COPY, d->me.name,
-                                      "this host is a copy of %s at %s, and is silent from now on",
-                                      d->me.name, mesh_addr_format(&x->original, at)));
+    daemon_tell(d, EVENT_OF_COPY, d->me.name,
+                "this host is a copy of %s at %s, and is silent from now on", d->me.name,
+                mesh_addr_format(&x->original, at));
 }
 
 static void judge(struct daemon *d)
@@ -290,10 +290,9 @@ void net_twins_turn(struct daemon *d, vi_time now)
     if (x->repair_at && now >= x->repair_at && !d->stopping) {
         /* Other hosts may have heard greater numbers from the copy. */
         daemon_keep_number(d, "switch-counter", vi_clock_wall() + COUNTER_UP);
-        daemon_event_done(d,
-                          daemon_event(d, EVENT_OF_COPY, d->me.name,
-                                       "a copy of this host has spoken in its name: this process "
-                                       "starts again, so that all hear the original"));
+        daemon_tell(d, EVENT_OF_COPY, d->me.name,
+                    "a copy of this host has spoken in its name: this process "
+                    "starts again, so that all hear the original");
         start_again(d);
         x->repair_at = 0;
     }

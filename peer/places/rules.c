@@ -59,8 +59,7 @@ void places_rules_record(struct daemon *d, unsigned kind, const struct vi_id *ke
     e = envs_by_id(d, &page.env);
     if (!e)
         return;
-    if (store_put(d->store, STORE_RECORD, key, r.bytes, r.len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_RECORD, key, r.bytes, r.len);
     places_rules_reload(d, e);
 }
 
@@ -90,8 +89,7 @@ void places_rules_forget(struct daemon *d, const struct vi_id *env)
     for (unsigned i = 0; i < ENV_PAGES; i++) {
         struct vi_id key;
         env_rules_key(&key, env, i);
-        if (store_delete(d->store, STORE_RECORD, &key))
-            daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+        daemon_store_delete(d, STORE_RECORD, &key);
     }
 }
 
@@ -296,8 +294,7 @@ static int publish(struct daemon *d, struct env *e, struct env_rules *page, char
     err = net_gossip_record(d, ENV_RECORD_RULES, &key, &d->me.id, page->version, b, (size_t)n);
     if (err)
         return vi_fail(err, why, cap, "the rules can't be published: %s", vi_strerror(err));
-    if (store_put(d->store, STORE_RECORD, &key, b, (size_t)n))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_RECORD, &key, b, (size_t)n);
     places_rules_reload(d, e);
     return 0;
 }

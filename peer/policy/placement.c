@@ -51,8 +51,7 @@ void policy_placement_evaluated(struct daemon *d, vi_time now)
         look_at_others(d, now);
     }
     if (is_empty && !d->orders->said_empty)
-        daemon_event_done(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
-                                          "this host is empty: it can be switched off"));
+        daemon_tell(d, EVENT_OF_MODE, d->me.name, "this host is empty: it can be switched off");
     d->orders->said_empty = is_empty;
 }
 

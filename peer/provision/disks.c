@@ -347,8 +347,7 @@ static bool one_left(void *arg, const struct vi_id *key, const void *value, size
 
 void provision_disk_load(struct daemon *d)
 {
-    if (store_each(d->store, STORE_LEFT_DISK, one_left, d))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_each(d, STORE_LEFT_DISK, one_left, d);
 }
 
 void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,

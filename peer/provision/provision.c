@@ -34,13 +34,7 @@ static int save(void *arg, enum provision_record kind, const struct vi_id *key, 
 
 static int forget(void *arg, enum provision_record kind, const struct vi_id *key)
 {
-    struct daemon *d = arg;
-    int err = store_delete(d->store, store_kind_of(kind), key);
-    if (err == VI_ENOTFOUND)
-        err = 0;
-    if (err)
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
-    return err;
+    return daemon_store_delete(arg, store_kind_of(kind), key);
 }
 
 void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *out)
@@ -257,11 +251,9 @@ static bool one_record(void *arg, const struct vi_id *key, const void *value, si
 void provision_resume(struct daemon *d)
 {
     struct loading guests = {d, PROVISION_RECORD_GUEST}, jobs = {d, PROVISION_RECORD_JOB};
-    if (store_each(d->store, STORE_KEPT, one_record, &guests) ||
-        store_each(d->store, STORE_MAKING, one_record, &jobs)) {
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (daemon_store_each(d, STORE_KEPT, one_record, &guests) ||
+        daemon_store_each(d, STORE_MAKING, one_record, &jobs))
         return;
-    }
     provision_disk_load(d);
     provision_loaded(d->provision->core, daemon_now());
 }
@@ -476,9 +468,8 @@ static void over(struct daemon *d, const struct provision_effect *fx)
     struct provision_job_view v;
     bool known = provision_find_job(d->provision->core, &fx->id, &v);
     if (fx->job != PROVISION_LOOK)
-        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, name, "%s: %s%s%s", name,
-                                          (fx->err ? failed : done)[fx->job], fx->err ? ": " : "",
-                                          fx->err ? fx->text : ""));
+        daemon_tell(d, EVENT_OF_ENV, name, "%s: %s%s%s", name, (fx->err ? failed : done)[fx->job],
+                    fx->err ? ": " : "", fx->err ? fx->text : "");
     if (fx->job == PROVISION_REMOVE && !fx->err && known && !v.part)
         close_env(d, fx, v.n ? CLOSE_MOST : CLOSE_SOON);
     else if (fx->job == PROVISION_MAKE && fx->err && fx->fresh)

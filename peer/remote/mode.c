@@ -65,8 +65,7 @@ void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key
         mode_record_read(&r, g.bytes, g.len) || r.version <= d->remote->mode_version)
         return;
 
-    if (store_put(d->store, STORE_DOMAIN_MODE, &the_key, g.bytes, g.len))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_put(d, STORE_DOMAIN_MODE, &the_key, g.bytes, g.len);
     apply(d, &r);
     daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
                                    "mode is now %s, as %s has set it for the domain%s", d->cfg.mode,

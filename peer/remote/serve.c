@@ -60,9 +60,8 @@ static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, bool o
     }
 
     if (e->changes)
-        daemon_event_done(d,
-                          daemon_event(d, EVENT_OF_MEMBER, net_member_name(d, from),
-                                       "%s orders `%s` here", net_member_name(d, from), e->name));
+        daemon_tell(d, EVENT_OF_MEMBER, net_member_name(d, from), "%s orders `%s` here",
+                    net_member_name(d, from), e->name);
     rpc_run(e, d, q->params, q->n_params, on_result, o);
     return o;
 }

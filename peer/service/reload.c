@@ -65,9 +65,9 @@ static void say(struct daemon *d, const struct changes *c)
                                        "the configuration was read again, and is in force for %s",
                                        list(c->applied, c->n_applied, names, sizeof names)));
     else
-        daemon_event_done(d, daemon_event(d, EVENT_OF_CONFIG, d->me.name,
-                                          "the configuration was read again: nothing that can "
-                                          "change while the peer runs has changed"));
+        daemon_tell(d, EVENT_OF_CONFIG, d->me.name,
+                    "the configuration was read again: nothing that can "
+                    "change while the peer runs has changed");
     if (c->n_waiting)
         daemon_warn(d, WARN_RESTART,
                     "the configuration has new values that count from the next restart "

@@ -63,19 +63,16 @@ void sleep_record(struct daemon *d, unsigned kind, const struct vi_id *key)
 {
     struct gossip_record g;
     struct sleep_record r;
-    int err = 0;
 
     if (kind != SLEEP_RECORD_NOTE || !gossip_record_get(d->gossip, SLEEP_RECORD_NOTE, key, &g) ||
         sleep_record_decode(&r, g.bytes, g.len))
         return;
 
     if (r.note.state == SLEEP_ASLEEP && !vi_id_equal(key, &d->me.id))
-        err = store_put(d->store, STORE_SLEEPER, key, g.bytes, g.len);
+        daemon_store_put(d, STORE_SLEEPER, key, g.bytes, g.len);
     else if (sleep_announced(d, key))
-        err = store_delete(d->store, STORE_SLEEPER, key);
+        daemon_store_delete(d, STORE_SLEEPER, key);
 
-    if (err)
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
     tell_core(d, SLEEP_EV_NOTE, key, &r.note);
 }
 
@@ -98,8 +95,8 @@ void sleep_load(struct daemon *d)
 
 void sleep_forget(struct daemon *d, const struct vi_id *host)
 {
-    if (sleep_announced(d, host) && store_delete(d->store, STORE_SLEEPER, host))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    if (sleep_announced(d, host))
+        daemon_store_delete(d, STORE_SLEEPER, host);
     tell_core(d, SLEEP_EV_FORGET, host, NULL);
 }
 
