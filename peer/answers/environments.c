@@ -19,10 +19,7 @@ void answers_do_env_list(struct daemon *d, struct rpc_call *call)
 {
     char bridge[ENV_BRIDGE_MAX];
     struct vi_writer *w = rpc_begin_array(call);
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        if (!e->used)
-            continue;
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         vi_open_map(w);
         put_text(w, "name", e->def.name);
         put_id(w, "id", &e->def.id);

@@ -33,20 +33,12 @@ static struct question *asks(struct rpc_call *call, const struct vi_id *id, cons
     return q;
 }
 
-bool answers_env_has(const struct env *e, const struct vi_id *host)
-{
-    for (unsigned i = 0; i < e->n_participants; i++)
-        if (vi_id_equal(&e->participants[i], host))
-            return true;
-    return false;
-}
-
 static bool takes_part(void *arg, struct daemon *d, const struct vi_id *id, const char *name)
 {
     const struct question *q = arg;
     const struct env *e = envs_by_id(d, &q->id);
     (void)name;
-    return e && answers_env_has(e, id);
+    return e && envs_has_host(e, id);
 }
 
 /* Asks one host, or those that matter to the question, and frees the question if that fails. */

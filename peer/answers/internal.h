@@ -32,8 +32,6 @@ void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const str
 void answers_history_latest(struct daemon *d, struct vi_writer *w);
 
 /* host_and_env.c */
-/* Does another host take part in the environment? */
-bool answers_env_has(const struct env *e, const struct vi_id *host);
 void answers_explain_host(struct daemon *d, struct rpc_call *call, const char *name);
 void answers_explain_env(struct daemon *d, struct rpc_call *call, const struct env *e);
 /* Looks for a guest that isn't on this host, and answers where it is. */

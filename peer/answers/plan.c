@@ -206,7 +206,7 @@ static bool is_about(void *arg, struct daemon *d, const struct vi_id *id, const 
     for (unsigned i = 0; i < q->n_without; i++)
         if (!strcmp(q->without[i], name))
             return true;
-    return (!strncmp(guest, name, n) && guest[n] == '/') || (e && answers_env_has(e, id));
+    return (!strncmp(guest, name, n) && guest[n] == '/') || (e && envs_has_host(e, id));
 }
 
 /* ---- the answer ---- */

@@ -167,12 +167,10 @@ static const struct gather_kind survey_gathering = {.method = CALL_PROTECTION,
 
 static bool takes_part(const struct protection_survey *s, const struct vi_id *host)
 {
-    for (unsigned i = 0; i < envs_places(s->d); i++) {
-        const struct env *e = envs_at(s->d, i);
+    for (const struct env *e = envs_first(s->d); e; e = envs_next(s->d, e))
         if ((vi_id_is_zero(&s->env) ? e->protection.on : vi_id_equal(&e->def.id, &s->env)) &&
-            answers_env_has(e, host))
+            envs_has_host(e, host))
             return true;
-    }
     return false;
 }
 
@@ -181,8 +179,7 @@ static void choose_hosts(struct protection_survey *s, unsigned most)
     struct gossip_member m;
     unsigned others = 0;
     for (size_t pos = 0; s->n_hosts < most && gossip_member_next(s->d->gossip, &pos, &m);) {
-        if ((m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT) ||
-            (!vi_id_is_zero(&s->only) && !vi_id_equal(&s->only, &m.id)))
+        if (!member_may_live(&m) || (!vi_id_is_zero(&s->only) && !vi_id_equal(&s->only, &m.id)))
             continue;
         if (takes_part(s, &m.id) || others++ < OTHERS_MOST)
             s->host[s->n_hosts++] = (struct protection_host){.id = m.id};

@@ -111,9 +111,7 @@ static void add_witnessed(struct daemon *d, struct protection_page *p,
         struct protection_guest g = {.source = PROTECTION_WITNESSED,
                                      .host = e->owner.host,
                                      .is = {.guest = e->guest, .env = e->env}};
-        struct gossip_member m;
-        if (keyring_revoked(d->keyring, &g.host) ||
-            (gossip_member_find(d->gossip, &g.host, &m) && m.state == GOSSIP_ALIVE))
+        if (keyring_revoked(d->keyring, &g.host) || net_is_alive(d, &g.host))
             continue;
         for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
             if (!vi_id_is_zero(&e->standby[i].host))

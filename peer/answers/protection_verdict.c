@@ -35,7 +35,7 @@ static void sort_host(const struct protection_survey *s, const struct env *e,
                       const struct protection_host *h, struct hosts *out)
 {
     bool owns = false, no_room = false;
-    bool part = vi_id_equal(&h->id, &s->d->me.id) ? envs_takes_part(e) : answers_env_has(e, &h->id);
+    bool part = vi_id_equal(&h->id, &s->d->me.id) ? envs_takes_part(e) : envs_has_host(e, &h->id);
     for (unsigned i = 0; i < s->n_guests; i++)
         if (vi_id_equal(&s->guest[i].is.env, &e->def.id) &&
             vi_id_equal(&s->guest[i].host, &h->id)) {

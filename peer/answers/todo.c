@@ -3,7 +3,6 @@
 #include "peer/answers/internal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
@@ -79,9 +78,8 @@ static unsigned of_guests(struct daemon *d, struct vi_writer *w)
 static unsigned of_envs(struct daemon *d, struct vi_writer *w)
 {
     unsigned n = 0;
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        const struct envmove_note *last = e->used ? envmove_last_note(d, &e->def.id) : NULL;
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        const struct envmove_note *last = envmove_last_note(d, &e->def.id);
         char command[DAEMON_COMMAND];
         if (!last || !last->would[0] || daemon_now() - last->at > ENV_MEANT)
             continue;

@@ -285,8 +285,7 @@ static bool name_taken(struct daemon *d, const struct vi_id *peer, const char *h
     struct gossip_member m;
     size_t pos = 0;
     while (gossip_member_next(d->gossip, &pos, &m))
-        if ((m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT) && !strcmp(m.name, host) &&
-            !vi_id_equal(&m.id, peer))
+        if (member_may_live(&m) && !strcmp(m.name, host) && !vi_id_equal(&m.id, peer))
             return true;
     return false;
 }
@@ -333,11 +332,10 @@ const char *authority_issuer(struct daemon *d, bool delegated, const struct cert
     struct vi_id id;
     struct cert c;
     static char name[CERT_NAME_MAX + 1];
-    struct gossip_member m;
     if (!delegated)
         return "the authority";
     cert_peer_id(&id, by->issuer);
-    if (!(d->gossip && gossip_member_find(d->gossip, &id, &m)) && kept_cert(d, &id, &c)) {
+    if (!(d->gossip && net_is_listed(d, &id)) && kept_cert(d, &id, &c)) {
         memcpy(name, c.host, sizeof name);
         return name;
     }

@@ -458,7 +458,6 @@ static bool count_behind(void *arg, const struct vi_id *peer, const void *value,
 {
     struct behind *x = arg;
     const uint8_t *b = value;
-    struct gossip_member m;
     struct cert c;
     if (len < 2 || b[0] > GOSSIP_ADDR_MAX || len < 1U + b[0] ||
         cert_decode(&c, b + 1 + b[0], len - 1 - b[0]) || strcmp(c.domain, x->d->me.cert.domain) ||
@@ -467,7 +466,7 @@ static bool count_behind(void *arg, const struct vi_id *peer, const void *value,
     if (x->n++ < 5 && x->used < sizeof x->names)
         x->used += (size_t)snprintf(
             x->names + x->used, sizeof x->names - x->used, "%s%.40s", x->n > 1 ? ", " : "",
-            gossip_member_find(x->d->gossip, peer, &m) ? net_member_name(x->d, peer) : c.host);
+            net_is_listed(x->d, peer) ? net_member_name(x->d, peer) : c.host);
     return true;
 }
 

@@ -202,8 +202,7 @@ static bool candidate(struct daemon *d, unsigned n, struct vi_id *peer)
     size_t pos = 0;
     while (gossip_member_next(d->gossip, &pos, &m)) {
         const struct delegation *e;
-        if (m.self || (m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT) ||
-            !(keyring_caps(d->keyring, m.key, wall) & CERT_RENEW))
+        if (m.self || !member_may_live(&m) || !(keyring_caps(d->keyring, m.key, wall) & CERT_RENEW))
             continue;
         e = keyring_delegation(d->keyring, m.key);
         if (newest && !is_newest(d, &e->authority))

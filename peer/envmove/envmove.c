@@ -34,9 +34,8 @@ static const struct federation_domain *domain_of(struct daemon *d, const struct 
 static enum envmove_kin kin(void *arg, const struct vi_id *peer, struct vi_id *domain)
 {
     struct daemon *d = arg;
-    struct gossip_member m;
     struct cert c;
-    if (gossip_member_find(d->gossip, peer, &m))
+    if (net_is_listed(d, peer))
         return ENVMOVE_OWN;
     if (!net_foreign(d, peer, &c) || !federation_find(d, c.domain))
         return ENVMOVE_STRANGER;
@@ -87,17 +86,13 @@ static bool allows(void *arg, const struct vi_id *id, const struct vi_id *domain
  * at first, as their guests count against the home domain's limits. */
 static bool takes_in(struct daemon *d, const struct vi_id *peer, const struct vi_id *home)
 {
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         struct vi_id key;
-        if (!home || !e->used || !strcmp(e->def.home, d->me.cert.domain))
+        if (!home || !strcmp(e->def.home, d->me.cert.domain))
             continue;
         federation_domain_key(&key, e->def.home);
-        if (!vi_id_equal(&key, home))
-            continue;
-        for (unsigned k = 0; k < e->n_participants; k++)
-            if (vi_id_equal(&e->participants[k], peer))
-                return true;
+        if (vi_id_equal(&key, home) && envs_has_host(e, peer))
+            return true;
     }
     return false;
 }
@@ -107,14 +102,13 @@ static unsigned by_summary(struct daemon *d, const struct vi_id *home, struct vi
 {
     static struct survey_host all[POLICY_PEERS];
     struct gossip_summary s;
-    struct gossip_member m;
     unsigned n = 0;
     struct gossip_round round;
     vi_time now = daemon_now();
     gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
     while (n < POLICY_PEERS && gossip_summary_drawn(d->gossip, now, &round, &s)) {
         if (vi_id_equal(&s.id, &d->me.id) || policy_summary_decode(&all[n].load, s.bytes, s.len) ||
-            !gossip_member_find(d->gossip, &s.id, &m) || m.state != GOSSIP_ALIVE)
+            !net_is_alive(d, &s.id))
             continue;
         all[n].id = s.id;
         all[n++].foreign = takes_in(d, &s.id, home);
@@ -127,11 +121,10 @@ static unsigned hosts(void *arg, const struct vi_id *env_id, const struct vi_id 
 {
     struct daemon *d = arg;
     const struct env *e = env_id ? envs_by_id(d, env_id) : NULL;
-    struct gossip_member m;
     unsigned k = e ? 0 : by_summary(d, home, out, most - 1);
     for (unsigned i = 0; e && i < e->n_participants && k < most - 1; i++)
-        if (gossip_member_find(d->gossip, &e->participants[i], &m) && m.state == GOSSIP_ALIVE)
-            out[k++] = m.id;
+        if (net_is_alive(d, &e->participants[i]))
+            out[k++] = e->participants[i];
     out[k++] = d->me.id;
     return k;
 }

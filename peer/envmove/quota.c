@@ -303,8 +303,7 @@ static void add_host(struct round *r, const struct vi_id *host)
     for (unsigned i = 0; i < r->n; i++)
         if (vi_id_equal(&r->hosts[i], host))
             return;
-    if (!gossip_member_find(r->d->gossip, host, &m) || m.self ||
-        (m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT))
+    if (!gossip_member_find(r->d->gossip, host, &m) || m.self || !member_may_live(&m))
         return;
     if (r->n < HOSTS_MOST)
         r->hosts[r->n++] = *host;
@@ -322,12 +321,9 @@ static void begin_round(struct daemon *d, const struct federation_domain *f)
     snprintf(r->domain, sizeof r->domain, "%s", f->trust.with.domain);
     federation_domain_key(&r->home, r->domain);
 
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        for (unsigned k = 0; e->used && !strcmp(e->def.home, r->domain) && k < e->n_participants;
-             k++)
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        for (unsigned k = 0; !strcmp(e->def.home, r->domain) && k < e->n_participants; k++)
             add_host(r, &e->participants[k]);
-    }
     d->envmove->quotas->asking++;
     gather_begin(r, r->n);
 }

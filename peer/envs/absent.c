@@ -19,19 +19,16 @@ struct search {
 
 void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
 {
-    struct gossip_member m;
     struct cert c;
-    bool kept = !gossip_member_find(d->gossip, host, &m) && d->keyring->kept(d, host, &c);
+    bool kept = !net_is_listed(d, host) && d->keyring->kept(d, host, &c);
     snprintf(out, CERT_NAME_MAX + 1, "%s", kept ? c.host : net_member_name(d, host));
 }
 
 static bool is_absent(struct daemon *d, const struct vi_id *host)
 {
-    struct gossip_member m;
     if (vi_id_equal(host, &d->me.id) || keyring_revoked(d->keyring, host))
         return false;
-    return !gossip_member_find(d->gossip, host, &m) ||
-           (m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT);
+    return !net_may_live(d, host);
 }
 
 static bool has_tag(const struct env_takes_part *t, const uint8_t tag[ENV_TAG_SIZE])
@@ -50,10 +47,9 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
         return;
 
     envs_absent_name(s->d, &h.id, h.name);
-    for (unsigned i = 0; i < envs_places(s->d); i++) {
-        const struct env *e = envs_at(s->d, i);
+    for (const struct env *e = envs_first(s->d); e; e = envs_next(s->d, e)) {
         uint8_t none[ENV_TAG_SIZE];
-        if (!e->used || !has_tag(t, e->def.id.b))
+        if (!has_tag(t, e->def.id.b))
             continue;
         envs_tag_none_made(e, none);
         h.made = !has_tag(t, none);

@@ -78,12 +78,9 @@ bool envs_bridge_allowed(const struct daemon *d, const char *bridge)
 struct env *envs_by_declared(struct daemon *d, const char *bridge)
 {
     struct env *found = NULL;
-    for (unsigned i = 0; bridge[0] && i < envs_places(d); i++) {
-        struct env *e = envs_at(d, i);
-        if (e->used && !e->removed && !strcmp(e->lan.bridge, bridge) &&
-            (!found || comes_first(e, found)))
+    for (struct env *e = envs_first(d); bridge[0] && e; e = envs_next(d, e))
+        if (!e->removed && !strcmp(e->lan.bridge, bridge) && (!found || comes_first(e, found)))
             found = e;
-    }
     return found && envs_bridge_allowed(d, bridge) ? found : NULL;
 }
 

@@ -23,9 +23,9 @@
 
 struct env *envs_by_id(struct daemon *d, const struct vi_id *id)
 {
-    for (unsigned i = 0; i < envs_places(d); i++)
-        if (envs_at(d, i)->used && vi_id_equal(&envs_at(d, i)->def.id, id))
-            return envs_at(d, i);
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (vi_id_equal(&e->def.id, id))
+            return e;
     return NULL;
 }
 
@@ -34,9 +34,9 @@ struct env *envs_by_bridge(struct daemon *d, const char *bridge)
     uint8_t id[ENV_BRIDGE_BYTES];
     if (!env_bridge_reads(bridge, id))
         return strcmp(bridge, IFACE_NO_BRIDGE) ? envs_by_declared(d, bridge) : NULL;
-    for (unsigned i = 0; i < envs_places(d); i++)
-        if (envs_at(d, i)->used && !memcmp(envs_at(d, i)->def.id.b, id, sizeof id))
-            return envs_at(d, i);
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (!memcmp(e->def.id.b, id, sizeof id))
+            return e;
     return NULL;
 }
 
@@ -135,10 +135,9 @@ void envs_turn(struct daemon *d, vi_time now)
         try_ignored(d);
     if (d->envs->participants_due && now >= d->envs->participants_due)
         envs_participants(d);
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        struct env *e = envs_at(d, i);
-        if (e->used && e->removed && !has_guests(d, e))
-            envs_record(d, ENV_RECORD_DEFINITION, &e->def.id);
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        if (e->removed && !has_guests(d, e))
+            envs_record(d, ENV_RECORD_DEFINITION, &e->def.id); /* which may forget it */
         if (e->used && !e->open && !e->opening && e->retry_at <= now)
             open_env(d, e);
     }
@@ -235,6 +234,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         }
         d->envs->places += i == d->envs->places;
         e->used = true;
+        e->place = i;
         e->def = *def;
         envs_bridge_load(d, e);
         envs_protection_load(d, e);
@@ -390,16 +390,14 @@ void envs_resign(struct daemon *d, bool all)
     static struct env_definition def;
     char why[300] = "";
     struct cert c;
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        if (!envs_at(d, i)->used ||
-            cert_decode(&c, envs_at(d, i)->def.cert, envs_at(d, i)->def.cert_len) ||
-            strcmp(c.domain, d->me.cert.domain))
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        if (cert_decode(&c, e->def.cert, e->def.cert_len) || strcmp(c.domain, d->me.cert.domain))
             continue;
-        envs_protection_resign(d, envs_at(d, i), all);
-        envs_migration_resign(d, envs_at(d, i), all);
+        envs_protection_resign(d, e, all);
+        envs_migration_resign(d, e, all);
         if (!envs_signature_outdated(d, &c, all))
             continue;
-        def = envs_at(d, i)->def;
+        def = e->def;
         if (publish(d, &def, why, sizeof why))
             vi_log(VI_LOG_WARN, "env", "the definition of %s can't be signed again: %s", def.name,
                    why);
@@ -411,8 +409,8 @@ static bool has_room(struct daemon *d, char *why, size_t cap)
 {
     const char *older;
     unsigned n = 0;
-    for (unsigned i = 0; i < envs_places(d); i++)
-        n += envs_at(d, i)->used;
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        n++;
     if (n >= ENV_MAX) {
         snprintf(why, cap,
                  "there are %d environments, which is the most: remove one that you don't need",
@@ -625,9 +623,8 @@ static void count_guest(struct daemon *d, const struct hv_guest *g)
 void envs_count_guests(struct daemon *d)
 {
     unsigned all = 0;
-    for (unsigned i = 0; i < envs_places(d); i++)
-        if (envs_at(d, i)->used)
-            envs_at(d, i)->local_guests = envs_at(d, i)->lan.guests = 0;
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e))
+        e->local_guests = e->lan.guests = 0;
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         all += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
         if (!host_guests(d)->guest[i].incoming)
@@ -663,6 +660,23 @@ void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned 
                         "guest %s of %s is no longer on this host", host_guests(d)->guest[i].name,
                         e->def.name);
     }
+}
+
+static struct env *used_from(const struct daemon *d, unsigned place)
+{
+    while (place < d->envs->places && !d->envs->env[place]->used)
+        place++;
+    return place < d->envs->places ? d->envs->env[place] : NULL;
+}
+
+struct env *envs_first(const struct daemon *d)
+{
+    return used_from(d, 0);
+}
+
+struct env *envs_next(const struct daemon *d, const struct env *e)
+{
+    return used_from(d, e->place + 1);
 }
 
 unsigned envs_places(const struct daemon *d)

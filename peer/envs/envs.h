@@ -46,6 +46,7 @@ struct env {
     uint8_t rule_page[ENV_RULES]; /* the page of the record store that each rule is in */
     unsigned n_participants;
     struct vi_id participants[ENV_PARTICIPANTS]; /* other hosts that take part */
+    unsigned place; /* in the table; it stays when the environment is forgotten */
 };
 
 /* Questions about other domains, which folders above this one answer. */
@@ -97,6 +98,11 @@ struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g);
 bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest *g);
 /* Does it have interfaces in several environments? */
 bool envs_joined_by(struct daemon *d, const struct hv_guest *g);
+/* Is that other host among its participants? */
+bool envs_has_host(const struct env *e, const struct vi_id *host);
+/* The environments that this host knows; NULL after the last. */
+struct env *envs_first(const struct daemon *d);
+struct env *envs_next(const struct daemon *d, const struct env *e);
 /* How many places of the table were ever used. Loops end there, since many run at each turn. */
 unsigned envs_places(const struct daemon *d);
 /* Place i (0 to ENV_MAX - 1) of the table. Don't write there unless it is `used`. */

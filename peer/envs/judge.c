@@ -6,7 +6,6 @@
 #include <net/if.h>
 #include <netinet/in.h>
 #include <sodium.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -115,7 +114,6 @@ static bool good_list(const struct daemon *d, bool first, const struct vi_id *ke
                       size_t len)
 {
     struct env_takes_part t;
-    struct gossip_member m;
     struct vi_id id, its;
     bool good = false;
     if (env_takes_part_decode(&t, bytes, len))
@@ -125,9 +123,8 @@ static bool good_list(const struct daemon *d, bool first, const struct vi_id *ke
         env_list_key(&its, &id, list);
         good = vi_id_equal(&its, key);
     }
-    return good && vi_id_equal(&id, origin) && t.version == version &&
-           gossip_member_find(d->gossip, &id, &m) && !keyring_revoked(d->keyring, &id) &&
-           env_record_verify(bytes, len, t.key) == 0;
+    return good && vi_id_equal(&id, origin) && t.version == version && net_is_listed(d, &id) &&
+           !keyring_revoked(d->keyring, &id) && env_record_verify(bytes, len, t.key) == 0;
 }
 
 bool envs_accept(struct daemon *d, unsigned kind, const struct vi_id *key,

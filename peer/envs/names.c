@@ -28,10 +28,8 @@ struct env *envs_by_name(struct daemon *d, const char *name)
     const char *at = strchr(name, '@');
     size_t n = at ? (size_t)(at - name) : strlen(name);
     struct env *found = NULL;
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        struct env *e = envs_at(d, i);
-        if (!e->used || strncmp(e->def.name, name, n) || e->def.name[n] ||
-            (at && strcmp(e->def.home, at + 1)))
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        if (strncmp(e->def.name, name, n) || e->def.name[n] || (at && strcmp(e->def.home, at + 1)))
             continue;
         if (!found || comes_first(d, e, found))
             found = e;
@@ -41,24 +39,20 @@ struct env *envs_by_name(struct daemon *d, const char *name)
 
 const struct env *envs_same_name(const struct daemon *d, const struct env *e)
 {
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *o = envs_at(d, i);
-        if (o->used && o != e && !o->removed && !strcmp(o->def.name, e->def.name) &&
+    for (const struct env *o = envs_first(d); o; o = envs_next(d, o))
+        if (o != e && !o->removed && !strcmp(o->def.name, e->def.name) &&
             !strcmp(o->def.home, e->def.home))
             return o;
-    }
     return NULL;
 }
 
 const struct env *envs_to_remove(struct daemon *d, const char *name)
 {
     const struct env *named = envs_by_name(d, name), *found = named;
-    for (unsigned i = 0; named && i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        if (e->used && !strcmp(e->def.name, name) && !strcmp(e->def.home, named->def.home) &&
+    for (const struct env *e = envs_first(d); named && e; e = envs_next(d, e))
+        if (!strcmp(e->def.name, name) && !strcmp(e->def.home, named->def.home) &&
             !e->local_guests && !e->n_participants && comes_first(d, found, e))
             found = e;
-    }
     return found;
 }
 
@@ -152,9 +146,8 @@ static bool trouble(struct daemon *d, const struct env *e, char *out, size_t cap
 void envs_warn(struct daemon *d)
 {
     char text[sizeof d->envs->warned] = "";
-    for (unsigned i = 0; i < envs_places(d) && !text[0]; i++)
-        if (envs_at(d, i)->used)
-            (void)trouble(d, envs_at(d, i), text, sizeof text);
+    for (const struct env *e = envs_first(d); e && !text[0]; e = envs_next(d, e))
+        (void)trouble(d, e, text, sizeof text);
     if (text[0])
         daemon_warn(d, WARN_GUEST, "%s", text);
     else if (d->envs->warned[0] && !strcmp(daemon_warning(d, WARN_GUEST), d->envs->warned))

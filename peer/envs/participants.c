@@ -30,10 +30,7 @@ static int by_tag(const void *a, const void *b)
 static void read_tags(struct daemon *d, struct tags *t)
 {
     t->n = 0;
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        struct env *e = envs_at(d, i);
-        if (!e->used)
-            continue;
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         memcpy(t->of[t->n].tag, e->def.id.b, ENV_TAG_SIZE);
         t->of[t->n++].env = e;
     }
@@ -59,7 +56,6 @@ void envs_participants(struct daemon *d)
     struct tags tags;
     struct env_takes_part t;
     struct gossip_record r;
-    struct gossip_member m;
     size_t pos = 0;
     d->envs->participants_due = 0;
     read_tags(d, &tags);
@@ -69,8 +65,7 @@ void envs_participants(struct daemon *d)
         if (!is_list(&r) || vi_id_equal(&r.origin, &d->me.id) ||
             env_takes_part_decode(&t, r.bytes, r.len))
             continue;
-        if (!gossip_member_find(d->gossip, &r.origin, &m) ||
-            (m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT))
+        if (!net_may_live(d, &r.origin))
             continue;
         for (unsigned i = 0; i < t.n; i++) {
             struct env *e = find(&tags, t.envs[i]);
@@ -141,6 +136,14 @@ static bool stored_list(void *arg, const struct vi_id *key, const void *value, s
 void envs_load_lists(struct daemon *d)
 {
     (void)store_each(d->store, STORE_TAKES_PART, stored_list, d);
+}
+
+bool envs_has_host(const struct env *e, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < e->n_participants; i++)
+        if (vi_id_equal(&e->participants[i], host))
+            return true;
+    return false;
 }
 
 bool envs_takes_part(const struct env *e)

@@ -210,10 +210,8 @@ static bool may_say(struct daemon *d, const struct env *e, const struct vi_id *f
                     const struct carry_message *m)
 {
     struct cert c;
-    bool foreign = net_foreign(d, from, &c), takes_part = net_is_member(d, from);
-    for (unsigned i = 0; i < e->n_participants && !takes_part; i++)
-        takes_part = vi_id_equal(&e->participants[i], from);
-    return takes_part &&
+    bool foreign = net_foreign(d, from, &c);
+    return (net_is_member(d, from) || envs_has_host(e, from)) &&
            (m->kind != CARRY_HAVE || !strcmp(foreign ? c.domain : d->me.cert.domain, e->def.home));
 }
 

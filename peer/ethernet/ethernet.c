@@ -82,8 +82,7 @@ static void on_tap(void *arg, const struct vi_id *env);
 static bool at_home(void *arg, const struct vi_id *peer)
 {
     const struct daemon *d = arg;
-    struct gossip_member m;
-    return gossip_member_find(d->gossip, peer, &m);
+    return net_is_listed(d, peer);
 }
 
 int ethernet_open(struct daemon *d, char *why, size_t cap)
@@ -169,10 +168,10 @@ static void look_at_conflicts(struct daemon *d)
 {
     struct switch_dispute c;
     bool open = false;
-    for (unsigned i = 0; i < envs_places(d) && daemon_warning(d, WARN_CONFLICT)[0]; i++) {
+    for (const struct env *e = envs_first(d); e && daemon_warning(d, WARN_CONFLICT)[0];
+         e = envs_next(d, e)) {
         unsigned pos = 0;
-        while (envs_at(d, i)->used &&
-               switch_dispute_next(d->vswitch, &envs_at(d, i)->def.id, &pos, &c))
+        while (switch_dispute_next(d->vswitch, &e->def.id, &pos, &c))
             open |= c.decided == SWITCH_UNDECIDED;
     }
     if (!open)
@@ -433,9 +432,8 @@ static void linger(struct daemon *d, const struct vi_id *env)
 /* Until the first list of guests has come, nobody knows whether this host takes part. */
 void ethernet_away(struct daemon *d)
 {
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        if (!e->used || !e->open)
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        if (!e->open)
             continue;
         struct switch_event ev = {.kind = SWITCH_EV_AWAY,
                                   .env = e->def.id,
@@ -478,9 +476,8 @@ static void ethernet_guest(struct daemon *d, const struct hv_guest *g, bool pres
  * addresses here until their transfer; one that arrives gets them with the transfer. */
 void ethernet_guests(struct daemon *d)
 {
-    for (unsigned i = 0; i < envs_places(d);
-         i++) { /* again, if the switch had no memory for it before */
-        struct env *e = envs_at(d, i);
+    /* again, if the switch had no memory for it before */
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         if (!e->open || switch_has(d->vswitch, &e->def.id))
             continue;
         ethernet_env_changed(d, e);

@@ -108,9 +108,8 @@ void ethernet_traffic_snapshot(struct daemon *d, vi_time now, struct policy_snap
         return;
     for (unsigned i = 0; i < POLICY_TALKS; i++)
         t.pair[i].seen = 0;
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        unsigned n = e->used && e->local_guests && d->datapath
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        unsigned n = e->local_guests && d->datapath
                          ? datapath_traffic(d->datapath, &e->def.id, rows, ROWS)
                          : 0;
         for (unsigned k = 0; k < n; k++)

@@ -316,12 +316,9 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     uint8_t b[FEDERATION_RECORD_MAX];
     size_t len;
     int n;
-    for (unsigned i = 0; i < envs_places(d) && p.n < FEDERATION_TAGS; i++) {
-        const struct env *e = envs_at(d, i);
-        if (e->used && envs_takes_part(e) &&
-            (e->def.n_allowed || strcmp(e->def.home, d->me.cert.domain)))
+    for (const struct env *e = envs_first(d); e && p.n < FEDERATION_TAGS; e = envs_next(d, e))
+        if (envs_takes_part(e) && (e->def.n_allowed || strcmp(e->def.home, d->me.cert.domain)))
             memcpy(p.envs[p.n++], e->def.id.b, ENV_TAG_SIZE);
-    }
     if ((!p.n && !d->federation->presence.n) ||
         (now < d->federation->presence_at && p.n == d->federation->presence.n &&
          !memcmp(p.envs, d->federation->presence.envs, sizeof p.envs) &&

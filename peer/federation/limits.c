@@ -4,7 +4,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 void federation_warn(struct daemon *d, const char *fmt, ...)
@@ -90,7 +89,7 @@ bool federation_room_representative(struct daemon *d, const struct vi_id *id, co
     unsigned n = 0;
     size_t pos = 0;
     while (d->federation->gossip && gossip_member_next(d->federation->gossip, &pos, &m))
-        n += (m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT) && !vi_id_equal(&m.id, id) &&
+        n += member_may_live(&m) && !vi_id_equal(&m.id, id) &&
              !cert_decode(&c, m.cert, m.cert_len) && !strcmp(c.domain, domain);
     return n < FEDERATION_REPRESENT_EACH;
 }

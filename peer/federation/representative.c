@@ -489,10 +489,9 @@ static void carry_out(struct daemon *d)
 /* Is it an environment that may span domains? */
 static bool shared_tag(struct daemon *d, const uint8_t tag[ENV_TAG_SIZE])
 {
-    for (unsigned i = 0; i < envs_places(d); i++)
-        if (envs_at(d, i)->used && !memcmp(envs_at(d, i)->def.id.b, tag, ENV_TAG_SIZE))
-            return envs_at(d, i)->def.n_allowed ||
-                   strcmp(envs_at(d, i)->def.home, d->me.cert.domain);
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (!memcmp(e->def.id.b, tag, ENV_TAG_SIZE))
+            return e->def.n_allowed || strcmp(e->def.home, d->me.cert.domain);
     return false;
 }
 
@@ -609,13 +608,11 @@ static void carry_over(struct daemon *d)
 static void domain_load(struct daemon *d, struct federation_summary *out)
 {
     struct gossip_summary s;
-    struct gossip_member m;
     struct policy_load l;
     struct survey_total t = {0};
     size_t pos = 0;
     while (gossip_summary_next(d->gossip, daemon_now(), &pos, &s)) {
-        if (!gossip_member_find(d->gossip, &s.id, &m) || m.state != GOSSIP_ALIVE ||
-            policy_summary_decode(&l, s.bytes, s.len))
+        if (!net_is_alive(d, &s.id) || policy_summary_decode(&l, s.bytes, s.len))
             continue; /* a dead host's room can't be used */
         survey_add(&t, &l);
     }
@@ -630,9 +627,8 @@ static void sum_up(struct daemon *d, struct federation_summary *s)
     memset(s, 0, sizeof *s);
     snprintf(s->domain, sizeof s->domain, "%s", d->me.cert.domain);
     represent_count(d->gossip, s);
-    for (unsigned i = 0; i < envs_places(d); i++)
-        s->environments +=
-            envs_at(d, i)->used && !strcmp(envs_at(d, i)->def.home, d->me.cert.domain);
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        s->environments += !strcmp(e->def.home, d->me.cert.domain);
     domain_load(d, s);
 }
 

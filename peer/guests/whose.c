@@ -332,20 +332,14 @@ static const struct gather_kind whose_gathering = {.method = CALL_WHOSE,
                                                    .answer = take_answer,
                                                    .done = all_have_answered};
 
-static bool is_living(const struct gossip_member *m)
-{
-    return m->state == GOSSIP_ALIVE || m->state == GOSSIP_SUSPECT;
-}
-
 /* Is there a session with a host of this domain that the gossip hasn't named yet? */
 static bool meets_more(const struct daemon *d)
 {
     struct mesh_peer_info p;
-    struct gossip_member m;
     size_t pos = 0;
     while (mesh_peer_next(mesh_io_core(d->mesh), &pos, &p))
         if (p.up && p.has_cert && !strcmp(p.cert->domain, d->me.cert.domain) &&
-            (!gossip_member_find(d->gossip, &p.id, &m) || !is_living(&m)))
+            !net_may_live(d, &p.id))
             return true;
     return false;
 }
@@ -376,7 +370,7 @@ static void pause_guests(struct daemon *d)
 
 static void add_peer(struct whose_round *r, const struct gossip_member *m)
 {
-    if (r->n_peers == POLICY_PEERS || m->self || !is_living(m))
+    if (r->n_peers == POLICY_PEERS || m->self || !member_may_live(m))
         return;
     for (unsigned i = 0; i < r->n_peers; i++)
         if (vi_id_equal(&r->peer[i], &m->id))
@@ -390,12 +384,10 @@ static void choose_peers(struct daemon *d, struct whose_round *r)
 {
     struct gossip_member m;
     size_t pos = 0;
-    for (unsigned i = 0; gossip_is_large(d->gossip) && i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        for (unsigned k = 0; e->used && envs_takes_part(e) && k < e->n_participants; k++)
+    for (const struct env *e = envs_first(d); gossip_is_large(d->gossip) && e; e = envs_next(d, e))
+        for (unsigned k = 0; envs_takes_part(e) && k < e->n_participants; k++)
             if (gossip_member_find(d->gossip, &e->participants[k], &m))
                 add_peer(r, &m);
-    }
     while (gossip_member_next(d->gossip, &pos, &m))
         add_peer(r, &m);
 }

@@ -42,14 +42,6 @@ struct giving {
 
 /* ---- who may have it ---- */
 
-static bool takes_part(const struct env *e, const struct vi_id *peer)
-{
-    for (unsigned i = 0; i < e->n_participants; i++)
-        if (vi_id_equal(&e->participants[i], peer))
-            return true;
-    return false;
-}
-
 static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t hash[IMAGE_HASH])
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
@@ -57,7 +49,8 @@ static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t h
         return true;
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
-        unsigned n = e && takes_part(e, peer) ? image_of_guest(&host_guests(d)->guest[i], of) : 0;
+        unsigned n =
+            e && envs_has_host(e, peer) ? image_of_guest(&host_guests(d)->guest[i], of) : 0;
         for (unsigned k = 0; k < n; k++)
             if (!memcmp(of[k], hash, IMAGE_HASH))
                 return true;

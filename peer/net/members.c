@@ -297,11 +297,28 @@ struct doubts *net_doubts(const struct daemon *d)
 bool net_is_member(const struct daemon *d, const struct vi_id *peer)
 {
     struct mesh_peer_info p;
-    struct gossip_member m;
 
     if (mesh_peer_find(mesh_io_core(d->mesh), peer, &p) && p.cert)
         return net_ours(d, p.cert);
+    return net_is_listed(d, peer);
+}
+
+bool net_is_listed(const struct daemon *d, const struct vi_id *peer)
+{
+    struct gossip_member m;
     return gossip_member_find(d->gossip, peer, &m);
+}
+
+bool net_is_alive(const struct daemon *d, const struct vi_id *peer)
+{
+    struct gossip_member m;
+    return gossip_member_find(d->gossip, peer, &m) && m.state == GOSSIP_ALIVE;
+}
+
+bool net_may_live(const struct daemon *d, const struct vi_id *peer)
+{
+    struct gossip_member m;
+    return gossip_member_find(d->gossip, peer, &m) && member_may_live(&m);
 }
 
 bool net_is_foreign(const struct daemon *d, const struct vi_id *peer)

@@ -116,6 +116,16 @@ bool net_foreign(struct daemon *d, const struct vi_id *peer, struct cert *c);
 /* Is it known to be of this domain? Ask this before trusting a host: one whose session has just
  * ended is neither foreign nor a member. */
 bool net_is_member(const struct daemon *d, const struct vi_id *peer);
+/* Does the gossip know it, in whatever state? */
+bool net_is_listed(const struct daemon *d, const struct vi_id *peer);
+/* Is it a member that nobody suspects? */
+bool net_is_alive(const struct daemon *d, const struct vi_id *peer);
+/* Is it a member that is alive, or only suspected? */
+bool net_may_live(const struct daemon *d, const struct vi_id *peer);
+static inline bool member_may_live(const struct gossip_member *m)
+{
+    return m->state == GOSSIP_ALIVE || m->state == GOSSIP_SUSPECT;
+}
 /* Is it a known host of another domain, with or without a session? */
 bool net_is_foreign(const struct daemon *d, const struct vi_id *peer);
 /* Forgets a member and ends its session. */

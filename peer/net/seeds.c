@@ -19,9 +19,7 @@
 bool net_reached(struct daemon *d, const struct vi_id *peer)
 {
     struct mesh_peer_info p;
-    struct gossip_member m;
-    return (mesh_peer_find(mesh_io_core(d->mesh), peer, &p) && p.up) ||
-           (gossip_member_find(d->gossip, peer, &m) && m.state == GOSSIP_ALIVE);
+    return (mesh_peer_find(mesh_io_core(d->mesh), peer, &p) && p.up) || net_is_alive(d, peer);
 }
 
 static void add(struct daemon *d, const struct seed *s)

@@ -70,11 +70,10 @@ void places_names_ask(struct daemon *d, struct rpc_call *call, const struct env 
 {
     struct asking now = {.call = call, .env = e->def.id, .then = then}, *a;
     struct vi_id host[VIEWS_MOST];
-    struct gossip_member m;
     unsigned n = 0;
     for (unsigned i = 0; i < e->n_participants && n < VIEWS_MOST; i++)
-        if (gossip_member_find(d->gossip, &e->participants[i], &m) && m.state == GOSSIP_ALIVE)
-            host[n++] = m.id;
+        if (net_is_alive(d, &e->participants[i]))
+            host[n++] = e->participants[i];
     a = n ? malloc(sizeof *a) : NULL;
     if (a)
         *a = now;

@@ -145,9 +145,8 @@ void places_rules_snapshot(struct daemon *d, struct policy_snapshot *s)
     s->self = d->me.id;
     s->rules.rule = rules;
     s->rules.place = places;
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        if (!e->used || !e->local_guests)
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        if (!e->local_guests)
             continue;
         for (unsigned k = 0; k < e->n_rules && s->rules.n < POLICY_RULES; k++)
             rules[s->rules.n++] = e->rule[k];
@@ -188,10 +187,9 @@ const struct policy_rules *places_rules_all(void *arg)
     static struct policy_rules all;
     struct daemon *d = arg;
     all = (struct policy_rules){.rule = rules};
-    for (unsigned i = 0; i < envs_places(d); i++)
-        for (unsigned k = 0;
-             envs_at(d, i)->used && k < envs_at(d, i)->n_rules && all.n < POLICY_RULES; k++)
-            rules[all.n++] = envs_at(d, i)->rule[k];
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        for (unsigned k = 0; k < e->n_rules && all.n < POLICY_RULES; k++)
+            rules[all.n++] = e->rule[k];
     return &all;
 }
 
@@ -246,8 +244,7 @@ bool places_rules_pinned(struct daemon *d, const struct env *e, const struct vi_
 int places_rules_ordered(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                          size_t len)
 {
-    struct gossip_member m;
-    if (len != VI_ID_SIZE || !gossip_member_find(d->gossip, from, &m))
+    if (len != VI_ID_SIZE || !net_is_listed(d, from))
         return VI_EREFUSED;
     memcpy(d->places->ordered.guest.b, body, VI_ID_SIZE);
     d->places->ordered.from = *from;

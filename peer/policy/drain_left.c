@@ -39,11 +39,9 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
             add(w, kept->is.name, why);
     }
 
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        if (e->used && e->lan.near && e->lan.others_lack && !e->lan.others_have)
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (e->lan.near && e->lan.others_lack && !e->lan.others_have)
             add(w, e->def.name, "a LAN that guests on other hosts reach only through this one");
-    }
 
     for (unsigned i = 0; i < disks->n; i++)
         if (disks->disk[i].record.kind == DISK_TRUE)

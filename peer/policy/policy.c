@@ -219,11 +219,11 @@ static void evaluate(struct daemon *d, vi_time now)
         if (envs_unmanaged_cpu(d, g, &pct))
             s->unmanaged_pct += pct;
     }
-    for (unsigned i = 0; i < envs_places(d) && s->n_envs < POLICY_ENVS; i++)
-        if (envs_at(d, i)->used && envs_at(d, i)->local_guests) {
-            envs[s->n_envs].id = envs_at(d, i)->def.id;
-            envs[s->n_envs].priority = envs_at(d, i)->priority;
-            envs[s->n_envs++].shares = envs_at(d, i)->def.shares;
+    for (const struct env *e = envs_first(d); e && s->n_envs < POLICY_ENVS; e = envs_next(d, e))
+        if (e->local_guests) {
+            envs[s->n_envs].id = e->def.id;
+            envs[s->n_envs].priority = e->priority;
+            envs[s->n_envs++].shares = e->def.shares;
         }
     s->guests = guests;
     s->envs = envs;

@@ -108,7 +108,6 @@ static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
     static struct provision_host all[POLICY_PEERS + 1];
     struct daemon *d = arg;
     struct gossip_summary s;
-    struct gossip_member m;
     struct policy_load l;
     unsigned n = 0;
     struct gossip_round round;
@@ -118,7 +117,7 @@ static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
     gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
     while (n < POLICY_PEERS && gossip_summary_drawn(d->gossip, now, &round, &s))
         if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
-            !l.draining && gossip_member_find(d->gossip, &s.id, &m) && m.state == GOSSIP_ALIVE)
+            !l.draining && net_is_alive(d, &s.id))
             all[n++] = of_load(&s.id, &l);
     if (n > 0)
         qsort(all, n, sizeof all[0], by_room);
@@ -141,14 +140,6 @@ static unsigned hosts(void *arg, const struct vi_id *id, struct vi_id *out, unsi
     return n;
 }
 
-static bool takes_part(const struct env *e, const struct vi_id *host)
-{
-    for (unsigned i = 0; e && i < e->n_participants; i++)
-        if (vi_id_equal(&e->participants[i], host))
-            return true;
-    return false;
-}
-
 /* None in a domain that has too many to ask them all. */
 static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, unsigned most)
 {
@@ -160,7 +151,7 @@ static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, uns
         return 0;
 
     for (size_t pos = 0; n < most && gossip_member_next(d->gossip, &pos, &m);)
-        if (!m.self && m.state == GOSSIP_ALIVE && !takes_part(e, &m.id))
+        if (!m.self && m.state == GOSSIP_ALIVE && !(e && envs_has_host(e, &m.id)))
             out[n++] = m.id;
     return n;
 }
@@ -185,9 +176,8 @@ static const char *host_name(void *arg, const struct vi_id *host)
 
 bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap)
 {
-    struct gossip_member m;
     for (unsigned i = 0; i < e->n_participants; i++)
-        if (!gossip_member_find(d->gossip, &e->participants[i], &m)) {
+        if (!net_is_listed(d, &e->participants[i])) {
             snprintf(why, cap,
                      "%.40s of another domain has guests of it, or had them a moment ago: bring "
                      "them back with `violin env move` there",
@@ -504,12 +494,10 @@ static void close_some(struct daemon *d, vi_time now)
 static void count_kept(struct daemon *d)
 {
     bool changed = false;
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        struct env *e = envs_at(d, i);
-        unsigned n = e->used ? provision_kept_of(d->provision->core, &e->def.id) : 0;
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        unsigned n = provision_kept_of(d->provision->core, &e->def.id);
         changed |= (n > 0) != (e->kept > 0);
-        if (e->used)
-            e->kept = n;
+        e->kept = n;
     }
     if (changed)
         envs_publish(d);

@@ -38,13 +38,12 @@ static void write_item(struct daemon *d, struct vi_writer *w, const struct provi
 static unsigned elsewhere(struct daemon *d, const struct provision_job_view *v, const char **where)
 {
     struct switch_place p, before;
-    struct gossip_member m;
     unsigned pos = 0, n = 0, k;
     *where = "";
     while (v->kind != PROVISION_LOOK && v->kind != PROVISION_MAKE &&
            switch_place_next(d->vswitch, &v->env, &pos, &p)) {
         if (p.learned || vi_id_is_zero(&p.guest) || vi_id_equal(&p.peer, &d->me.id) ||
-            gossip_member_find(d->gossip, &p.peer, &m))
+            net_is_listed(d, &p.peer))
             continue;
         k = 0; /* a guest with several MACs counts once */
         while (switch_place_next(d->vswitch, &v->env, &k, &before) && k < pos &&

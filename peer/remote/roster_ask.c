@@ -133,9 +133,7 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
     add_host(&r, &d->me.id, ROSTER_SILENT);
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
         if (!m.self && !sleep_sleeps(d, &m.id) && !keyring_revoked(d->keyring, &m.id))
-            add_host(&r, &m.id,
-                     m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT ? ROSTER_SILENT
-                                                                          : ROSTER_ABSENT);
+            add_host(&r, &m.id, member_may_live(&m) ? ROSTER_SILENT : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);
     return roster_begin(d->gathers, &r);
 }

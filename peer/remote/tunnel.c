@@ -262,8 +262,7 @@ static bool has_lost_its_peer(const struct tunnel *t)
     if (vi_id_is_zero(&t->peer))
         return false;
 
-    return !gossip_member_find(t->d->gossip, &t->peer, &m) ||
-           (m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT) ||
+    return !gossip_member_find(t->d->gossip, &t->peer, &m) || !member_may_live(&m) ||
            (t->role == AT_GUEST && !remote_may_operate(t->d, m.key));
 }
 

@@ -45,17 +45,11 @@ bool sleep_announced(const struct daemon *d, const struct vi_id *host)
     return h && h->note.state == SLEEP_ASLEEP;
 }
 
-static bool is_alive(const struct daemon *d, const struct vi_id *host)
-{
-    struct gossip_member m;
-    return gossip_member_find(d->gossip, host, &m) &&
-           (m.state == GOSSIP_ALIVE || m.state == GOSSIP_SUSPECT);
-}
-
 static void tell_core(struct daemon *d, enum sleep_event_kind kind, const struct vi_id *host,
                       const struct sleep_note *note)
 {
-    struct sleep_event ev = {.kind = kind, .host = *host, .alive = is_alive(d, host), .note = note};
+    struct sleep_event ev = {
+        .kind = kind, .host = *host, .alive = net_may_live(d, host), .note = note};
     (void)sleep_step(d->sleep->core, daemon_now(), &ev);
 }
 

@@ -62,10 +62,7 @@ static const char *by_guests(struct daemon *d)
 
 static const char *by_environments(struct daemon *d)
 {
-    for (unsigned i = 0; i < envs_places(d); i++) {
-        const struct env *e = envs_at(d, i);
-        if (!e->used)
-            continue;
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         if (e->kept)
             return "it keeps stopped guests of an environment";
         if (e->attached || e->lan.carries)

@@ -93,9 +93,9 @@ static void find_guest(struct daemon *d, vi_time now, struct sleep_facts *f)
 static unsigned most_witnesses(struct daemon *d)
 {
     unsigned most = 0;
-    for (unsigned i = 0; i < envs_places(d); i++)
-        if (envs_at(d, i)->used && envs_at(d, i)->protection.witnesses > most)
-            most = envs_at(d, i)->protection.witnesses;
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (e->protection.witnesses > most)
+            most = e->protection.witnesses;
     return most;
 }
 
