@@ -95,20 +95,13 @@ static bool has_guests(void *arg, struct daemon *d, const struct vi_id *id, cons
 
 void answers_do_domain_guests(struct daemon *d, struct rpc_call *call)
 {
-    struct question *q;
     uint64_t unmanaged = 0;
-    int err = VI_ENOMEM;
     if (!rpc_param_uint(call, "unmanaged", 1, &unmanaged))
         return;
 
-    if ((q = malloc(sizeof *q))) {
-        *q = (struct question){call, unmanaged};
-        err = places_hosts_ask(d, has_guests, done, q);
-    }
-    if (!err)
-        return;
-    rpc_error(call, err, "%s",
-              err == VI_EFULL ? "too many such questions are under way; try again in a moment"
-                              : vi_strerror(err));
-    free(q);
+    struct question q = {call, unmanaged};
+    int err = places_hosts_ask(d, has_guests, done, &q, sizeof q);
+    rpc_failed(call, err,
+               err == VI_EFULL ? "too many such questions are under way; try again in a moment"
+                               : "");
 }

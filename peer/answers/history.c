@@ -143,27 +143,14 @@ static bool wanted(struct daemon *d, struct rpc_call *call, struct asked *a)
 
 void answers_do_history(struct daemon *d, struct rpc_call *call)
 {
-    struct asked *a = calloc(1, sizeof *a);
-    if (!a) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
+    struct asked a = {0};
+    if (!wanted(d, call, &a) || !(a.record = rpc_state(call, (a.limit + 1) * sizeof *a.record)))
+        return;
+    if (store_history_back(d->store, one, &a)) {
+        rpc_error(call, VI_EIO, "%s", store_error(d->store));
         return;
     }
-    if (!wanted(d, call, a))
-        goto out;
-    a->record = calloc(a->limit ? a->limit : 1, sizeof *a->record);
-    if (!a->record) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        goto out;
-    }
-    if (store_history_back(d->store, one, a)) {
-        rpc_error(call, VI_EIO, "%s", store_error(d->store));
-        goto out;
-    }
 
-    struct vi_writer *w = rpc_begin(call);
-    write_all(d, w, a);
+    write_all(d, rpc_begin(call), &a);
     rpc_end(call);
-out:
-    free(a->record);
-    free(a);
 }

@@ -19,20 +19,6 @@ struct question {
     char name[DAEMON_NAME];
 };
 
-static struct question *asks(struct rpc_call *call, const struct vi_id *id, const char *name)
-{
-    struct question *q = calloc(1, sizeof *q);
-    if (!q) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return NULL;
-    }
-    q->call = call;
-    if (id)
-        q->id = *id;
-    snprintf(q->name, sizeof q->name, "%s", name);
-    return q;
-}
-
 static bool takes_part(void *arg, struct daemon *d, const struct vi_id *id, const char *name)
 {
     const struct question *q = arg;
@@ -41,19 +27,20 @@ static bool takes_part(void *arg, struct daemon *d, const struct vi_id *id, cons
     return e && envs_has_host(e, id);
 }
 
-/* Asks one host, or those that matter to the question, and frees the question if that fails. */
-static void go(struct daemon *d, struct question *q, const struct vi_id *only,
-               void (*done)(struct places_hosts *v))
+/* Asks one host, or those that take part in the environment. */
+static void go(struct daemon *d, struct rpc_call *call, const char *name, const struct vi_id *env,
+               const struct vi_id *only, void (*done)(struct places_hosts *v))
 {
-    int err = !q     ? 0
-              : only ? places_hosts_ask_one(d, only, done, q)
-                     : places_hosts_ask(d, takes_part, done, q);
-    if (!err)
-        return;
-    rpc_error(q->call, err, "%s",
-              err == VI_EFULL ? "too many such questions are under way; try again in a few seconds"
-                              : vi_strerror(err));
-    free(q);
+    struct question q = {.call = call};
+    if (env)
+        q.id = *env;
+    snprintf(q.name, sizeof q.name, "%s", name);
+
+    int err = only ? places_hosts_ask_one(d, only, done, &q, sizeof q)
+                   : places_hosts_ask(d, takes_part, done, &q, sizeof q);
+    rpc_failed(call, err,
+               err == VI_EFULL ? "too many such questions are under way; try again in a few seconds"
+                               : "");
 }
 
 /* ---- a host ---- */
@@ -207,7 +194,7 @@ void answers_explain_host(struct daemon *d, struct rpc_call *call, const char *n
 {
     struct vi_id id;
     if (!net_member_by_name(d, call, name, &id))
-        go(d, asks(call, NULL, name), &id, explain_host);
+        go(d, call, name, NULL, &id, explain_host);
 }
 
 /* ---- an environment ---- */
@@ -318,7 +305,7 @@ static void explain_env(struct places_hosts *v)
 
 void answers_explain_env(struct daemon *d, struct rpc_call *call, const struct env *e)
 {
-    go(d, asks(call, &e->def.id, e->def.name), NULL, explain_env);
+    go(d, call, e->def.name, &e->def.id, NULL, explain_env);
 }
 
 /* ---- a guest that isn't here ---- */
@@ -342,5 +329,5 @@ static void elsewhere(struct places_hosts *v)
 
 void answers_explain_elsewhere(struct daemon *d, struct rpc_call *call, const char *guest)
 {
-    go(d, asks(call, NULL, guest), NULL, elsewhere);
+    go(d, call, guest, NULL, NULL, elsewhere);
 }

@@ -334,18 +334,16 @@ static void write_names(struct vi_writer *w, const struct places_hosts *v, const
 static void planned(struct places_hosts *v)
 {
     struct question *q = v->arg;
-    struct planning *p = calloc(1, sizeof *p);
+    struct planning *p = rpc_state(q->call, sizeof *p);
     const struct env *e = q->env[0] ? envs_by_name(v->d, q->env) : NULL;
-    if (!p) {
-        rpc_error(q->call, VI_ENOMEM, "out of memory");
+    if (!p)
         return;
-    }
     for (unsigned i = 0; i < v->n; i++)
         take_host(v->d, p, &v->view[i]);
     for (unsigned i = 0; i < v->n; i++)
         mark_unsuited(v->d, p, i);
     if ((q->guest[0] && !change_guest(q, v, p)) || !take_away(q, v, p))
-        goto out;
+        return;
     if (e)
         mark_env(p, e);
     p->plan.self = v->d->me.id;
@@ -361,8 +359,6 @@ static void planned(struct places_hosts *v)
         write_elsewhere(v->d, w, q, p);
     write_names(w, v, q);
     rpc_end(q->call);
-out:
-    free(p);
 }
 
 /* ---- the question ---- */
@@ -415,22 +411,11 @@ static bool asked(struct daemon *d, struct question *q)
 
 void answers_do_plan(struct daemon *d, struct rpc_call *call)
 {
-    struct question *q = calloc(1, sizeof *q);
-    int err;
-    if (!q) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
+    struct question q = {.call = call};
+    if (!asked(d, &q))
         return;
-    }
-    q->call = call;
-    if (!asked(d, q)) {
-        free(q);
-        return;
-    }
-    err = places_hosts_ask(d, is_about, planned, q);
-    if (err) {
-        rpc_error(call, err, "%s",
-                  err == VI_EFULL ? "too many plans are being made; try again in a few seconds"
-                                  : vi_strerror(err));
-        free(q);
-    }
+
+    int err = places_hosts_ask(d, is_about, planned, &q, sizeof q);
+    rpc_failed(call, err,
+               err == VI_EFULL ? "too many plans are being made; try again in a few seconds" : "");
 }

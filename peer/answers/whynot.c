@@ -224,7 +224,6 @@ static void on_answered(void *arg, int err, const uint8_t *body, size_t len)
         err = 0;
     }
     answer(q, err ? NULL : &a, err ? vi_strerror(err) : NULL);
-    free(q);
 }
 
 /* Disks that migrate are left out of a question that is too large with them. The other host doesn't
@@ -261,7 +260,6 @@ static void ask(struct asking *q, int err, const char *why)
         char silent[300];
         snprintf(silent, sizeof silent, "it can't be asked, because %s", why);
         answer(q, NULL, silent);
-        free(q);
         return;
     }
     if (n >= 0) {
@@ -276,10 +274,8 @@ static void ask(struct asking *q, int err, const char *why)
                       q);
         why = "too many questions to other hosts are under way; try again in a few seconds";
     }
-    if (n < 0) {
+    if (n < 0)
         rpc_error(q->call, n, "%s", why);
-        free(q);
-    }
 }
 
 /* Its CPU is judged here, so the other host needn't say anything about that. */
@@ -312,15 +308,12 @@ void answers_whynot(struct daemon *d, struct rpc_call *call, const struct hv_gue
         rpc_error(call, VI_EINVAL, "%s is on %s already", g->name, d->me.name);
         return;
     }
-    q = calloc(1, sizeof *q);
-    if (q) {
-        *q = (struct asking){.d = d, .call = call, .guest = g->uuid, .peer = peer};
-        q->needs.kb = g->target_kb > g->current_kb ? g->target_kb : g->current_kb;
-        (void)policy_needs(d->policy, &g->uuid, &q->needs);
-        if (!host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, &g->uuid, on_described,
-                                               q))
-            return;
-        free(q);
-    }
-    rpc_error(call, VI_EIO, "this host's hypervisor can't be reached");
+    if (!(q = rpc_state(call, sizeof *q)))
+        return;
+
+    *q = (struct asking){.d = d, .call = call, .guest = g->uuid, .peer = peer};
+    q->needs.kb = g->target_kb > g->current_kb ? g->target_kb : g->current_kb;
+    (void)policy_needs(d->policy, &g->uuid, &q->needs);
+    if (host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, &g->uuid, on_described, q))
+        rpc_error(call, VI_EIO, "this host's hypervisor can't be reached");
 }

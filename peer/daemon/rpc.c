@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
@@ -47,6 +48,7 @@ struct rpc_call {
     struct client *client; /* NULL once it went away */
     uint32_t id;
     struct vi_reader params;
+    void *state;
     struct vi_writer w; /* its bytes are mapped, so that only those that are written take memory */
     size_t result_at;
     rpc_done *done; /* of a call without a client */
@@ -145,12 +147,22 @@ static void call_free(struct rpc_call *call)
     }
     if (call->w.data)
         munmap(call->w.data, ANSWER_MAX);
+    free(call->state);
     free(call);
 }
 
 struct vi_reader rpc_params(const struct rpc_call *call)
 {
     return call->params;
+}
+
+void *rpc_state(struct rpc_call *call, size_t size)
+{
+    VI_ASSERT(!call->state);
+    void *state = call->state = calloc(1, size);
+    if (!state)
+        rpc_error(call, VI_ENOMEM, "out of memory");
+    return state;
 }
 
 struct vi_writer *rpc_begin(struct rpc_call *call)

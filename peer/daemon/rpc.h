@@ -59,6 +59,10 @@ void rpc_close(struct rpc *r);
 /* The call's parameters, a map that may be empty. They are valid until the method returns. */
 struct vi_reader rpc_params(const struct rpc_call *call);
 
+/* Zeroed memory for a method that answers later, once for each call. It ends with the answer, so
+ * nothing may use it after that. NULL: there is none, and the call has been answered. */
+void *rpc_state(struct rpc_call *call, size_t size);
+
 /* Starts the result of a call, of at most RPC_RESULT_MAX bytes. If that is too little, or there is
  * no memory, the writer fails and rpc_end() answers with an error. */
 struct vi_writer *rpc_begin(struct rpc_call *call);

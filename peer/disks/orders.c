@@ -29,13 +29,9 @@ struct order {
 
 static struct order *order_new(struct daemon *d, struct rpc_call *call)
 {
-    struct order *o = calloc(1, sizeof *o);
-    if (!o) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return NULL;
-    }
-    o->d = d;
-    o->call = call;
+    struct order *o = rpc_state(call, sizeof *o);
+    if (o)
+        *o = (struct order){.d = d, .call = call};
     return o;
 }
 
@@ -48,7 +44,6 @@ static void said(const struct order *o, const char *what)
 static void failed(struct order *o, int err, const char *detail)
 {
     rpc_error(o->call, err, "%s", detail && detail[0] ? detail : vi_strerror(err));
-    free(o);
 }
 
 static bool disks_there(struct daemon *d, struct rpc_call *call)
@@ -144,7 +139,6 @@ static void create(struct order *o)
     struct vi_writer *w = rpc_begin_map(o->call);
     put_id(w, "id", &m->id);
     rpc_end(o->call);
-    free(o);
 }
 
 /* Without a size, the disk gets that of the image. This process knows it only if it can read the
@@ -289,7 +283,6 @@ static void on_adopted_list(void *arg, int err, const char *detail, const struct
     struct vi_writer *w = rpc_begin_map(o->call);
     disks_write(o->d, w, k);
     rpc_end(o->call);
-    free(o);
 }
 
 /* Says how to allow the folder: only root can do it, in violin.conf. */
@@ -357,7 +350,6 @@ static void on_removed(void *arg, int err, const char *detail)
     }
     said(o, "is removed");
     rpc_answer_nothing(o->call);
-    free(o);
 }
 
 /* Until a migration is over, its records decide which copy of the disk is the true one, and nothing
@@ -477,7 +469,6 @@ static void answer_guest(struct order *o, bool attach)
     if (attach)
         put_text(w, "vdev", o->vdev);
     rpc_end(o->call);
-    free(o);
 }
 
 static void on_attached(void *arg, int err, const char *detail)

@@ -254,7 +254,6 @@ static void on_first_list(void *arg, int err)
         rpc_error(f->call, VI_EAGAIN, "%s", NOT_YET);
     else
         answer_list(f->d, f->call);
-    free(f);
 }
 
 void disks_do_disk_list(struct daemon *d, struct rpc_call *call)
@@ -264,11 +263,10 @@ void disks_do_disk_list(struct daemon *d, struct rpc_call *call)
         answer_list(d, call);
         return;
     }
-    f = malloc(sizeof *f);
-    if (f)
-        *f = (struct first_list){d, call};
-    if (f && !host_disks_ask(d, on_first_list, f))
+    if (!(f = rpc_state(call, sizeof *f)))
         return;
-    free(f);
-    rpc_error(call, VI_EAGAIN, "%s", NOT_YET);
+
+    *f = (struct first_list){d, call};
+    if (host_disks_ask(d, on_first_list, f))
+        rpc_error(call, VI_EAGAIN, "%s", NOT_YET);
 }

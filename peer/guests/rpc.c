@@ -194,17 +194,14 @@ static void on_stopped(void *arg, int err, const char *detail)
         put_bool(rpc_begin_map(s->call), "forgotten", !s->kept);
         rpc_end(s->call);
     }
-    free(s);
 }
 
 static void stop_listed(struct daemon *d, struct rpc_call *call, const struct meant *m, bool force)
 {
     struct hypervisor *h = host_hypervisor(d);
-    struct stopping *s = malloc(sizeof *s);
-    if (!s) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
+    struct stopping *s = rpc_state(call, sizeof *s);
+    if (!s)
         return;
-    }
 
     *s = (struct stopping){d, call, m->kept != NULL};
     int err = (force ? h->ops->destroy : h->ops->shutdown)(h, m->listed->domid, &m->listed->uuid,
@@ -264,7 +261,6 @@ static void on_asked_to_reboot(void *arg, int err, const char *detail)
         put_uint(rpc_begin_map(r->call), "domid", r->domid);
         rpc_end(r->call);
     }
-    free(r);
 }
 
 void guests_do_reboot(struct daemon *d, struct rpc_call *call)
@@ -278,12 +274,8 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
         return;
     }
-    if (!guests_may_be_asked(d, call, &m, "reboot"))
+    if (!guests_may_be_asked(d, call, &m, "reboot") || !(r = rpc_state(call, sizeof *r)))
         return;
-    if (!(r = malloc(sizeof *r))) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return;
-    }
 
     *r = (struct rebooting){call, m.listed->domid};
     int err = h->ops->reboot(h, r->domid, &m.listed->uuid, on_asked_to_reboot, r);
@@ -451,7 +443,6 @@ static void on_file(void *arg, int err, const char *detail, const char *text)
                   s->name);
     else
         rpc_error(s->call, err, "the file of %s isn't known: %s", s->name, detail);
-    free(s);
 }
 
 void guests_do_file(struct daemon *d, struct rpc_call *call)
@@ -460,12 +451,9 @@ void guests_do_file(struct daemon *d, struct rpc_call *call)
     struct showing *s;
     struct meant m;
     uint64_t here = 0;
-    if (!rpc_param_uint(call, "here", 1, &here) || !guests_find(d, call, &m))
+    if (!rpc_param_uint(call, "here", 1, &here) || !guests_find(d, call, &m) ||
+        !(s = rpc_state(call, sizeof *s)))
         return;
-    if (!(s = calloc(1, sizeof *s))) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return;
-    }
 
     s->d = d;
     s->call = call;

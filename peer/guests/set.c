@@ -3,7 +3,6 @@
 #include "peer/guests/internal.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/array.h"
@@ -77,7 +76,6 @@ static void go_on(struct setting *s)
     if (s->next == s->n) {
         host_look_again(s->d);
         answer(s);
-        free(s);
         return;
     }
 
@@ -230,13 +228,9 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    struct setting *s = malloc(sizeof *s);
-    if (!s)
-        rpc_error(call, VI_ENOMEM, "out of memory");
-    if (!s || !fit_maximum(call, &desc, &to) || !store(d, call, m.kept, &desc, &to)) {
-        free(s);
+    struct setting *s = rpc_state(call, sizeof *s);
+    if (!s || !fit_maximum(call, &desc, &to) || !store(d, call, m.kept, &desc, &to))
         return;
-    }
 
     *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
                           .made = m.kept->is.origin == ORIGIN_MADE};

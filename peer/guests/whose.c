@@ -270,13 +270,9 @@ static void on_older_host(struct places_hosts *v)
 
 static bool ask_older_host(struct daemon *d, const struct asked *q)
 {
-    struct asked *kept = malloc(sizeof *kept);
-    if (!kept || places_hosts_ask_one(d, &q->peer, on_older_host, kept)) {
-        free(kept);
+    if (places_hosts_ask_one(d, &q->peer, on_older_host, q, sizeof *q))
         return false;
-    }
 
-    *kept = *q;
     d->guests->round.open++;
     return true;
 }

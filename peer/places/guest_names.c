@@ -68,17 +68,12 @@ static void named(struct places_hosts *v)
 void places_names_ask(struct daemon *d, struct rpc_call *call, const struct env *e,
                       places_names_then *then)
 {
-    struct asking now = {.call = call, .env = e->def.id, .then = then}, *a;
+    struct asking now = {.call = call, .env = e->def.id, .then = then};
     struct vi_id host[VIEWS_MOST];
     unsigned n = 0;
     for (unsigned i = 0; i < e->n_participants && n < VIEWS_MOST; i++)
         if (net_is_alive(d, &e->participants[i]))
             host[n++] = e->participants[i];
-    a = n ? malloc(sizeof *a) : NULL;
-    if (a)
-        *a = now;
-    if (a && !places_hosts_ask_hosts(d, host, n, named, a))
-        return;
-    free(a); /* too many questions at once: the names that are known must do */
-    go_on(d, &now);
+    if (!n || places_hosts_ask_hosts(d, host, n, named, &now, sizeof now))
+        go_on(d, &now); /* with too many questions at once, the names that are known must do */
 }

@@ -277,15 +277,20 @@ static void members(struct daemon *d, struct places_hosts *v, places_hosts_wante
 }
 
 static int ask_them(struct daemon *d, const struct vi_id *only, unsigned n_only,
-                    places_hosts_wanted *wanted, void (*done)(struct places_hosts *v), void *arg)
+                    places_hosts_wanted *wanted, void (*done)(struct places_hosts *v),
+                    const void *arg, size_t size)
 {
     struct places_hosts *v = gather_new(d->gathers, &views_gathering);
     if (!v)
         return VI_EFULL;
+    if (!(v->arg = malloc(size))) {
+        gather_cancel(v);
+        return VI_ENOMEM;
+    }
 
+    memcpy(v->arg, arg, size);
     v->d = d;
     v->done = done;
-    v->arg = arg;
     for (unsigned i = 0; i < n_only; i++)
         add(v, &only[i], net_member_name(d, &only[i]));
     if (!only)
@@ -295,21 +300,21 @@ static int ask_them(struct daemon *d, const struct vi_id *only, unsigned n_only,
 }
 
 int places_hosts_ask(struct daemon *d, places_hosts_wanted *wanted,
-                     void (*done)(struct places_hosts *v), void *arg)
+                     void (*done)(struct places_hosts *v), const void *arg, size_t size)
 {
-    return ask_them(d, NULL, 0, wanted, done, arg);
+    return ask_them(d, NULL, 0, wanted, done, arg, size);
 }
 
 int places_hosts_ask_hosts(struct daemon *d, const struct vi_id *hosts, unsigned n,
-                           void (*done)(struct places_hosts *v), void *arg)
+                           void (*done)(struct places_hosts *v), const void *arg, size_t size)
 {
-    return ask_them(d, hosts, n, NULL, done, arg);
+    return ask_them(d, hosts, n, NULL, done, arg, size);
 }
 
 int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
-                         void (*done)(struct places_hosts *v), void *arg)
+                         void (*done)(struct places_hosts *v), const void *arg, size_t size)
 {
-    return ask_them(d, host, 1, NULL, done, arg);
+    return ask_them(d, host, 1, NULL, done, arg, size);
 }
 
 void places_write_missing(struct vi_writer *w, const struct places_hosts *v)

@@ -95,13 +95,12 @@ typedef bool places_hosts_wanted(void *arg, struct daemon *d, const struct vi_id
  * failed to, but never before this function has returned. If there are more than VIEWS_MOST, it
  * asks the members that `wanted` (which may be NULL) names, then those with the most free memory.
  *
- * arg must come from malloc(). It is freed with the answers when done returns. After
- * VI_EFULL (too many questions at the same time) it stays the caller's. */
+ * done gets a copy of the size bytes at arg. VI_EFULL: there are too many questions at a time. */
 int places_hosts_ask(struct daemon *d, places_hosts_wanted *wanted,
-                     void (*done)(struct places_hosts *v), void *arg);
+                     void (*done)(struct places_hosts *v), const void *arg, size_t size);
 /* The same question to one host. */
 int places_hosts_ask_one(struct daemon *d, const struct vi_id *host,
-                         void (*done)(struct places_hosts *v), void *arg);
+                         void (*done)(struct places_hosts *v), const void *arg, size_t size);
 /* Writes the fields `silent`, with the names, and `unasked`. */
 void places_write_missing(struct vi_writer *w, const struct places_hosts *v);
 /* Answers such a question of another host (CALL_VIEW). */

@@ -116,16 +116,9 @@ static void on_hosts(struct places_hosts *v)
 
 static void ask(struct daemon *d, const struct policy_choosing *c)
 {
-    struct policy_choosing *arg = malloc(sizeof *arg);
-    int err = VI_ENOMEM;
-    if (arg) {
-        *arg = *c;
-        err = places_hosts_ask(d, NULL, on_hosts, arg);
-    }
-    if (!err)
-        return;
-    free(arg);
-    rpc_error(c->call, err, "the other hosts can't be asked for room just now; try again soon");
+    int err = places_hosts_ask(d, NULL, on_hosts, c, sizeof *c);
+    if (err)
+        rpc_error(c->call, err, "the other hosts can't be asked for room just now; try again soon");
 }
 
 static void choose(struct daemon *d, const struct policy_choosing *c)
@@ -183,16 +176,11 @@ static void on_found(struct places_hosts *v)
 /* It may have migrated a moment ago. */
 static void not_here(struct daemon *d, struct rpc_call *call, const char *guest, const char *to)
 {
-    struct missing *m = malloc(sizeof *m);
-    if (m) {
-        m->call = call;
-        snprintf(m->guest, sizeof m->guest, "%s", guest);
-        snprintf(m->to, sizeof m->to, "%s", to);
-        if (!places_hosts_ask(d, NULL, on_found, m))
-            return;
-        free(m);
-    }
-    say_missing(call, guest);
+    struct missing m = {.call = call};
+    snprintf(m.guest, sizeof m.guest, "%s", guest);
+    snprintf(m.to, sizeof m.to, "%s", to);
+    if (places_hosts_ask(d, NULL, on_found, &m, sizeof m))
+        say_missing(call, guest);
 }
 
 void policy_do_migrate(struct daemon *d, struct rpc_call *call)

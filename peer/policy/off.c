@@ -8,7 +8,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
@@ -167,15 +166,9 @@ static void on_hosts(struct places_hosts *v)
 
 static void ask_hosts(struct daemon *d, struct errand *e)
 {
-    struct vi_id *guest = malloc(sizeof *guest);
     e->state = ERRAND_ASKS;
-    if (guest)
-        *guest = e->guest;
-    if (guest && !places_hosts_ask(d, NULL, on_hosts, guest))
-        return;
-
-    free(guest);
-    wait_for(e, LOOK_AGAIN);
+    if (places_hosts_ask(d, NULL, on_hosts, &e->guest, sizeof e->guest))
+        wait_for(e, LOOK_AGAIN);
 }
 
 static void on_told(void *arg, int err, const uint8_t *body, size_t len)

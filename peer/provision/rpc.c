@@ -402,7 +402,6 @@ static void begin(struct making *m)
         (void)envs_remove(m->d, m->name, gone, sizeof gone);
     if (!rpc_failed(m->call, err, why))
         answer_job(m->call, &job);
-    free(m);
 }
 
 static void checked(struct making *m)
@@ -410,7 +409,6 @@ static void checked(struct making *m)
     struct vi_writer *w = rpc_begin_map(m->call);
     put_bool(w, "checked", true);
     rpc_end(m->call);
-    free(m);
 }
 
 /* A guest that seems to be missing may be where no job can look. */
@@ -428,8 +426,9 @@ static bool might_double(struct making *m)
 static void go(struct making *m)
 {
     if (might_double(m))
-        free(m);
-    else if (m->check)
+        return;
+
+    if (m->check)
         checked(m);
     else
         begin(m);
@@ -439,10 +438,9 @@ static void go(struct making *m)
  * may have one: then the placing finds out. */
 static void on_outside(struct places_hosts *v)
 {
-    struct making *m = v->arg;
+    struct making *m = *(struct making **)v->arg;
     const char *at = NULL;
     bool any = v->unasked > 0;
-    v->arg = NULL; /* else the caller would free it */
     for (unsigned i = 0; i < v->n; i++) {
         any |= !v->view[i].known || !v->view[i].host.no_outside;
         at = v->view[i].name;
@@ -460,7 +458,6 @@ static void on_outside(struct places_hosts *v)
                   "nothing was made: a head has a second network card outside, and the "
                   "configuration of %s has no `outside-bridge`",
                   at);
-    free(m);
 }
 
 /* A head needs a host with a bridge for its second network card. That is asked first: otherwise all
@@ -470,8 +467,8 @@ static void head_or_go(struct making *m)
     int err = VI_EUNSUPPORTED;
     if (m->head && !m->look)
         err = vi_id_is_zero(&m->head_host)
-                  ? places_hosts_ask(m->d, NULL, on_outside, m)
-                  : places_hosts_ask_one(m->d, &m->head_host, on_outside, m);
+                  ? places_hosts_ask(m->d, NULL, on_outside, &m, sizeof m)
+                  : places_hosts_ask_one(m->d, &m->head_host, on_outside, &m, sizeof m);
     if (err)
         go(m);
 }
@@ -494,7 +491,6 @@ static void on_image(void *arg, int err, const char *detail, const uint8_t hash[
                       m->file[m->at], m->file[m->at]);
         else
             rpc_error(m->call, err, "%s: %s", m->file[m->at], detail);
-        free(m);
         return;
     }
     memcpy(hash_of(m, m->at), hash, HV_HASH_SIZE);
@@ -554,8 +550,6 @@ static void next_file(struct making *m)
     if (m->at == FILES) {
         if (size_copies(m) && (!m->spec.cloud || complete_cloud(m)))
             head_or_go(m);
-        else
-            free(m);
         return;
     }
     if (strchr(m->file[m->at], '/')) {
@@ -563,7 +557,6 @@ static void next_file(struct making *m)
                   "`%s` is a path, not the name of an image; add the file with `violin image add`, "
                   "then use its name",
                   m->file[m->at]);
-        free(m);
         return;
     }
     err =
@@ -573,23 +566,18 @@ static void next_file(struct making *m)
     if (!err)
         return;
     rpc_error(m->call, err, "%s: %s", m->file[m->at], vi_strerror(err));
-    free(m);
 }
 
 static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
 {
-    struct making *m = calloc(1, sizeof *m);
-    if (!m) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
+    struct making *m = rpc_state(call, sizeof *m);
+    if (!m)
         return;
-    }
     m->d = d;
     m->call = call;
     m->look = look;
     if (read_params(m))
         next_file(m);
-    else
-        free(m);
 }
 
 void provision_do_env_make(struct daemon *d, struct rpc_call *call)

@@ -2,7 +2,6 @@
 #include "peer/remote/internal.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
@@ -31,7 +30,6 @@ static void on_view(void *arg, int err, const char *detail, int fd, uint64_t pos
             put_uint(w, "position", position);
         rpc_end(o->call);
     }
-    free(o);
 }
 
 /* NULL: the call has its error. */
@@ -65,12 +63,8 @@ static void open_view(struct daemon *d, struct rpc_call *call, const struct hv_v
     struct hypervisor *h = host_hypervisor(d);
     const struct hv_guest *g = guest_to_view(d, call);
     struct opening *o;
-    if (!g)
+    if (!g || !(o = rpc_state(call, sizeof *o)))
         return;
-    if (!(o = malloc(sizeof *o))) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return;
-    }
 
     *o = (struct opening){.d = d, .call = call, .screen = view->screen};
     snprintf(o->name, sizeof o->name, "%s", g->name);
