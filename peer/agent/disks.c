@@ -13,8 +13,6 @@
 #include "peer/base/log.h"
 #include "peer/link/wire.h"
 
-#define PAGE_FULL (LINK_MESSAGE_MAX - 2048) /* a disk needs less than 1 KiB */
-
 /* Is it a local stream socket, as the peer makes them? The kernel's nbd client gets it, and the
  * peer must not reach the kernel's code for other families that way. */
 static bool is_stream(int fd)
@@ -76,56 +74,28 @@ void agent_disk_forget(struct agent *a)
 
 /* ---- answers */
 
-static void on_done(void *arg, int err, const char *detail)
-{
-    agent_answer(arg, err, detail);
-}
-
 static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
 {
     struct agent_job *j = arg;
-    struct vi_writer w;
-    vi_writer_init(&w, j->a->out, sizeof j->a->out);
-    link_write_notification(&w, "disk.progress");
-    codec_write(&w, &link_progress, &(struct link_progress){j->q.id, in_sync, sectors, to_copy});
-    agent_send_out(j, &w, -1);
+    agent_notify(j, "disk.progress", &link_progress,
+                 &(struct link_progress){j->q.id, in_sync, sectors, to_copy});
 }
 
 static void on_lost(void *arg, const struct disk_damage *damage)
 {
     struct agent_job *j = arg;
-    struct vi_writer w;
-    vi_writer_init(&w, j->a->out, sizeof j->a->out);
-    link_write_notification(&w, "disk.lost");
-    codec_write(&w, &link_lost, &(struct link_lost){j->q.id, *damage});
-    agent_send_out(j, &w, -1);
+    agent_notify(j, "disk.lost", &link_lost, &(struct link_lost){j->q.id, *damage});
 }
 
-static void send_page(struct agent_job *j, const struct disk_info *disks, unsigned n)
-{
-    struct vi_writer w;
-    vi_writer_init(&w, j->a->out, sizeof j->a->out);
-    link_write_notification(&w, "disk.page");
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, j->q.id);
-    vi_write_array(&w, n);
-    for (unsigned i = 0; i < n; i++)
-        codec_write(&w, &link_disk, &disks[i]);
-    agent_send_out(j, &w, -1);
-}
-
-/* Sends the list in pages, with as many disks as surely fit into a message. */
 static void on_list(void *arg, int err, const char *detail, const struct disk_info *disks,
                     unsigned n, uint64_t room)
 {
-    const unsigned most = PAGE_FULL / 1024;
     struct agent_job *j = arg;
     if (err) {
         agent_answer(j, err, detail);
         return;
     }
-    for (unsigned i = 0; i < n; i += most)
-        send_page(j, disks + i, n - i < most ? n - i : most);
+    agent_send_pages(j, "disk.page", &link_disk, disks, n);
     agent_result(j, &link_disks_listed, &(struct link_disks_listed){n, room}, -1);
 }
 
@@ -144,20 +114,20 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
     }
     j->fd = -1; /* disks.h: the operation owns it in every case */
     if (q->method == AGENT_DISK_BACKUP)
-        return d->ops->backup(d, &q->set, fd, on_done, j);
+        return d->ops->backup(d, &q->set, fd, agent_done, j);
     if (q->method == AGENT_DISK_RESTORE)
-        return d->ops->restore(d, &q->set, fd, on_done, j);
+        return d->ops->restore(d, &q->set, fd, agent_done, j);
     if (q->method == AGENT_DISK_MIRROR)
-        return d->ops->mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, on_done, j);
+        return d->ops->mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, agent_done, j);
     if (q->method == AGENT_DISK_SALVAGE)
-        return d->ops->salvage(d, &q->handover, &q->disk, fd, hashes, on_progress, on_lost, on_done,
-                               j);
+        return d->ops->salvage(d, &q->handover, &q->disk, fd, hashes, on_progress, on_lost,
+                               agent_done, j);
     if (q->method == AGENT_DISK_STANDBY_MIRROR)
-        return d->ops->standby_mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, on_done,
-                                      j);
+        return d->ops->standby_mirror(d, &q->handover, &q->disk, fd, hashes, on_progress,
+                                      agent_done, j);
     if (q->method == AGENT_DISK_STANDBY_SERVE)
-        return d->ops->standby_serve(d, &q->handover, &q->disk, fd, hashes, on_done, j);
-    return d->ops->serve(d, &q->handover, &q->disk, fd, hashes, on_done, j);
+        return d->ops->standby_serve(d, &q->handover, &q->disk, fd, hashes, agent_done, j);
+    return d->ops->serve(d, &q->handover, &q->disk, fd, hashes, agent_done, j);
 }
 
 static int lend(struct agent_job *j, struct disks *d)
@@ -166,7 +136,7 @@ static int lend(struct agent_job *j, struct disks *d)
     if (!is_stream(fd) || !d->ops->lend)
         return VI_EINVAL;
     j->fd = -1;
-    return d->ops->lend(d, fd, on_done, j);
+    return d->ops->lend(d, fd, agent_done, j);
 }
 
 static int carry_out(struct agent_job *j, struct disks *d, const char **why)
@@ -178,15 +148,15 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_CREATE:
         return (q->converts ? o->convert : o->create)(d, &q->disk, q->name, q->sectors,
                                                       q->has_image ? q->hash : NULL, on_progress,
-                                                      on_done, j);
-    case AGENT_DISK_ADOPT: return o->adopt(d, &q->disk, q->name, q->path, on_done, j);
-    case AGENT_DISK_REMOVE: return o->remove(d, &q->disk, on_done, j);
-    case AGENT_DISK_GROW: return o->grow(d, &q->disk, q->sectors, on_done, j);
+                                                      agent_done, j);
+    case AGENT_DISK_ADOPT: return o->adopt(d, &q->disk, q->name, q->path, agent_done, j);
+    case AGENT_DISK_REMOVE: return o->remove(d, &q->disk, agent_done, j);
+    case AGENT_DISK_GROW: return o->grow(d, &q->disk, q->sectors, agent_done, j);
     case AGENT_DISK_STANDBY_MAKE:
         return o->standby_make(d, &q->handover, &q->disk, q->name, q->sectors, q->generation,
-                               on_done, j);
+                               agent_done, j);
     case AGENT_DISK_STANDBY_STEP:
-        return o->standby_step(d, &q->handover, &q->disk, q->step, on_done, j);
+        return o->standby_step(d, &q->handover, &q->disk, q->step, agent_done, j);
     case AGENT_DISK_BACKUP:
     case AGENT_DISK_RESTORE:
     case AGENT_DISK_STANDBY_MIRROR:
@@ -195,15 +165,16 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_SALVAGE:
     case AGENT_DISK_SERVE: return copy(j, d, why);
     case AGENT_DISK_LEND: return lend(j, d);
-    case AGENT_DISK_FINISH: return o->finish(d, &q->handover, &q->disk, on_done, j);
-    case AGENT_DISK_UNMIRROR: return o->unmirror(d, &q->handover, &q->disk, on_done, j);
-    case AGENT_DISK_RETIRE: return o->retire(d, &q->handover, &q->disk, q->generation, on_done, j);
+    case AGENT_DISK_FINISH: return o->finish(d, &q->handover, &q->disk, agent_done, j);
+    case AGENT_DISK_UNMIRROR: return o->unmirror(d, &q->handover, &q->disk, agent_done, j);
+    case AGENT_DISK_RETIRE:
+        return o->retire(d, &q->handover, &q->disk, q->generation, agent_done, j);
     case AGENT_DISK_MAKE:
-        return o->place(d, &q->handover, &q->disk, q->name, q->sectors, q->base, q->wish, on_done,
-                        j);
-    case AGENT_DISK_COMPLETE: return o->complete(d, &q->handover, &q->disk, on_done, j);
-    case AGENT_DISK_OWN: return o->own(d, &q->handover, &q->disk, q->generation, on_done, j);
-    case AGENT_DISK_DISCARD: return o->discard(d, &q->handover, &q->disk, on_done, j);
+        return o->place(d, &q->handover, &q->disk, q->name, q->sectors, q->base, q->wish,
+                        agent_done, j);
+    case AGENT_DISK_COMPLETE: return o->complete(d, &q->handover, &q->disk, agent_done, j);
+    case AGENT_DISK_OWN: return o->own(d, &q->handover, &q->disk, q->generation, agent_done, j);
+    case AGENT_DISK_DISCARD: return o->discard(d, &q->handover, &q->disk, agent_done, j);
     default: return VI_EUNSUPPORTED;
     }
 }

@@ -133,7 +133,7 @@ struct agent {
     struct agent_rate rate, fence_rate;
     struct fence *fence; /* NULL until there is a hypervisor */
     unsigned commands;   /* of power.c, that are running */
-    uint8_t out[LINK_MESSAGE_MAX], page[LINK_MESSAGE_MAX];
+    uint8_t page[LINK_MESSAGE_MAX];
 };
 
 /* A request of the peer that is being carried out. */
@@ -148,12 +148,16 @@ struct agent_job {
 };
 
 /* serve.c */
-/* Sends what is in a->out with a descriptor, or -1, if the peer that asked is still connected. */
-void agent_send_out(struct agent_job *j, struct vi_writer *w, int fd);
+/* These tell the peer that has asked, if it is still connected, of a job that goes on: one value,
+ * or a list in as many notifications as it needs. */
+void agent_notify(struct agent_job *j, const char *method, const struct codec *c, const void *body);
+void agent_send_pages(struct agent_job *j, const char *method, const struct codec *item,
+                      const void *items, unsigned n);
 /* Sends a result, or nil if `codec` is NULL, with a descriptor or -1, and ends the job. */
 void agent_result(struct agent_job *j, const struct codec *codec, const void *result, int fd);
 /* Sends an answer without a result, and ends the job. */
 void agent_answer(struct agent_job *j, int err, const char *text);
+hv_done agent_done; /* the same as the callback of an operation */
 void agent_on_request(struct agent *a, const struct link_message *m, int *fd);
 void agent_tell(struct agent *a,
                 const struct hv_event *e); /* Tells the peer of an event, if there is a peer. */

@@ -18,20 +18,45 @@
 #include "peer/base/log.h"
 #include "peer/link/wire.h"
 
-#define PAGE_FULL   (LINK_MESSAGE_MAX - 16384) /* the rest is room for one more guest */
-#define PAGE_GUESTS 48                         /* the link also bounds the values of a message */
-#define TARGET_MIN  (16 * 1024)                /* KiB */
+#define PAGE_FULL  (LINK_MESSAGE_MAX - 16384) /* the rest is room for one more guest */
+#define PAGE_ITEMS 48                         /* the link also bounds the values of a message */
+#define TARGET_MIN (16 * 1024)                /* KiB */
 
 /* ---- answering ------------------------------------------------------------------------------- */
 
-void agent_send_out(struct agent_job *j, struct vi_writer *w, int fd)
+/* NULL: the peer that has asked is gone. */
+static struct link *asker(const struct agent_job *j)
 {
-    struct agent *a = j->a;
-    if (j->generation != a->generation || !a->peer)
-        return;
-    int err = w->err ? w->err : link_send(a->peer, a->out, w->len, fd);
-    if (err)
+    return j->generation == j->a->generation ? j->a->peer : NULL;
+}
+
+static void check_sent(const struct agent_job *j, int err)
+{
+    if (err && asker(j))
         vi_log(VI_LOG_WARN, "agent", "an answer to the peer was lost: %s", vi_strerror(err));
+}
+
+void agent_notify(struct agent_job *j, const char *method, const struct codec *c, const void *body)
+{
+    check_sent(j, link_notify(asker(j), method, c, body, -1));
+}
+
+void agent_send_pages(struct agent_job *j, const char *method, const struct codec *item,
+                      const void *items, unsigned n)
+{
+    for (unsigned i = 0; i < n && asker(j);) {
+        struct vi_writer w;
+        vi_writer_init(&w, j->a->page, sizeof j->a->page);
+        link_write_notification(&w, method);
+        vi_write_array(&w, 2);
+        vi_write_uint(&w, j->q.id);
+
+        vi_open_array(&w);
+        for (unsigned k = 0; i < n && k < PAGE_ITEMS && w.len <= PAGE_FULL; k++)
+            codec_write(&w, item, (const char *)items + i++ * item->size);
+        vi_close(&w);
+        check_sent(j, w.err ? w.err : link_send(asker(j), w.data, w.len, -1));
+    }
 }
 
 static void agent_end_job(struct agent_job *j)
@@ -50,63 +75,52 @@ static void agent_end_job(struct agent_job *j)
 
 void agent_answer(struct agent_job *j, int err, const char *text)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, j->a->out, sizeof j->a->out);
-    link_write_response(&w, j->q.id, err, text && text[0] ? text : vi_strerror(err));
-    vi_write_nil(&w);
-    agent_send_out(j, &w, -1);
+    text = text && text[0] ? text : vi_strerror(err);
+    check_sent(j, link_respond(asker(j), j->q.id, err, text, NULL, NULL, -1));
     agent_end_job(j);
+}
+
+void agent_done(void *job, int err, const char *detail)
+{
+    agent_answer(job, err, detail);
 }
 
 void agent_result(struct agent_job *j, const struct codec *codec, const void *result, int fd)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, j->a->out, sizeof j->a->out);
-    link_write_response(&w, j->q.id, 0, "");
-    if (codec)
-        codec_write(&w, codec, result);
+    int err = link_respond(asker(j), j->q.id, 0, "", codec, result, fd);
+    if (err)
+        agent_answer(j, err, NULL); /* it may not fit into a message */
     else
-        vi_write_nil(&w);
-    if (w.err) {
-        agent_answer(j, w.err, NULL);
+        agent_end_job(j);
+}
+
+/* Answers with a descriptor, which is closed, or with the error that stands in its place. */
+static void answer_with_fd(struct agent_job *j, int fd, const char *why)
+{
+    if (fd < 0) {
+        agent_answer(j, fd, why);
         return;
     }
-
-    agent_send_out(j, &w, fd);
-    agent_end_job(j);
+    agent_result(j, NULL, NULL, fd);
+    close(fd); /* the peer has its own descriptor now */
 }
 
 void agent_tell(struct agent *a, const struct hv_event *e)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, a->out, sizeof a->out);
-    link_write_notification(&w, "event");
-    codec_write(&w, &link_event, e);
-    if (a->peer)
-        link_send(a->peer, a->out, w.len, -1);
+    link_notify(a->peer, "event", &link_event, e, -1);
 }
 
 void agent_tell_tap(struct agent *a, const struct vi_id *env)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, a->out, sizeof a->out);
-    link_write_notification(&w, "env.tap");
-    vi_write_id(&w, env);
-    if (a->peer)
-        link_send(a->peer, a->out, w.len, -1);
+    link_notify(a->peer, "env.tap", &link_id, env, -1);
 }
 
 void agent_tell_troubles(struct agent *a)
 {
-    struct vi_writer w;
     const char *text = "";
     for (unsigned i = AGENT_TROUBLES; i-- > 0;)
         text = a->troubles[i][0] ? a->troubles[i] : text;
-    vi_writer_init(&w, a->out, sizeof a->out);
-    link_write_notification(&w, "trouble");
-    vi_write_str(&w, text);
-    if (a->peer)
-        link_send(a->peer, a->out, w.len, -1);
+    link_notify(a->peer, "trouble", NULL, text, -1);
 }
 
 void agent_tell_trouble(struct agent *a, enum agent_trouble which, const char *text)
@@ -168,11 +182,6 @@ static void remember_list(struct agent *a, const struct hv_guest *g, unsigned n)
 
 /* ---- results of operations ------------------------------------------------------------------- */
 
-static void on_done(void *arg, int err, const char *detail)
-{
-    agent_answer(arg, err, detail);
-}
-
 static void on_host(void *arg, int err, const struct hv_host *host)
 {
     if (err)
@@ -181,41 +190,15 @@ static void on_host(void *arg, int err, const struct hv_host *host)
         agent_result(arg, &link_host, host, -1);
 }
 
-static void send_page(struct agent_job *j, const struct vi_writer *page, uint32_t n)
-{
-    struct vi_writer w;
-    vi_writer_init(&w, j->a->out, sizeof j->a->out);
-    link_write_notification(&w, "list.page");
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, j->q.id);
-    vi_write_array(&w, n);
-    if (w.err || w.cap - w.len < page->len)
-        return;
-    memcpy(w.data + w.len, page->data, page->len);
-    w.len += page->len;
-    agent_send_out(j, &w, -1);
-}
-
 static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned n)
 {
     struct agent_job *j = arg;
-    struct vi_writer page;
-    uint32_t in_page = 0;
     if (err) {
         agent_answer(j, err, NULL);
         return;
     }
     remember_list(j->a, guests, n);
-    vi_writer_init(&page, j->a->page, sizeof j->a->page);
-    for (unsigned i = 0; i < n; i++) {
-        codec_write(&page, &link_guest, &guests[i]);
-        in_page++;
-        if (page.len > PAGE_FULL || in_page == PAGE_GUESTS || i + 1 == n) {
-            send_page(j, &page, in_page);
-            vi_writer_init(&page, j->a->page, sizeof j->a->page);
-            in_page = 0;
-        }
-    }
+    agent_send_pages(j, "list.page", &link_guest, guests, n);
     agent_result(j, &link_guests_listed, &(struct link_guests_listed){n}, -1);
 }
 
@@ -324,32 +307,34 @@ static int run_on_guest(struct agent_job *j, const char **why)
     }
     switch (q->method) {
     case AGENT_DESCRIBE: return h->ops->describe(h, q->domid, &q->uuid, on_describe, j);
-    case AGENT_SET_MEMORY: return h->ops->set_memory(h, q->domid, &q->uuid, q->kb, on_done, j);
+    case AGENT_SET_MEMORY: return h->ops->set_memory(h, q->domid, &q->uuid, q->kb, agent_done, j);
     case AGENT_SET_SCHED:
-        return h->ops->set_sched(h, q->domid, &q->uuid, q->weight, q->cap, on_done, j);
+        return h->ops->set_sched(h, q->domid, &q->uuid, q->weight, q->cap, agent_done, j);
     case AGENT_CHANGE:
         return h->ops->change
-                   ? h->ops->change(h, q->domid, &q->uuid, q->setting, q->value, on_done, j)
+                   ? h->ops->change(h, q->domid, &q->uuid, q->setting, q->value, agent_done, j)
                    : VI_EUNSUPPORTED;
     case AGENT_SUSPEND:
         err = take_stream(j, &fd);
-        return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, on_done, j);
+        return err ? err : h->ops->suspend(h, q->domid, &q->uuid, fd, agent_done, j);
     case AGENT_STEER:
-        return h->ops->steer(h, q->domid, &q->uuid, q->round_step, q->cap, on_done, j);
+        return h->ops->steer(h, q->domid, &q->uuid, q->round_step, q->cap, agent_done, j);
     case AGENT_FILE: return h->ops->file(h, q->domid, &q->uuid, on_file, j);
     case AGENT_VIEW: return h->ops->view(h, q->domid, &q->uuid, &q->view, on_view, j);
-    case AGENT_UNPAUSE: return h->ops->unpause(h, q->domid, &q->uuid, on_done, j);
-    case AGENT_PAUSE: return h->ops->pause(h, q->domid, &q->uuid, on_done, j);
-    case AGENT_RESUME: return h->ops->resume(h, q->domid, &q->uuid, on_done, j);
-    case AGENT_DESTROY: return h->ops->destroy(h, q->domid, &q->uuid, on_done, j);
-    case AGENT_SHUTDOWN: return h->ops->shutdown(h, q->domid, &q->uuid, on_done, j);
+    case AGENT_UNPAUSE: return h->ops->unpause(h, q->domid, &q->uuid, agent_done, j);
+    case AGENT_PAUSE: return h->ops->pause(h, q->domid, &q->uuid, agent_done, j);
+    case AGENT_RESUME: return h->ops->resume(h, q->domid, &q->uuid, agent_done, j);
+    case AGENT_DESTROY: return h->ops->destroy(h, q->domid, &q->uuid, agent_done, j);
+    case AGENT_SHUTDOWN: return h->ops->shutdown(h, q->domid, &q->uuid, agent_done, j);
     case AGENT_REBOOT:
-        return h->ops->reboot ? h->ops->reboot(h, q->domid, &q->uuid, on_done, j) : VI_EUNSUPPORTED;
-    case AGENT_ATTACH:
-        return h->ops->attach ? h->ops->attach(h, q->domid, &q->uuid, &q->disk, q->vdev, on_done, j)
+        return h->ops->reboot ? h->ops->reboot(h, q->domid, &q->uuid, agent_done, j)
                               : VI_EUNSUPPORTED;
+    case AGENT_ATTACH:
+        return h->ops->attach
+                   ? h->ops->attach(h, q->domid, &q->uuid, &q->disk, q->vdev, agent_done, j)
+                   : VI_EUNSUPPORTED;
     case AGENT_DETACH:
-        return h->ops->detach ? h->ops->detach(h, q->domid, &q->uuid, &q->disk, on_done, j)
+        return h->ops->detach ? h->ops->detach(h, q->domid, &q->uuid, &q->disk, agent_done, j)
                               : VI_EUNSUPPORTED;
     default: return VI_EUNSUPPORTED;
     }
@@ -418,9 +403,9 @@ static void go_receive(struct agent_job *j)
     int fd = -1, err = check_description(j, &why);
     agent_declared_choose(j->a, &j->q.description);
     if (!err && j->q.method == AGENT_CAN_RECEIVE)
-        err = h->ops->can_receive(h, d, on_done, j);
+        err = h->ops->can_receive(h, d, agent_done, j);
     else if (!err && j->q.method == AGENT_CAN_CREATE)
-        err = h->ops->can_create(h, d, on_done, j);
+        err = h->ops->can_create(h, d, agent_done, j);
     else if (!err && j->q.method == AGENT_CREATE)
         err = h->ops->create(h, d, on_restore, j);
     else if (!err && !(err = take_stream(j, &fd)))
@@ -452,39 +437,6 @@ static void go_env_open(struct agent_job *j)
     agent_result(j, &link_env, &made, e->tap_fd);
 }
 
-static void go_env_queue(struct agent_job *j)
-{
-    char why[AGENT_WHY] = "";
-    struct agent_env *e = agent_env_find(j->a, &j->q.uuid);
-    int fd = e ? agent_tap_queue(e->tap, why, sizeof why) : VI_ENOTFOUND;
-    if (fd < 0) {
-        agent_answer(j, fd, why);
-        return;
-    }
-    agent_result(j, NULL, NULL, fd);
-    close(fd); /* the peer has its own descriptor now */
-}
-
-static void go_env_listen(struct agent_job *j)
-{
-    char why[AGENT_WHY] = "";
-    int fd = agent_lan_listen(j->a, &j->q, why, sizeof why);
-    if (fd < 0) {
-        agent_answer(j, fd, why);
-        return;
-    }
-    agent_result(j, NULL, NULL, fd);
-    close(fd); /* the peer has its own descriptor now */
-}
-
-static void go_env_attach(struct agent_job *j)
-{
-    char why[AGENT_WHY] = "";
-    int err = j->q.method == AGENT_ENV_ATTACH ? agent_lan_attach(j->a, &j->q, why, sizeof why)
-                                              : agent_lan_detach(j->a, &j->q, why, sizeof why);
-    agent_answer(j, err, why);
-}
-
 /* Frames come in bursts that don't fit into the system's default buffers (208 KiB), and only root
  * may set larger ones. */
 static void go_udp_buffers(struct agent_job *j)
@@ -503,11 +455,6 @@ static void go_udp_buffers(struct agent_job *j)
     else
         j->a->udp_buffers++;
     agent_answer(j, err, "");
-}
-
-static void go_tcp_buffers(struct agent_job *j)
-{
-    agent_answer(j, connection_enlarge(j->fd, (int)j->q.value), "");
 }
 
 static void go_announce(struct agent_job *j)
@@ -532,36 +479,48 @@ static void go_facts(struct agent_job *j)
     agent_result(j, &link_facts, &f, -1);
 }
 
-static void go_env_close(struct agent_job *j)
+static int open_queue(struct agent_job *j, char *why, size_t cap)
 {
+    const struct agent_env *e = agent_env_find(j->a, &j->q.uuid);
+    return e ? agent_tap_queue(e->tap, why, cap) : VI_ENOTFOUND;
+}
+
+/* False: the request is for the disks or the hypervisor. */
+static bool go_on_host(struct agent_job *j)
+{
+    struct agent *a = j->a;
+    const struct agent_request *q = &j->q;
     char why[AGENT_WHY] = "";
-    int err = agent_env_end(j->a, &j->q.uuid, j->q.remove_bridge, why, sizeof why);
-    agent_answer(j, err, why);
+    switch (q->method) {
+    case AGENT_ENV_OPEN: go_env_open(j); break;
+    case AGENT_ENV_QUEUE: answer_with_fd(j, open_queue(j, why, sizeof why), why); break;
+    case AGENT_ENV_LISTEN: answer_with_fd(j, agent_lan_listen(a, q, why, sizeof why), why); break;
+    case AGENT_ENV_ATTACH: agent_answer(j, agent_lan_attach(a, q, why, sizeof why), why); break;
+    case AGENT_ENV_DETACH: agent_answer(j, agent_lan_detach(a, q, why, sizeof why), why); break;
+    case AGENT_ENV_BRIDGE: agent_declare(j); break;
+    case AGENT_UDP_BUFFERS: go_udp_buffers(j); break;
+    case AGENT_TCP_BUFFERS: agent_answer(j, connection_enlarge(j->fd, (int)q->value), ""); break;
+    case AGENT_ENV_CLOSE:
+        agent_answer(j, agent_env_end(a, &q->uuid, q->remove_bridge, why, sizeof why), why);
+        break;
+    case AGENT_ANNOUNCE: go_announce(j); break;
+    case AGENT_FENCE: agent_fence_serve(j); break;
+    case AGENT_FENCE_LANE: agent_fence_serve_lane(j); break;
+    case AGENT_POWER_OFF:
+    case AGENT_POWER_ON:
+    case AGENT_POWER_CARD: agent_power(j); break;
+    case AGENT_FACTS: go_facts(j); break;
+    default: return false;
+    }
+    return true;
 }
 
 static void go(struct agent_job *j)
 {
     struct hypervisor *h = j->a->hv;
     int err;
-    switch (j->q.method) {
-    case AGENT_ENV_OPEN: go_env_open(j); return;
-    case AGENT_ENV_QUEUE: go_env_queue(j); return;
-    case AGENT_ENV_LISTEN: go_env_listen(j); return;
-    case AGENT_ENV_ATTACH:
-    case AGENT_ENV_DETACH: go_env_attach(j); return;
-    case AGENT_ENV_BRIDGE: agent_declare(j); return;
-    case AGENT_UDP_BUFFERS: go_udp_buffers(j); return;
-    case AGENT_TCP_BUFFERS: go_tcp_buffers(j); return;
-    case AGENT_ENV_CLOSE: go_env_close(j); return;
-    case AGENT_ANNOUNCE: go_announce(j); return;
-    case AGENT_FENCE: agent_fence_serve(j); return;
-    case AGENT_FENCE_LANE: agent_fence_serve_lane(j); return;
-    case AGENT_POWER_OFF:
-    case AGENT_POWER_ON:
-    case AGENT_POWER_CARD: agent_power(j); return;
-    case AGENT_FACTS: go_facts(j); return;
-    default: break;
-    }
+    if (go_on_host(j))
+        return;
     if (agent_request_on_disk(&j->q)) {
         agent_disk(j);
         return;
@@ -606,12 +565,7 @@ static bool has_room(struct agent *a, const struct agent_request *q)
 
 static void refuse(struct agent *a, uint32_t id, int err, const char *text)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, a->out, sizeof a->out);
-    link_write_response(&w, id, err, text);
-    vi_write_nil(&w);
-    if (a->peer)
-        link_send(a->peer, a->out, w.len, -1);
+    link_respond(a->peer, id, err, text, NULL, NULL, -1);
 }
 
 void agent_on_request(struct agent *a, const struct link_message *m, int *fd)

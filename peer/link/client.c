@@ -159,7 +159,7 @@ static void take_event(struct agent_client *c, struct vi_reader *r)
 static void told_tap(const struct agent_client *c, struct vi_reader *r)
 {
     struct vi_id env;
-    vi_read_id(r, &env);
+    codec_read(r, &link_id, &env);
     if (!r->err && c->on_tap)
         c->on_tap(c->tap_arg, &env);
 }

@@ -204,6 +204,38 @@ int link_send(struct link *l, const void *data, size_t len, int fd)
     return 0;
 }
 
+static int send_with(struct link *l, struct vi_writer *w, const struct codec *c, const void *body,
+                     int fd)
+{
+    if (c)
+        codec_write(w, c, body);
+    else
+        vi_write_str(w, body);
+
+    if (w->err)
+        return w->err;
+    return l ? link_send(l, w->data, w->len, fd) : VI_EIO;
+}
+
+int link_notify(struct link *l, const char *method, const struct codec *c, const void *body, int fd)
+{
+    uint8_t bytes[LINK_MESSAGE_MAX];
+    struct vi_writer w;
+    vi_writer_init(&w, bytes, sizeof bytes);
+    link_write_notification(&w, method);
+    return send_with(l, &w, c, body, fd);
+}
+
+int link_respond(struct link *l, uint32_t id, int err, const char *text, const struct codec *c,
+                 const void *body, int fd)
+{
+    uint8_t bytes[LINK_MESSAGE_MAX];
+    struct vi_writer w;
+    vi_writer_init(&w, bytes, sizeof bytes);
+    link_write_response(&w, id, err, text);
+    return send_with(l, &w, c, body, fd);
+}
+
 /* Returns the first descriptor of a packet, and closes further ones. */
 static int take_fd(struct msghdr *msg)
 {

@@ -13,7 +13,7 @@
 
 #include <uv.h>
 
-#include "peer/base/wire.h"
+#include "peer/base/codec.h"
 
 #define LINK_MESSAGE_MAX 65536
 #define LINK_METHOD_MAX  24  /* with its NUL */
@@ -61,6 +61,12 @@ struct link *link_open(uv_loop_t *loop, int fd, link_on_message *on_message, lin
  * it, or -1; it is duplicated and stays the caller's. VI_EFULL: LINK_QUEUE_MAX messages wait.
  * VI_EINVAL: the message is too long. VI_EIO: the link is lost. */
 int link_send(struct link *l, const void *data, size_t len, int fd);
+/* These write a message, and send it as link_send() does. Its value is `body` by the table c.
+ * Without a table, body is a text, or NULL for nil. l may be NULL, which is VI_EIO. */
+int link_notify(struct link *l, const char *method, const struct codec *c, const void *body,
+                int fd);
+int link_respond(struct link *l, uint32_t id, int err, const char *text, const struct codec *c,
+                 const void *body, int fd);
 /* Closes the link's descriptor and frees l through the loop. No callback comes after this call. l
  * may be NULL. */
 void link_close(struct link *l);

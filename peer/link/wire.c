@@ -164,6 +164,7 @@ const struct codec link_built = CODEC(link_built, CODEC_UNBOUNDED, F_TUPLE(
 
 const struct codec link_view = CODEC(hv_view, CODEC_UNBOUNDED, F_ANY(hv_view, position));
 
+const struct codec link_id = CODEC(vi_id, CODEC_UNBOUNDED, F_BYTES(vi_id, b));
 const struct codec link_image = CODEC(link_image, CODEC_UNBOUNDED, F_BYTES(link_image, hash));
 
 const struct codec link_file = CODEC(link_file, CODEC_UNBOUNDED, F_TEXT(link_file, text));

@@ -13,17 +13,7 @@
 
 int service_tell(struct daemon *d, const char *method, const char *text)
 {
-    uint8_t bytes[SERVICE_STATUS + 64];
-    struct vi_writer w;
-    if (!d->service || !d->service->supervisor)
-        return VI_EIO;
-    vi_writer_init(&w, bytes, sizeof bytes);
-    link_write_notification(&w, method);
-    if (text)
-        vi_write_str(&w, text);
-    else
-        vi_write_nil(&w);
-    return w.err ? w.err : link_send(d->service->supervisor, bytes, w.len, -1);
+    return d->service ? link_notify(d->service->supervisor, method, NULL, text, -1) : VI_EIO;
 }
 
 static void on_message(void *arg, const struct link_message *m, int *fd)

@@ -226,16 +226,6 @@ static int start_agent(struct supervisor *s)
     return err;
 }
 
-static int hand_out_link(struct supervisor *s, int fd)
-{
-    uint8_t bytes[64];
-    struct vi_writer w;
-    vi_writer_init(&w, bytes, sizeof bytes);
-    link_write_notification(&w, "peer");
-    vi_write_nil(&w);
-    return link_send(s->control, bytes, w.len, fd);
-}
-
 static int start_peer(struct supervisor *s)
 {
     int fds[2], words[2], err;
@@ -246,7 +236,7 @@ static int start_peer(struct supervisor *s)
         close(fds[1]);
         return VI_EIO;
     }
-    err = hand_out_link(s, fds[0]);
+    err = link_notify(s->control, "peer", NULL, NULL, fds[0]);
     close(fds[0]);
     if (!err)
         err = spawn(&s->peer, fds[1], words[1]);
@@ -268,18 +258,13 @@ static void start_both(struct supervisor *s)
 static void on_peer(void *arg, int fd)
 {
     struct supervisor *s = arg;
-    uint8_t bytes[64];
-    struct vi_writer w;
     int fds[2];
     link_close(s->words);
     s->words = link_open(&s->loop, fd, on_word, on_words_end, s);
     if (!s->words || link_pair(fds))
         return;
-    vi_writer_init(&w, bytes, sizeof bytes);
-    link_write_notification(&w, "agent");
-    vi_write_nil(&w);
-    if (!s->agent.alive || !s->control || hand_out_link(s, fds[0]) ||
-        link_send(s->words, bytes, w.len, fds[1])) {
+    if (!s->agent.alive || !s->control || link_notify(s->control, "peer", NULL, NULL, fds[0]) ||
+        link_notify(s->words, "agent", NULL, NULL, fds[1])) {
         link_close(s->words);
         s->words = NULL;
     }
@@ -293,16 +278,11 @@ static void on_peer(void *arg, int fd)
  * finds out why there is none. */
 static void hand_out_configuration(struct supervisor *s)
 {
-    uint8_t bytes[600];
-    struct vi_writer w;
     int fd;
     if (!s->words || !s->o->config_file)
         return;
     fd = open(s->o->config_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    vi_writer_init(&w, bytes, sizeof bytes);
-    link_write_notification(&w, "configuration");
-    vi_write_str(&w, s->o->config_file);
-    if (w.err || link_send(s->words, bytes, w.len, fd))
+    if (link_notify(s->words, "configuration", NULL, s->o->config_file, fd))
         vi_log(VI_LOG_WARN, "supervisor", "can't hand the configuration to the peer");
     if (fd >= 0)
         close(fd);
@@ -311,12 +291,7 @@ static void hand_out_configuration(struct supervisor *s)
 /* The agent comes first, so that it has read the file when the peer next asks it something. */
 static void reload(struct supervisor *s)
 {
-    uint8_t bytes[64];
-    struct vi_writer w;
-    vi_writer_init(&w, bytes, sizeof bytes);
-    link_write_notification(&w, "reload");
-    vi_write_nil(&w);
-    if (s->control && link_send(s->control, bytes, w.len, -1))
+    if (s->control && link_notify(s->control, "reload", NULL, NULL, -1))
         vi_log(VI_LOG_WARN, "supervisor", "can't tell the agent to read the configuration again");
     hand_out_configuration(s);
 }
@@ -324,14 +299,8 @@ static void reload(struct supervisor *s)
 /* The agent logs as much as the peer does. */
 static void set_log_level(struct supervisor *s, const char *level)
 {
-    uint8_t bytes[64];
-    struct vi_writer w;
-    if (!vi_log_level(level) || !s->control)
-        return;
-    vi_writer_init(&w, bytes, sizeof bytes);
-    link_write_notification(&w, "log-level");
-    vi_write_str(&w, level);
-    (void)link_send(s->control, bytes, w.len, -1);
+    if (vi_log_level(level))
+        (void)link_notify(s->control, "log-level", NULL, level, -1);
 }
 
 static void on_word(void *arg, const struct link_message *m, int *fd)
