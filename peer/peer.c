@@ -285,7 +285,7 @@ static void free_all(struct daemon *d)
     power_free(d);
     places_free(d);
     ethernet_free(d);
-    answers_news_free(d);
+    free(d->news);
     answers_load_free(d);
     answers_protection_free(d);
     answers_whynot_free(d);

@@ -23,7 +23,6 @@ void answers_do_domain_news(struct daemon *d, struct rpc_call *call);
  * error. */
 int answers_news_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* Call this when no answers of other hosts can come any more. */
-void answers_news_free(struct daemon *d);
 
 /* details/ask.c: the load of all hosts in the past day, and the details of their guests */
 void answers_do_domain_details(struct daemon *d, struct rpc_call *call);

@@ -1,11 +1,12 @@
 /* Tells other members this host's warnings, and which of its guests migrate, did lately or were
  * taken over (CALL_NEWS). */
-#include "peer/answers/news.h"
+#include "peer/answers/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/answers/news_wire.h"
 #include "peer/base/err.h"
 
 #define PAST_MOST 256 /* migrations that are over; a host tells no older ones */
@@ -17,7 +18,7 @@ struct past {
     struct news_item item;
 };
 
-struct news_past {
+struct news {
     uint64_t newest; /* number of the latest row of the history that was looked at */
     unsigned n;
     struct past past[PAST_MOST]; /* the latest first */
@@ -102,7 +103,7 @@ static bool one_row(void *arg, uint64_t seq, vi_time wall, const void *record, s
 }
 
 /* Reads only the rows that came since the last time. */
-static void read_history(struct daemon *d, struct news_past *s)
+static void read_history(struct daemon *d, struct news *s)
 {
     struct reading r = {.me = d->me.name, .until = s->newest, .newest = s->newest};
     unsigned stay;
@@ -119,24 +120,6 @@ static void read_history(struct daemon *d, struct news_past *s)
         s->newest = r.newest;
     }
     free(r.past);
-}
-
-/* Made at the first question; NULL if there is no memory. */
-static struct news *answers_news(struct daemon *d)
-{
-    if (!d->news)
-        d->news = calloc(1, sizeof *d->news);
-    if (d->news && !d->news->past)
-        d->news->past = calloc(1, sizeof *d->news->past);
-    return d->news && d->news->past ? d->news : NULL;
-}
-
-void answers_news_free(struct daemon *d)
-{
-    if (!d->news)
-        return;
-    free(d->news->past);
-    free(d->news);
 }
 
 /* ---- this host's answer ---- */
@@ -190,8 +173,7 @@ static bool add_migrating(struct daemon *d, struct news_page *p, const struct ne
 
 static void add_past(struct daemon *d, struct news_page *p, const struct news_question *q)
 {
-    struct news *news = answers_news(d);
-    struct news_past *s = news ? news->past : NULL;
+    struct news *s = d->news ? d->news : (d->news = calloc(1, sizeof *s));
     vi_time now = vi_clock_wall();
     if (!s)
         return;
@@ -205,19 +187,16 @@ static void add_past(struct daemon *d, struct news_page *p, const struct news_qu
     }
 }
 
-int answers_news_own(struct daemon *d, const struct news_question *q, uint8_t *out)
+int answers_news_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
     struct news_page p = {.n = 0};
+    struct news_question q;
+    if (decode_as(news_question, &q, body, len))
+        return VI_EPROTO;
     if (!host_recovered(d))
         return VI_EAGAIN; /* the handovers of its last run aren't known yet */
     p.suggestions = answers_todo_count(d);
-    if (add_warnings(d, &p, q) && add_migrating(d, &p, q))
-        add_past(d, &p, q);
+    if (add_warnings(d, &p, &q) && add_migrating(d, &p, &q))
+        add_past(d, &p, &q);
     return news_page_encode(&p, out, CALL_BODY_MAX);
-}
-
-int answers_news_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
-{
-    struct news_question q;
-    return decode_as(news_question, &q, body, len) ? VI_EPROTO : answers_news_own(d, &q, out);
 }

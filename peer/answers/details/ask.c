@@ -1,33 +1,9 @@
 /* The method `domain.details`: asks all living members what tell.c tells, and puts their answers
  * together. */
-#include "peer/answers/details/details.h"
-
-#include <stdlib.h>
-#include <string.h>
-
+#include "peer/answers/details/wire.h"
+#include "peer/answers/pages.h"
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
-
-#define PAGES_MOST 1536 /* datagrams of all hosts together, so that the answer fits */
-#define THIS_HOST  0    /* its place in the roll */
-
-struct body {
-    uint16_t len;
-    uint8_t bytes[CALL_BODY_MAX];
-};
-
-struct told {
-    unsigned n;
-    struct body *page;
-    uint32_t next;
-};
-
-struct details_round {
-    struct rpc_call *call;
-    unsigned pages_most; /* of one host */
-    struct roll roll; /* a host has answered when all its pages have come that there is room for */
-    struct told told[ROLL_MAX];
-};
 
 static void write_step(struct vi_writer *w, const struct load_step *s)
 {
@@ -63,12 +39,12 @@ static void write_guest(struct vi_writer *w, const struct details_guest *g)
     vi_close(w);
 }
 
-static void write_list(struct vi_writer *w, const struct told *h, bool guests)
+static void write_list(struct vi_writer *w, const struct page *page, unsigned n, bool guests)
 {
     struct details_page p;
     put_array(w, guests ? "guests" : "load");
-    for (unsigned i = 0; i < h->n; i++) {
-        (void)decode_as(details_page, &p, h->page[i].bytes, h->page[i].len); /* as before */
+    for (unsigned i = 0; i < n; i++) {
+        (void)decode_as(details_page, &p, page[i].bytes, page[i].len); /* as before */
         for (unsigned k = 0; guests && k < p.n_guests; k++)
             write_guest(w, &p.guest[k]);
         for (unsigned k = 0; !guests && k < p.n_steps; k++)
@@ -77,91 +53,48 @@ static void write_list(struct vi_writer *w, const struct told *h, bool guests)
     vi_close(w);
 }
 
-static void write_host(struct vi_writer *w, const struct roll_host *who, const struct told *h)
+static void write_head(struct vi_writer *w)
 {
-    vi_open_map(w);
-    put_text(w, "host", who->name);
-    put_id(w, "id", &who->id);
-    put_flag(w, "more", h->next);
-    write_list(w, h, false);
-    write_list(w, h, true);
-    vi_close(w);
-}
-
-static void answer_client(void *state)
-{
-    struct details_round *q = state;
-
-    struct vi_writer *w = rpc_begin_map(q->call);
     put_uint(w, "step_s", LOAD_STEP_S);
-    put_array(w, "hosts");
-    for (unsigned i = 0; i < q->roll.n; i++)
-        if (q->roll.host[i].answered)
-            write_host(w, &q->roll.host[i], &q->told[i]);
-    vi_close(w);
-    roll_write_missing(w, &q->roll);
-    rpc_end(q->call);
 }
 
-static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes, size_t len)
+static void write_host(struct vi_writer *w, const struct page *page, unsigned n)
 {
-    struct details_round *q = state;
-    struct told *h = &q->told[host];
+    struct details_page last;
+    (void)decode_as(details_page, &last, page[n - 1].bytes, page[n - 1].len);
+    put_flag(w, "more", last.next);
+    write_list(w, page, n, false);
+    write_list(w, page, n, true);
+}
+
+static void ask_from(struct page *question, uint32_t place)
+{
+    struct details_question q = {place};
+    question->len =
+        codec_encode_fitting(&details_question_codec, &q, question->bytes, CALL_BODY_MAX);
+}
+
+static int follow(struct page *question, const struct page *page)
+{
+    struct details_question q;
     struct details_page p;
-    struct body *more;
-    if (err || len > CALL_BODY_MAX || decode_as(details_page, &p, bytes, len) ||
-        (p.next && p.next <= h->next) || !(more = realloc(h->page, (h->n + 1) * sizeof *more)))
-        return false;
+    if (decode_as(details_question, &q, question->bytes, question->len) ||
+        decode_as(details_page, &p, page->bytes, page->len) || (p.next && p.next <= q.place))
+        return VI_EPROTO;
 
-    h->page = more;
-    memcpy(h->page[h->n].bytes, bytes, len);
-    h->page[h->n++].len = (uint16_t)len;
-    h->next = p.next;
-    q->roll.host[host].answered = !p.next || h->n >= q->pages_most;
-    return !q->roll.host[host].answered;
+    ask_from(question, p.next);
+    return p.next != 0;
 }
-
-static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
-{
-    struct details_round *q = state;
-    struct details_question question = {.place = q->told[host].next};
-    *to = q->roll.host[host].id;
-    return host == THIS_HOST ? GATHER_SKIP
-                             : encode_as(details_question, &question, out, CALL_BODY_MAX);
-}
-
-static void free_pages(void *state)
-{
-    struct details_round *q = state;
-    for (unsigned i = 0; i < q->roll.n; i++)
-        free(q->told[i].page);
-}
-
-static const struct gather_kind details_gathering = {.method = CALL_DETAILS,
-                                                     .at_once = 8,
-                                                     .open_max = 2,
-                                                     .size = sizeof(struct details_round),
-                                                     .question = ask_for_page,
-                                                     .answer = take_page,
-                                                     .done = answer_client,
-                                                     .release = free_pages};
 
 void answers_do_domain_details(struct daemon *d, struct rpc_call *call)
 {
-    struct details_round *q = gather_new(d->gathers, &details_gathering);
-    uint8_t out[CALL_BODY_MAX];
-    int n;
-    if (!q) {
-        rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
-        return;
-    }
-
-    q->call = call;
-    roll_add(&q->roll, &d->me.id, d->me.name);
-    roll_add_others(&q->roll, d);
-    q->pages_most = PAGES_MOST / q->roll.n;
-    do
-        n = answers_details_own(d, q->told[THIS_HOST].next, out);
-    while (n > 0 && take_page(q, THIS_HOST, 0, out, (size_t)n));
-    gather_begin(q, q->roll.n);
+    static struct pages_kind details = {CALL_DETAILS,
+                                        .most = 1536,
+                                        .answer = answers_details_answer,
+                                        .follow = follow,
+                                        .write_head = write_head,
+                                        .write_host = write_host};
+    struct page question;
+    ask_from(&question, 0);
+    pages_ask(d, call, &details, &question);
 }

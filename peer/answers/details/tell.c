@@ -44,7 +44,7 @@ static void describe(struct daemon *d, const struct hv_guest *g, struct details_
     find_addresses(d, g, x);
 }
 
-int answers_details_own(struct daemon *d, uint32_t place, uint8_t *out)
+static int own_page(struct daemon *d, uint32_t place, uint8_t *out)
 {
     const struct load_day *day = answers_load_day(d);
     const struct host_guests *all = host_guests(d);
@@ -66,5 +66,5 @@ int answers_details_answer(struct daemon *d, const uint8_t *body, size_t len, ui
 {
     struct details_question q;
     int err = decode_as(details_question, &q, body, len);
-    return err ? err : answers_details_own(d, q.place, out);
+    return err ? err : own_page(d, q.place, out);
 }
