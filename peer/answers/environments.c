@@ -190,8 +190,7 @@ static void write_absent(void *arg, const struct absent_host *h, const struct en
 void answers_do_absent(struct daemon *d, struct rpc_call *call)
 {
     struct vi_writer *w = rpc_begin_array(call);
-    if (envs_absent(d, write_absent, w))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_check(d, envs_absent(d, write_absent, w));
     rpc_end(call);
 }
 

@@ -92,8 +92,7 @@ static bool one_of_latest(void *arg, uint64_t seq, vi_time wall, const void *rec
 void answers_history_latest(struct daemon *d, struct vi_writer *w)
 {
     struct latest l = {.n = 0};
-    if (store_history_back(d->store, one_of_latest, &l))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_check(d, store_history_back(d->store, one_of_latest, &l));
     vi_write_array(w, l.n);
     for (unsigned i = l.n; i-- > 0;)
         event_write(w, &l.ev[i]);

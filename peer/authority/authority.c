@@ -20,28 +20,24 @@ static bool kept_cert(void *arg, const struct vi_id *peer, struct cert *c)
 {
     struct daemon *d = arg;
     uint8_t b[1 + GOSSIP_ADDR_MAX + CERT_MAX];
+    struct known_peer p;
     size_t len;
-    if (store_get(d->store, STORE_PEER, peer, b, sizeof b, &len) || len < 1 ||
-        b[0] > GOSSIP_ADDR_MAX || len < 1U + b[0])
+    if (store_get(d->store, STORE_PEER, peer, b, sizeof b, &len) ||
+        !net_known_peer_read(&p, b, len))
         return false;
-    return cert_decode(c, b + 1 + b[0], len - 1 - b[0]) == 0;
+    *c = p.cert;
+    return true;
 }
 
 /* ---- opening ---- */
 
-struct loading {
-    struct daemon *d;
-    unsigned kind;
-};
-
-static bool load_one(void *arg, const struct vi_id *key, const void *value, size_t len)
+static int load_statements(struct daemon *d, unsigned kind)
 {
-    struct loading *l = arg;
-    const uint8_t *b = value;
-    (void)key;
-    if (len > 1 && b[0] == l->kind)
-        (void)keyring_take(l->d->keyring, l->kind, b + 1, len - 1);
-    return true;
+    struct store_rows r = store_rows(d->store, STORE_STATEMENT);
+    while (store_next(&r))
+        if (r.len > 1 && r.value[0] == kind)
+            (void)keyring_take(d->keyring, kind, r.value + 1, r.len - 1);
+    return r.err;
 }
 
 static void load_times(struct daemon *d)
@@ -70,8 +66,6 @@ static void follow_clock(struct daemon *d)
 
 int authority_open(struct daemon *d, char *why, size_t cap)
 {
-    static const unsigned order[] = {KEY_RECORD_ROLLOVER, KEY_RECORD_DELEGATION,
-                                     KEY_RECORD_REVOCATION};
     const uint8_t *authority;
     struct authority *a = d->authority;
     trust_init(&a->trust, d->me.cert.domain, d->me.authority);
@@ -79,11 +73,9 @@ int authority_open(struct daemon *d, char *why, size_t cap)
     d->keyring = &a->ring;
     d->keyring->arg = d;
     d->keyring->kept = kept_cert;
-    for (unsigned i = 0; i < 3; i++) {
-        struct loading l = {d, order[i]};
-        if (store_each(d->store, STORE_STATEMENT, load_one, &l))
-            return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
-    }
+    if (load_statements(d, KEY_RECORD_ROLLOVER) || load_statements(d, KEY_RECORD_DELEGATION) ||
+        load_statements(d, KEY_RECORD_REVOCATION))
+        return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
     (void)keyring_tick(d->keyring, vi_clock_wall());
     /* The certificate names its authority. The file `authority.pub` may still be the older one's if
      * the peer was killed between writing the two. */
@@ -146,18 +138,11 @@ static int put_record(struct daemon *d, unsigned kind, const uint8_t *bytes, siz
     return net_gossip_record(d, kind, &key, &key, version, bytes, len);
 }
 
-static bool publish_one(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    const uint8_t *b = value;
-    (void)key;
-    if (len > 1)
-        (void)put_record(arg, b[0], b + 1, len - 1);
-    return true;
-}
-
 void authority_load(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_STATEMENT, publish_one, d);
+    for (struct store_rows r = store_rows(d->store, STORE_STATEMENT); store_next(&r);)
+        if (r.len > 1)
+            (void)put_record(d, r.value[0], r.value + 1, r.len - 1);
 }
 
 static int keep(struct daemon *d, unsigned kind, const uint8_t *bytes, size_t len)

@@ -53,18 +53,15 @@ static int save(struct invites *v, const struct invite *i)
                      codec_encode_fitting(&invite_codec, i, b, sizeof b));
 }
 
-static bool load_one(void *arg, const struct vi_id *key, const void *value, size_t len)
+static void load(struct invites *v)
 {
-    struct invites *v = arg;
-    for (unsigned n = 0; n < INVITES_MAX; n++) {
-        struct invite *i = &v->invite[n];
-        if (i->open)
-            continue;
-        i->open = codec_decode(&invite_codec, i, value, len) == 0;
-        i->id = *key;
-        return true;
-    }
-    return false;
+    struct invite *i = v->invite;
+    for (struct store_rows r = store_rows(v->store, STORE_INVITE); store_next(&r);)
+        if (i < v->invite + INVITES_MAX && !codec_decode(&invite_codec, i, r.value, r.len)) {
+            i->open = true;
+            i->id = r.key;
+            i++;
+        }
 }
 
 struct invites *invites_new(struct store *store, const struct identity *me)
@@ -75,7 +72,7 @@ struct invites *invites_new(struct store *store, const struct identity *me)
     v->store = store;
     v->me = me;
     v->life = CERT_LIFE;
-    (void)store_each(store, STORE_INVITE, load_one, v);
+    load(v);
     return v;
 }
 

@@ -19,6 +19,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 
 static const char no_authority[] =
     "the authority's secret key isn't on this host (`authority` in the state folder); "
@@ -37,7 +38,6 @@ struct wanted {
     const char *text;
     size_t hex; /* how many digits of an id the text has; 0: it is a name */
     const struct keyring *ring;
-    const struct gossip *gossip;
     unsigned found;
     struct vi_id id;
     uint8_t ed[CERT_KEY];
@@ -61,18 +61,15 @@ static void consider(struct wanted *w, const struct cert *c)
     memcpy(w->host, c->host, sizeof w->host);
 }
 
-static bool consider_kept(void *arg, const struct vi_id *key, const void *value, size_t len)
+/* Not those that find_member() has considered, with today's name. */
+static void consider_kept(struct daemon *d, struct wanted *w)
 {
-    const struct wanted *w = arg;
-    const uint8_t *b = value;
     struct gossip_member m;
-    struct cert c;
-    if (gossip_member_find(w->gossip, key, &m) && m.cert_len)
-        return true; /* find_member() has considered it, with today's name */
-    if (len > 1 && b[0] <= GOSSIP_ADDR_MAX && len > 1U + b[0] &&
-        !cert_decode(&c, b + 1 + b[0], len - 1 - b[0]))
-        consider(arg, &c);
-    return true;
+    struct known_peer p;
+    for (struct store_rows r = store_rows(d->store, STORE_PEER); store_next(&r);)
+        if (!(gossip_member_find(d->gossip, &r.key, &m) && m.cert_len) &&
+            net_known_peer_read(&p, r.value, r.len))
+            consider(w, &p.cert);
 }
 
 /* Finds a member by its name or the beginning of its id, even if it has been gone for long. */
@@ -84,7 +81,6 @@ static int find_member(struct daemon *d, const char *text, struct wanted *w, cha
     memset(w, 0, sizeof *w);
     w->text = text;
     w->ring = d->keyring;
-    w->gossip = d->gossip;
     if (n >= 8 && n <= 32 && strspn(text, "0123456789abcdefABCDEF") == n)
         w->hex = n;
     while (gossip_member_next(d->gossip, &pos, &m))
@@ -96,7 +92,7 @@ static int find_member(struct daemon *d, const char *text, struct wanted *w, cha
             consider(w, &c);
         }
     if (w->found == 0 || w->hex)
-        (void)store_each(d->store, STORE_PEER, consider_kept, w);
+        consider_kept(d, w);
     if (w->found == 1)
         return 0;
     if (w->found)
@@ -447,36 +443,28 @@ int authority_rollover(struct daemon *d, vi_time overlap, char *why, size_t cap)
 
 /* Members that have no certificate of the newest authority yet. */
 struct behind {
-    struct daemon *d;
-    struct vi_id newest;
     unsigned n;
-    size_t used;
     char names[256];
 };
-
-static bool count_behind(void *arg, const struct vi_id *peer, const void *value, size_t len)
-{
-    struct behind *x = arg;
-    const uint8_t *b = value;
-    struct cert c;
-    if (len < 2 || b[0] > GOSSIP_ADDR_MAX || len < 1U + b[0] ||
-        cert_decode(&c, b + 1 + b[0], len - 1 - b[0]) || strcmp(c.domain, x->d->me.cert.domain) ||
-        vi_id_equal(&c.authority, &x->newest) || keyring_revoked(x->d->keyring, peer))
-        return true;
-    if (x->n++ < 5 && x->used < sizeof x->names)
-        x->used += (size_t)snprintf(
-            x->names + x->used, sizeof x->names - x->used, "%s%.40s", x->n > 1 ? ", " : "",
-            net_is_listed(x->d, peer) ? net_member_name(x->d, peer) : c.host);
-    return true;
-}
 
 /* Counts them, with those that have been away for long. Returns 0 or the store's error. */
 static int left_behind(struct daemon *d, struct behind *x)
 {
+    struct store_rows r = store_rows(d->store, STORE_PEER);
+    struct known_peer p;
+    struct vi_id newest;
     memset(x, 0, sizeof *x);
-    x->d = d;
-    cert_authority_id(&x->newest, trust_newest(d->keyring->trust));
-    return store_each(d->store, STORE_PEER, count_behind, x);
+    cert_authority_id(&newest, trust_newest(d->keyring->trust));
+
+    while (store_next(&r)) {
+        if (!net_known_peer_read(&p, r.value, r.len) || !net_ours(d, &p.cert) ||
+            vi_id_equal(&p.cert.authority, &newest) || keyring_revoked(d->keyring, &r.key))
+            continue;
+        if (x->n++ < 5)
+            vi_text_item(x->names, sizeof x->names, ", ", "%.40s",
+                         net_is_listed(d, &r.key) ? net_member_name(d, &r.key) : p.cert.host);
+    }
+    return r.err;
 }
 
 int authority_retire(struct daemon *d, bool force, char *why, size_t cap)

@@ -236,24 +236,32 @@ static bool column_blob(struct store *s, sqlite3_stmt *st, int at, const void **
     return *p || sqlite3_errcode(s->db) != SQLITE_NOMEM;
 }
 
-/* Calls `each` with the id and the blob of each row. Returns 0, also if `each` stops it, or VI_EIO.
- * A row that can't be read must not be taken for one that doesn't exist. */
-static int each_row(struct store *s, sqlite3_stmt *st,
-                    bool (*each)(void *arg, const struct vi_id *id, const void *value, size_t len),
-                    void *arg)
+/* The statement, which may be NULL, selects an id and a value. */
+static struct store_rows rows_of(struct store *s, sqlite3_stmt *st)
 {
-    struct vi_id id;
-    int r;
-    while ((r = sqlite3_step(st)) == SQLITE_ROW) {
-        const void *value;
-        size_t len;
-        bool has_id = column_id(st, 0, &id);
-        if (!column_blob(s, st, 1, &value, &len))
-            return read_failed(s);
-        if (has_id && !each(arg, &id, value, len))
-            return 0;
+    return (struct store_rows){.err = st ? 0 : VI_EIO, .store = s, .statement = st};
+}
+
+bool store_next(struct store_rows *r)
+{
+    const void *value;
+    int result;
+    if (!r->statement)
+        return false;
+
+    while ((result = sqlite3_step(r->statement)) == SQLITE_ROW) {
+        bool has_id = column_id(r->statement, 0, &r->key);
+        if (!column_blob(r->store, r->statement, 1, &value, &r->len))
+            break;
+        r->value = value;
+        if (has_id)
+            return true;
     }
-    return r == SQLITE_DONE ? 0 : read_failed(s);
+
+    r->err = result == SQLITE_DONE ? 0 : read_failed(r->store);
+    sqlite3_finalize(r->statement);
+    r->statement = NULL;
+    return false;
 }
 
 /* ---- opening ---- */
@@ -503,13 +511,11 @@ int store_journal_each(struct store *s,
                                     size_t len),
                        void *arg)
 {
-    sqlite3_stmt *st = prepare(s, "SELECT handover, record FROM journal ORDER BY seq");
-    int r;
-    if (!st)
-        return VI_EIO;
-    r = each_row(s, st, each, arg);
-    sqlite3_finalize(st);
-    return r;
+    struct store_rows r =
+        rows_of(s, prepare(s, "SELECT handover, record FROM journal ORDER BY seq"));
+    for (bool more = true; store_next(&r);)
+        more = more && each(arg, &r.key, r.value, r.len);
+    return r.err;
 }
 
 int store_journal_forget(struct store *s, const struct vi_id *handover)
@@ -567,18 +573,20 @@ int store_delete(struct store *s, enum store_kind kind, const struct vi_id *key)
     return finish_write(s, st);
 }
 
-int store_each(struct store *s, enum store_kind kind,
-               bool (*each)(void *arg, const struct vi_id *key, const void *value, size_t len),
-               void *arg)
+struct store_rows store_rows(struct store *s, enum store_kind kind)
 {
     sqlite3_stmt *st = prepare(s, "SELECT key, value FROM records WHERE kind = ? ORDER BY key");
-    int r;
-    if (!st)
-        return VI_EIO;
-    sqlite3_bind_int(st, 1, kind);
-    r = each_row(s, st, each, arg);
-    sqlite3_finalize(st);
-    return r;
+    if (st)
+        sqlite3_bind_int(st, 1, kind);
+    return rows_of(s, st);
+}
+
+unsigned store_count(struct store *s, enum store_kind kind)
+{
+    unsigned n = 0;
+    for (struct store_rows r = store_rows(s, kind); store_next(&r);)
+        n++;
+    return n;
 }
 
 /* ---- numbers ---- */

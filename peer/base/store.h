@@ -99,9 +99,23 @@ int store_put(struct store *s, enum store_kind kind, const struct vi_id *key, co
 int store_get(struct store *s, enum store_kind kind, const struct vi_id *key, void *value,
               size_t cap, size_t *len);
 int store_delete(struct store *s, enum store_kind kind, const struct vi_id *key);
-int store_each(struct store *s, enum store_kind kind,
-               bool (*each)(void *arg, const struct vi_id *key, const void *value, size_t len),
-               void *arg);
+
+/* All records of a kind, by their keys:
+ *
+ *     for (struct store_rows r = store_rows(s, STORE_PEER); store_next(&r);)
+ *
+ * Don't leave the loop early: it ends the reading only when store_next() is false. */
+struct store_rows {
+    struct vi_id key;
+    const uint8_t *value; /* valid until the next one */
+    size_t len;
+    int err; /* after the last one */
+    struct store *store;
+    struct sqlite3_stmt *statement;
+};
+struct store_rows store_rows(struct store *s, enum store_kind kind);
+bool store_next(struct store_rows *r);
+unsigned store_count(struct store *s, enum store_kind kind); /* see store_unread() for a failure */
 
 /* ---- counters and settings that survive ---- */
 int store_set_number(struct store *s, const char *name, int64_t value);

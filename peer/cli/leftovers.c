@@ -34,16 +34,6 @@ static unsigned files(const char *folder, const char *end)
     return n;
 }
 
-static bool count(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    unsigned *n = arg;
-    (void)key;
-    (void)value;
-    (void)len;
-    ++*n;
-    return true;
-}
-
 /* Guests that Violin made, running or not: without these records nobody starts them again. */
 static int count_kept(const struct config *c, unsigned *n)
 {
@@ -54,7 +44,8 @@ static int count_kept(const struct config *c, unsigned *n)
         fprintf(stderr, "violin: %s\n", why);
         return CLI_FAILED;
     }
-    err = store_each(s, STORE_KEPT, count, n);
+    *n = store_count(s, STORE_KEPT);
+    err = store_unread(s);
     if (err)
         fprintf(stderr, "violin: %s\n", store_error(s));
     store_close(s);

@@ -164,7 +164,7 @@ void daemon_history(struct daemon *d, const struct event *ev)
         write_history(d, ev->wall, b, w.len);
 }
 
-static int warn_if_failed(struct daemon *d, int err)
+int daemon_store_check(struct daemon *d, int err)
 {
     if (err)
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
@@ -174,20 +174,12 @@ static int warn_if_failed(struct daemon *d, int err)
 int daemon_store_put(struct daemon *d, enum store_kind kind, const struct vi_id *key,
                      const void *value, size_t len)
 {
-    return warn_if_failed(d, store_put(d->store, kind, key, value, len));
+    return daemon_store_check(d, store_put(d->store, kind, key, value, len));
 }
 
 int daemon_store_delete(struct daemon *d, enum store_kind kind, const struct vi_id *key)
 {
-    return warn_if_failed(d, store_delete(d->store, kind, key));
-}
-
-int daemon_store_each(struct daemon *d, enum store_kind kind,
-                      bool (*each)(void *arg, const struct vi_id *key, const void *value,
-                                   size_t len),
-                      void *arg)
-{
-    return warn_if_failed(d, store_each(d->store, kind, each, arg));
+    return daemon_store_check(d, store_delete(d->store, kind, key));
 }
 
 void daemon_keep_number(struct daemon *d, const char *name, int64_t value)

@@ -157,14 +157,12 @@ typedef void record_done(struct daemon *d, const struct vi_id *id, int err, cons
 int daemon_journal(struct daemon *d, const struct vi_id *id, record_done *done, const uint8_t *data,
                    size_t len);
 void daemon_journal_forget(struct daemon *d, const struct vi_id *id);
-/* As store_put(), store_delete() and store_each(), but a failure is also a warning. */
+/* As store_put() and store_delete(), but a failure is also a warning. */
 int daemon_store_put(struct daemon *d, enum store_kind kind, const struct vi_id *key,
                      const void *value, size_t len);
 int daemon_store_delete(struct daemon *d, enum store_kind kind, const struct vi_id *key);
-int daemon_store_each(struct daemon *d, enum store_kind kind,
-                      bool (*each)(void *arg, const struct vi_id *key, const void *value,
-                                   size_t len),
-                      void *arg);
+/* Warns if err, which the store has returned, isn't 0. Returns it. */
+int daemon_store_check(struct daemon *d, int err);
 /* Keeps a number in the store, and warns if that fails. */
 void daemon_keep_number(struct daemon *d, const char *name, int64_t value);
 

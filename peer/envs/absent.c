@@ -61,18 +61,6 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
     }
 }
 
-static bool stored(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    const struct search *s = arg;
-    struct env_takes_part t;
-    struct gossip_record r;
-    if (!gossip_record_get(s->d->gossip, ENV_RECORD_TAKES_PART, key, &r) &&
-        !gossip_record_get(s->d->gossip, ENV_RECORD_ALSO_TAKES_PART, key, &r) &&
-        !env_takes_part_decode(&t, value, len))
-        go_through(s, &t);
-    return true;
-}
-
 int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
 {
     struct search s = {d, each, arg};
@@ -83,7 +71,14 @@ int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
         if ((r.kind == ENV_RECORD_TAKES_PART || r.kind == ENV_RECORD_ALSO_TAKES_PART) &&
             is_absent(d, &r.origin) && !env_takes_part_decode(&t, r.bytes, r.len))
             go_through(&s, &t);
-    return store_each(d->store, STORE_TAKES_PART, stored, &s);
+
+    struct store_rows stored = store_rows(d->store, STORE_TAKES_PART);
+    while (store_next(&stored))
+        if (!gossip_record_get(d->gossip, ENV_RECORD_TAKES_PART, &stored.key, &r) &&
+            !gossip_record_get(d->gossip, ENV_RECORD_ALSO_TAKES_PART, &stored.key, &r) &&
+            !env_takes_part_decode(&t, stored.value, stored.len))
+            go_through(&s, &t);
+    return stored.err;
 }
 
 /* ---- in a sentence ---- */

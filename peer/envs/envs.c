@@ -296,41 +296,37 @@ uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len)
     return def.version < CHANGE_COUNTS ? 1 : CHANGE_COUNTS - def.version % CHANGE_COUNTS;
 }
 
-struct loading {
-    struct daemon *d;
-    bool own; /* this domain's environments are loaded, or the others */
-};
-
-static bool stored_definition(void *arg, const struct vi_id *key, const void *value, size_t len)
+/* own: those of this domain, or the others. */
+static void load_definitions(struct daemon *d, bool own)
 {
-    const struct loading *l = arg;
-    struct daemon *d = l->d;
     static struct env_definition def;
-    struct cert c;
     struct vi_id signer;
-    int err;
-    if (env_definition_decode(&def, value, len) || cert_decode(&c, def.cert, def.cert_len) ||
-        l->own != !strcmp(def.home, d->me.cert.domain))
-        return true;
-    if (bridge_is_taken(d, &def)) {
-        (void)store_delete(d->store, STORE_RECORD, key);
-        return true;
+    struct cert c;
+    for (struct store_rows r = store_rows(d->store, STORE_RECORD); store_next(&r);) {
+        if (env_definition_decode(&def, r.value, r.len) ||
+            cert_decode(&c, def.cert, def.cert_len) || own != !strcmp(def.home, d->me.cert.domain))
+            continue;
+        if (bridge_is_taken(d, &def)) {
+            (void)store_delete(d->store, STORE_RECORD, &r.key);
+            continue;
+        }
+
+        cert_peer_id(&signer, c.ed);
+        int err = net_gossip_record(d, ENV_RECORD_DEFINITION, &r.key, &signer, def.version, r.value,
+                                    r.len);
+        if (!err)
+            take_definition(d, &def);
+        else if (err == VI_EFULL && def.removed)
+            (void)store_delete(d->store, STORE_RECORD, &r.key); /* the domain has forgotten it */
     }
-    cert_peer_id(&signer, c.ed);
-    err = net_gossip_record(d, ENV_RECORD_DEFINITION, key, &signer, def.version, value, len);
-    if (!err)
-        take_definition(d, &def);
-    else if (err == VI_EFULL && def.removed)
-        (void)store_delete(d->store, STORE_RECORD, key); /* the domain has forgotten it, too */
-    return true;
 }
 
 void envs_load(struct daemon *d)
 {
     envs_load_lists(d);
     /* Release 0.2 also stored a definition whose bridge was taken. */
-    (void)store_each(d->store, STORE_RECORD, stored_definition, &(struct loading){d, true});
-    (void)store_each(d->store, STORE_RECORD, stored_definition, &(struct loading){d, false});
+    load_definitions(d, true);
+    load_definitions(d, false);
 }
 
 int envs_may_sign(const struct daemon *d, char *why, size_t cap)

@@ -119,23 +119,19 @@ void envs_list_came(struct daemon *d, const struct gossip_record *r)
         envs_participants_changed(d);
 }
 
-static bool stored_list(void *arg, const struct vi_id *key, const void *value, size_t len)
+void envs_load_lists(struct daemon *d)
 {
     struct env_takes_part t;
     struct vi_id peer;
-    if (env_takes_part_decode(&t, value, len))
-        return true;
-    cert_peer_id(&peer, t.key);
-    /* it does no harm if the gossip refuses it or has a newer one */
-    (void)net_gossip_record(
-        arg, vi_id_equal(key, &peer) ? ENV_RECORD_TAKES_PART : ENV_RECORD_ALSO_TAKES_PART, key,
-        &peer, t.version, value, len);
-    return true;
-}
-
-void envs_load_lists(struct daemon *d)
-{
-    (void)store_each(d->store, STORE_TAKES_PART, stored_list, d);
+    for (struct store_rows r = store_rows(d->store, STORE_TAKES_PART); store_next(&r);) {
+        if (env_takes_part_decode(&t, r.value, r.len))
+            continue;
+        cert_peer_id(&peer, t.key);
+        /* it does no harm if the gossip refuses it or has a newer one */
+        (void)net_gossip_record(
+            d, vi_id_equal(&r.key, &peer) ? ENV_RECORD_TAKES_PART : ENV_RECORD_ALSO_TAKES_PART,
+            &r.key, &peer, t.version, r.value, r.len);
+    }
 }
 
 bool envs_has_host(const struct env *e, const struct vi_id *host)

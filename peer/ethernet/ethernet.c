@@ -210,11 +210,8 @@ static void learn_owner(struct daemon *d, const struct switch_effect *fx)
     host_owner_learn(d, &t.guest, &t.to, t.epoch);
 }
 
-static bool kept_transfers(void *arg, const struct vi_id *guest, const void *value, size_t len)
+static void kept_transfers(struct daemon *d, const uint8_t *b, size_t len)
 {
-    struct daemon *d = arg;
-    const uint8_t *b = value;
-    (void)guest;
     for (size_t at = 0; at + 2 <= len;) {
         struct switch_event ev = {
             .kind = SWITCH_EV_KEPT, .data = b + at + 2, .len = (size_t)b[at] << 8 | b[at + 1]};
@@ -223,7 +220,6 @@ static bool kept_transfers(void *arg, const struct vi_id *guest, const void *val
         switch_step(d->vswitch, daemon_now(), &ev);
         at += 2 + ev.len;
     }
-    return true;
 }
 
 static void on_queue(void *arg, int err, const char *detail, const struct vi_id *env, int fd)
@@ -397,7 +393,8 @@ void ethernet_env_open(struct daemon *d, struct env *e, int tap_fd, bool vnet)
     struct switch_event ev = env_event(d, e);
     switch_step(d->vswitch, daemon_now(), &ev);
     take_tap(d, &e->def.id, tap_fd, vnet);
-    (void)store_each(d->store, STORE_TRANSFERS, kept_transfers, d);
+    for (struct store_rows r = store_rows(d->store, STORE_TRANSFERS); store_next(&r);)
+        kept_transfers(d, r.value, r.len);
     ethernet_participants(d, e);
     ethernet_guests(d);
     ethernet_away(d);

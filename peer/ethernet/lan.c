@@ -17,7 +17,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "peer/link/iface.h"
@@ -364,27 +363,23 @@ static struct lan *begin(struct daemon *d, const struct vi_id *env, const char *
     return NULL;
 }
 
-static bool attached(void *arg, const struct vi_id *env, const void *value, size_t len)
+static void load_attached(struct daemon *d)
 {
-    struct daemon *d = arg;
     struct kept_lan k;
     struct lan *l;
-    if (codec_decode(&kept_codec, &k, value, len) || !envs_by_id(d, env) || lan_of(d, env))
-        return true;
-
-    l = begin(d, env, k.iface, k.rank);
-    if (l) {
-        l->spare = k.spare;
-        take_part(d, env, true); /* the interface may still be in the bridge */
-    }
-    return true;
+    for (struct store_rows r = store_rows(d->store, STORE_ATTACHED); store_next(&r);)
+        if (!codec_decode(&kept_codec, &k, r.value, r.len) && envs_by_id(d, &r.key) &&
+            !lan_of(d, &r.key) && (l = begin(d, &r.key, k.iface, k.rank))) {
+            l->spare = k.spare;
+            take_part(d, &r.key, true); /* the interface may still be in the bridge */
+        }
 }
 
 void ethernet_lan_env_open(struct daemon *d, const struct env *e)
 {
     struct lan *l = lan_of(d, &e->def.id);
     if (!l)
-        (void)store_each(d->store, STORE_ATTACHED, attached, d);
+        load_attached(d);
     else if (!l->socket && !l->asked)
         ask_socket(l);
 }

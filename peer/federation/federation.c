@@ -476,20 +476,6 @@ int federation_own_card(struct daemon *d, struct federation_card *card, bool by_
 
 /* ---- opening, turning, closing ---- */
 
-static bool load_view(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct daemon *d = arg;
-    struct federation_domain *f;
-    struct federation_view v;
-    (void)key;
-    if (read_view(&v, value, len))
-        return true;
-    f = federation_find(d, v.summary.domain);
-    if (f)
-        f->view = v; /* for the address; `heard` stays 0, so the old load isn't used */
-    return true;
-}
-
 int federation_open(struct daemon *d, char *why, size_t cap)
 {
     d->federation = calloc(1, sizeof *d->federation);
@@ -501,8 +487,12 @@ int federation_open(struct daemon *d, char *why, size_t cap)
 
 void federation_load(struct daemon *d)
 {
+    struct federation_domain *f;
+    struct federation_view v;
     federation_load_trust(d);
-    (void)store_each(d->store, STORE_FEDERATION_VIEW, load_view, d);
+    for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_VIEW); store_next(&r);)
+        if (!read_view(&v, r.value, r.len) && (f = federation_find(d, v.summary.domain)))
+            f->view = v; /* for the address; `heard` stays 0, so the old load isn't used */
     federation_publish_trust(d);
 }
 

@@ -154,33 +154,25 @@ static bool useful(struct daemon *d, const uint8_t *bytes, size_t len)
                  !trust_has(d->keyring->trust, o.domain, f->trust.with.authority));
 }
 
-struct useless {
-    struct daemon *d;
-    struct vi_id key[64];
-    unsigned n, kept;
-};
-
-static bool find_useless(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct useless *u = arg;
-    if (useful(u->d, value, len))
-        u->kept++;
-    else
-        u->key[u->n++] = *key;
-    return u->n < ARRAY_SIZE(u->key);
-}
-
 static void drop_useless(struct daemon *d)
 {
-    struct useless u = {.d = d};
+    struct vi_id useless[64];
+    unsigned n, kept;
     do {
-        u.n = u.kept = 0;
-        (void)store_each(d->store, STORE_FEDERATION_KEYS, find_useless, &u);
-        for (unsigned i = 0; i < u.n; i++)
-            if (store_delete(d->store, STORE_FEDERATION_KEYS, &u.key[i]))
+        n = kept = 0;
+        for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_KEYS); store_next(&r);) {
+            if (n == ARRAY_SIZE(useless))
+                continue;
+            if (useful(d, r.value, r.len))
+                kept++;
+            else
+                useless[n++] = r.key;
+        }
+        for (unsigned i = 0; i < n; i++)
+            if (store_delete(d->store, STORE_FEDERATION_KEYS, &useless[i]))
                 return;
-    } while (u.n == ARRAY_SIZE(u.key));
-    d->federation->statements = u.kept;
+    } while (n == ARRAY_SIZE(useless));
+    d->federation->statements = kept;
 }
 
 static void forget_seed(struct daemon *d, const struct seed *s)
@@ -403,55 +395,35 @@ void federation_restate(struct daemon *d)
 
 /* ---- what the store has ---- */
 
-static bool load_trust(void *arg, const struct vi_id *key, const void *value, size_t len)
+static void load_statements(struct daemon *d, unsigned kind)
 {
-    (void)key;
-    federation_take_trust(arg, value, len);
-    return true;
-}
-
-struct loading {
-    struct daemon *d;
-    unsigned kind;
-};
-
-static bool load_statement(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct loading *l = arg;
-    const uint8_t *b = value;
-    (void)key;
-    if (len > 1 && b[0] == l->kind && federation_statement_good(l->d, b, len))
-        federation_take_statement(l->d, b, len, false);
-    return true;
-}
-
-static bool publish_trust(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct daemon *d = arg;
-    struct federation_trust t;
-    struct vi_id id;
-    struct cert c;
-    if (federation_trust_decode(&t, value, len) || cert_decode(&c, t.cert, t.cert_len))
-        return true;
-    cert_peer_id(&id, c.ed);
-    if (federation_judge_trust(d, key, &id, t.version, value, len))
-        (void)net_gossip_record(d, FEDERATION_RECORD_TRUST, key, &id, t.version, value, len);
-    return true;
+    for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_KEYS); store_next(&r);)
+        if (r.len > 1 && r.value[0] == kind && federation_statement_good(d, r.value, r.len))
+            federation_take_statement(d, r.value, r.len, false);
 }
 
 void federation_load_trust(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_FEDERATION, load_trust, d);
+    for (struct store_rows r = store_rows(d->store, STORE_FEDERATION); store_next(&r);)
+        federation_take_trust(d, r.value, r.len);
     /* Each rollover is valid only after the one before it, and the store has them in no order. */
     for (unsigned i = 0; i < ROLLOVERS; i++)
-        (void)store_each(d->store, STORE_FEDERATION_KEYS, load_statement,
-                         &(struct loading){d, KEY_RECORD_ROLLOVER});
-    (void)store_each(d->store, STORE_FEDERATION_KEYS, load_statement,
-                     &(struct loading){d, KEY_RECORD_REVOCATION});
+        load_statements(d, KEY_RECORD_ROLLOVER);
+    load_statements(d, KEY_RECORD_REVOCATION);
     drop_useless(d);
 }
 
 void federation_publish_trust(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_FEDERATION, publish_trust, d);
+    struct federation_trust t;
+    struct vi_id id;
+    struct cert c;
+    for (struct store_rows r = store_rows(d->store, STORE_FEDERATION); store_next(&r);) {
+        if (federation_trust_decode(&t, r.value, r.len) || cert_decode(&c, t.cert, t.cert_len))
+            continue;
+        cert_peer_id(&id, c.ed);
+        if (federation_judge_trust(d, &r.key, &id, t.version, r.value, r.len))
+            (void)net_gossip_record(d, FEDERATION_RECORD_TRUST, &r.key, &id, t.version, r.value,
+                                    r.len);
+    }
 }

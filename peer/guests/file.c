@@ -59,12 +59,6 @@ void guests_file_forget(struct daemon *d, const struct vi_id *guest)
     (void)store_delete(d->store, STORE_GUEST_FILE, guest); /* else the sweep does it */
 }
 
-struct sweep {
-    struct daemon *d;
-    unsigned n;
-    struct vi_id guest[SWEPT_MAX];
-};
-
 static bool is_standby_of(struct daemon *d, const struct vi_id *guest)
 {
     uint8_t nothing;
@@ -72,24 +66,23 @@ static bool is_standby_of(struct daemon *d, const struct vi_id *guest)
     return store_get(d->store, STORE_RECIPE, guest, &nothing, 0, &len) != VI_ENOTFOUND;
 }
 
-static bool note_if_unused(void *arg, const struct vi_id *guest, const void *text, size_t len)
+static bool is_unused(struct daemon *d, const struct vi_id *guest)
 {
-    struct sweep *s = arg;
-    const struct kept_guest *g = keeper_find(s->d->keeper, guest);
-    (void)text, (void)len;
-
-    if ((!g || g->is.origin != ORIGIN_MIGRATED) && !host_guest(s->d, guest) &&
-        !host_is_moving(s->d, guest) && !is_standby_of(s->d, guest))
-        s->guest[s->n++] = *guest;
-    return s->n < SWEPT_MAX;
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    return (!g || g->is.origin != ORIGIN_MIGRATED) && !host_guest(d, guest) &&
+           !host_is_moving(d, guest) && !is_standby_of(d, guest);
 }
 
 static void sweep(struct daemon *d)
 {
-    struct sweep s = {.d = d};
-    (void)store_each(d->store, STORE_GUEST_FILE, note_if_unused, &s);
-    for (unsigned i = 0; i < s.n; i++)
-        guests_file_forget(d, &s.guest[i]);
+    struct vi_id unused[SWEPT_MAX];
+    unsigned n = 0;
+    for (struct store_rows r = store_rows(d->store, STORE_GUEST_FILE); store_next(&r);)
+        if (n < SWEPT_MAX && is_unused(d, &r.key))
+            unused[n++] = r.key;
+
+    for (unsigned i = 0; i < n; i++)
+        guests_file_forget(d, &unused[i]);
 }
 
 /* ---- jobs ---- */

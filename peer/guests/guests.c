@@ -94,30 +94,27 @@ void guests_free(struct daemon *d)
     free(d->guests);
 }
 
-struct loading {
-    struct daemon *d;
-    enum guest_row row;
-};
-
-static bool load_row(void *arg, const struct vi_id *key, const void *value, size_t len)
+static void load_rows(struct daemon *d, enum guest_row row)
 {
-    const struct loading *l = arg;
+    struct store_rows r = store_rows(d->store, kind_of[row]);
     char id[VI_ID_TEXT];
-    int err = keeper_load(l->d->keeper, l->row, key, value, len);
-    if (err)
-        daemon_warn(
-            l->d, WARN_GUEST,
-            "record %s of a guest that this host keeps can't be used: %s; the guest isn't started",
-            vi_id_format(key, id), vi_strerror(err));
-    return true;
+    while (store_next(&r)) {
+        int err = keeper_load(d->keeper, row, &r.key, r.value, r.len);
+        if (err)
+            daemon_warn(d, WARN_GUEST,
+                        "record %s of a guest that this host keeps can't be used: %s; the guest "
+                        "isn't started",
+                        vi_id_format(&r.key, id), vi_strerror(err));
+    }
+    daemon_store_check(d, r.err);
 }
 
 void guests_load(struct daemon *d)
 {
     /* If there were too many, this host's own guests have their places first. */
-    static const enum guest_row order[GUEST_ROWS] = {ROW_MADE, ROW_MIGRATED, ROW_OWNER};
-    for (unsigned i = 0; i < GUEST_ROWS; i++)
-        daemon_store_each(d, kind_of[order[i]], load_row, &(struct loading){d, order[i]});
+    load_rows(d, ROW_MADE);
+    load_rows(d, ROW_MIGRATED);
+    load_rows(d, ROW_OWNER);
 }
 
 void guests_boot(struct daemon *d)

@@ -124,17 +124,9 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
 /* Nobody wants to start the guest any more, and a later start must ask anew. */
 #define UNWANTED (10 * VI_SEC)
 
-static bool count_peer(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    unsigned *n = arg;
-    (void)key, (void)value, (void)len;
-    ++*n;
-    return true;
-}
-
 void guests_whose_load(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_PEER, count_peer, &d->guests->known_peers);
+    d->guests->known_peers = store_count(d->store, STORE_PEER);
 }
 
 static struct whose_wanted *wanted_of(struct daemon *d, const struct vi_id *guest, bool make)

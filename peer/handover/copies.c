@@ -163,24 +163,20 @@ static void stand_in_end(struct daemon *d, struct conflict *cf)
         daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
 }
 
-static bool stand_in_stored(void *arg, const struct vi_id *guest, const void *value, size_t len)
-{
-    struct conflict *cf = conflict_of(arg, guest, true);
-    if (!cf)
-        return false;
-    cf->used = codec_decode(&stand_in_codec, cf, value, len) == 0;
-    cf->guest = *guest;
-    cf->since = daemon_now();
-    cf->peer = cf->stands_in.host;
-    cf->other = cf->stands_in.original;
-    if (cf->stands_in.since > daemon_now()) /* the clock began anew when this host booted */
-        cf->stands_in.since = daemon_now();
-    return true;
-}
-
 void handover_copies_load(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_STANDS_IN, stand_in_stored, d);
+    for (struct store_rows r = store_rows(d->store, STORE_STANDS_IN); store_next(&r);) {
+        struct conflict *cf = conflict_of(d, &r.key, true);
+        if (!cf)
+            continue;
+        cf->used = codec_decode(&stand_in_codec, cf, r.value, r.len) == 0;
+        cf->guest = r.key;
+        cf->since = daemon_now();
+        cf->peer = cf->stands_in.host;
+        cf->other = cf->stands_in.original;
+        if (cf->stands_in.since > daemon_now()) /* the clock began anew when this host booted */
+            cf->stands_in.since = daemon_now();
+    }
 }
 
 /* ---- pausing, and running on ---- */

@@ -63,21 +63,13 @@ void host_copy_forget(struct daemon *d, const struct vi_id *guest)
     memset(c, 0, sizeof *c);
 }
 
-static bool stored(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct host *h = arg;
-    struct host_copy *c = NULL;
-    for (unsigned i = 0; i < HOST_COPIES && !c; i++)
-        if (!h->copies[i].used)
-            c = &h->copies[i];
-    if (!c)
-        return false;
-    c->used = codec_decode(&copy_codec, c, value, len) == 0;
-    c->guest = *key;
-    return true;
-}
-
 void host_copies_load(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_COPY, stored, d->host);
+    struct host_copy *c = d->host->copies;
+    for (struct store_rows r = store_rows(d->store, STORE_COPY); store_next(&r);)
+        if (c < d->host->copies + HOST_COPIES && !codec_decode(&copy_codec, c, r.value, r.len)) {
+            c->used = true;
+            c->guest = r.key;
+            c++;
+        }
 }

@@ -54,14 +54,15 @@ static void store(struct daemon *d, const struct image_file *f)
                     err ? "an image's record is too long for the store" : store_error(d->store));
 }
 
-static bool stored(void *arg, const struct vi_id *key, const void *value, size_t len)
+static int load_files(struct daemon *d)
 {
-    struct images_daemon *im = arg;
-    struct image_file f;
-    (void)key;
-    if (!codec_decode(&file_codec, &f, value, len) && im->n < IMAGE_FILES_MAX)
-        im->files[im->n++] = f;
-    return true;
+    struct images_daemon *im = d->images;
+    struct store_rows r = store_rows(d->store, STORE_IMAGE);
+    while (store_next(&r))
+        if (im->n < IMAGE_FILES_MAX &&
+            !codec_decode(&file_codec, &im->files[im->n], r.value, r.len))
+            im->n++;
+    return r.err;
 }
 
 /* ---- the list ---- */
@@ -583,7 +584,7 @@ int images_open(struct daemon *d, char *why, size_t cap)
         err = image_store_open(d->cfg.image_cache, why, cap);
     if (err)
         return err;
-    if (store_each(d->store, STORE_IMAGE, stored, d->images)) {
+    if (load_files(d)) {
         snprintf(why, cap, "%s", store_error(d->store));
         return VI_EIO;
     }

@@ -63,22 +63,6 @@ static void count_route(struct routes *r, const struct mesh_addr *to)
     }
 }
 
-static bool count_known(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct routes *r = arg;
-    const uint8_t *b = value;
-    struct gossip_addr ga = {0};
-    struct mesh_addr a;
-    (void)key;
-    if (len < 2 || b[0] > GOSSIP_ADDR_MAX || len < 1U + b[0])
-        return true;
-    ga.len = b[0];
-    memcpy(ga.b, b + 1, ga.len);
-    net_gossip_addr(&a, &ga);
-    count_route(r, &a);
-    return r->peers < PEERS_MOST;
-}
-
 /* Living members count. Before there are any, seeds and the members of earlier runs do. */
 static void count_routes(struct routes *r)
 {
@@ -99,7 +83,10 @@ static void count_routes(struct routes *r)
         if (s->at.family || mesh_addr_parse(&a, s->seed.addr) == 0)
             count_route(r, s->at.family ? &s->at : &a);
     }
-    (void)store_each(d->store, STORE_PEER, count_known, r);
+    struct known_peer known;
+    for (struct store_rows row = store_rows(d->store, STORE_PEER); store_next(&row);)
+        if (r->peers < PEERS_MOST && net_known_peer_read(&known, row.value, row.len))
+            count_route(r, &known.at);
 }
 
 /* ---- the choice ---- */

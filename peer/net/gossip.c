@@ -236,8 +236,7 @@ static void remember_peers(struct daemon *d)
     err = store_begin(d->store);
     for (unsigned i = 0; !err && i < d->net->n_unstored; i++)
         err = remember_peer(d, &d->net->unstored[i]);
-    if (store_end(d->store, err))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    daemon_store_check(d, store_end(d->store, err));
     d->net->n_unstored = 0;
 }
 
@@ -271,8 +270,7 @@ void net_gossip_turn(struct daemon *d, vi_time now)
         case GOSSIP_FX_SEND: send_gossip(d, &copy); break;
         case GOSSIP_FX_MEMBER: member_changed(d, &copy); break;
         case GOSSIP_FX_PERSIST:
-            if (store_set_number(d->store, "incarnation", (int64_t)copy.number))
-                daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+            daemon_store_check(d, store_set_number(d->store, "incarnation", (int64_t)copy.number));
             break;
         case GOSSIP_FX_RECORD: d->net->hooks->record(d, copy.record_kind, &copy.id); break;
         case GOSSIP_FX_GONE: d->net->said_goodbye = true; break;
@@ -282,57 +280,39 @@ void net_gossip_turn(struct daemon *d, vi_time now)
     remember_peers(d);
 }
 
-/* Members of earlier runs are tried like seeds, so that a whole domain finds itself again after a
- * power cut even if the configured seeds stay away. In a large domain KNOWN_TRIED random ones are
- * chosen, other ones at each start. Some of them may be gone for good, but one that lives leads to
- * all. */
-struct known {
-    struct daemon *d;
-    uint32_t left, want;
-    bool many; /* handshakes with all would fill the mesh's table, and keep probes out */
-};
-
-static bool count_known(void *arg, const struct vi_id *key, const void *value, size_t len)
+bool net_known_peer_read(struct known_peer *p, const uint8_t *record, size_t len)
 {
-    struct known *k = arg;
-    (void)key, (void)value, (void)len;
-    k->left++;
-    return true;
-}
+    if (len < 2 || record[0] > GOSSIP_ADDR_MAX || len < 1U + record[0])
+        return false;
 
-static bool known_peer(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct known *k = arg;
-    struct daemon *d = k->d;
-    const uint8_t *b = value;
-    struct gossip_addr ga = {0};
-    struct mesh_addr a;
-    struct cert c;
-    struct vi_id id;
-    bool chosen = k->left > 0 && vi_rng_below(&d->rng, k->left--) < k->want;
-    k->want -= chosen;
-    if (len < 2 || b[0] > GOSSIP_ADDR_MAX || len < 1U + b[0])
-        return true;
-    ga.len = b[0];
-    memcpy(ga.b, b + 1, ga.len);
-    net_gossip_addr(&a, &ga);
-    if (!a.family || !keyring_reads(d->keyring, b + 1 + ga.len, len - 1 - ga.len, &c))
-        return true;
-    cert_peer_id(&id, c.ed);
-    if (!vi_id_equal(&id, key))
-        return true;
-    if (chosen || !k->many)
-        mesh_io_connect(d->mesh, &id, c.x, &a);
-    net_seeds_known(d, &id, &a);
-    if (chosen)
-        net_gossip_seed(d, &id, &a);
-    return true;
+    struct gossip_addr a = {.len = record[0]};
+    memcpy(a.b, record + 1, a.len);
+    net_gossip_addr(&p->at, &a);
+    return !cert_decode(&p->cert, record + 1 + a.len, len - 1 - a.len);
 }
 
 void net_gossip_known_peers(struct daemon *d)
 {
-    struct known k = {.d = d, .want = KNOWN_TRIED};
-    (void)store_each(d->store, STORE_PEER, count_known, &k);
-    k.many = k.left > GOSSIP_LARGE;
-    (void)store_each(d->store, STORE_PEER, known_peer, &k);
+    uint32_t left = store_count(d->store, STORE_PEER), want = KNOWN_TRIED;
+    /* Handshakes with all of so many would fill the mesh's table, and keep probes out. */
+    bool many = left > GOSSIP_LARGE;
+    struct known_peer p;
+    struct vi_id id;
+
+    for (struct store_rows r = store_rows(d->store, STORE_PEER); store_next(&r);) {
+        bool chosen = left > 0 && vi_rng_below(&d->rng, left--) < want;
+        want -= chosen;
+        if (!net_known_peer_read(&p, r.value, r.len) || !p.at.family ||
+            !keyring_admits(d->keyring, &p.cert))
+            continue;
+        cert_peer_id(&id, p.cert.ed);
+        if (!vi_id_equal(&id, &r.key))
+            continue;
+
+        if (chosen || !many)
+            mesh_io_connect(d->mesh, &id, p.cert.x, &p.at);
+        net_seeds_known(d, &id, &p.at);
+        if (chosen)
+            net_gossip_seed(d, &id, &p.at);
+    }
 }

@@ -128,6 +128,13 @@ static inline bool member_may_live(const struct gossip_member *m)
 }
 /* Is it a known host of another domain, with or without a session? */
 bool net_is_foreign(const struct daemon *d, const struct vi_id *peer);
+/* What the store has of a member of an earlier run (STORE_PEER). */
+struct known_peer {
+    struct mesh_addr at; /* family 0: it can't be read */
+    struct cert cert;
+};
+/* False: the record is damaged. */
+bool net_known_peer_read(struct known_peer *p, const uint8_t *record, size_t len);
 /* Forgets a member and ends its session. */
 void net_forget(struct daemon *d, const struct vi_id *peer);
 /* Has the gossip judge all members' certificates again, after keys have changed. */

@@ -63,25 +63,20 @@ void places_rules_record(struct daemon *d, unsigned kind, const struct vi_id *ke
     places_rules_reload(d, e);
 }
 
-static bool stored_page(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    static struct env_rules page;
-    struct daemon *d = arg;
-    struct vi_id signer;
-    struct env *e;
-    struct cert c;
-    if (env_rules_decode(&page, value, len) || cert_decode(&c, page.cert, page.cert_len))
-        return true;
-    e = envs_by_id(d, &page.env);
-    cert_peer_id(&signer, c.ed);
-    if (e && net_gossip_record(d, ENV_RECORD_RULES, key, &signer, page.version, value, len) == 0)
-        places_rules_reload(d, e);
-    return true;
-}
-
 void places_rules_load(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_RECORD, stored_page, d);
+    static struct env_rules page;
+    struct vi_id signer;
+    struct cert c;
+    for (struct store_rows r = store_rows(d->store, STORE_RECORD); store_next(&r);) {
+        if (env_rules_decode(&page, r.value, r.len) || cert_decode(&c, page.cert, page.cert_len))
+            continue;
+        struct env *e = envs_by_id(d, &page.env);
+        cert_peer_id(&signer, c.ed);
+        if (e &&
+            !net_gossip_record(d, ENV_RECORD_RULES, &r.key, &signer, page.version, r.value, r.len))
+            places_rules_reload(d, e);
+    }
 }
 
 void places_rules_forget(struct daemon *d, const struct vi_id *env)

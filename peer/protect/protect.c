@@ -45,31 +45,22 @@ static int save_records(void *arg, const struct survive_record *records, unsigne
     return err;
 }
 
-struct loading {
-    struct daemon *d;
-    enum survive_record_kind kind;
-    int err;
-};
-
-static bool load_record(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct loading *l = arg;
-    struct survive_event ev = {
-        .kind = SURVIVE_EV_RECORD, .record = l->kind, .id = *key, .data = value, .len = len};
-    l->err = protect_step(l->d, &ev);
-    return !l->err;
-}
-
 /* A host that forgot a promise or a replica could let a guest run twice, so it doesn't start. */
 static int load_records(struct daemon *d, enum survive_record_kind kind, char *why, size_t cap)
 {
-    struct loading l = {d, kind, 0};
-    int err = store_each(d->store, store_kind_for(kind), load_record, &l);
+    struct store_rows r = store_rows(d->store, store_kind_for(kind));
+    int err = 0;
+    while (store_next(&r)) {
+        struct survive_event ev = {
+            .kind = SURVIVE_EV_RECORD, .record = kind, .id = r.key, .data = r.value, .len = r.len};
+        if (!err)
+            err = protect_step(d, &ev);
+    }
 
-    if (err || l.err)
+    if (r.err || err)
         snprintf(why, cap, "what this host has stored about protected guests can't be read: %s",
-                 err ? store_error(d->store) : vi_strerror(l.err));
-    return err ? err : l.err;
+                 r.err ? store_error(d->store) : vi_strerror(err));
+    return r.err ? r.err : err;
 }
 
 /* ---- effects ---- */

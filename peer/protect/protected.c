@@ -178,16 +178,19 @@ int protected_set_recipe(struct protected_guest *pg, const uint8_t *data, size_t
     return 0;
 }
 
-static bool load_recipe(void *arg, const struct vi_id *key, const void *value, size_t len)
+static void load_recipes(struct daemon *d)
 {
-    struct protected_guest *pg = protected_get(arg, key);
+    struct store_rows row = store_rows(d->store, STORE_RECIPE);
     struct recipe r;
 
-    if (pg && !recipe_decode(&r, value, len)) {
-        pg->recipe = r;
-        pg->hash = recipe_hash(value, len);
+    while (store_next(&row)) {
+        struct protected_guest *pg = protected_get(d, &row.key);
+        if (pg && !recipe_decode(&r, row.value, row.len)) {
+            pg->recipe = r;
+            pg->hash = recipe_hash(row.value, row.len);
+        }
     }
-    return true;
+    daemon_store_check(d, row.err);
 }
 
 void protected_load(struct daemon *d)
@@ -195,8 +198,7 @@ void protected_load(struct daemon *d)
     struct survive_view v;
     unsigned pos = 0;
 
-    if (store_each(d->store, STORE_RECIPE, load_recipe, d))
-        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    load_recipes(d);
     while (survive_next(d->survive, &pos, &v)) {
         struct protected_guest *pg = protected_get(d, &v.entry->guest);
         if (!pg)

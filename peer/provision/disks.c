@@ -333,21 +333,18 @@ static struct left_disk *left_place(struct provision_daemon *e, const struct vi_
     return place;
 }
 
-static bool one_left(void *arg, const struct vi_id *key, const void *value, size_t len)
-{
-    struct daemon *d = arg;
-    struct left_disk *l = len == VI_ID_SIZE ? left_place(d->provision, key) : NULL;
-    if (!l)
-        return true; /* the agent removes the copy when it needs the room */
-    l->used = true;
-    l->disk = *key;
-    memcpy(l->env.b, value, VI_ID_SIZE);
-    return true;
-}
-
 void provision_disk_load(struct daemon *d)
 {
-    daemon_store_each(d, STORE_LEFT_DISK, one_left, d);
+    struct store_rows r = store_rows(d->store, STORE_LEFT_DISK);
+    while (store_next(&r)) {
+        struct left_disk *l = r.len == VI_ID_SIZE ? left_place(d->provision, &r.key) : NULL;
+        if (!l)
+            continue; /* the agent removes the copy when it needs the room */
+        l->used = true;
+        l->disk = r.key;
+        memcpy(l->env.b, r.value, VI_ID_SIZE);
+    }
+    daemon_store_check(d, r.err);
 }
 
 void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,

@@ -220,29 +220,24 @@ void provision_end(struct daemon *d)
     d->provision = NULL;
 }
 
-struct loading {
-    struct daemon *d;
-    enum provision_record kind;
-};
-
-static bool one_record(void *arg, const struct vi_id *key, const void *value, size_t len)
+static int load_records(struct daemon *d, enum provision_record kind)
 {
-    struct loading *l = arg;
+    struct store_rows r = store_rows(d->store, store_kind_of(kind));
     char id[VI_ID_TEXT];
-    int err = provision_load(l->d->provision->core, daemon_now(), l->kind, key, value, len);
-    if (err)
-        daemon_warn(
-            l->d, WARN_GUEST,
-            "record %s of a guest that this host keeps can't be used: %s; the guest isn't started",
-            vi_id_format(key, id), vi_strerror(err));
-    return true;
+    while (store_next(&r)) {
+        int err = provision_load(d->provision->core, daemon_now(), kind, &r.key, r.value, r.len);
+        if (err)
+            daemon_warn(d, WARN_GUEST,
+                        "record %s of a guest that this host keeps can't be used: %s; the guest "
+                        "isn't started",
+                        vi_id_format(&r.key, id), vi_strerror(err));
+    }
+    return daemon_store_check(d, r.err);
 }
 
 void provision_resume(struct daemon *d)
 {
-    struct loading guests = {d, PROVISION_RECORD_GUEST}, jobs = {d, PROVISION_RECORD_JOB};
-    if (daemon_store_each(d, STORE_KEPT, one_record, &guests) ||
-        daemon_store_each(d, STORE_MAKING, one_record, &jobs))
+    if (load_records(d, PROVISION_RECORD_GUEST) || load_records(d, PROVISION_RECORD_JOB))
         return;
     provision_disk_load(d);
     provision_loaded(d->provision->core, daemon_now());

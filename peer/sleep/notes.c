@@ -70,21 +70,20 @@ void sleep_record(struct daemon *d, unsigned kind, const struct vi_id *key)
     tell_core(d, SLEEP_EV_NOTE, key, &r.note);
 }
 
-static bool from_store(void *arg, const struct vi_id *key, const void *value, size_t len)
+static void from_store(struct daemon *d, const struct vi_id *key, const uint8_t *value, size_t len)
 {
-    struct daemon *d = arg;
     struct sleep_record r;
 
     if (!keyring_revoked(d->keyring, key) && !sleep_record_decode(&r, value, len)) {
         (void)net_gossip_record(d, SLEEP_RECORD_NOTE, key, key, r.note.version, value, len);
         tell_core(d, SLEEP_EV_NOTE, key, &r.note);
     }
-    return true;
 }
 
 void sleep_load(struct daemon *d)
 {
-    (void)store_each(d->store, STORE_SLEEPER, from_store, d);
+    for (struct store_rows r = store_rows(d->store, STORE_SLEEPER); store_next(&r);)
+        from_store(d, &r.key, r.value, r.len);
 }
 
 void sleep_forget(struct daemon *d, const struct vi_id *host)
@@ -104,7 +103,7 @@ void sleep_member(struct daemon *d, const struct gossip_effect *fx)
     else if (!sleep_announced(d, &fx->id))
         sleep_forget(d, &fx->id);
     else if (!store_get(d->store, STORE_SLEEPER, &fx->id, bytes, sizeof bytes, &len))
-        (void)from_store(d, &fx->id, bytes, len); /* the gossip has dropped the record, too */
+        from_store(d, &fx->id, bytes, len); /* the gossip has dropped the record, too */
 }
 
 const char *sleep_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])

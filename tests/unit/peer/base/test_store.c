@@ -99,7 +99,8 @@ static void test_records(void **unused)
     assert_int_equal(len, 2);
     assert_int_equal(store_get(s, STORE_OWNER, &a, out, 2, &len), VI_EFULL);
     seen[0] = 0;
-    store_each(s, STORE_PEER, collect, NULL);
+    for (struct store_rows r = store_rows(s, STORE_PEER); store_next(&r);)
+        collect(NULL, &r.key, r.value, r.len);
     assert_string_equal(seen, "1:yy 2: ");
     assert_int_equal(store_delete(s, STORE_PEER, &a), 0);
     assert_int_equal(store_get(s, STORE_PEER, &a, out, sizeof out, &len), VI_ENOTFOUND);
