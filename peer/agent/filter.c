@@ -9,12 +9,12 @@
 #include <linux/netfilter/nfnetlink.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 
 #define SEQ       1
@@ -116,19 +116,6 @@ static void read_chains(struct chains *all)
 }
 
 /* ---- does it apply? -------------------------------------------------------------------------- */
-
-static bool file_has(const char *path, const char *word)
-{
-    char text[512];
-    size_t n;
-    FILE *f = fopen(path, "re");
-    if (!f)
-        return false;
-    n = fread(text, 1, sizeof text - 1, f);
-    text[n] = '\0';
-    fclose(f);
-    return strstr(text, word) != NULL;
-}
 
 static bool legacy(bool ipv6)
 {

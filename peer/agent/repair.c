@@ -18,6 +18,7 @@
 
 #include "peer/agent/lan.h"
 #include "peer/agent/links.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 
 #define OFTEN   5             /* repairs that are nobody's business, if a quiet time follows */
@@ -50,19 +51,11 @@ static void say(char *out, size_t size, const char *fmt, ...)
 
 /* ---- who it was ------------------------------------------------------------------------------ */
 
-static bool file_has(const char *folder, int index, const char *word)
+static bool state_has(const char *folder, int index, const char *word)
 {
-    char path[96], text[2048];
-    size_t n;
-    FILE *f;
+    char path[96];
     snprintf(path, sizeof path, "%s/%d", folder, index);
-    f = fopen(path, "re");
-    if (!f)
-        return false;
-    n = fread(text, 1, sizeof text - 1, f);
-    text[n] = '\0';
-    fclose(f);
-    return strstr(text, word) != NULL;
+    return file_has(path, word);
 }
 
 /* The kernel doesn't tell who changes an interface. But both services write down which ones they
@@ -70,14 +63,14 @@ static bool file_has(const char *folder, int index, const char *word)
 static void accuse(const struct agent_env *e, char *out, size_t size)
 {
     int tap = (int)if_nametoindex(e->tap), bridge = (int)if_nametoindex(e->bridge);
-    if (file_has("/run/NetworkManager/devices", tap, "managed=true") ||
-        file_has("/run/NetworkManager/devices", bridge, "managed=true"))
+    if (state_has("/run/NetworkManager/devices", tap, "managed=true") ||
+        state_has("/run/NetworkManager/devices", bridge, "managed=true"))
         snprintf(out, size,
                  "NetworkManager changes %s again and again (%s). Run `nmcli device set %s managed "
                  "no; nmcli device set %s managed no`",
                  e->bridge, e->meddled, e->bridge, e->tap);
-    else if (file_has("/run/systemd/netif/links", tap, "ADMIN_STATE=configur") ||
-             file_has("/run/systemd/netif/links", bridge, "ADMIN_STATE=configur"))
+    else if (state_has("/run/systemd/netif/links", tap, "ADMIN_STATE=configur") ||
+             state_has("/run/systemd/netif/links", bridge, "ADMIN_STATE=configur"))
         snprintf(out, size,
                  "systemd-networkd changes %s again and again (%s). Give vi-* and vt-* a .network "
                  "file with Unmanaged=yes: `man violin-troubleshooting`",

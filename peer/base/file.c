@@ -30,6 +30,21 @@ size_t file_read(int fd, void *data, size_t len)
     return done;
 }
 
+bool file_read_text(const char *path, char *out, size_t cap)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    out[fd < 0 ? 0 : file_read(fd, out, cap - 1)] = '\0';
+    if (fd >= 0)
+        close(fd);
+    return fd >= 0;
+}
+
+bool file_has(const char *path, const char *word)
+{
+    char text[2048];
+    return file_read_text(path, text, sizeof text) && strstr(text, word);
+}
+
 bool file_read_all(int fd, void *data, size_t len)
 {
     return file_read(fd, data, len) == len;

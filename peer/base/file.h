@@ -18,6 +18,11 @@ bool file_write_all_at(int fd, const void *data, size_t len, uint64_t at);
 /* To a socket, without SIGPIPE if its other end is closed. */
 bool file_send_all(int fd, const void *data, size_t len);
 
+/* Reads the beginning of a small file as a text. False, and "": it can't be opened. */
+bool file_read_text(const char *path, char *out, size_t cap);
+/* Is the word among its first 2 KiB? */
+bool file_has(const char *path, const char *word);
+
 #define FILE_UNFINISHED ".new" /* ends the name of a file while it is written */
 
 enum file_flags {

@@ -14,6 +14,7 @@
 #include "overlay/overlay.h"
 #include "peer/base/array.h"
 #include "peer/base/clock.h"
+#include "peer/base/file.h"
 #include "peer/doctor/doctor.h"
 #include "peer/doctor/hooks.h"
 #include "peer/keys/keys.h"
@@ -116,13 +117,9 @@ static void read_modules(struct doctor_facts *f, const char *root)
 
 static bool has_word(const char *root, const char *path, const char *word)
 {
-    char text[256];
-    FILE *f = open_below(root, path);
-    size_t n = f ? fread(text, 1, sizeof text - 1, f) : 0;
-    text[n] = 0;
-    if (f)
-        fclose(f);
-    return strstr(text, word) != NULL;
+    char whole[PATH];
+    return (size_t)snprintf(whole, sizeof whole, "%s%s", root, path) < sizeof whole &&
+           file_has(whole, word);
 }
 
 static bool is_masked(const char *root, const char *unit)
@@ -262,7 +259,6 @@ void doctor_read_interface(struct doctor_facts *f, const char *address)
     struct ifaddrs *all = NULL;
     struct mesh_addr want, has;
     char path[64], text[16] = "";
-    FILE *mtu;
     if (mesh_addr_parse(&want, address) || getifaddrs(&all))
         return;
     for (struct ifaddrs *i = all; i && !f->interface[0]; i = i->ifa_next) {
@@ -278,11 +274,8 @@ void doctor_read_interface(struct doctor_facts *f, const char *address)
     }
     freeifaddrs(all);
     snprintf(path, sizeof path, "/sys/class/net/%s/mtu", f->interface);
-    mtu = f->interface[0] ? fopen(path, "re") : NULL;
-    if (mtu && fgets(text, sizeof text, mtu))
+    if (f->interface[0] && file_read_text(path, text, sizeof text))
         f->interface_mtu = (unsigned)strtoul(text, NULL, 10);
-    if (mtu)
-        fclose(mtu);
 }
 
 /* The peer opens the port in the same way, so the reason is the same. */

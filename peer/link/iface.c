@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/text.h"
 
 #define PORTS_MAX 1024 /* the most ports that a Linux bridge can have */
@@ -83,14 +84,8 @@ void iface_list_bridges(char *out, size_t cap)
 static bool has_link(const char *port)
 {
     char path[64];
-    FILE *f;
-    bool link;
     snprintf(path, sizeof path, "/sys/class/net/%.15s/carrier", port);
-    f = fopen(path, "re");
-    link = f && fgetc(f) == '1';
-    if (f)
-        fclose(f);
-    return link;
+    return file_has(path, "1");
 }
 
 /* Those of guests, real or simulated, and Violin's own. A guest's file may give its port any name,

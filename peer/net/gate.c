@@ -1,11 +1,11 @@
 /* Holds what other hosts send against the table of senders.h. */
 #include "peer/net/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/net/senders.h"
 
@@ -53,14 +53,12 @@ void net_gate_turn(struct daemon *d)
 #ifdef VIOLIN_FAULTS
     enum { CHANNELS = 10, CALLS = 64 };
     const char *path = getenv("VIOLIN_SENDS");
-    FILE *f = path ? fopen(path, "re") : NULL;
     char text[VI_ID_TEXT] = "";
     struct vi_id to;
 
-    if (!f)
+    if (!path || !file_read_text(path, text, sizeof text))
         return;
-    bool named = fgets(text, sizeof text, f) && !vi_id_parse(&to, text);
-    fclose(f);
+    bool named = !vi_id_parse(&to, text);
     unlink(path);
 
     for (unsigned i = 0; named && i < CALLS; i++)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/file.h"
 
 #define PATH 320
 
@@ -60,17 +61,10 @@ static bool inner_bridge(const char *sys, const char *name)
 /* A virtual network over other ones, by the type that the kernel names. */
 static bool overlay_network(const char *sys, const char *name)
 {
-    char path[PATH], line[64];
-    bool is = false;
-    FILE *f;
+    char path[PATH];
     snprintf(path, sizeof path, "%s/%s/uevent", sys, name);
-    f = fopen(path, "re");
-    while (f && !is && fgets(line, sizeof line, f))
-        is = !strcmp(line, "DEVTYPE=vxlan\n") || !strcmp(line, "DEVTYPE=geneve\n") ||
-             !strcmp(line, "DEVTYPE=wireguard\n");
-    if (f)
-        fclose(f);
-    return is;
+    return file_has(path, "DEVTYPE=vxlan\n") || file_has(path, "DEVTYPE=geneve\n") ||
+           file_has(path, "DEVTYPE=wireguard\n");
 }
 
 /* Names that VPN programs and container engines give. Some of their interfaces look like a network
