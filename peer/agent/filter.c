@@ -14,6 +14,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "peer/agent/links.h"
 #include "peer/base/file.h"
 #include "peer/base/text.h"
 
@@ -89,30 +90,16 @@ static int on_chain(const struct nlmsghdr *h, void *arg)
 
 static void read_chains(struct chains *all)
 {
-    _Alignas(struct nlmsghdr) char b[32768];
-    struct timeval second = {.tv_sec = 1};
-    struct mnl_socket *s = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+    _Alignas(struct nlmsghdr) char b[128];
     struct nlmsghdr *h = mnl_nlmsg_put_header(b);
     struct nfgenmsg *g;
-    int more = MNL_CB_OK;
     h->nlmsg_type = NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETCHAIN;
     h->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
     h->nlmsg_seq = SEQ;
     g = mnl_nlmsg_put_extra_header(h, sizeof *g);
     g->nfgen_family = NFPROTO_UNSPEC;
     g->version = NFNETLINK_V0;
-    if (!s)
-        return;
-    if (mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) < 0 ||
-        setsockopt(mnl_socket_get_fd(s), SOL_SOCKET, SO_RCVTIMEO, &second, sizeof second) ||
-        mnl_socket_sendto(s, h, h->nlmsg_len) < 0)
-        more = MNL_CB_ERROR;
-    while (more == MNL_CB_OK) {
-        ssize_t n = mnl_socket_recvfrom(s, b, sizeof b);
-        more = n < 0 ? MNL_CB_ERROR
-                     : mnl_cb_run(b, (size_t)n, SEQ, mnl_socket_get_portid(s), on_chain, all);
-    }
-    mnl_socket_close(s);
+    (void)agent_netlink_ask(NETLINK_NETFILTER, h, on_chain, all);
 }
 
 /* ---- does it apply? -------------------------------------------------------------------------- */

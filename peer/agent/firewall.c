@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <sys/time.h>
 
+#include "peer/agent/links.h"
 #include "peer/base/fail.h"
 
 #define CHAIN    "to-host"
@@ -106,16 +107,11 @@ static bool drops_at(const struct nlmsghdr *h, const char *bridge)
  * doesn't. */
 static int ask(struct batch *b, uint32_t seq, const char *guards)
 {
-    struct timeval second = {.tv_sec = 1};
     _Alignas(struct nlmsghdr) char reply[8192];
     int result = -1;
-    struct mnl_socket *s = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+    struct mnl_socket *s = agent_netlink_send(NETLINK_NETFILTER, b->data, b->len);
     if (!s)
         return errno;
-    if (mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) < 0 ||
-        setsockopt(mnl_socket_get_fd(s), SOL_SOCKET, SO_RCVTIMEO, &second, sizeof second) ||
-        mnl_socket_sendto(s, b->data, b->len) < 0)
-        result = errno;
     while (result < 0) {
         ssize_t n = mnl_socket_recvfrom(s, reply, sizeof reply);
         int left = (int)n;

@@ -12,27 +12,16 @@
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <net/if_arp.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "overlay/overlay.h"
+#include "peer/agent/tap.h"
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "peer/link/iface.h"
-
-static void request(struct ifreq *r, const char *name)
-{
-    memset(r, 0, sizeof *r);
-    snprintf(r->ifr_name, sizeof r->ifr_name, "%.15s", name);
-}
-
-static int say(char *why, size_t why_size, const char *iface, const char *what)
-{
-    return vi_fail(VI_EIO, why, why_size, "%s: can't %s: %s", iface, what, strerror(errno));
-}
 
 static int control_socket(void)
 {
@@ -72,7 +61,7 @@ static int judge(int fd, const char *iface, char *why, size_t why_size)
         return vi_fail(VI_EINVAL, why, why_size,
                        "%s is an environment's or a guest's own: name an interface of the host",
                        iface);
-    request(&r, iface);
+    agent_ifreq(&r, iface);
     if (ioctl(fd, SIOCGIFHWADDR, &r))
         return vi_fail(VI_ENOTFOUND, why, why_size, "there is no interface %s", iface);
     if (r.ifr_hwaddr.sa_family != ARPHRD_ETHER)
@@ -90,7 +79,7 @@ int agent_iface_check(const char *iface, char *why, size_t why_size)
 {
     int err, fd = control_socket();
     if (fd < 0)
-        return say(why, why_size, iface, "make a socket");
+        return agent_cant(why, why_size, iface, "make a socket");
     err = judge(fd, iface, why, why_size);
     close(fd);
     return err;
@@ -99,7 +88,7 @@ int agent_iface_check(const char *iface, char *why, size_t why_size)
 static int put_up(int fd, const char *iface)
 {
     struct ifreq r;
-    request(&r, iface);
+    agent_ifreq(&r, iface);
     if (ioctl(fd, SIOCGIFFLAGS, &r))
         return -1;
     r.ifr_flags = (short)(r.ifr_flags | IFF_UP);
@@ -118,12 +107,12 @@ int agent_iface_listen(const char *iface, char *why, size_t why_size)
     struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
     int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return say(why, why_size, iface, "make a packet socket");
+        return agent_cant(why, why_size, iface, "make a packet socket");
     at.sll_ifindex = (int)if_nametoindex(iface);
     if (!at.sll_ifindex || put_up(fd, iface) ||
         setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) ||
         bind(fd, (struct sockaddr *)&at, sizeof at)) {
-        int err = say(why, why_size, iface, "listen on it");
+        int err = agent_cant(why, why_size, iface, "listen on it");
         close(fd);
         return err;
     }
@@ -144,7 +133,7 @@ static int port(const char *iface, const char *bridge, unsigned long what)
     int err, fd = control_socket();
     if (fd < 0)
         return -1;
-    request(&r, bridge);
+    agent_ifreq(&r, bridge);
     r.ifr_ifindex = (int)if_nametoindex(iface);
     if ((what == SIOCBRADDIF) == iface_in_bridge(iface, bridge))
         err = 0;
@@ -161,12 +150,13 @@ int agent_iface_join(const char *iface, const char *bridge, char *why, size_t wh
     if (!port(iface, bridge, SIOCBRADDIF))
         return 0;
     if (errno != EBUSY)
-        return say(why, why_size, iface, "put it into the bridge");
+        return agent_cant(why, why_size, iface, "put it into the bridge");
     return vi_fail(VI_ESTATE, why, why_size, "%s is in another bridge", iface);
 }
 
 int agent_iface_part(const char *iface, const char *bridge, char *why, size_t why_size)
 {
-    return port(iface, bridge, SIOCBRDELIF) ? say(why, why_size, iface, "take it out of the bridge")
-                                            : 0;
+    return port(iface, bridge, SIOCBRDELIF)
+               ? agent_cant(why, why_size, iface, "take it out of the bridge")
+               : 0;
 }

@@ -19,12 +19,14 @@
 #define SEQ   1
 #define REPLY 32768 /* what the kernel recommends for a dump */
 
-static struct mnl_socket *open_socket(void)
+struct mnl_socket *agent_netlink_send(int bus, const void *request, size_t len)
 {
     struct timeval second = {.tv_sec = 1};
-    struct mnl_socket *s = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+    struct mnl_socket *s = mnl_socket_open2(bus, SOCK_CLOEXEC);
+
     if (s && (mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) < 0 ||
-              setsockopt(mnl_socket_get_fd(s), SOL_SOCKET, SO_RCVTIMEO, &second, sizeof second))) {
+              setsockopt(mnl_socket_get_fd(s), SOL_SOCKET, SO_RCVTIMEO, &second, sizeof second) ||
+              mnl_socket_sendto(s, request, len) < 0)) {
         int kept = errno;
         mnl_socket_close(s);
         errno = kept;
@@ -77,39 +79,47 @@ static int on_link(const struct nlmsghdr *h, void *arg)
     return MNL_CB_OK;
 }
 
-/* Sends the request, and reads until the kernel has answered all of it. Returns 0 or an errno. */
-static int ask(const struct nlmsghdr *h, mnl_cb_t each, void *arg)
+int agent_netlink_ask(int bus, const struct nlmsghdr *h, mnl_cb_t each, void *arg)
 {
     _Alignas(struct nlmsghdr) char reply[REPLY];
-    struct mnl_socket *s = open_socket();
+    struct mnl_socket *s = agent_netlink_send(bus, h, h->nlmsg_len);
     int more = MNL_CB_OK, err;
     if (!s)
         return errno;
-    if (mnl_socket_sendto(s, h, h->nlmsg_len) < 0)
-        more = -1;
     while (more == MNL_CB_OK) {
         ssize_t n = mnl_socket_recvfrom(s, reply, sizeof reply);
-        more = n < 0 ? -1 : mnl_cb_run(reply, (size_t)n, SEQ, mnl_socket_get_portid(s), each, arg);
+        more =
+            n < 0 ? -1
+                  : mnl_cb_run(reply, (size_t)n, h->nlmsg_seq, mnl_socket_get_portid(s), each, arg);
     }
     err = more < 0 ? errno : 0;
     mnl_socket_close(s);
     return err;
 }
 
-int agent_links_read(struct agent_links *l)
+static struct nlmsghdr *message(char *buffer, uint16_t type, int index)
 {
-    _Alignas(struct nlmsghdr) char buffer[128];
     struct nlmsghdr *h = mnl_nlmsg_put_header(buffer);
     struct ifinfomsg *i;
-    int err;
-    h->nlmsg_type = RTM_GETLINK;
-    h->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
+    h->nlmsg_type = type;
+    h->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
     h->nlmsg_seq = SEQ;
     i = mnl_nlmsg_put_extra_header(h, sizeof *i);
     i->ifi_family = AF_UNSPEC;
+    i->ifi_index = index;
+    return h;
+}
+
+int agent_links_read(struct agent_links *l)
+{
+    _Alignas(struct nlmsghdr) char buffer[128];
+    struct nlmsghdr *h = message(buffer, RTM_GETLINK, 0);
+    int err;
+
+    h->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
     mnl_attr_put_u32(h, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
     l->n = 0;
-    err = ask(h, on_link, l);
+    err = agent_netlink_ask(NETLINK_ROUTE, h, on_link, l);
     return err == ENOMEM ? VI_ENOMEM : err ? VI_EIO : 0;
 }
 
@@ -146,31 +156,18 @@ int agent_links_watch(void)
     return fd;
 }
 
-static struct nlmsghdr *change(char *buffer, uint16_t type, int index)
-{
-    struct nlmsghdr *h = mnl_nlmsg_put_header(buffer);
-    struct ifinfomsg *i;
-    h->nlmsg_type = type;
-    h->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
-    h->nlmsg_seq = SEQ;
-    i = mnl_nlmsg_put_extra_header(h, sizeof *i);
-    i->ifi_family = AF_UNSPEC;
-    i->ifi_index = index;
-    return h;
-}
-
 static int set_number(int index, uint16_t attribute, uint32_t value)
 {
     _Alignas(struct nlmsghdr) char buffer[128];
-    struct nlmsghdr *h = change(buffer, RTM_NEWLINK, index);
+    struct nlmsghdr *h = message(buffer, RTM_NEWLINK, index);
     mnl_attr_put_u32(h, attribute, value);
-    return ask(h, NULL, NULL);
+    return agent_netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
 }
 
 int agent_link_pair(const char *first, const uint8_t mac[6], const char *second)
 {
     _Alignas(struct nlmsghdr) char buffer[256] = {0};
-    struct nlmsghdr *h = change(buffer, RTM_NEWLINK, 0);
+    struct nlmsghdr *h = message(buffer, RTM_NEWLINK, 0);
     struct nlattr *info, *data, *peer;
     h->nlmsg_flags |= NLM_F_CREATE | NLM_F_EXCL;
     mnl_attr_put_strz(h, IFLA_IFNAME, first);
@@ -185,13 +182,13 @@ int agent_link_pair(const char *first, const uint8_t mac[6], const char *second)
     mnl_attr_nest_end(h, peer);
     mnl_attr_nest_end(h, data);
     mnl_attr_nest_end(h, info);
-    return ask(h, NULL, NULL);
+    return agent_netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
 }
 
 int agent_link_remove(int index)
 {
     _Alignas(struct nlmsghdr) char buffer[128];
-    return ask(change(buffer, RTM_DELLINK, index), NULL, NULL);
+    return agent_netlink_ask(NETLINK_ROUTE, message(buffer, RTM_DELLINK, index), NULL, NULL);
 }
 
 int agent_link_join(int port, int bridge)
@@ -218,5 +215,5 @@ int agent_link_station(int port, const uint8_t mac[6])
     n->ndm_state = NUD_NOARP;
     n->ndm_flags = NTF_MASTER;
     mnl_attr_put(h, NDA_LLADDR, 6, mac);
-    return ask(h, NULL, NULL);
+    return agent_netlink_ask(NETLINK_ROUTE, h, NULL, NULL);
 }

@@ -3,7 +3,14 @@
 #ifndef PEER_AGENT_LINKS_H
 #define PEER_AGENT_LINKS_H
 
+#include <libmnl/libmnl.h>
+
 #include "peer/agent/tap.h"
+
+/* Sends a request on a new socket, whose reads wait for one second. NULL: errno says why. */
+struct mnl_socket *agent_netlink_send(int bus, const void *request, size_t len);
+/* The same, and reads until the kernel has answered all of it. Returns 0 or an errno. */
+int agent_netlink_ask(int bus, const struct nlmsghdr *h, mnl_cb_t each, void *arg);
 
 struct agent_link {
     char name[AGENT_IFNAME];

@@ -31,7 +31,7 @@ void agent_tap_name(const struct vi_id *e, char out[AGENT_IFNAME])
     snprintf(out, AGENT_IFNAME, "vt-%02x%02x%02x%02x", e->b[0], e->b[1], e->b[2], e->b[3]);
 }
 
-static int say_errno(char *why, size_t why_size, const char *name, const char *what)
+int agent_cant(char *why, size_t why_size, const char *name, const char *what)
 {
     return vi_fail(VI_EIO, why, why_size, "%s: can't %s: %s", name, what, strerror(errno));
 }
@@ -44,7 +44,7 @@ static int control_socket(char *why, size_t why_size)
     return fd;
 }
 
-static void request(struct ifreq *r, const char *name)
+void agent_ifreq(struct ifreq *r, const char *name)
 {
     memset(r, 0, sizeof *r);
     snprintf(r->ifr_name, sizeof r->ifr_name, "%.15s", name);
@@ -53,7 +53,7 @@ static void request(struct ifreq *r, const char *name)
 static int set_mtu(int fd, const char *name, unsigned mtu)
 {
     struct ifreq r;
-    request(&r, name);
+    agent_ifreq(&r, name);
     r.ifr_mtu = (int)mtu;
     return ioctl(fd, SIOCSIFMTU, &r);
 }
@@ -62,7 +62,7 @@ static int set_mtu(int fd, const char *name, unsigned mtu)
 static int set_up(int fd, const char *name, bool up)
 {
     struct ifreq r;
-    request(&r, name);
+    agent_ifreq(&r, name);
     if (ioctl(fd, SIOCGIFFLAGS, &r))
         return -1;
     r.ifr_flags = (short)(up ? r.ifr_flags | IFF_UP | IFF_NOARP : r.ifr_flags & ~IFF_UP);
@@ -148,12 +148,12 @@ int agent_bridge_open(const char *bridge, unsigned mtu, char *why, size_t why_si
     if (fd < 0)
         return VI_EIO;
     if (ioctl(fd, SIOCBRADDBR, bridge) && errno != EEXIST)
-        err = say_errno(why, why_size, bridge, "make the bridge");
+        err = agent_cant(why, why_size, bridge, "make the bridge");
     if (!err) {
         keep_ip_off(bridge);
         set_mask(bridge, "bridge", "0xfff8");
         if (set_mtu(fd, bridge, mtu) || set_up(fd, bridge, true))
-            err = say_errno(why, why_size, bridge, "set the bridge up");
+            err = agent_cant(why, why_size, bridge, "set the bridge up");
     }
     close(fd);
     return err;
@@ -171,11 +171,11 @@ static int attach(const char *tap, bool queues, char *why, size_t why_size)
     struct ifreq r;
     int size = 10, fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
-        return say_errno(why, why_size, "/dev/net/tun", "open it (modprobe tun)");
-    request(&r, tap);
+        return agent_cant(why, why_size, "/dev/net/tun", "open it (modprobe tun)");
+    agent_ifreq(&r, tap);
     r.ifr_flags = (short)(IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | (queues ? IFF_MULTI_QUEUE : 0));
     if (ioctl(fd, TUNSETIFF, &r) || ioctl(fd, TUNSETVNETHDRSZ, &size)) {
-        int err = say_errno(why, why_size, tap, "make the TAP");
+        int err = agent_cant(why, why_size, tap, "make the TAP");
         close(fd);
         return err;
     }
@@ -194,7 +194,7 @@ int agent_tap_join(const char *tap, const char *bridge, unsigned mtu, char *why,
         return VI_EIO;
     keep_ip_off(tap);
     if (set_mtu(fd, tap, agent_port_mtu(mtu)) || join_bridge(bridge, tap) || set_up(fd, tap, true))
-        err = say_errno(why, why_size, tap, "put the TAP into its bridge");
+        err = agent_cant(why, why_size, tap, "put the TAP into its bridge");
     keep_port_off(tap);
     close(fd);
     return err;
@@ -207,7 +207,7 @@ int agent_port_up(const char *name, unsigned mtu, char *why, size_t why_size)
         return VI_EIO;
     keep_ip_off(name);
     if (set_mtu(fd, name, mtu) || set_up(fd, name, true))
-        err = say_errno(why, why_size, name, "set it up");
+        err = agent_cant(why, why_size, name, "set it up");
     close(fd);
     return err;
 }
@@ -237,10 +237,10 @@ int agent_bridge_remove(const char *bridge, char *why, size_t why_size)
         goto out;
     }
     memset(ports, 0, sizeof ports);
-    request(&r, bridge);
+    agent_ifreq(&r, bridge);
     r.ifr_data = (char *)args;
     if (ioctl(fd, SIOCDEVPRIVATE, &r) < 0) {
-        err = say_errno(why, why_size, bridge, "list what is in the bridge");
+        err = agent_cant(why, why_size, bridge, "list what is in the bridge");
         goto out;
     }
     for (int i = 0; i < PORTS_MAX; i++)
@@ -252,7 +252,7 @@ int agent_bridge_remove(const char *bridge, char *why, size_t why_size)
             goto out;
         }
     if (set_up(fd, bridge, false) || ioctl(fd, SIOCBRDELBR, bridge))
-        err = say_errno(why, why_size, bridge, "remove the bridge");
+        err = agent_cant(why, why_size, bridge, "remove the bridge");
     else
         agent_guard_remove(bridge);
 out:
@@ -269,7 +269,7 @@ int agent_bridge_forget(const char *tap, char *why, size_t why_size)
     if (fd < 0 && errno == ENOENT)
         return 0; /* this namespace has no sysfs of its own: the entries age */
     if (fd < 0 || write(fd, "1", 1) != 1)
-        err = say_errno(why, why_size, tap, "make the bridge forget what was behind it");
+        err = agent_cant(why, why_size, tap, "make the bridge forget what was behind it");
     if (fd >= 0)
         close(fd);
     return err;
