@@ -17,20 +17,6 @@ static void step(struct daemon *d, struct envmove_event *ev)
 
 /* ---- the core's questions: hosts and domains ---- */
 
-static const struct federation_domain *domain_of(struct daemon *d, const struct vi_id *id)
-{
-    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
-        const struct federation_domain *f = federation_domain_at(d, i);
-        struct vi_id key;
-        if (!f->used || f->trust.withdrawn)
-            continue;
-        federation_domain_key(&key, f->trust.with.domain);
-        if (vi_id_equal(&key, id))
-            return f;
-    }
-    return NULL;
-}
-
 static enum envmove_kin kin(void *arg, const struct vi_id *peer, struct vi_id *domain)
 {
     struct daemon *d = arg;
@@ -46,7 +32,7 @@ static enum envmove_kin kin(void *arg, const struct vi_id *peer, struct vi_id *d
 static bool representative(void *arg, const struct vi_id *domain, struct vi_id *peer)
 {
     struct daemon *d = arg;
-    const struct federation_domain *f = domain ? domain_of(d, domain) : NULL;
+    const struct federation_domain *f = domain ? federation_find_key(d, domain) : NULL;
     const struct vi_id *rep = domain ? NULL : federation_representative(d);
     if (rep)
         *peer = *rep;
@@ -78,7 +64,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
 static bool allows(void *arg, const struct vi_id *id, const struct vi_id *domain)
 {
     const struct env *e = envs_by_id(arg, id);
-    const struct federation_domain *f = domain_of(arg, domain);
+    const struct federation_domain *f = federation_find_key(arg, domain);
     return e && f && env_allows(&e->def, f->trust.with.domain);
 }
 
@@ -86,14 +72,10 @@ static bool allows(void *arg, const struct vi_id *id, const struct vi_id *domain
  * at first, as their guests count against the home domain's limits. */
 static bool takes_in(struct daemon *d, const struct vi_id *peer, const struct vi_id *home)
 {
-    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
-        struct vi_id key;
-        if (!home || !strcmp(e->def.home, d->me.cert.domain))
-            continue;
-        federation_domain_key(&key, e->def.home);
-        if (vi_id_equal(&key, home) && envs_has_host(e, peer))
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (home && strcmp(e->def.home, d->me.cert.domain) &&
+            federation_is_key_of(home, e->def.home) && envs_has_host(e, peer))
             return true;
-    }
     return false;
 }
 
@@ -212,15 +194,8 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, double leased_pct,
                     char *why, size_t cap)
 {
-    struct daemon *d = arg;
-    struct policy_needs needs = {.kb = kb, .pct = pct};
-    uint64_t promised_kb;
-    double promised_pct;
-    if (!host_hypervisor_there(d) || !host_recovered(d))
-        return vi_fail(VI_EAGAIN, why, cap, "this host's hypervisor can't be reached");
-    (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &promised_kb, &promised_pct);
-    return policy_can_take(d->policy, &needs, promised_kb + leased_kb, promised_pct + leased_pct, 0,
-                           why, cap);
+    return host_can_take(arg, HOST_BY_HANDOVER | HOST_BY_PROVISION, kb, pct, leased_kb, leased_pct,
+                         why, cap);
 }
 
 /* ---- opening ---- */
@@ -399,7 +374,7 @@ static void about_lead(struct daemon *d, struct event *ev, const struct envmove_
         const char *phase = envmove_phase_text(v.phase);
         if (v.part != ENVMOVE_LEAD || !vi_id_equal(&v.id, &fx->id))
             continue;
-        f = domain_of(d, &v.domain);
+        f = federation_find_key(d, &v.domain);
         event_word(ev, "domain", f ? f->trust.with.domain : NULL);
         if (v.over && !strncmp(fx->why, phase, strlen(phase)))
             event_word(ev, "end", phase);
@@ -422,7 +397,7 @@ static void note(struct daemon *d, const struct envmove_effect *fx)
                       "move of %s to another domain: %s", e ? e->def.name : "an environment",
                       fx->why);
     about_lead(d, ev, fx);
-    f = vi_id_is_zero(&fx->peer) ? NULL : domain_of(d, &fx->peer);
+    f = vi_id_is_zero(&fx->peer) ? NULL : federation_find_key(d, &fx->peer);
     snprintf(n->would, sizeof n->would, "%s", f ? f->trust.with.domain : "");
     if (f && e) {
         snprintf(command, sizeof command, "violin env move %s %s", e->def.name,

@@ -14,16 +14,12 @@
 
 static const char *domain_name(struct daemon *d, const struct vi_id *id)
 {
-    struct vi_id key;
-    federation_domain_key(&key, d->me.cert.domain);
-    if (vi_id_equal(&key, id))
+    if (federation_is_key_of(id, d->me.cert.domain))
         return d->me.cert.domain;
     for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
-        if (!federation_domain_at(d, i)->used)
-            continue;
-        federation_domain_key(&key, federation_domain_at(d, i)->trust.with.domain);
-        if (vi_id_equal(&key, id))
-            return federation_domain_at(d, i)->trust.with.domain;
+        const struct federation_domain *f = federation_domain_at(d, i);
+        if (f->used && federation_is_key_of(id, f->trust.with.domain))
+            return f->trust.with.domain;
     }
     return "?";
 }

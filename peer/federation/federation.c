@@ -21,6 +21,16 @@ struct federation_domain *federation_find(struct daemon *d, const char *domain)
     return NULL;
 }
 
+struct federation_domain *federation_find_key(struct daemon *d, const struct vi_id *key)
+{
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
+        struct federation_domain *f = &d->federation->domain[i];
+        if (f->used && !f->trust.withdrawn && federation_is_key_of(key, f->trust.with.domain))
+            return f;
+    }
+    return NULL;
+}
+
 bool federation_any(const struct daemon *d)
 {
     for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
@@ -102,14 +112,14 @@ bool federation_judge_trust(struct daemon *d, const struct vi_id *key, const str
                             uint64_t version, const uint8_t *bytes, size_t len)
 {
     struct federation_trust t;
-    struct vi_id want, id;
+    struct vi_id id;
     struct cert c;
     if (federation_trust_decode(&t, bytes, len) || !good_cert(d, t.cert, t.cert_len, &c) ||
         !net_ours(d, &c) || !strcmp(t.with.domain, d->me.cert.domain))
         return false;
-    federation_domain_key(&want, t.with.domain);
     cert_peer_id(&id, c.ed);
-    return vi_id_equal(key, &want) && vi_id_equal(origin, &id) && t.version == version &&
+    return federation_is_key_of(key, t.with.domain) && vi_id_equal(origin, &id) &&
+           t.version == version &&
            ((c.caps & CERT_FEDERATE) ||
             (keyring_caps(d->keyring, c.ed, vi_clock_wall()) & CERT_FEDERATE)) &&
            federation_verify(FEDERATION_RECORD_TRUST, bytes, len, c.ed) == 0;
@@ -137,12 +147,10 @@ static bool judge_view(struct daemon *d, const struct vi_id *key, const struct v
 {
     struct gossip_member m;
     struct federation_view v;
-    struct vi_id want;
     if (federation_view_decode(&v, bytes, len) || !federation_find(d, v.summary.domain) ||
         !gossip_member_find(d->gossip, origin, &m) || !m.key)
         return false;
-    federation_domain_key(&want, v.summary.domain);
-    return vi_id_equal(key, &want) && v.version == version &&
+    return federation_is_key_of(key, v.summary.domain) && v.version == version &&
            federation_verify(FEDERATION_RECORD_VIEW, bytes, len, m.key) == 0;
 }
 
@@ -164,11 +172,9 @@ static bool judge_summary(struct daemon *d, const struct vi_id *key, const struc
 {
     struct gossip_member m;
     struct federation_summary s;
-    struct vi_id want;
     if (federation_summary_decode(&s, bytes, len) || !represents(d, origin, s.domain, &m))
         return false;
-    federation_domain_key(&want, s.domain);
-    return vi_id_equal(key, &want) && s.version == version &&
+    return federation_is_key_of(key, s.domain) && s.version == version &&
            federation_verify(FEDERATION_RECORD_SUMMARY, bytes, len, m.key) == 0;
 }
 

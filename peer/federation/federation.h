@@ -25,6 +25,7 @@ struct federation_domain {
 
 /* The domain of that name, or NULL if this domain doesn't trust it (any more). */
 struct federation_domain *federation_find(struct daemon *d, const char *domain);
+struct federation_domain *federation_find_key(struct daemon *d, const struct vi_id *key);
 bool federation_knows(struct daemon *d, const char *domain);
 /* Does this domain trust any other? */
 bool federation_any(const struct daemon *d);

@@ -3,7 +3,6 @@
 
 #include <ctype.h>
 #include <sodium.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -141,6 +140,13 @@ int federation_verify(unsigned kind, const uint8_t *data, size_t len, const uint
 void federation_domain_key(struct vi_id *key, const char *domain)
 {
     vi_id_hash(key, "violin federated domain", domain, strlen(domain), NULL, 0);
+}
+
+bool federation_is_key_of(const struct vi_id *key, const char *domain)
+{
+    struct vi_id its;
+    federation_domain_key(&its, domain);
+    return vi_id_equal(&its, key);
 }
 
 /* ---- card ---- */

@@ -119,6 +119,7 @@ int federation_presence_decode(struct federation_presence *p, const uint8_t *dat
 int federation_verify(unsigned kind, const uint8_t *data, size_t len, const uint8_t pk[32]);
 /* The key under which the gossip keeps the record about a domain. */
 void federation_domain_key(struct vi_id *key, const char *domain);
+bool federation_is_key_of(const struct vi_id *key, const char *domain);
 
 /* Of the struct seed that CALL_REDIRECT tells. */
 extern const struct codec federation_redirect_codec;

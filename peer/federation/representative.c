@@ -2,7 +2,6 @@
  * domains' representatives, and copies records between that one and the domain's own. */
 #include "peer/federation/internal.h"
 
-#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -45,19 +44,6 @@ bool federation_is_representative(const struct gossip_member *m)
 
 /* ---- the representatives' gossip ---- */
 
-static void do_sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_SIG])
-{
-    struct daemon *d = arg;
-    crypto_sign_detached(sig, NULL, data, len, d->me.ed_sk);
-}
-
-static bool do_verify(void *arg, const uint8_t key[GOSSIP_KEY], const uint8_t *data, size_t len,
-                      const uint8_t sig[GOSSIP_SIG])
-{
-    (void)arg;
-    return crypto_sign_verify_detached(sig, data, len, key) == 0;
-}
-
 static bool do_admit(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP_KEY],
                      const uint8_t *bytes, size_t len)
 {
@@ -96,22 +82,13 @@ static void begin(struct daemon *d)
 {
     struct federation *f = d->federation;
     struct gossip_config c;
-    size_t len;
     gossip_config_federation(&c);
-    c.id = d->me.id;
-    memcpy(c.key, d->me.ed_pk, 32);
-    net_gossip_encode_addr(&c.addr, net_own_address(d));
-    snprintf(c.name, sizeof c.name, "%.*s", GOSSIP_NAME_MAX, d->me.name);
-    if (cert_encode(&d->me.cert, c.cert, sizeof c.cert, &len))
+    if (net_gossip_identify(d, &c))
         return;
-    c.cert_len = (uint16_t)len;
     c.initial_incarnation = (uint64_t)store_number(d->store, "federation-incarnation", 0);
     c.max_members = 3 * FEDERATION_DOMAINS;
     c.mortal_kind = FEDERATION_RECORD_PRESENCE;
     c.mortal_life = FEDERATION_FORGET;
-    c.arg = d;
-    c.sign = do_sign;
-    c.verify = do_verify;
     c.admit = do_admit;
     c.accept = do_accept;
     f->gossip = gossip_new(&c, &f->rng, daemon_now());
@@ -422,38 +399,21 @@ static void member_changed(struct daemon *d, const struct gossip_effect *fx)
  * is about? Then it is passed on to them. */
 static bool is_news(struct daemon *d, const struct vi_id *key)
 {
-    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
-        const struct federation_domain *f = &d->federation->domain[i];
-        struct vi_id id;
-        if (!f->used || f->trust.withdrawn || represent_fresh(daemon_now(), f->heard))
-            continue;
-        federation_domain_key(&id, f->trust.with.domain);
-        if (vi_id_equal(&id, key))
-            return true;
-    }
-    return false;
+    const struct federation_domain *f = federation_find_key(d, key);
+    return f && !represent_fresh(daemon_now(), f->heard);
 }
 
 /* This host uses a new summary at once. The other members get it with the next view. */
 static void summary_came(struct daemon *d, const struct vi_id *key)
 {
+    struct federation_domain *f = federation_find_key(d, key);
     struct gossip_record r;
     struct federation_summary s;
-    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
-        struct federation_domain *f = &d->federation->domain[i];
-        struct vi_id id;
-        if (!f->used || f->trust.withdrawn)
-            continue;
-        federation_domain_key(&id, f->trust.with.domain);
-        if (!vi_id_equal(&id, key))
-            continue;
-        if (f->view.version &&
-            gossip_record_get(d->federation->gossip, FEDERATION_RECORD_SUMMARY, key, &r) &&
-            !federation_summary_decode(&s, r.bytes, r.len) && s.version > f->view.summary.version) {
-            f->view.summary = s;
-            f->heard = daemon_now();
-        }
-        return;
+    if (f && f->view.version &&
+        gossip_record_get(d->federation->gossip, FEDERATION_RECORD_SUMMARY, key, &r) &&
+        !federation_summary_decode(&s, r.bytes, r.len) && s.version > f->view.summary.version) {
+        f->view.summary = s;
+        f->heard = daemon_now();
     }
 }
 

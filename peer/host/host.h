@@ -212,6 +212,10 @@ void host_copies_load(struct daemon *d);
 /* Adds up what those of the mask `by` promise. Returns for how many guests; guests that are about
  * to be made count in kb and pct only. */
 unsigned host_promised(const struct daemon *d, unsigned by, uint64_t *kb, double *pct);
+/* Has this host room for a guest, beside what these have promised and what the asker holds?
+ * Returns as policy_can_take(), or VI_EAGAIN without a hypervisor. */
+int host_can_take(struct daemon *d, unsigned by, uint64_t kb, double pct, uint64_t held_kb,
+                  double held_pct, char *why, size_t cap);
 /* The policy's free memory is that of its last snapshot, some seconds old, with so much promised;
  * then: how much more than that is promised by now, of kb in all. */
 void host_snapshot_taken(struct daemon *d, uint64_t promised_kb);

@@ -3,6 +3,8 @@
  * asks here, so that nobody forgets one of the three. */
 #include "peer/host/internal.h"
 
+#include "peer/base/fail.h"
+
 unsigned host_promised(const struct daemon *d, unsigned by, uint64_t *kb, double *pct)
 {
     unsigned guests = 0;
@@ -55,4 +57,18 @@ bool host_in_backup(const struct daemon *d, const struct vi_id *guest)
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest)
 {
     return d->host->hooks->is_moving(d, guest);
+}
+
+int host_can_take(struct daemon *d, unsigned by, uint64_t kb, double pct, uint64_t held_kb,
+                  double held_pct, char *why, size_t cap)
+{
+    struct policy_needs needs = {.kb = kb, .pct = pct};
+    uint64_t promised_kb;
+    double promised_pct;
+    if (!host_hypervisor_there(d) || !host_recovered(d))
+        return vi_fail(VI_EAGAIN, why, cap, "this host's hypervisor can't be reached");
+
+    (void)host_promised(d, by, &promised_kb, &promised_pct);
+    return policy_can_take(d->policy, &needs, promised_kb + held_kb, promised_pct + held_pct, 0,
+                           why, cap);
 }

@@ -75,27 +75,33 @@ static bool do_admit(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP
 
 /* ---- opening ---- */
 
+int net_gossip_identify(struct daemon *d, struct gossip_config *c)
+{
+    size_t len = 0;
+    int err = cert_encode(&d->me.cert, c->cert, sizeof c->cert, &len);
+    c->cert_len = (uint16_t)len;
+    c->id = d->me.id;
+    memcpy(c->key, d->me.ed_pk, 32);
+    net_gossip_encode_addr(&c->addr, &d->net->own_addr);
+    snprintf(c->name, sizeof c->name, "%.*s", GOSSIP_NAME_MAX, d->me.name);
+    c->arg = d;
+    c->sign = do_sign;
+    c->verify = do_verify;
+    return err;
+}
+
 int net_gossip_open(struct daemon *d, char *why, size_t cap)
 {
     struct gossip_config c;
-    size_t len;
     gossip_config_domain(&c);
-    c.id = d->me.id;
-    memcpy(c.key, d->me.ed_pk, 32);
-    net_gossip_encode_addr(&c.addr, &d->net->own_addr);
-    snprintf(c.name, sizeof c.name, "%.*s", GOSSIP_NAME_MAX, d->me.name);
-    if (cert_encode(&d->me.cert, c.cert, sizeof c.cert, &len))
+    if (net_gossip_identify(d, &c))
         return vi_fail(VI_EINVAL, why, cap, "this host's certificate can't be encoded");
-    c.cert_len = (uint16_t)len;
     d->net->hooks->foreign.own_word(d, c.meta);
     c.meta_len = REPRESENTATIVE_META;
     c.initial_incarnation = (uint64_t)store_number(d->store, "incarnation", 0);
     c.probe_interval = d->cfg.probe_interval * VI_MSEC;
     c.mortal_kind = d->net->hooks->foreign.mortal_kind;
     c.mortal_life = d->net->hooks->foreign.mortal_life;
-    c.arg = d;
-    c.sign = do_sign;
-    c.verify = do_verify;
     c.admit = do_admit;
     c.accept = d->net->hooks->accept;
     c.spent = d->net->hooks->spent;

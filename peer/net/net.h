@@ -174,6 +174,8 @@ void net_do_doctor(struct daemon *d, struct rpc_call *call);
  * there are none: the name is looked up beside the event loop. */
 unsigned net_addresses(struct daemon *d, const char *text, struct mesh_addr out[NAMES_ADDRESSES],
                        const char **why);
+/* Tells a gossip who this host is, and how it signs. An error: its certificate can't be encoded. */
+int net_gossip_identify(struct daemon *d, struct gossip_config *c);
 /* An address in the gossip's encoding: family, port, IP. */
 void net_gossip_encode_addr(struct gossip_addr *out, const struct mesh_addr *a);
 void net_gossip_addr(struct mesh_addr *out, const struct gossip_addr *a); /* family 0: malformed */

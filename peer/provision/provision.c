@@ -73,15 +73,8 @@ bool provision_env_gone(struct daemon *d, const struct vi_id *id)
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t made_kb, double made_pct,
                     char *why, size_t cap)
 {
-    struct daemon *d = arg;
-    struct policy_needs needs = {.kb = kb, .pct = pct};
-    uint64_t promised_kb;
-    double promised_pct;
-    if (!host_hypervisor_there(d) || !host_recovered(d))
-        return vi_fail(VI_EAGAIN, why, cap, "this host's hypervisor can't be reached");
-    (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_LEASE, &promised_kb, &promised_pct);
-    return policy_can_take(d->policy, &needs, promised_kb + made_kb, promised_pct + made_pct, 0,
-                           why, cap);
+    return host_can_take(arg, HOST_BY_HANDOVER | HOST_BY_LEASE, kb, pct, made_kb, made_pct, why,
+                         cap);
 }
 
 static struct provision_host of_load(const struct vi_id *id, const struct policy_load *l)
