@@ -1,5 +1,7 @@
+#define OPENSSL_SUPPRESS_DEPRECATED /* for SHA256_Init(), which can't fail */
 #include "overlay/pack/block.h"
 
+#include <openssl/sha.h>
 #include <sodium.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -13,10 +15,22 @@ bool block_is_zeros(const uint8_t *block)
     return !block[0] && memcmp(block, block + 1, VI_BLOCK - 1) == 0;
 }
 
-void block_name(const uint8_t *block, const uint8_t salt[PACK_SALT], uint8_t name[PACK_NAME])
+void block_name(const uint8_t *block, const struct pack_naming *naming, uint8_t name[PACK_NAME])
 {
-    (void)crypto_generichash_blake2b_salt_personal(name, PACK_NAME, block, VI_BLOCK, NULL, 0, salt,
-                                                   NULL);
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    SHA256_CTX sha;
+
+    if (naming->hash == PACK_BLAKE2B) {
+        (void)crypto_generichash_blake2b_salt_personal(name, PACK_NAME, block, VI_BLOCK, NULL, 0,
+                                                       naming->salt, NULL);
+        return;
+    }
+
+    SHA256_Init(&sha);
+    SHA256_Update(&sha, naming->salt, PACK_SALT);
+    SHA256_Update(&sha, block, VI_BLOCK);
+    SHA256_Final(digest, &sha);
+    memcpy(name, digest, PACK_NAME);
 }
 
 unsigned block_xor(uint8_t *out, const uint8_t *a, const uint8_t *b)

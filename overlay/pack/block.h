@@ -9,8 +9,8 @@
 #define PACK_BUDGET ((size_t)384 << 20)
 
 bool block_is_zeros(const uint8_t *block);
-/* BLAKE2b. The receiver chooses the salt, so no guest can prepare two blocks with one name. */
-void block_name(const uint8_t *block, const uint8_t salt[PACK_SALT], uint8_t name[PACK_NAME]);
+/* The receiver chooses the salt, so no guest can prepare two blocks with one name. */
+void block_name(const uint8_t *block, const struct pack_naming *naming, uint8_t name[PACK_NAME]);
 /* Returns how many words of 8 bytes differ. */
 unsigned block_xor(uint8_t *out, const uint8_t *a, const uint8_t *b);
 

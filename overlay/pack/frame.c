@@ -42,7 +42,7 @@ void frame_tools_free(struct frame_tools *t)
     free(t->packed);
 }
 
-struct pack_message *frame_question(const struct frame *f, const uint8_t salt[PACK_SALT],
+struct pack_message *frame_question(const struct frame *f, const struct pack_naming *naming,
                                     bool with_places, uint32_t worth_us)
 {
     uint8_t names[PACK_BLOCKS][PACK_NAME];
@@ -57,7 +57,7 @@ struct pack_message *frame_question(const struct frame *f, const uint8_t salt[PA
             b.first_place = m->place;
         uint64_t further = m->place - b.first_place;
         places[n] = htole16(further < PACK_NOWHERE ? (uint16_t)further : PACK_NOWHERE);
-        block_name(frame_bytes(f) + m->at, salt, names[n++]);
+        block_name(frame_bytes(f) + m->at, naming, names[n++]);
     }
 
     b.names = names[0];

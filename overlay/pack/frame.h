@@ -46,7 +46,7 @@ static inline uint8_t *frame_bytes(const struct frame *f)
 /* These return NULL if there is no memory. */
 
 /* Asks for the blocks that are FRAME_ASKED. */
-struct pack_message *frame_question(const struct frame *f, const uint8_t salt[PACK_SALT],
+struct pack_message *frame_question(const struct frame *f, const struct pack_naming *naming,
                                     bool with_places, uint32_t worth_us);
 /* Takes the bytes out of the frame, as they are. */
 struct pack_message *frame_raw(struct frame *f);

@@ -8,6 +8,9 @@
 #include <sys/queue.h>
 #include <time.h>
 #include <unistd.h>
+#ifdef __x86_64__
+#include <cpuid.h>
+#endif
 
 #include "overlay/pack/block.h"
 #include "overlay/pack/catalog.h"
@@ -44,7 +47,7 @@ struct library {
     pthread_cond_t changed;
     unsigned holders;
     bool has_thread;
-    uint8_t salt[PACK_SALT];
+    struct pack_naming naming;
     struct catalog *catalog;
     TAILQ_HEAD(, lookup) queue;
     vi_time asked_at;
@@ -109,7 +112,7 @@ static bool check(const struct library *l, struct lookup *k, unsigned i)
 {
     uint8_t name[PACK_NAME];
 
-    block_name(block_of(k, i), l->salt, name);
+    block_name(block_of(k, i), &l->naming, name);
     if (memcmp(name, k->names[i], PACK_NAME) != 0)
         return false;
     k->has[i / 8] |= (uint8_t)(1U << i % 8);
@@ -228,7 +231,7 @@ static bool scan_some(struct library *l)
         n = 0;
     for (size_t i = 0; i < n; i++)
         if (!(zeros[i] = block_is_zeros(l->buffer + i * VI_BLOCK)))
-            block_name(l->buffer + i * VI_BLOCK, l->salt, names[i]);
+            block_name(l->buffer + i * VI_BLOCK, &l->naming, names[i]);
     pthread_mutex_lock(&l->mutex);
 
     for (size_t i = 0; i < n; i++)
@@ -300,7 +303,20 @@ static bool has_thread(struct library *l)
     return l->has_thread = true;
 }
 
-struct library *library_new(const uint8_t salt[PACK_SALT])
+/* With instructions of its own, SHA-256 is twice as fast as BLAKE2b; without, half as fast. */
+enum pack_hash library_fastest_hash(void)
+{
+#ifdef __x86_64__
+    enum { EXTENDED_FEATURES = 7 };
+    unsigned eax, ebx, ecx, edx;
+
+    if (__get_cpuid_count(EXTENDED_FEATURES, 0, &eax, &ebx, &ecx, &edx) && ebx & bit_SHA)
+        return PACK_SHA256;
+#endif
+    return PACK_BLAKE2B;
+}
+
+struct library *library_new(const struct pack_naming *naming)
 {
     struct library *l = calloc(1, sizeof *l);
 
@@ -309,7 +325,7 @@ struct library *library_new(const uint8_t salt[PACK_SALT])
     pthread_mutex_init(&l->mutex, NULL);
     pthread_cond_init(&l->changed, NULL);
     TAILQ_INIT(&l->queue);
-    memcpy(l->salt, salt, PACK_SALT);
+    l->naming = *naming;
     l->holders = 1;
     l->credit = CREDIT_MAX;
     return l;
@@ -336,9 +352,9 @@ void library_release(struct library *l)
         library_free(l);
 }
 
-const uint8_t *library_salt(const struct library *l)
+const struct pack_naming *library_naming(const struct library *l)
 {
-    return l->salt;
+    return &l->naming;
 }
 
 unsigned library_shelf(struct library *l, const uint8_t key[LIBRARY_KEY])

@@ -25,12 +25,14 @@ struct shelf {
 
 struct library;
 
+/* The hash that is faster on this CPU. */
+enum pack_hash library_fastest_hash(void);
 /* The caller holds it. NULL: no memory. */
-struct library *library_new(const uint8_t salt[PACK_SALT]);
+struct library *library_new(const struct pack_naming *naming);
 void library_hold(struct library *l);
 /* It is freed some time after nobody holds it any more. l may be NULL. */
 void library_release(struct library *l);
-const uint8_t *library_salt(const struct library *l);
+const struct pack_naming *library_naming(const struct library *l);
 
 /* Returns the number of the shelf with this key, or 0. */
 unsigned library_shelf(struct library *l, const uint8_t key[LIBRARY_KEY]);

@@ -30,7 +30,8 @@ static const struct codec body_codec = CODEC(pack_body, PACK_BODY_MAX, F_TUPLE(
     IN(PACK_GREETING,
         F_UINT(pack_body, slots, PACK_SLOTS),
         F_BOOL(pack_body, takes_names),
-        F_BYTES(pack_body, salt)),
+        F_BYTES(pack_body, naming.salt),
+        F_ADDED(F_UINT(pack_body, naming.hash, PACK_SHA256))),
     IN(PACK_ANSWER, F_BYTES(pack_body, has)),
     F_LATER));
 /* clang-format on */

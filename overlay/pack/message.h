@@ -38,6 +38,12 @@ enum pack_step {
     PACK_DIFFERENCE, /* a block follows as XOR with the one in this slot, which it replaces */
 };
 
+/* How the blocks of one library are named. The receiver chooses. */
+struct pack_naming {
+    uint8_t salt[PACK_SALT];
+    enum pack_hash { PACK_BLAKE2B, PACK_SHA256 } hash;
+};
+
 struct pack_body {
     enum pack_kind kind;
     /* PACK_PACKED */
@@ -56,7 +62,7 @@ struct pack_body {
     /* PACK_GREETING */
     uint32_t slots;
     bool takes_names;
-    uint8_t salt[PACK_SALT];
+    struct pack_naming naming;
     /* PACK_ANSWER: a bit for each name of the oldest question that has no answer */
     uint8_t has[PACK_BLOCKS / 8];
 };

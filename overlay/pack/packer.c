@@ -116,7 +116,7 @@ static void ask(struct packer *p, const struct frame *f)
 {
     const double packed_block = VI_BLOCK / 3.0;
     double worth = packed_block / line_rate(p) * VI_SEC;
-    struct pack_message *m = frame_question(f, p->greeting.salt, p->o.blocks->on_disk,
+    struct pack_message *m = frame_question(f, &p->greeting.naming, p->o.blocks->on_disk,
                                             (uint32_t)(worth < WORTH_MAX ? worth : WORTH_MAX));
 
     if (!m) {

@@ -107,7 +107,7 @@ int unpacker_next(struct unpacker *u, vi_time now, struct pack_message **m)
     b.slots = u->slots.n;
     b.takes_names = u->o.library != NULL;
     if (u->o.library)
-        memcpy(b.salt, library_salt(u->o.library), PACK_SALT);
+        b.naming = *library_naming(u->o.library);
     *m = pack_message_of(&b);
     return *m ? 0 : VI_ENOMEM;
 }

@@ -5,9 +5,8 @@
 
 #include "peer/handover/internal.h"
 
-#define LINGER                                                                                     \
-    (30 * VI_SEC) /* the next guest of an environment that moves finds it still there              \
-                   */
+/* So long a library stays, so that the next guest of an environment that moves finds it. */
+#define LINGER (30 * VI_SEC)
 
 static bool may_share(const struct env *e)
 {
@@ -35,7 +34,7 @@ struct pack_options packing_for(struct daemon *d, const struct handover_guest *g
 static struct env_library *library_of(struct daemon *d, const struct vi_id *env)
 {
     struct env_library *all = d->streams->libraries, *e = NULL;
-    uint8_t salt[PACK_SALT];
+    struct pack_naming naming = {.hash = library_fastest_hash()};
 
     for (unsigned i = 0; i < PACKING_LIBRARIES; i++) {
         if (all[i].library && vi_id_equal(&all[i].env, env))
@@ -44,8 +43,8 @@ static struct env_library *library_of(struct daemon *d, const struct vi_id *env)
             e = &all[i];
     }
 
-    vi_rng_bytes(&d->rng, salt, sizeof salt);
-    if (!e || !(e->library = library_new(salt)))
+    vi_rng_bytes(&d->rng, naming.salt, sizeof naming.salt);
+    if (!e || !(e->library = library_new(&naming)))
         return NULL;
     e->env = *env;
     e->lender = NULL;

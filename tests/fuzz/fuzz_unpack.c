@@ -11,13 +11,13 @@ static struct library *library;
 
 static void as_receiver(const uint8_t *data, size_t size)
 {
-    static const uint8_t salt[PACK_SALT];
+    static const struct pack_naming naming;
     struct unpacker *u;
     struct pack_message *m;
     vi_time now = 0;
 
     if (!library)
-        library = library_new(salt);
+        library = library_new(&naming);
     u = unpacker_new(&(struct unpack_options){.library = library}, -1);
     for (size_t at = 0, used, len; u && at < size; at += used) {
         const uint8_t *out;

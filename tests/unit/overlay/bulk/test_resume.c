@@ -148,7 +148,7 @@ static int set_up(void **state)
     server = listen_as(1, &server_at, on_accept);
     wire_at = server_at;
     t.listener = bound_socket(SOCK_STREAM, &wire_at.port);
-    t.library = library_new(x[0]);
+    t.library = library_new(&(struct pack_naming){.hash = library_fastest_hash()});
     return listen(t.listener, 4);
 }
 

@@ -27,7 +27,7 @@
 
 static struct vi_rng rng;
 static uint8_t bytes[3 * ONE], disk[ROUND * VI_BLOCK];
-static const uint8_t salt[PACK_SALT] = "salt";
+static struct pack_naming naming = {.salt = "salt"};
 static const struct pack_options all = {.packs = true, .shares = true, .blocks = &made_up};
 
 struct pair {
@@ -54,14 +54,16 @@ static void noise(uint8_t *into, size_t len)
 
 /* ---- shelves ---- */
 
-static atomic_bool hangs;
+static atomic_bool hangs, is_stuck;
 static atomic_uint shelves;
 static atomic_size_t read_bytes;
 
 static bool read_disk(void *arg, uint64_t offset, uint8_t *into, size_t len)
 {
-    while (hangs)
+    while (hangs) {
+        is_stuck = true;
         usleep(1000);
+    }
     if (offset + len > sizeof disk)
         return false;
     memcpy(into, (uint8_t *)arg + offset, len);
@@ -77,7 +79,7 @@ static void close_disk(void *arg)
 
 static struct library *library_with(uint64_t scan)
 {
-    struct library *l = library_new(salt);
+    struct library *l = library_new(&naming);
     struct shelf s = {
         .key = "disk", .scan = scan, .read = read_disk, .close = close_disk, .arg = disk};
 
@@ -302,12 +304,16 @@ static void what_a_shelf_has_is_not_sent(void **state)
 
 static void a_shelf_that_has_changed_gives_no_wrong_block(void **state)
 {
-    struct library *l = scanned();
     (void)state;
-    for (size_t i = 0; i < ROUND; i += 2)
-        disk[i * VI_BLOCK + 100] ^= 1;
-    assert_in_range(cost_of(&all, l, ONE), ONE / 2 - UNIT * 2, ONE / 2 + ONE / 50);
-    release(l);
+    for (enum pack_hash hash = PACK_BLAKE2B; hash <= PACK_SHA256; hash++) {
+        naming.hash = hash;
+        struct library *l = scanned();
+
+        for (size_t i = 0; i < ROUND; i += 2)
+            disk[i * VI_BLOCK + 100] ^= 1;
+        assert_in_range(cost_of(&all, l, ONE), ONE / 2 - UNIT * 2, ONE / 2 + ONE / 50);
+        release(l);
+    }
 }
 
 static void a_shelf_that_hangs_is_done_without(void **state)
@@ -318,8 +324,8 @@ static void a_shelf_that_hangs_is_done_without(void **state)
 
     hangs = true;
     begin(&p, &all, l, ONE);
-    while (step(&p))
-        ;
+    while (step(&p) || !is_stuck)
+        wait_for_library(&p);
     assert_int_equal(p.out, 0);
     p.now += 10 * VI_SEC;
     assert_true(finish(&p) > ONE);
