@@ -63,6 +63,7 @@ struct copier {
     unsigned oldest, n_taken;
     uint64_t in_hand; /* sectors that are no longer marked, and not yet sent */
 
+    struct disk_hasher hasher;
     bool comparing;
     uint64_t compared; /* regions */
     double lacking;    /* sectors that the progress doesn't count as in sync */
@@ -101,6 +102,7 @@ void copier_free(struct copier *c)
     if (c->holes >= 0)
         close(c->holes);
     pthread_mutex_destroy(&c->lock);
+    disk_hasher_clear(&c->hasher);
     marks_free(&c->marks);
     free(c->data);
     free(c);
@@ -391,7 +393,7 @@ static void take_more(struct copier *c)
     }
     for (uint64_t done = 0; done < run.sectors; done += DISK_REGION) {
         struct taken *t = add_taken(c, run.first + done, DISK_REGION);
-        t->ticket = sender_compare(c->sender, t->run.first * DISK_SECTOR,
+        t->ticket = sender_compare(c->sender, &c->hasher, t->run.first * DISK_SECTOR,
                                    c->data + done * DISK_SECTOR, &t->equal);
     }
 }
@@ -464,7 +466,7 @@ static int compare(struct copier *c, int hashes, char *why, size_t cap)
 
     c->asks = sender_knows_blocks(c->sender);
     c->comparing = true;
-    int err = disk_compare(c->from, hashes, on_compared, &k);
+    int err = disk_compare(c->from, hashes, &c->hasher, on_compared, &k);
     c->comparing = false;
 
     if (err && !k.err && !sender_error(c->sender, why, cap))

@@ -226,9 +226,10 @@ static int tell_sector_size(struct disk_copy *c, char *why, size_t cap)
     return VI_EIO;
 }
 
+/* What QEMU mirrors is compared by qemu_server.c, which takes no key. */
 static int greet(struct disk_copy *c, char *why, size_t cap)
 {
-    return sender_greet(c->sender) ? sender_error(c->sender, why, cap) : 0;
+    return sender_greet(c->sender, !c->qemu) ? sender_error(c->sender, why, cap) : 0;
 }
 
 static int ask_to_resume(struct disk_copy *c, char *why, size_t cap)

@@ -7,6 +7,7 @@
 #ifndef XEN_DISK_H
 #define XEN_DISK_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -17,7 +18,8 @@
 #define DISK_BLOCK         4096 /* bytes that are sent, or left out, as one */
 #define DISK_REGION        64   /* sectors that are compared as one: 32 KiB */
 #define DISK_SECTORS_MAX   ((uint64_t)1 << 32) /* 2 TiB: 2^26 regions, 1 GiB of hashes */
-#define DISK_HASH          16                  /* BLAKE2b-128 */
+#define DISK_HASH          16                  /* bytes; see hash.h */
+#define DISK_KEY           32
 #define DISK_REGION_BLOCKS (DISK_REGION * DISK_SECTOR / DISK_BLOCK)
 #define DISK_NAME          64 /* a device's name, with its NUL */
 #define DISK_PATH          128
@@ -61,6 +63,11 @@ enum disk_command {
 /* Violin's own, on a flush before all other requests but DISK_SECTOR_SIZE: has the standby's copy
  * followed the hold with this token last? If the answer is 1, it sends no hashes. */
 #define DISK_FLAG_RESUME 0x2000
+/* Violin's own, beside DISK_FLAG_HELLO: the source can compare by a key. The other host may then
+ * put DISK_KEY_MARK and a key between two batches of its hashes, and uses it for those that follow.
+ * On a DISK_COMPARE: its hashes are made with that key. */
+#define DISK_FLAG_KEYED 0x1000
+#define DISK_KEY_MARK   "violin: keyed by" /* DISK_HASH bytes */
 
 struct disk_request {
     enum disk_command command;
@@ -173,6 +180,13 @@ unsigned disk_sector_size(const char *path);
 
 struct note;
 
+/* The server makes it if the source wants one, while another thread tells the hashes. It begins as
+ * zeros. */
+struct disk_key {
+    atomic_bool is_made;
+    uint8_t bytes[DISK_KEY];
+};
+
 struct disk_target {
     const char *path; /* the file or the adopted device */
     bool thin;        /* zeros take no room there */
@@ -182,6 +196,7 @@ struct disk_target {
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);
     void *arg;
     const struct note *note; /* a standby copy's */
+    struct disk_key *key;    /* NULL: hashes have none */
 };
 
 /* Answers the requests that come over fd. Returns 0 when the source ends the copy, or VI_EIO when
@@ -192,9 +207,9 @@ int disk_serve(int fd, const struct disk_target *to, char *why, size_t cap);
  * *failed: the copy may lack a write that was answered. */
 int disk_serve_standby(int fd, int signs, const struct disk_target *to, bool *failed, char *why,
                        size_t cap);
-/* Writes the hashes of all regions of the device or file at path to fd. A region that can't be read
- * gets a hash that no bytes have, so it is written anew. */
-int disk_tell_hashes(int fd, const char *path, char *why, size_t cap);
+/* Writes the hashes of all regions of the target to fd. A region that can't be read gets a hash
+ * that no bytes have, so it is written anew. */
+int disk_tell_hashes(int fd, const struct disk_target *to, char *why, size_t cap);
 
 /* ---- the source of a copy: xen/disks/copy.c -------------------------------------------------- */
 

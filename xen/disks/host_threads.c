@@ -137,11 +137,12 @@ void *disk_way_run_mirror(void *way)
 /* ---- a serve */
 
 /* After a failure the other side notices the short stream, and gives up. */
-static void *run_hashes(void *way)
+static void *run_hashes(void *target)
 {
-    const struct disk_way *w = way;
+    const struct disk_target *to = target;
+    const struct disk_way *w = to->arg;
     char why[DISK_WHY];
-    (void)disk_tell_hashes(w->hashes, w->bytes, why, sizeof why);
+    (void)disk_tell_hashes(w->hashes, to, why, sizeof why);
     shutdown(w->hashes, SHUT_RDWR);
     return NULL;
 }
@@ -158,15 +159,17 @@ static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
 void *disk_way_run_serve(void *way)
 {
     struct disk_way *w = way;
-    const struct disk_target to = {.path = w->bytes,
-                                   .thin = w->thin,
-                                   .equal = w->equal,
-                                   .sized = on_sized,
-                                   .arg = w,
-                                   .note = &w->note};
+    struct disk_key key = {0};
+    struct disk_target to = {.path = w->bytes,
+                             .thin = w->thin,
+                             .equal = w->equal,
+                             .sized = on_sized,
+                             .arg = w,
+                             .note = &w->note,
+                             .key = &key};
     char why[DISK_WHY] = "";
     pthread_t hashes;
-    bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, w) == 0;
+    bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, &to) == 0;
     int err = VI_ENOMEM;
 
     if (w->host->files)

@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include "xen/disks/disk.h"
+#include "xen/disks/hash.h"
 
 /* Seconds without an answer after which the other side counts as lost. A standby may be slow for
  * longer, because the peer cuts the stream of one that gives no sign of life. */
@@ -145,14 +146,10 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
 
 /* ---- compare.c */
 
-/* The hash of a region or a block. */
-void disk_hash(uint8_t out[DISK_HASH], const uint8_t *data, size_t len);
-/* The bytes that follow a DISK_COMPARE of a region with these contents. */
-void disk_hash_blocks(uint8_t out[DISK_REGION_BLOCKS * DISK_HASH], const uint8_t *region);
 /* Reads the other side's hashes of all regions from `hashes`, and calls `compared` for each region
  * in turn, until that returns false. A region that can't be read here isn't equal. VI_EIO: the
- * comparison has ended early. */
-int disk_compare(const struct disk_source *from, int hashes,
+ * comparison has ended early. The hasher gets the other side's key, if that sends one. */
+int disk_compare(const struct disk_source *from, int hashes, struct disk_hasher *hasher,
                  bool (*compared)(void *arg, uint64_t region, bool equal), void *arg);
 
 /* ---- io.c */

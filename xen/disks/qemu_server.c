@@ -72,7 +72,7 @@ static bool is_there(struct qemu_server *s, uint64_t at, const uint8_t *data, si
     if (region >= s->n_old || zeros_are(s->old[region], DISK_HASH))
         return false;
     if (len == DISK_REGION_BYTES) {
-        disk_hash(hash, data, len);
+        disk_hash(NULL, hash, data, len);
         if (!memcmp(hash, s->old[region], DISK_HASH))
             return true;
     }

@@ -392,13 +392,16 @@ int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const voi
     return 0;
 }
 
-uint64_t sender_compare(struct sender *s, uint64_t at, const uint8_t *region, uint32_t *equal)
+uint64_t sender_compare(struct sender *s, const struct disk_hasher *h, uint64_t at,
+                        const uint8_t *region, uint32_t *equal)
 {
-    const struct disk_request q = {
-        .command = DISK_COMPARE, .offset = at, .length = DISK_REGION_BYTES};
+    const struct disk_request q = {.command = DISK_COMPARE,
+                                   .flags = h->gmac ? DISK_FLAG_KEYED : 0,
+                                   .offset = at,
+                                   .length = DISK_REGION_BYTES};
     uint8_t hashes[DISK_REGION_BLOCKS * DISK_HASH];
 
-    disk_hash_blocks(hashes, region);
+    disk_hash_blocks(h, hashes, region);
     return enqueue(s, SENDER_COPIER, q, hashes, equal);
 }
 
@@ -441,9 +444,9 @@ int sender_question(struct sender *s, uint16_t flags, uint64_t token, uint32_t *
     return handle ? sender_await(s, handle) : VI_EIO;
 }
 
-int sender_greet(struct sender *s)
+int sender_greet(struct sender *s, bool keyed)
 {
-    return sender_question(s, DISK_FLAG_HELLO, 0, &s->known);
+    return sender_question(s, DISK_FLAG_HELLO | (keyed ? DISK_FLAG_KEYED : 0), 0, &s->known);
 }
 
 static bool knows(struct sender *s, uint32_t what)

@@ -6,7 +6,7 @@
 #ifndef XEN_DISK_SENDER_H
 #define XEN_DISK_SENDER_H
 
-#include "xen/disks/disk.h"
+#include "xen/disks/hash.h"
 
 /* Each has its own room in the queue, so that none starves another. A guest's writes take
  * SENDER_EARLY while the handover is far, and then SENDER_GUEST, which has less room. */
@@ -21,8 +21,9 @@ struct sender *sender_start(int fd, unsigned patience_s);
  * may be NULL. */
 void sender_free(struct sender *s);
 
-/* Asks the other host what it knows. Until then it is taken for an earlier release. */
-int sender_greet(struct sender *s);
+/* Asks the other host what it knows. Until then it is taken for an earlier release. keyed: see
+ * DISK_FLAG_KEYED. */
+int sender_greet(struct sender *s, bool keyed);
 bool sender_knows_blocks(struct sender *s);
 bool sender_knows_switch(struct sender *s);
 
@@ -40,7 +41,8 @@ int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const voi
                  size_t len);
 /* Queues a DISK_COMPARE, and returns a ticket for it, or 0 after an error. *equal is set when it is
  * answered, and must last as long as the sender. */
-uint64_t sender_compare(struct sender *s, uint64_t at, const uint8_t *region, uint32_t *equal);
+uint64_t sender_compare(struct sender *s, const struct disk_hasher *h, uint64_t at,
+                        const uint8_t *region, uint32_t *equal);
 bool sender_has_answer(struct sender *s, uint64_t ticket);
 int sender_await(struct sender *s, uint64_t ticket);
 /* Waits until all that is queued has been answered. */

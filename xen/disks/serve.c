@@ -23,14 +23,15 @@ struct server {
     int fd, disk;
     const struct disk_target *to;
     uint64_t size, behind;
-    bool begun;              /* the first request has come */
-    bool decided;            /* how a standby's copy catches up */
-    bool whole;              /* the source has said that the copy has everything */
-    bool syncs_writes;       /* see DISK_KNOWS_SWITCH */
-    bool unsynced;           /* a reply that is kept back may be that of such a write */
-    int failure;             /* errno of the disk's first error; the copy isn't complete then */
-    uint8_t *data, *scratch; /* of DISK_IO_MAX bytes each */
-    struct nbd_watch *watch; /* NULL: a migration */
+    bool begun;                /* the first request has come */
+    bool decided;              /* how a standby's copy catches up */
+    bool whole;                /* the source has said that the copy has everything */
+    bool syncs_writes;         /* see DISK_KNOWS_SWITCH */
+    bool unsynced;             /* a reply that is kept back may be that of such a write */
+    int failure;               /* errno of the disk's first error; the copy isn't complete then */
+    uint8_t *data, *scratch;   /* of DISK_IO_MAX bytes each */
+    struct disk_hasher hasher; /* with the key, once that is made */
+    struct nbd_watch *watch;   /* NULL: a migration */
     /* Small requests that come together take one read, and their replies one write. */
     uint8_t in[64 << 10], out[16 * DISK_REPLY_SIZE];
     size_t in_from, in_to, out_len;
@@ -194,7 +195,7 @@ static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
 
     if (!file_read_all_at(s->disk, s->scratch, q->length, q->offset))
         return 0;
-    disk_hash_blocks(ours, s->scratch);
+    disk_hash_blocks(q->flags & DISK_FLAG_KEYED ? &s->hasher : NULL, ours, s->scratch);
     for (size_t i = 0; i < DISK_REGION_BLOCKS; i++)
         if (!memcmp(ours + i * DISK_HASH, s->data + i * DISK_HASH, DISK_HASH))
             equal |= 1U << i;
@@ -222,6 +223,17 @@ static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *
 static bool has_switch(const struct server *s)
 {
     return s->watch && !s->watch->sync;
+}
+
+static bool answer_hello(struct server *s, const struct disk_request *q)
+{
+    struct disk_key *key = s->to->key;
+
+    if (q->flags & DISK_FLAG_KEYED && key && !s->hasher.gmac) {
+        randombytes_buf(key->bytes, sizeof key->bytes);
+        atomic_store(&key->is_made, disk_hasher_set_key(&s->hasher, key->bytes));
+    }
+    return answer(s, q, DISK_KNOWS_BLOCKS | (has_switch(s) ? DISK_KNOWS_SWITCH : 0));
 }
 
 /* Whoever looks for partitions may read there, and gets zeros. */
@@ -266,8 +278,7 @@ static int serve_one(struct server *s, char *why, size_t cap)
     if (q.command == DISK_READ && !may_read(s, &q))
         return reply(s, &q, false) ? 1 : VI_EIO;
     if (q.command == DISK_FLUSH && q.flags & DISK_FLAG_HELLO)
-        return answer(s, &q, DISK_KNOWS_BLOCKS | (has_switch(s) ? DISK_KNOWS_SWITCH : 0)) ? 1
-                                                                                          : VI_EIO;
+        return answer_hello(s, &q) ? 1 : VI_EIO;
 
     step(s);
     errno = 0;
@@ -320,6 +331,7 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
 
     if (s.disk >= 0)
         close(s.disk);
+    disk_hasher_clear(&s.hasher);
     free(s.data);
     free(s.scratch);
     return err;

@@ -47,8 +47,7 @@ int disk_standby_greet(int fd, int signs, bool cached, enum disk_base *base, cha
 
 struct signs {
     int fd;
-    const char *path;
-    bool equal;
+    const struct disk_target *to;
     struct nbd_watch watch;
 };
 
@@ -79,12 +78,14 @@ static void *run_signs(void *arg)
     struct pollfd ended = {.fd = s->fd};
     char why[128];
     unsigned before = 0;
-    bool builds = s->watch.token || has_data(s->path);
-    enum disk_base base = s->equal ? DISK_BASE_EQUAL : builds ? DISK_BASE_HASHES : DISK_BASE_NONE;
+    bool builds = s->watch.token || has_data(s->to->path);
+    enum disk_base base = s->to->equal ? DISK_BASE_EQUAL
+                          : builds     ? DISK_BASE_HASHES
+                                       : DISK_BASE_NONE;
     bool well = say(s->fd, (uint8_t)base);
 
     if (well && base == DISK_BASE_HASHES && !resumes(s))
-        well = !disk_tell_hashes(s->fd, s->path, why, sizeof why);
+        well = !disk_tell_hashes(s->fd, s->to, why, sizeof why);
     while (well && poll(&ended, 1, SIGN_MS) <= 0) {
         unsigned steps = atomic_load(&s->watch.steps);
         if (steps != before || steps % 2)
@@ -98,7 +99,7 @@ static void *run_signs(void *arg)
 int disk_serve_standby(int fd, int signs, const struct disk_target *to, bool *failed, char *why,
                        size_t cap)
 {
-    struct signs s = {.fd = signs, .path = to->path, .equal = to->equal};
+    struct signs s = {.fd = signs, .to = to};
     pthread_t thread;
 
     s.watch.token = note_read(to->note);

@@ -2,6 +2,7 @@
 #include "tests/unit/xen/disks/two_files.h"
 
 #include "xen/disks/copier.h"
+#include "xen/disks/internal.h"
 #include "xen/disks/zeros.h"
 
 #define HEADS    (64 << 10) /* bytes of requests and replies, at most */
@@ -74,13 +75,71 @@ static void an_earlier_release_gets_its_zeros_as_bytes(void **state)
 /* Every third region differs then. */
 static void a_return_trip_costs_the_blocks_that_have_changed(void **state)
 {
-    size_t changed = 0;
     (void)state;
     make_files(16 * MIB, 2);
     scribble(OWN, OTHER, 0, two.size, false);
-    for (size_t at = 0; at < two.size; at += 20 * DISK_BLOCK, changed += DISK_BLOCK)
-        scribble(OWN, OWN, at, DISK_BLOCK, false);
-    assert_in_range(copy(true), changed, changed + HEADS);
+    for (int key_first = 0; key_first <= 1; key_first++) {
+        size_t changed = 0;
+        for (size_t at = 0; at < two.size; at += 20 * DISK_BLOCK, changed += DISK_BLOCK)
+            scribble(OWN, OWN, at, DISK_BLOCK, false);
+        two.key_first = key_first;
+        assert_in_range(copy(true), changed, changed + HEADS);
+    }
+}
+
+#define BATCH_BYTES (MIB / DISK_REGION_BYTES * DISK_HASH)
+
+static bool count_unequal(void *unequal, uint64_t region, bool equal)
+{
+    if (!equal)
+        *(uint64_t *)unequal += region;
+    return true;
+}
+
+/* Returns the length of what the other host tells. */
+static size_t tell_into(uint8_t *told, size_t cap)
+{
+    const struct disk_target to = {.path = two.path[OTHER], .key = &two.key};
+    int pair[2];
+
+    assert_false(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) || disk_tell_hashes(pair[0], &to, WHY));
+    close(pair[0]);
+    ssize_t len = recv(pair[1], told, cap, MSG_WAITALL);
+    close(pair[1]);
+    return (size_t)len;
+}
+
+static void the_key_may_come_before_any_batch(void **state)
+{
+    enum { BATCHES = 4, LEAD = DISK_HASH + DISK_KEY, IN_DATA = 3, IN_ZEROS = 70 };
+    uint8_t plain[BATCHES * BATCH_BYTES + 1], keyed[LEAD + sizeof plain];
+    (void)state;
+
+    make_files(BATCHES * MIB, 4);
+    scribble(OWN, OTHER, 0, MIB + MIB / 2, false);
+    scribble(OWN, OWN, IN_DATA * DISK_REGION_BYTES, DISK_SECTOR, true);
+    scribble(OTHER, OTHER, IN_ZEROS * DISK_REGION_BYTES, DISK_SECTOR, false);
+    assert_int_equal(tell_into(plain, sizeof plain), sizeof plain - 1);
+    randombytes_buf(two.key.bytes, DISK_KEY);
+    two.key.is_made = true;
+    assert_int_equal(tell_into(keyed, sizeof keyed), sizeof keyed - 1);
+    assert_memory_not_equal(plain, keyed + LEAD, DISK_HASH);
+
+    for (size_t before = 0; before < BATCHES * BATCH_BYTES; before += BATCH_BYTES) {
+        const struct disk_source from = {.below = two.path[OWN], .sectors = two.size / DISK_SECTOR};
+        struct disk_hasher hasher = {0};
+        uint64_t unequal = 0;
+        int pair[2];
+
+        assert_true(!socketpair(AF_UNIX, SOCK_STREAM, 0, pair) &&
+                    file_send_all(pair[0], plain, before) && file_send_all(pair[0], keyed, LEAD) &&
+                    file_send_all(pair[0], keyed + LEAD + before, BATCHES * BATCH_BYTES - before));
+        assert_int_equal(disk_compare(&from, pair[1], &hasher, count_unequal, &unequal), 0);
+        assert_int_equal(unequal, IN_DATA + IN_ZEROS);
+
+        disk_hasher_clear(&hasher);
+        assert_false(close(pair[0]) || close(pair[1]));
+    }
 }
 
 static void any_disk_arrives_on_any_copy(void **state)
@@ -97,6 +156,7 @@ static void any_disk_arrives_on_any_copy(void **state)
         }
         two.thin = seed & 1;
         two.earlier_release = seed % 5 == 0;
+        two.key_first = seed & 4 && !two.earlier_release;
         (void)copy(seed & 2);
         remove_files(state);
     }
@@ -178,7 +238,7 @@ static void begin_with_guest(void)
                                                       .window = two.from.sectors,
                                                       .barrier = barrier});
     kernel.copier = copier_new(&two.from);
-    assert_false(sender_greet(kernel.sender) || copier_open(kernel.copier, WHY) ||
+    assert_false(sender_greet(kernel.sender, true) || copier_open(kernel.copier, WHY) ||
                  copier_begin(kernel.copier, kernel.sender, kernel.relay, -1, WHY));
 }
 
@@ -255,6 +315,7 @@ int main(void)
         cmocka_unit_test_teardown(a_thin_copy_takes_no_room_for_zeros, remove_files),
         cmocka_unit_test_teardown(an_earlier_release_gets_its_zeros_as_bytes, remove_files),
         cmocka_unit_test_teardown(a_return_trip_costs_the_blocks_that_have_changed, remove_files),
+        cmocka_unit_test_teardown(the_key_may_come_before_any_batch, remove_files),
         cmocka_unit_test_teardown(any_disk_arrives_on_any_copy, remove_files),
         cmocka_unit_test_teardown(writes_that_outrun_the_line_are_sent_in_further_passes,
                                   remove_files),

@@ -20,7 +20,7 @@ static void begin(bool old_copy)
     begin_serving(old_copy);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, qemu.pair), 0);
     qemu.sender = sender_start(two.from.fd, PATIENCE);
-    assert_int_equal(sender_greet(qemu.sender), 0);
+    assert_int_equal(sender_greet(qemu.sender, false), 0);
     qemu.server = qemu_server_start(qemu.pair[1], &two.from, qemu.sender, two.hashes[OWN]);
     assert_true(file_read_all(qemu.pair[0], greeting, sizeof greeting));
 }

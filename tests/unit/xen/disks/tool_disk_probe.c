@@ -76,7 +76,7 @@ static void *tell(void *arg)
     struct serving *s = arg;
     while (worn.wanted && !atomic_load(&worn.failed))
         nap(0.05);
-    s->err = disk_tell_hashes(s->fd, s->path, s->why, sizeof s->why);
+    s->err = disk_tell_hashes(s->fd, &(struct disk_target){.path = s->path}, s->why, sizeof s->why);
     shutdown(s->fd, SHUT_WR);
     return NULL;
 }

@@ -27,9 +27,12 @@ static struct {
     char path[2][40], why[200];
     int file[2], hashes[2], served;
     bool thin, earlier_release;
+    bool key_first; /* no hash is told before the key is made */
     struct vi_rng rng;
     struct disk_damage damage;
     struct disk_source from;
+    struct disk_target to;
+    struct disk_key key;
     struct line line;
     uint8_t received[DISK_IO_MAX];
     pthread_t server, teller;
@@ -88,11 +91,10 @@ static inline int serve_as_earlier_release(int fd)
 
 static inline void *serve(void *arg)
 {
-    const struct disk_target to = {.path = two.path[OTHER], .thin = two.thin};
     char why[200];
 
     two.served = two.earlier_release ? serve_as_earlier_release(two.line.there)
-                                     : disk_serve(two.line.there, &to, why, sizeof why);
+                                     : disk_serve(two.line.there, &two.to, why, sizeof why);
     shutdown(two.line.there, SHUT_RDWR);
     return arg;
 }
@@ -100,7 +102,10 @@ static inline void *serve(void *arg)
 static inline void *tell_hashes(void *arg)
 {
     char why[200];
-    (void)disk_tell_hashes(two.hashes[OTHER], two.path[OTHER], why, sizeof why);
+
+    while (two.key_first && !two.key.is_made)
+        nap(0.001);
+    (void)disk_tell_hashes(two.hashes[OTHER], &two.to, why, sizeof why);
     return arg;
 }
 
@@ -112,6 +117,8 @@ static inline void begin_serving(bool old_copy)
                                     .sectors = two.size / DISK_SECTOR,
                                     .fd = two.line.here,
                                     .damage = &two.damage};
+    two.to = (struct disk_target){.path = two.path[OTHER], .thin = two.thin, .key = &two.key};
+    two.key.is_made = false;
     assert_int_equal(pthread_create(&two.server, NULL, serve, NULL), 0);
 
     two.hashes[OWN] = -1;
