@@ -127,6 +127,8 @@ static const char *judge(void)
     const char *bad;
     if (hw->site.failure[0])
         return hw->site.failure;
+    if (hw->boasted)
+        return "the disks are called complete before the journal has that";
     if (hw->garbled)
         return "a host had another guest in hand than the offered one";
     if (hw->twice)

@@ -247,6 +247,14 @@ static void note_record(struct hw_host *h, const struct handover_effect *fx)
         h->go = fx->state == HANDOVER_SOURCE_CHECKING;
     if (fx->state == HANDOVER_DEST_CHECKING || fx->state == HANDOVER_DEST_ABORTING)
         h->owned = fx->state == HANDOVER_DEST_CHECKING;
+    h->complete |= fx->state == HANDOVER_DEST_COMPLETING;
+}
+
+static bool is_boast(const struct hw_host *h, const struct handover_effect *fx)
+{
+    static struct message m;
+    return !h->complete && hw_options.disk && !handover_message_decode(&m, fx->data, fx->len) &&
+           m.kind == MSG_COMPLETE;
 }
 
 /* One block more of the disk is at the other side. It goes on though nobody hears of it, until the
@@ -296,6 +304,8 @@ static bool effect(struct simhost *h, const struct handover_effect *fx)
     }
     if (fx->kind == HANDOVER_FX_PERSIST && now() >= h->disk_fails_until)
         note_record(&hw->h[h->n], fx);
+    if (fx->kind == HANDOVER_FX_SEND)
+        hw->boasted |= is_boast(&hw->h[h->n], fx);
     if (fx->kind == HANDOVER_FX_END_STREAM)
         hwd_cut();
     if (fx->kind == HANDOVER_FX_OVER)

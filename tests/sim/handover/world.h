@@ -47,13 +47,14 @@ struct hw_host {
     char name[32];
     bool rebuilding; /* `xl reboot`'s old domain has gone, its new one comes */
     enum hw_request request;
-    bool moved, go, owned; /* go: on the source's disk; owned: on the destination's */
+    bool moved, go, complete, owned; /* go: on the source's disk; the rest: on the destination's */
 };
 
 struct hw {
     struct site site;
     struct hw_host h[2];
     vi_time cut_until;
+    bool boasted;     /* a host said what its journal doesn't have */
     bool garbled;     /* a host acted on another guest than the one that was offered */
     unsigned twice;   /* how often two copies were seen running */
     bool gone;        /* somebody ended the guest: no copy may run in the end */

@@ -314,6 +314,9 @@ static int op_create(struct hypervisor *h, const struct hv_description *d, hv_re
     struct job *j = job((struct agent_client *)h, MADE, arg);
     const char *why = "";
     int err = sim_model_build(model_now(j->m), d, NULL, "", true, &j->domid, &why);
+
+    if (!err && j->m->all->on_start)
+        j->m->all->on_start(j->m->all->arg, j->m, d);
     j->done.made = done;
     j->kb = d->target_kb;
     return soon(j, err, why);

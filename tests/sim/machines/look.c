@@ -9,8 +9,9 @@
 #include "tests/sim/machines/week.h"
 
 #define TWICE_MOST    (3 * VI_MIN)
-#define RESTARTS_MOST 6    /* of a daemon by itself, until all must be well */
-#define BUSY_MOST     1000 /* turns of a daemon in a row that were due at once */
+#define ASKS_LEAST    (20 * VI_SEC) /* after its boot, a host waits so long for one that it knows */
+#define RESTARTS_MOST 6             /* of a daemon by itself, until all must be well */
+#define BUSY_MOST     1000          /* turns of a daemon in a row that were due at once */
 
 /* ---- members ---- */
 
@@ -160,6 +161,18 @@ static void look_at_guest(struct week *w, struct week_guest *g)
         w->longest_twice = w->awake - g->twice;
     if (w->awake - g->twice > TWICE_MOST)
         week_fail(w, "%s runs twice, on %s and on %s", g->is.name, on->name, also->name);
+}
+
+void week_look_at_start(void *week, const struct machine *m, const struct hv_description *guest)
+{
+    struct week *w = week;
+
+    for (unsigned i = 0; i < w->all->n && world_now(w->all->w) - m->booted < ASKS_LEAST; i++) {
+        const struct machine *other = &w->all->m[i];
+        if (other != m && runs_on(other, &guest->uuid) && runs(other) && !is_copy(other) &&
+            week_is_settled(w, other) && reach(m, other) && knows(m, other))
+            week_fail(w, "%s starts %s without asking %s", m->name, guest->name, other->name);
+    }
 }
 
 /* ---- warnings ---- */

@@ -140,6 +140,9 @@ struct machines {
      * turn of the daemon. Datagrams wait for 50 ms at most. */
     vi_time tick;
     bool say;
+    /* Hears that a daemon starts a guest. May be NULL. */
+    void (*on_start)(void *arg, const struct machine *m, const struct hv_description *guest);
+    void *arg;
 };
 
 extern struct machines *machines_now;

@@ -154,6 +154,8 @@ void week_begin(struct week *w, uint64_t seed, const char *dir)
     w->hosts = 4;
     w->all = machines_new(seed, w->hosts + 1, dir);
     w->all->say = getenv("TRACE") != NULL;
+    w->all->on_start = week_look_at_start;
+    w->all->arg = w;
     crypto_sign_keypair(pk, w->authority);
     for (unsigned i = 0; i < w->hosts; i++) {
         struct machine *m = &w->all->m[i];

@@ -115,6 +115,7 @@ void week_look_at_keys(struct week *w); /* once all is well */
 
 /* look.c */
 void week_look(struct week *w);
+void week_look_at_start(void *week, const struct machine *m, const struct hv_description *guest);
 /* The settled machines that m can find, one bit each: a handshake needs the other's key, so one of
  * two must have met the other, or both a third that they reach. */
 unsigned week_acquainted(const struct week *w, const struct machine *m);
