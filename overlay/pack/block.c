@@ -10,11 +10,6 @@ _Static_assert(PACK_SALT == crypto_generichash_blake2b_SALTBYTES, "the salt is B
 
 static atomic_size_t taken;
 
-bool block_is_zeros(const uint8_t *block)
-{
-    return !block[0] && memcmp(block, block + 1, VI_BLOCK - 1) == 0;
-}
-
 void block_name(const uint8_t *block, const struct pack_naming *naming, uint8_t name[PACK_NAME])
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];

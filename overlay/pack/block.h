@@ -8,7 +8,6 @@
 /* What all streams together may keep to save time, beyond the few MiB that each needs. */
 #define PACK_BUDGET ((size_t)384 << 20)
 
-bool block_is_zeros(const uint8_t *block);
 /* The receiver chooses the salt, so no guest can prepare two blocks with one name. */
 void block_name(const uint8_t *block, const struct pack_naming *naming, uint8_t name[PACK_NAME]);
 /* Returns how many words of 8 bytes differ. */

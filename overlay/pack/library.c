@@ -230,7 +230,7 @@ static bool scan_some(struct library *l)
     if (n && !s->read(s->arg, l->scanned, l->buffer, n * VI_BLOCK))
         n = 0;
     for (size_t i = 0; i < n; i++)
-        if (!(zeros[i] = block_is_zeros(l->buffer + i * VI_BLOCK)))
+        if (!(zeros[i] = vi_all_zeros(l->buffer + i * VI_BLOCK, VI_BLOCK)))
             block_name(l->buffer + i * VI_BLOCK, &l->naming, names[i]);
     pthread_mutex_lock(&l->mutex);
 

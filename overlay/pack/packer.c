@@ -103,7 +103,7 @@ static bool wants_names(const struct packer *p)
 static void sort_blocks(struct frame *f, bool names)
 {
     for (struct frame_mark *m = f->marks; m < f->marks + f->n_marks; m++) {
-        if (block_is_zeros(frame_bytes(f) + m->at))
+        if (vi_all_zeros(frame_bytes(f) + m->at, VI_BLOCK))
             m->is = FRAME_ZEROS;
         else if (names && m->is == FRAME_PLAIN)
             m->is = FRAME_ASKED;

@@ -7,8 +7,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #define VI_BLOCK 4096
+
+static inline bool vi_all_zeros(const uint8_t *data, size_t len)
+{
+    return !len || (!data[0] && !memcmp(data, data + 1, len - 1));
+}
 
 struct block_found {
     bool found;

@@ -62,8 +62,3 @@ uint32_t backup_grain(uint64_t sectors)
         grain *= 2;
     return grain;
 }
-
-bool backup_is_zero(const uint8_t *data, size_t len)
-{
-    return !len || (data[0] == 0 && memcmp(data, data + 1, len - 1) == 0);
-}

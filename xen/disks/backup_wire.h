@@ -9,6 +9,7 @@
 #ifndef XEN_DISK_BACKUP_WIRE_H
 #define XEN_DISK_BACKUP_WIRE_H
 
+#include "peer/base/blocks.h"
 #include "xen/disks/disk.h"
 
 #define BACKUP_HEAD      16
@@ -43,6 +44,5 @@ size_t backup_record_bytes(const struct backup_record *r);
 
 /* Bytes in a grain of such a disk: a power of two from DISK_SECTOR_MAX to BACKUP_DATA_MAX. */
 uint32_t backup_grain(uint64_t sectors);
-bool backup_is_zero(const uint8_t *data, size_t len);
 
 #endif

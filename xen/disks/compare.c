@@ -93,7 +93,7 @@ static void hash_batch(struct reading *r, struct hashes *h, uint64_t first)
         size_t at = i * DISK_REGION_BYTES;
         size_t n = len - at < DISK_REGION_BYTES ? len - at : DISK_REGION_BYTES;
 
-        if (hole || (n == DISK_REGION_BYTES && zeros_are(r->data + at, n)))
+        if (hole || (n == DISK_REGION_BYTES && vi_all_zeros(r->data + at, n)))
             memcpy(h->of[i], r->of_zeros, DISK_HASH);
         else
             disk_hash(r->hasher, h->of[i], r->data + at, n);

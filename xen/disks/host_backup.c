@@ -268,7 +268,7 @@ static bool search(struct disk_set_work *w, struct map *m)
 
         for (size_t in = 0; in < len; in += m->grain) {
             uint64_t grain = (at + in) / m->grain;
-            if (!backup_is_zero(w->data + in, least(len - in, m->grain)))
+            if (!vi_all_zeros(w->data + in, least(len - in, m->grain)))
                 m->bits[grain / 8] |= (uint8_t)(1U << grain % 8);
         }
         at += len;

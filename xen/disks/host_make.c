@@ -73,7 +73,7 @@ static int open_image(struct disk_job *j, uint64_t *size)
 /* Skips zeros, since the file is full of them. */
 static bool put(int to, const uint8_t *data, size_t len, uint64_t at)
 {
-    return zeros_are(data, len) || file_write_all_at(to, data, len, at);
+    return vi_all_zeros(data, len) || file_write_all_at(to, data, len, at);
 }
 
 /* Reports the progress. False: the host's disks are being closed. */

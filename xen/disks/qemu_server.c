@@ -69,7 +69,7 @@ static bool is_there(struct qemu_server *s, uint64_t at, const uint8_t *data, si
     uint64_t region = at / DISK_REGION_BYTES;
     uint8_t hash[DISK_HASH];
 
-    if (region >= s->n_old || zeros_are(s->old[region], DISK_HASH))
+    if (region >= s->n_old || vi_all_zeros(s->old[region], DISK_HASH))
         return false;
     if (len == DISK_REGION_BYTES) {
         disk_hash(NULL, hash, data, len);

@@ -14,11 +14,6 @@
 /* Fewer zeros are written: the kernel's way waits for the disk, and splits a file's extents. */
 #define KERNEL_ZEROS_LEAST (256 << 10)
 
-bool zeros_are(const uint8_t *data, size_t len)
-{
-    return len && !data[0] && !memcmp(data, data + 1, len - 1);
-}
-
 size_t zeros_stretch(const uint8_t *data, size_t len, uint64_t at, bool *zeros)
 {
     size_t done = 0;
@@ -28,7 +23,7 @@ size_t zeros_stretch(const uint8_t *data, size_t len, uint64_t at, bool *zeros)
         n = DISK_BLOCK - (at + done) % DISK_BLOCK;
         n = n < len - done ? n : len - done;
 
-        bool are = n == DISK_BLOCK && zeros_are(data + done, n);
+        bool are = n == DISK_BLOCK && vi_all_zeros(data + done, n);
         if (done && are != *zeros)
             break;
         *zeros = are;
@@ -95,7 +90,7 @@ static bool write_what_differs(int disk, uint64_t at, size_t len, uint8_t *scrat
     for (size_t done = 0, n; done < len; done += n) {
         n = DISK_REGION_BYTES - (at + done) % DISK_REGION_BYTES;
         n = n < len - done ? n : len - done;
-        if (was_read && zeros_are(scratch + done, n))
+        if (was_read && vi_all_zeros(scratch + done, n))
             continue;
 
         memset(scratch + done, 0, n);

@@ -3,9 +3,9 @@
 #ifndef XEN_DISK_ZEROS_H
 #define XEN_DISK_ZEROS_H
 
+#include "peer/base/blocks.h"
 #include "xen/disks/disk.h"
 
-bool zeros_are(const uint8_t *data, size_t len);
 /* The length of the first stretch of these bytes, which lie at `at` on their disk. It consists of
  * whole blocks of zeros (*zeros), or has no such block. */
 size_t zeros_stretch(const uint8_t *data, size_t len, uint64_t at, bool *zeros);

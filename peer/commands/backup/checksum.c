@@ -15,7 +15,7 @@ void checksum_begin(struct checksum *s)
 static void end_block(struct checksum *s)
 {
     uint64_t at = htobe64(s->at);
-    if (backup_is_zero(s->block, sizeof s->block))
+    if (vi_all_zeros(s->block, sizeof s->block))
         return;
 
     crypto_generichash_update(&s->state, (const uint8_t *)&at, sizeof at);

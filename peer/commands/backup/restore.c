@@ -167,7 +167,7 @@ static int send_data(struct restoring *s, unsigned disk, uint64_t at, const uint
     int err = 0;
     for (size_t n; !err && len; at += n, data += n, len -= n) {
         n = len < BACKUP_DATA_MAX ? len : BACKUP_DATA_MAX;
-        if (!backup_is_zero(data, n))
+        if (!vi_all_zeros(data, n))
             err = send_record(s, (struct backup_record){BACKUP_DATA, disk, (uint32_t)n, at}, data);
         else if (cli_seconds_now() - s->sent_at > ALIVE_S)
             err = send_record(s, (struct backup_record){BACKUP_SEARCHED, disk, 0, at}, NULL);

@@ -111,7 +111,7 @@ static void sum_in_pieces(const uint8_t *data, size_t len, uint64_t at, char out
     checksum_begin(&s);
     for (size_t done = 0, n; done < len; done += n) {
         n = 1 + vi_rng_below(&rng, (uint32_t)(len - done));
-        if (!backup_is_zero(data + done, n) || vi_rng_below(&rng, 2))
+        if (!vi_all_zeros(data + done, n) || vi_rng_below(&rng, 2))
             checksum_add(&s, at + done, data + done, n);
     }
     checksum_end(&s, out);
