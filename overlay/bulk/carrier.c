@@ -2,6 +2,7 @@
 #include "overlay/bulk/carrier_internal.h"
 
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "overlay/bulk/connection.h"
@@ -9,6 +10,8 @@
 #include "peer/base/thread.h"
 
 #define REMIND_MS 500
+/* A plain receiver first waits in recv(), which it leaves sooner than poll() when bytes come. */
+#define PATIENCE_S 5
 
 static void wait_for_connection(struct carrier *c)
 {
@@ -56,6 +59,8 @@ static void stop_thread(struct carrier *c)
         return;
     atomic_store(&c->stop, true);
     wake(c);
+    if (c->patient)
+        shutdown(c->tcp, SHUT_RD);
     pthread_join(c->thread, NULL);
     c->runs = false;
 }
@@ -66,7 +71,10 @@ int carrier_start(struct carrier *c)
     if (c->wake < 0)
         return VI_EIO;
     c->moved = c->filled = vi_clock_boottime();
-    if ((stream_form(c->stream) == STREAM_PLAIN || !packed_open(c)) && !start_thread(c))
+
+    bool plain = stream_form(c->stream) == STREAM_PLAIN;
+    c->patient = plain && !c->sending && connection_let_block(c->tcp, PATIENCE_S);
+    if ((plain || !packed_open(c)) && !start_thread(c))
         return 0;
     carrier_end(c);
     return VI_ENOMEM;

@@ -1,6 +1,7 @@
 /* The thread of an open bulk stream. From carrier_start() to carrier_end() it alone uses the
  * stream, the connection and the descriptor. All its system calls return at once, except poll(),
- * which an eventfd interrupts. So it can be ended at any time without a noticeable wait. */
+ * which an eventfd interrupts, and a plain receiver's recv(), which shutdown() does. So it can be
+ * ended at any time without a noticeable wait. */
 #ifndef OVERLAY_CARRIER_H
 #define OVERLAY_CARRIER_H
 
@@ -32,6 +33,7 @@ struct carrier {
     int wake;
     atomic_bool stop;
     bool runs;
+    bool patient;          /* its connection can block */
     bool ended;            /* the descriptor has */
     bool resuming;         /* the other end hasn't said yet where to go on */
     vi_time gives_up;      /* while it is broken */
@@ -40,6 +42,8 @@ struct carrier {
     vi_time moved, filled;
     const uint8_t *data; /* receiver: plaintext that isn't written to the descriptor yet */
     size_t len;
+    bool brief;    /* sender: little came last time */
+    size_t peeked; /* sender: bytes that were read, and are still in the descriptor */
 };
 
 /* Returns 0, or an error; then the owner keeps everything. */

@@ -25,7 +25,8 @@ bool carrier_has_pending(const struct carrier *c);
 /* These return false if nothing can be done at present. */
 bool carrier_send(struct carrier *c);
 bool carrier_receive(struct carrier *c);
-bool carrier_write(struct carrier *c); /* c->data, to the descriptor */
+bool carrier_receive_patiently(struct carrier *c); /* if c->patient, it waits for a while */
+bool carrier_write(struct carrier *c);             /* c->data, to the descriptor */
 
 /* ---- plain.c ---- */
 

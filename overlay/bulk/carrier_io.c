@@ -129,11 +129,11 @@ bool carrier_send(struct carrier *c)
     return true;
 }
 
-bool carrier_receive(struct carrier *c)
+static bool receive(struct carrier *c, int flags)
 {
     size_t len;
     uint8_t *p = stream_room(c->stream, &len);
-    ssize_t n = recv(c->tcp, p, len, MSG_DONTWAIT);
+    ssize_t n = recv(c->tcp, p, len, flags);
     if (n > 0) {
         stream_came(c->stream, (size_t)n);
         connection_moved(c);
@@ -145,6 +145,16 @@ bool carrier_receive(struct carrier *c)
         carrier_break(c, strerror(errno), CARRIER_RESET);
     }
     return true;
+}
+
+bool carrier_receive(struct carrier *c)
+{
+    return receive(c, MSG_DONTWAIT);
+}
+
+bool carrier_receive_patiently(struct carrier *c)
+{
+    return receive(c, c->patient ? 0 : MSG_DONTWAIT);
 }
 
 bool carrier_has_pending(const struct carrier *c)

@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 
 #include "peer/base/err.h"
 
@@ -63,6 +64,15 @@ int connection_enlarge(int tcp, int bytes)
          setsockopt(tcp, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof bytes)))
         return VI_EIO;
     return 0;
+}
+
+bool connection_let_block(int tcp, unsigned seconds)
+{
+    const struct timeval most = {.tv_sec = seconds};
+    int at_once = 0;
+
+    return !setsockopt(tcp, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most) &&
+           !ioctl(tcp, FIONBIO, &at_once);
 }
 
 void connection_limit_unsent(int tcp, size_t bytes)

@@ -2,6 +2,7 @@
 #ifndef OVERLAY_CONNECTION_H
 #define OVERLAY_CONNECTION_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "peer/base/clock.h"
@@ -17,5 +18,7 @@ size_t connection_waiting(int tcp);
 int connection_enlarge(int tcp, int bytes);
 /* It takes no more while so many bytes haven't been sent once. */
 void connection_limit_unsent(int tcp, size_t bytes);
+/* From now on recv() waits for so long, unless it is told not to. False: it doesn't. */
+bool connection_let_block(int tcp, unsigned seconds);
 
 #endif

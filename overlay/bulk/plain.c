@@ -7,21 +7,30 @@
  * Receiver: receives records, decrypts them where they are, and writes them to the descriptor from
  * there. Nothing more is received before all is written. After the end marker it ends the
  * descriptor's direction, and only then sends its own end marker: so the sender's success means
- * that the descriptor has got everything. */
+ * that the descriptor has got everything.
+ *
+ * Somebody waits for a brief message, such as a guest for its write to a standby copy, and a pause
+ * follows it. So both ends put off until that pause what they can. */
 #include "overlay/bulk/carrier_internal.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "overlay/session/keystream.h"
 #include "peer/base/err.h"
+
+#define BRIEF KEYSTREAM_MAX /* bytes */
 
 /* ---- sending ---- */
 
+/* Taking bytes out of a Unix socket wakes whoever reads at its other end, in vain. So those of a
+ * message that is likely to be brief are only peeked at, and taken when they have been sent. */
 static bool read_descriptor(struct carrier *c)
 {
     uint8_t *place = stream_place(c->stream);
-    ssize_t n = place ? recv(c->fd, place, STREAM_RECORD, MSG_DONTWAIT) : 0;
+    ssize_t n =
+        place ? recv(c->fd, place, STREAM_RECORD, MSG_DONTWAIT | (c->brief ? MSG_PEEK : 0)) : 0;
     int err;
     if (!place) {
         carrier_finish(c, VI_ENOMEM, "out of memory");
@@ -31,6 +40,8 @@ static bool read_descriptor(struct carrier *c)
         carrier_finish(c, VI_EIO, "the local end of the stream failed");
     } else if (n >= 0) {
         c->ended = n == 0;
+        c->peeked = c->brief ? (size_t)n : 0;
+        c->brief = n <= BRIEF;
         err = n ? stream_put(c->stream, (size_t)n) : stream_end(c->stream);
         c->tokens -= (double)n;
         carrier_count(c, (uint64_t)n);
@@ -63,11 +74,33 @@ static void sender_waits(struct carrier *c, short tcp, short fd, int ms)
         take_answer(c);
 }
 
+static void await_descriptor(struct carrier *c)
+{
+    stream_prepare(c->stream, true);
+    sender_waits(c, 0, POLLIN, -1);
+}
+
+static void take_peeked(struct carrier *c)
+{
+    uint8_t *unused = stream_place(c->stream);
+    ssize_t n = unused ? recv(c->fd, unused, c->peeked, MSG_DONTWAIT) : 0;
+
+    if (n <= 0) {
+        carrier_finish(c, VI_EIO, "the local end of the stream failed");
+        return;
+    }
+    c->peeked -= (size_t)n;
+    if (c->brief && !c->peeked)
+        await_descriptor(c);
+}
+
 void plain_send_step(struct carrier *c)
 {
     if (carrier_has_pending(c)) {
         if (!carrier_send(c))
             sender_waits(c, POLLOUT, 0, -1);
+    } else if (c->peeked) {
+        take_peeked(c);
     } else if (stream_finished(c->stream)) {
         carrier_finish(c, 0, "whole");
     } else if (c->ended) {
@@ -75,11 +108,17 @@ void plain_send_step(struct carrier *c)
     } else if (!carrier_may_send(c)) {
         sender_waits(c, 0, 0, carrier_until_tokens(c));
     } else if (!read_descriptor(c)) {
-        sender_waits(c, 0, POLLIN, -1);
+        await_descriptor(c);
     }
 }
 
 /* ---- receiving ---- */
+
+static bool await_connection(struct carrier *c)
+{
+    stream_prepare(c->stream, false);
+    return carrier_receive_patiently(c);
+}
 
 /* All that has come is written. */
 static void receive_more(struct carrier *c)
@@ -93,7 +132,7 @@ static void receive_more(struct carrier *c)
         shutdown(c->fd, SHUT_WR);
         if (stream_end(c->stream))
             carrier_finish(c, VI_EIO, "the stream can't be encrypted");
-    } else if (!carrier_receive(c)) {
+    } else if (!await_connection(c)) {
         (void)carrier_wait(c, POLLIN, 0, -1);
     }
 }

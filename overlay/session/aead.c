@@ -40,7 +40,7 @@ void aead_clear(struct aead_key *k)
 
 /* Noise §12.3, §12.4: four zero bytes, then the counter. It is little-endian for ChaChaPoly and
  * big-endian for AESGCM. */
-static void nonce_of(enum noise_cipher c, uint64_t n, uint8_t out[12])
+void aead_nonce(enum noise_cipher c, uint64_t n, uint8_t out[AEAD_NONCE])
 {
     memset(out, 0, 4);
     for (unsigned i = 0; i < 8; i++)
@@ -50,9 +50,9 @@ static void nonce_of(enum noise_cipher c, uint64_t n, uint8_t out[12])
 int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len)
 {
-    uint8_t nonce[12];
+    uint8_t nonce[AEAD_NONCE];
     int out;
-    nonce_of(k->cipher, n, nonce);
+    aead_nonce(k->cipher, n, nonce);
     if (EVP_EncryptInit_ex(k->ctx, NULL, NULL, NULL, nonce) != 1 ||
         EVP_EncryptUpdate(k->ctx, NULL, &out, ad, (int)ad_len) != 1 ||
         EVP_EncryptUpdate(k->ctx, data, &out, data, (int)len) != 1 ||
@@ -65,12 +65,12 @@ int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_le
 int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len)
 {
-    uint8_t nonce[12];
+    uint8_t nonce[AEAD_NONCE];
     int out;
     if (len < NOISE_TAG)
         return VI_EAUTH;
     len -= NOISE_TAG;
-    nonce_of(k->cipher, n, nonce);
+    aead_nonce(k->cipher, n, nonce);
     if (EVP_DecryptInit_ex(k->ctx, NULL, NULL, NULL, nonce) != 1 ||
         EVP_CIPHER_CTX_ctrl(k->ctx, EVP_CTRL_AEAD_SET_TAG, NOISE_TAG, data + len) != 1 ||
         EVP_DecryptUpdate(k->ctx, NULL, &out, ad, (int)ad_len) != 1 ||

@@ -7,6 +7,8 @@
 
 #include "overlay/session/noise.h"
 
+#define AEAD_NONCE 12
+
 struct evp_cipher_ctx_st;
 struct evp_cipher_st;
 
@@ -30,5 +32,7 @@ int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_le
  * the data is destroyed. */
 int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len);
+/* The nonce of the message with the number n. */
+void aead_nonce(enum noise_cipher c, uint64_t n, uint8_t out[AEAD_NONCE]);
 
 #endif

@@ -1,10 +1,13 @@
 /* Bulk streams over loopback: both ends of one loop, what feeds and drains them in threads. */
+#include <linux/sockios.h>
 #include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "tests/unit/overlay/bulk/streams_loop.h"
@@ -85,6 +88,35 @@ static void slow_reader(void **state)
 {
     (void)state;
     transport(6 << 20, 777, 40000, 500);
+}
+
+/* Writes each message when the one before has been taken, as a guest does that waits for answers.
+ */
+static void *write_in_turns(void *arg)
+{
+    static const size_t sizes[] = {4124, 28, 4124, 1, 16496, 100000, 4124, STREAM_RECORD, 16};
+    static uint8_t b[100000];
+    struct feed *f = arg;
+
+    for (unsigned turn = 0; turn < 90; turn++) {
+        size_t n = sizes[turn % ARRAY_SIZE(sizes)];
+        for (size_t i = 0; i < n; i++)
+            b[i] = byte_at(f->total + i);
+        f->total += n;
+        if (!file_send_all(f->fd, b, n))
+            break;
+        for (int left = 1; !ioctl(f->fd, SIOCOUTQ, &left) && left;)
+            usleep(200);
+    }
+    close(f->fd);
+    return NULL;
+}
+
+static void brief_and_long_messages(void **state)
+{
+    (void)state;
+    (void)send_to(there.port, 1, start_thread(&source, write_in_turns));
+    comes_whole();
 }
 
 static void on_under_way(uv_timer_t *t)
@@ -488,6 +520,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(whole_and_in_order, set_up, tear_down),
         cmocka_unit_test_setup_teardown(slow_reader, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(brief_and_long_messages, set_up, tear_down),
         cmocka_unit_test_setup_teardown(without_the_loop, set_up, tear_down),
         cmocka_unit_test_setup_teardown(empty, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_byte, set_up, tear_down),
