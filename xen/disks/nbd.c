@@ -49,19 +49,23 @@ static bool in_use(int number)
     return access(path, F_OK) == 0;
 }
 
-/* Linux's Documentation/ABI/stable/sysfs-block. Newer kernels keep this for the device's next user,
- * and an agent may have died meanwhile. */
-static bool set_write_cache(const char *device, bool has)
+/* Linux's Documentation/ABI/stable/sysfs-block has the settings. */
+static bool set_queue(const char *device, const char *setting, const char *text)
 {
-    const char *text = has ? "write back" : "write through";
     char path[64];
 
-    snprintf(path, sizeof path, "/sys/block/%.16s/queue/write_cache", device + strlen("/dev/"));
+    snprintf(path, sizeof path, "/sys/block/%.16s/queue/%.16s", device + strlen("/dev/"), setting);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     bool well = fd >= 0 && file_write_all(fd, text, strlen(text));
     if (fd >= 0)
         close(fd);
     return well;
+}
+
+/* Newer kernels keep this for the device's next user, and an agent may have died meanwhile. */
+static bool set_write_cache(const char *device, bool has)
+{
+    return set_queue(device, "write_cache", has ? "write back" : "write through");
 }
 
 /* Takes a free device and gives it our socket. */
@@ -83,6 +87,8 @@ static int take_device(struct nbd *n, int socket, uint64_t sectors, enum nbd_use
         if (n->fd < 0)
             continue;
         (void)set_write_cache(n->path, true);
+        /* With a scheduler, each write would pass one more thread of the kernel. */
+        (void)set_queue(n->path, "scheduler", "none");
         if (!ioctl(n->fd, NBD_SET_BLKSIZE, 512UL) &&
             !ioctl(n->fd, NBD_SET_SIZE_BLOCKS, (unsigned long)sectors) &&
             !ioctl(n->fd, NBD_SET_TIMEOUT, timeout) && !ioctl(n->fd, NBD_SET_FLAGS, flags) &&

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
@@ -23,6 +24,8 @@ struct relay {
     struct relay_config cfg;
     pthread_t thread;
     uint8_t *data;
+    uint8_t in[16 << 10];
+    size_t in_from, in_to;
     atomic_bool saw_fua;
 
     pthread_mutex_t lock; /* protects what follows, and the order in which writes are queued */
@@ -84,18 +87,34 @@ static void pass_on(struct relay *r, const struct disk_request *q)
     pthread_mutex_unlock(&r->lock);
 }
 
+/* Each read of the socket wakes the kernel's thread at its other end, in vain. So a small write
+ * takes only one, for the request and its bytes. */
+static bool receive(struct relay *r, uint8_t *to, size_t len)
+{
+    if (r->in_from == r->in_to && len < sizeof r->in) {
+        ssize_t got = read(r->cfg.fd, r->in, sizeof r->in);
+        r->in_from = 0;
+        r->in_to = got > 0 ? (size_t)got : 0;
+    }
+
+    size_t have = r->in_to - r->in_from, n = have < len ? have : len;
+    memcpy(to, r->in + r->in_from, n);
+    r->in_from += n;
+    return file_read_all(r->cfg.fd, to + n, len - n);
+}
+
 /* Flushes mean nothing here: the other host is flushed before its copy counts. The guest's reads
  * take another route. Only this host reads here, to look for partitions, and it gets zeros. */
 static bool serve_one(struct relay *r)
 {
     uint8_t head[DISK_REQUEST_SIZE], reply[DISK_REPLY_SIZE];
     struct disk_request q;
-    if (!file_read_all(r->cfg.fd, head, sizeof head) ||
+    if (!receive(r, head, sizeof head) ||
         disk_request_decode(&q, head, r->cfg.sectors * DISK_SECTOR) || q.command == DISK_DISCONNECT)
         return false;
 
     if (q.command == DISK_WRITE) {
-        if (!file_read_all(r->cfg.fd, r->data, q.length))
+        if (!receive(r, r->data, q.length))
             return false;
         pass_on(r, &q);
     }
