@@ -227,6 +227,8 @@ double pw_execution_s(const struct pw_world *w,
 #define PW_FILE_DOMAINS 32
 #define PW_FILE_HOSTS   1000
 
+/* An empty one with the default settings, and room for so many domains and environments. */
+void pw_scenario_init(struct pw_scenario *s, unsigned domains, unsigned envs);
 /* A file's text; false: err says why. Either way s is to be freed. */
 bool pw_parse(struct pw_scenario *s, const char *text, size_t len, struct words_error *err);
 void pw_scenario_free(struct pw_scenario *s);

@@ -5,32 +5,84 @@
 #include <stdio.h>
 #include <string.h>
 
-bool words_fail(struct words *w, const char *expected)
+#include "peer/base/text.h"
+
+#define TIME_MAX (24 * VI_HOUR)
+
+static const struct words_unit plain[] = {{"", 1}, {0}}, percent[] = {{"%", 1}, {0}};
+static const struct words_unit times[] = {{"us", 1},   {"ms", 1e3},   {"s", 1e6},
+                                          {"m", 60e6}, {"h", 3600e6}, {0}};
+
+void words_fail(struct words *w, const char *expected)
 {
+    if (w->failed)
+        return;
+    w->failed = true;
     w->err->line = w->line;
     if (w->at < w->n)
         snprintf(w->err->text, sizeof w->err->text, "\"%.50s\": expected %s", w->word[w->at],
                  expected);
     else
         snprintf(w->err->text, sizeof w->err->text, "the line ends: expected %s", expected);
-    return false;
+}
+
+bool words_check(struct words *w, bool holds, const char *expected)
+{
+    if (!holds)
+        words_fail(w, expected);
+    return holds;
+}
+
+/* ---- words ---- */
+
+const char *words_peek(const struct words *w)
+{
+    return !w->failed && w->at < w->n ? w->word[w->at] : "";
+}
+
+bool words_pass(struct words *w, bool good, const char *expected)
+{
+    w->at += good;
+    return words_check(w, good, expected);
 }
 
 bool words_take(struct words *w, const char *word)
 {
-    if (w->at >= w->n || strcmp(w->word[w->at], word) != 0)
+    if (strcmp(words_peek(w), word) != 0)
         return false;
     w->at++;
     return true;
 }
 
-bool words_need(struct words *w, const char *word)
+void words_need(struct words *w, const char *word)
 {
     char expected[40];
 
     snprintf(expected, sizeof expected, "\"%s\"", word);
-    return words_take(w, word) || words_fail(w, expected);
+    words_check(w, words_take(w, word), expected);
 }
+
+bool words_either(struct words *w, const char *first, const char *second)
+{
+    bool is_second = words_take(w, second);
+    char expected[40];
+
+    snprintf(expected, sizeof expected, "%s or %s", first, second);
+    words_check(w, is_second || words_take(w, first), expected);
+    return is_second;
+}
+
+bool words_text(const struct words *w, unsigned from, char *out, size_t cap)
+{
+    bool fits = true;
+
+    out[0] = 0;
+    for (unsigned k = from; fits && k < w->n; k++)
+        fits = vi_text_item(out, cap, " ", "%s", w->word[k]);
+    return fits;
+}
+
+/* ---- numbers ---- */
 
 bool words_number(const char *s, const char **end, double *out)
 {
@@ -52,42 +104,96 @@ bool words_number(const char *s, const char **end, double *out)
     return any;
 }
 
-/* A line taken apart; false if it can't be. */
-static bool split(struct words *w, const char *text, size_t len)
+/* -1: it is no number with one of these units. */
+static double quantity_of(const char *s, const struct words_unit *units)
+{
+    const char *end;
+    double v;
+
+    if (!words_number(s, &end, &v))
+        return -1;
+    while (units->name && strcmp(end, units->name) != 0)
+        units++;
+    return units->name ? v * units->worth : -1;
+}
+
+double words_quantity(struct words *w, const struct words_unit *units, double least, double most,
+                      const char *expected)
+{
+    double v = quantity_of(words_peek(w), units);
+
+    return words_pass(w, v >= least && v <= most, expected) ? v : least;
+}
+
+double words_real(struct words *w, double least, double most, const char *expected)
+{
+    return words_quantity(w, plain, least, most, expected);
+}
+
+unsigned words_whole(struct words *w, unsigned least, unsigned most, const char *expected)
+{
+    double v = quantity_of(words_peek(w), plain);
+
+    return words_pass(w, v >= least && v <= most && v == (unsigned)v, expected) ? (unsigned)v
+                                                                                : least;
+}
+
+double words_share(struct words *w)
+{
+    return words_quantity(w, percent, 0, 100, "a share such as 2%") / 100;
+}
+
+bool words_time_of(const char *s, vi_time *out)
+{
+    double v = quantity_of(s, times);
+    bool good = v >= 0 && v <= (double)TIME_MAX;
+
+    *out = good ? (vi_time)(v + .5) : 0;
+    return good;
+}
+
+vi_time words_time(struct words *w)
+{
+    vi_time t;
+
+    words_pass(w, words_time_of(words_peek(w), &t), "a time such as 500ms, 20s, 5m (24h at most)");
+    return t;
+}
+
+/* ---- lines ---- */
+
+static void split(struct words *w, const char *text, size_t len)
 {
     char *save = NULL;
 
-    w->n = w->at = 0;
-    if (len >= sizeof w->buf || memchr(text, 0, len))
-        return words_fail(w, "a line of text, 319 bytes at most");
+    if (!words_check(w, len < sizeof w->buf && !memchr(text, 0, len),
+                     "a line of text, 319 bytes at most"))
+        return;
     memcpy(w->buf, text, len);
     w->buf[len] = 0;
     w->buf[strcspn(w->buf, "#")] = 0;
-    for (char *s = strtok_r(w->buf, " \t\r", &save); s; s = strtok_r(NULL, " \t\r", &save)) {
-        if (w->n == WORDS_MAX)
-            return words_fail(w, "40 words at most");
-        w->word[w->n++] = s;
-    }
-    return true;
+    for (char *s = strtok_r(w->buf, " \t\r", &save); s; s = strtok_r(NULL, " \t\r", &save))
+        if (words_check(w, w->n < WORDS_MAX, "40 words at most"))
+            w->word[w->n++] = s;
 }
 
-bool words_each_line(struct words *w, const char *text, size_t len, bool (*statement)(void *arg),
-                     void *arg)
+void words_open(struct words *w, const char *text, size_t len, struct words_error *err)
 {
-    const char *end = text + len;
+    *err = (struct words_error){0};
+    *w = (struct words){.err = err, .rest = text, .end = text + len};
+    words_check(w, len <= WORDS_FILE_MAX, "65536 bytes at most");
+}
 
-    if (len > WORDS_FILE_MAX)
-        return words_fail(w, "65536 bytes at most");
-    while (text < end) {
-        const char *nl = memchr(text, '\n', (size_t)(end - text));
-        size_t n = nl ? (size_t)(nl - text) : (size_t)(end - text);
+bool words_next_line(struct words *w)
+{
+    words_check(w, w->at == w->n, "the end of the line");
+    w->n = w->at = 0;
+    while (!w->failed && !w->n && w->rest < w->end) {
+        const char *nl = memchr(w->rest, '\n', (size_t)(w->end - w->rest));
 
         w->line++;
-        if (!split(w, text, n) || (w->n && !statement(arg)))
-            return false;
-        text += n + 1;
-        if (!nl)
-            break;
+        split(w, w->rest, (size_t)((nl ? nl : w->end) - w->rest));
+        w->rest = nl ? nl + 1 : w->end;
     }
-    return true;
+    return !w->failed && w->n;
 }

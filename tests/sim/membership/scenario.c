@@ -2,40 +2,14 @@
 #include "tests/sim/membership/scenario.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <string.h>
 
-#define TIME_MAX (24 * VI_HOUR)
+#include "peer/base/array.h"
 
-struct reader {
-    struct scenario *s;
-    struct words w;
-    bool started; /* somebody is started by the file */
-};
+/* It is made to fit once the number of peers is known. */
+static const struct sc_set all = {.r = {{0, SC_PEERS_MAX}}, .n = 1};
 
 /* ---- values --------------------------------------------------------------------------------- */
-
-static bool duration_of(const char *s, vi_time *out)
-{
-    static const struct {
-        const char *name;
-        vi_time unit;
-    } units[] = {{"us", VI_USEC}, {"ms", VI_MSEC}, {"s", VI_SEC}, {"m", VI_MIN}, {"h", VI_HOUR}};
-    const char *end;
-    double v;
-
-    if (!words_number(s, &end, &v))
-        return false;
-    for (size_t k = 0; k < sizeof units / sizeof units[0]; k++) {
-        if (strcmp(end, units[k].name) != 0)
-            continue;
-        if (v * (double)units[k].unit > (double)TIME_MAX)
-            return false;
-        *out = (vi_time)(v * (double)units[k].unit + 0.5);
-        return true;
-    }
-    return false;
-}
 
 /* 20ms, 1ms..20ms, 1..20ms */
 static bool delays_of(const char *s, vi_time *min, vi_time *max)
@@ -45,7 +19,7 @@ static bool delays_of(const char *s, vi_time *min, vi_time *max)
     size_t len;
 
     if (!dots) {
-        bool ok = duration_of(s, max);
+        bool ok = words_time_of(s, max);
 
         *min = *max;
         return ok;
@@ -57,37 +31,7 @@ static bool delays_of(const char *s, vi_time *min, vi_time *max)
         return false;
     memcpy(first, s, len);
     strcpy(first + len, isdigit((unsigned char)s[len - 1]) ? unit : "");
-    return duration_of(first, min) && duration_of(dots + 2, max) && *min <= *max;
-}
-
-static bool duration(struct reader *r, vi_time *out)
-{
-    if (r->w.at >= r->w.n || !duration_of(r->w.word[r->w.at], out))
-        return words_fail(&r->w, "a time such as 500ms, 20s, 5m (24h at most)");
-    r->w.at++;
-    return true;
-}
-
-static bool share(struct reader *r, double *out)
-{
-    const char *end;
-
-    if (r->w.at >= r->w.n || !words_number(r->w.word[r->w.at], &end, out) ||
-        strcmp(end, "%") != 0 || *out > 100)
-        return words_fail(&r->w, "a share such as 2%");
-    *out /= 100;
-    r->w.at++;
-    return true;
-}
-
-static bool whole(struct reader *r, double most, const char *expected, double *out)
-{
-    const char *end;
-
-    if (r->w.at >= r->w.n || !words_number(r->w.word[r->w.at], &end, out) || *end || *out > most)
-        return words_fail(&r->w, expected);
-    r->w.at++;
-    return true;
+    return words_time_of(first, min) && words_time_of(dots + 2, max) && *min <= *max;
 }
 
 static bool index_of(const char **p, unsigned *out)
@@ -105,37 +49,32 @@ static bool index_of(const char **p, unsigned *out)
     return true;
 }
 
-/* all, or 5 or 3-6 with commas between */
-static bool set(struct reader *r, struct sc_set *out)
+/* 5 or 3-6, with commas between */
+static bool set_of(const char *p, struct sc_set *out)
 {
-    const char *p = r->w.at < r->w.n ? r->w.word[r->w.at] : "";
-
-    out->n = 0;
-    if (words_take(&r->w, "all")) {
-        out->r[out->n].lo = 0;
-        out->r[out->n++].hi = SC_PEERS_MAX; /* made fit when the number of peers is known */
-        return true;
-    }
-    for (;;) {
+    do {
         unsigned lo, hi;
 
         if (out->n == SC_RANGES || !index_of(&p, &lo))
-            break;
+            return false;
         hi = lo;
-        if (*p == '-' && (p++, !index_of(&p, &hi)))
-            break;
-        if (hi < lo)
-            break;
+        if ((*p == '-' && (p++, !index_of(&p, &hi))) || hi < lo)
+            return false;
         out->r[out->n].lo = lo;
         out->r[out->n++].hi = hi;
-        if (!*p) {
-            r->w.at++;
-            return true;
-        }
-        if (*p++ != ',')
-            break;
-    }
-    return words_fail(&r->w, "peers such as 5, 3-6, 1,4,7-9 or all (16 parts at most)");
+    } while (*p++ == ',');
+    return !p[-1];
+}
+
+static struct sc_set set(struct words *w)
+{
+    struct sc_set s = {0};
+
+    if (words_take(w, "all"))
+        return all;
+    words_pass(w, set_of(words_peek(w), &s),
+               "peers such as 5, 3-6, 1,4,7-9 or all (16 parts at most)");
+    return s;
 }
 
 bool sc_has(const struct sc_set *of, unsigned who)
@@ -144,19 +83,6 @@ bool sc_has(const struct sc_set *of, unsigned who)
         if (who >= of->r[k].lo && who <= of->r[k].hi)
             return true;
     return false;
-}
-
-/* What the line says from word `from` on. */
-static void text_from(const struct reader *r, unsigned from, char out[SC_TEXT])
-{
-    size_t len = 0;
-
-    out[0] = 0;
-    for (unsigned k = from; k < r->w.n && len + 1 < SC_TEXT; k++) {
-        int n = snprintf(out + len, SC_TEXT - len, "%s%s", k > from ? " " : "", r->w.word[k]);
-
-        len += n > 0 ? (size_t)n : 0;
-    }
 }
 
 /* ---- events -----------------------------------------------------------------------------------
@@ -173,357 +99,260 @@ static const struct verb {
     [SC_PARTITION] = {"partition", true}, [SC_CUT] = {"cut", true},
     [SC_LOSS] = {"loss", true},           [SC_NET] = {"net", true},
 };
-#define VERBS (sizeof verbs / sizeof verbs[0])
 
 const char *sc_verb_text(enum sc_verb v)
 {
     return verbs[v].name;
 }
 
-static bool verb(struct reader *r, enum sc_verb *out)
+static enum sc_verb verb(struct words *w)
 {
-    for (size_t k = 0; k < VERBS; k++)
-        if (words_take(&r->w, verbs[k].name)) {
-            *out = (enum sc_verb)k;
-            return true;
-        }
-    return words_fail(
-        &r->w,
-        "start, restart, crash, leave, move, pause, block, mute, partition, cut, loss or net");
+    for (size_t k = 0; k < ARRAY_SIZE(verbs); k++)
+        if (words_take(w, verbs[k].name))
+            return (enum sc_verb)k;
+    words_fail(
+        w, "start, restart, crash, leave, move, pause, block, mute, partition, cut, loss or net");
+    return SC_START;
 }
 
-static bool net(struct reader *r, struct world_net *out)
+static void net(struct words *w, struct world_net *out)
 {
-    unsigned before = r->w.at;
+    unsigned before = w->at;
 
     for (;;) {
-        if (words_take(&r->w, "delay")) {
-            if (r->w.at >= r->w.n ||
-                !delays_of(r->w.word[r->w.at], &out->delay_min, &out->delay_max))
-                return words_fail(&r->w, "a delay such as 5ms or 1..20ms");
-            r->w.at++;
-        } else if (words_take(&r->w, "loss")) {
-            if (!share(r, &out->loss))
-                return false;
-        } else if (words_take(&r->w, "duplicate")) {
-            if (!share(r, &out->duplicate))
-                return false;
-        } else if (words_take(&r->w, "reorder")) {
-            if (!share(r, &out->reorder) || !duration(r, &out->reorder_delay))
-                return false;
+        if (words_take(w, "delay")) {
+            words_pass(w, delays_of(words_peek(w), &out->delay_min, &out->delay_max),
+                       "a delay such as 5ms or 1..20ms");
+        } else if (words_take(w, "loss")) {
+            out->loss = words_share(w);
+        } else if (words_take(w, "duplicate")) {
+            out->duplicate = words_share(w);
+        } else if (words_take(w, "reorder")) {
+            out->reorder = words_share(w);
+            out->reorder_delay = words_time(w);
         } else {
-            return r->w.at > before || words_fail(&r->w, "delay, loss, duplicate or reorder");
+            break;
         }
     }
+    words_check(w, w->at > before, "delay, loss, duplicate or reorder");
 }
 
-static bool losses(struct reader *r, struct sc_event *e)
+static void losses(struct words *w, struct sc_event *e)
 {
-    for (bool any = false;; any = true) {
-        if (words_take(&r->w, "in")) {
-            if (!share(r, &e->in))
-                return false;
-        } else if (words_take(&r->w, "out")) {
-            if (!share(r, &e->out))
-                return false;
-        } else {
-            return any || words_fail(&r->w, "\"in\" or \"out\"");
-        }
+    unsigned before = w->at;
+
+    for (;;) {
+        if (words_take(w, "in"))
+            e->in = words_share(w);
+        else if (words_take(w, "out"))
+            e->out = words_share(w);
+        else
+            break;
     }
+    words_check(w, w->at > before, "\"in\" or \"out\"");
 }
 
-static bool what(struct reader *r, struct sc_event *e)
+/* From its verb on. */
+static struct sc_event event(struct words *w, const struct scenario *s, vi_time at)
 {
-    if (!verb(r, &e->verb))
-        return false;
-    if (e->verb == SC_NET) {
-        e->net = r->s->net;
-        if (!net(r, &e->net))
-            return false;
-    } else if (!set(r, &e->set)) {
-        return false;
+    struct sc_event e = {.at = at, .lasts = VI_NEVER, .net = s->net, .line = w->line};
+
+    words_text(w, w->at, e.text, sizeof e.text);
+    e.verb = verb(w);
+    if (e.verb == SC_NET)
+        net(w, &e.net);
+    else
+        e.set = set(w);
+
+    if (e.verb == SC_CUT) {
+        words_need(w, ">");
+        e.to = set(w);
+    } else if (e.verb == SC_LOSS) {
+        losses(w, &e);
+    } else if (e.verb == SC_START || e.verb == SC_RESTART) {
+        e.without_disk = words_take(w, "without");
+        if (e.without_disk)
+            words_need(w, "disk");
+        if (words_take(w, "within"))
+            e.within = words_time(w);
     }
-    if (e->verb == SC_CUT && (!words_need(&r->w, ">") || !set(r, &e->to)))
-        return false;
-    if (e->verb == SC_LOSS && !losses(r, e))
-        return false;
-    if (e->verb == SC_START || e->verb == SC_RESTART) {
-        if (words_take(&r->w, "without")) {
-            if (!words_need(&r->w, "disk"))
-                return false;
-            e->without_disk = true;
-        }
-        if (words_take(&r->w, "within") && !duration(r, &e->within))
-            return false;
-    }
-    e->lasts = VI_NEVER;
-    return !verbs[e->verb].lasts || !words_take(&r->w, "for") || duration(r, &e->lasts);
+
+    if (verbs[e.verb].lasts && words_take(w, "for"))
+        e.lasts = words_time(w);
+    return e;
 }
 
-static bool add(struct reader *r, const struct sc_event *e)
+static void add(struct words *w, struct scenario *s, struct sc_event e)
 {
-    if (r->s->nevents == SC_EVENTS) {
-        r->w.at = r->w.n;
-        return words_fail(&r->w, "1024 events at most");
-    }
-    r->s->event[r->s->nevents++] = *e;
-    return true;
+    if (words_check(w, s->nevents < SC_EVENTS, "1024 events at most"))
+        s->event[s->nevents++] = e;
 }
 
-static bool kw_at(struct reader *r)
+static void kw_at(struct words *w, struct scenario *s)
 {
-    struct sc_event e = {.line = r->w.line};
-    vi_time every = 0, until = 0;
-    unsigned from;
+    vi_time at = words_time(w), every = 0, until = 0;
+    struct sc_event e;
 
-    if (!duration(r, &e.at))
-        return false;
-    if (words_take(&r->w, "every")) {
-        if (!duration(r, &every) || !words_need(&r->w, "until") || !duration(r, &until))
-            return false;
-        if (every < VI_MSEC)
-            return words_fail(&r->w, "repetition every 1ms at most");
+    if (words_take(w, "every")) {
+        every = words_time(w);
+        words_need(w, "until");
+        until = words_time(w);
+        words_check(w, every >= VI_MSEC, "repetition every 1ms at most");
     }
-    from = r->w.at;
-    if (!what(r, &e))
-        return false;
-    text_from(r, from, e.text);
+
+    e = event(w, s, at);
     do {
-        if (!add(r, &e))
-            return false;
+        add(w, s, e);
         e.at += every;
-    } while (every && e.at < until);
-    return true;
-}
-
-static bool kw_start(struct reader *r)
-{
-    struct sc_event e = {.line = r->w.line};
-
-    r->w.at--; /* the word is the verb's */
-    r->started = true;
-    if (!what(r, &e))
-        return false;
-    text_from(r, 0, e.text);
-    return add(r, &e);
+    } while (!w->failed && e.at < until);
 }
 
 /* ---- expectations ---------------------------------------------------------------------------- */
 
-static bool within(struct reader *r, struct sc_expect *e)
+static void within(struct words *w, struct sc_expect *e, enum sc_expect_kind kind)
 {
-    if (!set(r, &e->set) || !words_need(&r->w, "within") || !duration(r, &e->within))
-        return false;
-    if (words_take(&r->w, "after"))
-        e->after = true;
-    else if (!words_take(&r->w, "of"))
-        return words_fail(&r->w, "\"of\" or \"after\" and an event");
-    return verb(r, &e->of);
+    e->kind = kind;
+    e->set = set(w);
+    words_need(w, "within");
+    e->within = words_time(w);
+    e->after = words_take(w, "after");
+    words_check(w, e->after || words_take(w, "of"), "\"of\" or \"after\" and an event");
+    e->of = verb(w);
 }
 
-static bool expectation(struct reader *r, struct sc_expect *e)
+static void expectation(struct words *w, struct sc_expect *e)
 {
-    if (words_take(&r->w, "no")) {
-        if (!words_need(&r->w, "healthy") || !words_need(&r->w, "removed"))
-            return false;
-        e->kind = SC_NONE_REMOVED;
-        if (words_take(&r->w, "by")) {
-            e->kind = SC_NONE_REMOVED_BY_HEALTHY;
-            return words_need(&r->w, "healthy");
-        }
-        return true;
-    }
-    if (words_take(&r->w, "never")) {
+    e->line = w->line;
+    words_text(w, w->at, e->text, sizeof e->text);
+    if (words_take(w, "no")) {
+        words_need(w, "healthy");
+        words_need(w, "removed");
+        e->kind = words_take(w, "by") ? SC_NONE_REMOVED_BY_HEALTHY : SC_NONE_REMOVED;
+        if (e->kind == SC_NONE_REMOVED_BY_HEALTHY)
+            words_need(w, "healthy");
+    } else if (words_take(w, "never")) {
         e->kind = SC_NEVER_DEAD;
-        return words_need(&r->w, "dead") && set(r, &e->set);
-    }
-    if (words_take(&r->w, "dead") || words_take(&r->w, "alive")) {
-        e->kind = !strcmp(r->w.word[r->w.at - 1], "dead") ? SC_DEAD : SC_ALIVE;
-        return within(r, e);
-    }
-    if (words_take(&r->w, "agreed")) {
+        words_need(w, "dead");
+        e->set = set(w);
+    } else if (words_take(w, "dead")) {
+        within(w, e, SC_DEAD);
+    } else if (words_take(w, "alive")) {
+        within(w, e, SC_ALIVE);
+    } else if (words_take(w, "agreed")) {
         e->kind = SC_AGREED;
-        e->within = VI_NEVER;
-        return words_need(&r->w, "at") && (words_take(&r->w, "end") || duration(r, &e->within));
-    }
-    if (words_take(&r->w, "traffic")) {
+        words_need(w, "at");
+        e->within = words_take(w, "end") ? VI_NEVER : words_time(w);
+    } else if (words_take(w, "traffic")) {
         e->kind = SC_TRAFFIC;
-        return words_need(&r->w, "below") && whole(r, 1e9, "bytes a second", &e->most);
+        words_need(w, "below");
+        e->most = words_real(w, 0, 1e9, "bytes a second");
+    } else {
+        words_fail(w, "no healthy removed, dead, alive, never dead, agreed at or traffic below");
     }
-    return words_fail(&r->w,
-                      "no healthy removed, dead, alive, never dead, agreed at or traffic below");
-}
-
-static bool kw_expect(struct reader *r)
-{
-    struct sc_expect *e = &r->s->expect[r->s->nexpects];
-
-    if (r->s->nexpects == SC_EXPECTS)
-        return words_fail(&r->w, "64 expectations at most");
-    *e = (struct sc_expect){.line = r->w.line};
-    if (!expectation(r, e))
-        return false;
-    text_from(r, 1, e->text);
-    r->s->nexpects++;
-    return true;
 }
 
 /* ---- the rest -------------------------------------------------------------------------------- */
 
-static bool kw_peers(struct reader *r)
+static void kw_clock(struct words *w, struct scenario *s)
 {
-    double v;
-
-    if (!whole(r, SC_PEERS_MAX, "2 to 2000 peers", &v))
-        return false;
-    if (v < 2 || v != (unsigned)v) {
-        r->w.at--;
-        return words_fail(&r->w, "2 to 2000 peers");
-    }
-    r->s->peers = (unsigned)v;
-    return true;
+    if (!words_check(w, s->nclocks < SC_CLOCKS, "64 clocks at most"))
+        return;
+    s->clock[s->nclocks].set = set(w);
+    s->clock[s->nclocks++].rate = words_real(w, .5, 2, "a rate between 0.5 and 2");
 }
 
-static bool kw_seed(struct reader *r)
+static void statement(struct words *w, struct scenario *s)
 {
-    double v;
-
-    if (!whole(r, 1e12, "a number", &v))
-        return false;
-    r->s->seed = (uint64_t)v;
-    return true;
+    if (words_take(w, "peers"))
+        s->peers = words_whole(w, 2, SC_PEERS_MAX, "2 to 2000 peers");
+    else if (words_take(w, "seed"))
+        s->seed = (uint64_t)words_real(w, 0, 1e12, "a number");
+    else if (words_take(w, "net"))
+        net(w, &s->net);
+    else if (words_take(w, "system"))
+        s->swim = words_either(w, "violin", "swim");
+    else if (words_take(w, "crypto"))
+        s->crypto = words_either(w, "stub", "real");
+    else if (words_take(w, "clock"))
+        kw_clock(w, s);
+    else if (words_take(w, "at"))
+        kw_at(w, s);
+    else if (words_take(w, "run"))
+        s->length = words_time(w);
+    else if (!words_take(w, "expect"))
+        words_fail(w, "peers, seed, net, system, crypto, clock, start, at, expect or run");
+    else if (words_check(w, s->nexpects < SC_EXPECTS, "64 expectations at most"))
+        expectation(w, &s->expect[s->nexpects++]);
 }
 
-static bool kw_net(struct reader *r)
+static void start_all_first(struct words *w, struct scenario *s)
 {
-    return net(r, &r->s->net);
+    struct sc_event e = {.verb = SC_START,
+                         .lasts = VI_NEVER,
+                         .within = 5 * VI_SEC,
+                         .set = all,
+                         .text = "start all within 5s"};
+
+    add(w, s, e);
+    memmove(&s->event[1], &s->event[0], (s->nevents - 1) * sizeof e);
+    s->event[0] = e;
 }
 
-static bool kw_system(struct reader *r)
-{
-    r->s->swim = r->w.at < r->w.n && !strcmp(r->w.word[r->w.at], "swim");
-    return words_take(&r->w, "swim") || words_take(&r->w, "violin") ||
-           words_fail(&r->w, "violin or swim");
-}
-
-static bool kw_crypto(struct reader *r)
-{
-    r->s->crypto = r->w.at < r->w.n && !strcmp(r->w.word[r->w.at], "real");
-    return words_take(&r->w, "real") || words_take(&r->w, "stub") ||
-           words_fail(&r->w, "real or stub");
-}
-
-static bool kw_clock(struct reader *r)
-{
-    struct scenario *s = r->s;
-
-    if (s->nclocks == SC_CLOCKS)
-        return words_fail(&r->w, "64 clocks at most");
-    if (!set(r, &s->clock[s->nclocks].set) ||
-        !whole(r, 2, "a rate between 0.5 and 2", &s->clock[s->nclocks].rate))
-        return false;
-    if (s->clock[s->nclocks].rate < 0.5) {
-        r->w.at--;
-        return words_fail(&r->w, "a rate between 0.5 and 2");
-    }
-    s->nclocks++;
-    return true;
-}
-
-static bool kw_run(struct reader *r)
-{
-    return duration(r, &r->s->length);
-}
-
-static const struct {
-    const char *name;
-    bool (*fn)(struct reader *r);
-} keywords[] = {
-    {"peers", kw_peers},   {"seed", kw_seed},   {"net", kw_net},     {"system", kw_system},
-    {"crypto", kw_crypto}, {"clock", kw_clock}, {"start", kw_start}, {"at", kw_at},
-    {"expect", kw_expect}, {"run", kw_run},
-};
-
-static bool statement(void *arg)
-{
-    struct reader *r = arg;
-
-    for (size_t k = 0; k < sizeof keywords / sizeof keywords[0]; k++) {
-        if (!words_take(&r->w, keywords[k].name))
-            continue;
-        if (!keywords[k].fn(r))
-            return false;
-        return r->w.at == r->w.n || words_fail(&r->w, "the end of the line");
-    }
-    return words_fail(&r->w, "peers, seed, net, system, crypto, clock, start, at, expect or run");
-}
-
-/* Once the number of peers is known. */
-static bool fit(struct reader *r, struct sc_set *s, unsigned at)
+static void fit(struct words *w, struct sc_set *s, unsigned peers)
 {
     for (unsigned k = 0; k < s->n; k++) {
         if (s->r[k].hi == SC_PEERS_MAX)
-            s->r[k].hi = r->s->peers - 1;
-        if (s->r[k].hi < r->s->peers)
-            continue;
-        r->w.line = at;
-        return words_fail(&r->w, "peers that there are (they count from 0)");
+            s->r[k].hi = peers - 1;
+        words_check(w, s->r[k].hi < peers, "peers that there are (they count from 0)");
     }
-    return true;
 }
 
-static bool finish(struct reader *r)
+/* Once the number of peers and the length are known. */
+static void finish(struct words *w, struct scenario *s)
 {
-    struct scenario *s = r->s;
-
-    r->w.n = r->w.at = 0;
-    if (!s->peers)
-        return words_fail(&r->w, "a line \"peers N\" somewhere");
-    if (!s->length)
-        return words_fail(&r->w, "a line \"run TIME\" somewhere");
-    if (!r->started) {
-        struct sc_event e = {.verb = SC_START,
-                             .lasts = VI_NEVER,
-                             .within = 5 * VI_SEC,
-                             .text = "start all within 5s"};
-
-        e.set.n = 1;
-        e.set.r[0].hi = SC_PEERS_MAX;
-        if (!add(r, &e))
-            return false;
-        memmove(&s->event[1], &s->event[0], (s->nevents - 1) * sizeof e);
-        s->event[0] = e;
+    for (struct sc_event *e = s->event; e < s->event + s->nevents; e++) {
+        w->line = e->line;
+        fit(w, &e->set, s->peers);
+        fit(w, &e->to, s->peers);
+        words_check(w, e->at < s->length, "an event before the end of the run");
     }
-    for (unsigned k = 0; k < s->nevents; k++) {
-        if (!fit(r, &s->event[k].set, s->event[k].line) ||
-            !fit(r, &s->event[k].to, s->event[k].line))
-            return false;
-        r->w.line = s->event[k].line;
-        if (s->event[k].at >= s->length)
-            return words_fail(&r->w, "an event before the end of the run");
-    }
+
+    w->line = 0;
     for (unsigned k = 0; k < s->nclocks; k++)
-        if (!fit(r, &s->clock[k].set, 0))
-            return false;
-    for (unsigned k = 0; k < s->nexpects; k++) {
-        if (!fit(r, &s->expect[k].set, s->expect[k].line))
-            return false;
-        r->w.line = s->expect[k].line;
-        if (s->expect[k].kind == SC_AGREED && s->expect[k].within != VI_NEVER &&
-            s->expect[k].within > s->length)
-            return words_fail(&r->w, "a time before the end of the run");
+        fit(w, &s->clock[k].set, s->peers);
+
+    for (struct sc_expect *e = s->expect; e < s->expect + s->nexpects; e++) {
+        w->line = e->line;
+        fit(w, &e->set, s->peers);
+        if (e->kind == SC_AGREED && e->within != VI_NEVER)
+            words_check(w, e->within <= s->length, "a time before the end of the run");
     }
-    return true;
 }
 
 bool scenario_parse(struct scenario *s, const char *text, size_t len, struct words_error *err)
 {
-    struct reader r = {.s = s, .w.err = err};
+    bool started = false; /* somebody is started by the file */
+    struct words w;
 
     memset(s, 0, sizeof *s);
-    *err = (struct words_error){0};
     s->seed = 1;
     s->net.delay_min = VI_MSEC;
     s->net.delay_max = 5 * VI_MSEC;
-    return words_each_line(&r.w, text, len, statement, &r) && finish(&r);
+
+    words_open(&w, text, len, err);
+    while (words_next_line(&w)) {
+        if (strcmp(words_peek(&w), "start") == 0) {
+            started = true;
+            add(&w, s, event(&w, s, 0));
+        } else {
+            statement(&w, s);
+        }
+    }
+
+    words_check(&w, s->peers, "a line \"peers N\" somewhere");
+    words_check(&w, s->length, "a line \"run TIME\" somewhere");
+    if (!started)
+        start_all_first(&w, s);
+    finish(&w, s);
+    return !w.failed;
 }

@@ -4,7 +4,6 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define CPUS       4
 #define LOOK_EVERY (100 * VI_MSEC)
@@ -56,18 +55,11 @@ static void make(struct pw_scenario *s, const struct scale_config *c)
     struct vi_rng r;
     unsigned n_envs = c->domains * c->hosts * c->guests;
 
-    memset(s, 0, sizeof *s);
+    pw_scenario_init(s, c->domains, n_envs);
     vi_rng_seed(&r, c->seed);
     snprintf(s->name, sizeof s->name, "scale");
     s->length = c->before + c->after + VI_HOUR;
-    s->period = c->period ? c->period : 5 * VI_SEC;
-    s->needed = 3;
-    s->range_low = .4;
-    s->range_high = .75;
-    s->floor_kb = 64 * PW_MIB;
-    s->link_kbps = 1e9 / 8 / 1024;
-    s->domain = zeroed(c->domains, sizeof *s->domain);
-    s->env = zeroed(n_envs, sizeof *s->env);
+    s->period = c->period ? c->period : s->period;
     for (unsigned d = 0; d < c->domains; d++) {
         s->domain[d] = (struct pw_domain){
             .hosts = c->hosts, .first = d * c->hosts, .cpus = CPUS, .kb = 16384 * PW_MIB};
@@ -269,7 +261,6 @@ bool scale_run(const struct scale_config *c, struct scale_result *out)
     ok = play(v, w, c, out);
     violin_free(v);
     pw_free(w);
-    free(s.domain);
-    free(s.env);
+    pw_scenario_free(&s);
     return ok;
 }
