@@ -17,6 +17,6 @@ $(FUZZERS): $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(wildcard tests/sim/engine/inv
 simobj = $(foreach n,$(1),$(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(filter %/$(n).c,$(SIMLIB))))
 $(BUILD)/fuzz/fuzz_scenario: $(call simobj,scenario words)
 $(BUILD)/fuzz/fuzz_adapt: $(call simobj,policy_scenario policy_world policy_cpu words tools)
-$(BUILD)/fuzz/fuzz_trace: $(call simobj,trace)
+$(BUILD)/fuzz/fuzz_trace: $(call simobj,trace tools)
 fuzz: need-analysis $(FUZZERS)
 	$(Q)$(PYTHON) tests/fuzz/run.py --results $(BUILD)/results --seconds $(SECONDS_EACH) $(FUZZERS)

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct trace t;
-    struct trace_error err;
+    struct words_error err;
 
     if (!trace_parse(&t, (const char *)data, size, &err)) {
         if (!err.text[0] || strlen(err.text) >= sizeof err.text)

@@ -11,7 +11,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "tests/sim/membership/soak.h"
@@ -25,18 +24,10 @@ struct job {
 struct options {
     uint64_t first;
     unsigned seeds; /* 0: as time allows */
-    double seconds;
+    vi_time length;
     unsigned jobs;
     bool verbose;
 };
-
-static double now(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 static void failed(uint64_t seed, const char *why)
 {
@@ -46,24 +37,15 @@ static void failed(uint64_t seed, const char *why)
     fflush(stdout);
 }
 
-static void work(const struct options *o, struct job *j, unsigned index, double end)
+static void work(const struct options *o, struct job *j, unsigned index, vi_time end)
 {
-    for (uint64_t k = index; o->seeds ? k < o->seeds : now() < end; k += o->jobs) {
-        struct soak_report r;
-        bool ok;
+    for (uint64_t k = index; o->seeds ? k < o->seeds : vi_clock_boottime() < end; k += o->jobs) {
+        char why[FAILURE_TEXT];
 
         j->seed = o->first + k;
-        ok = soak_one(j->seed, &r);
-        if (o->verbose)
-            printf("seed %" PRIu64 ": %u peers%s%s, %.1f s, %" PRIu64 " events, trace %016" PRIx64
-                   "%s\n",
-                   j->seed, r.peers, r.crypto ? ", Ed25519" : "",
-                   r.alone     ? ", a liar alone"
-                   : r.hostile ? ", a liar"
-                               : "",
-                   r.seconds, r.events, r.hash, ok ? "" : ", failed");
-        if (!ok) {
-            failed(j->seed, r.why);
+        soak_one(j->seed, o->verbose, why);
+        if (why[0]) {
+            failed(j->seed, why);
             j->failed++;
         }
         j->done++;
@@ -94,16 +76,16 @@ int command_soak(int argc, char **argv)
 {
     uint64_t done = 0, wrong = 0;
     pid_t pid[JOBS_MAX];
-    struct options o = {.first = 1, .seconds = 60, .jobs = 1};
+    struct options o = {.first = 1, .length = VI_MIN, .jobs = 1};
     const struct command_option options[] = {
         {"--verbose", .flag = &o.verbose},
-        {"--seconds", .real = &o.seconds},
+        {"--seconds", .seconds = &o.length},
         {"--seed", .seed = &o.first},
         {"--seeds", .whole = &o.seeds, .least = 1},
         {"--jobs", .whole = &o.jobs, .least = 1, .most = JOBS_MAX},
         {0}};
     struct job *job;
-    double began = now();
+    vi_time began = vi_clock_boottime();
 
     if (command_options(argc, argv, options, NULL, 0)) {
         fprintf(stderr, "usage: " COMMAND_SOAK_USAGE "\n");
@@ -119,7 +101,7 @@ int command_soak(int argc, char **argv)
     for (unsigned k = 0; k < o.jobs; k++) {
         pid[k] = fork();
         if (!pid[k]) {
-            work(&o, &job[k], k, began + o.seconds);
+            work(&o, &job[k], k, began + o.length);
             _exit(0);
         }
     }
@@ -131,7 +113,7 @@ int command_soak(int argc, char **argv)
         done += job[k].done;
     }
     printf("soak: %" PRIu64 " seeds from %" PRIu64 " on in %.0f s, %" PRIu64 " failed\n", done,
-           o.first, now() - began, wrong);
+           o.first, in_seconds(vi_clock_boottime() - began), wrong);
     munmap(job, JOBS_MAX * sizeof *job);
     return wrong ? 1 : 0;
 }

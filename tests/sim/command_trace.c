@@ -33,21 +33,19 @@ static bool read_options(int argc, char **argv, struct options *o)
            (!strcmp(o->kind, "mean") || !strcmp(o->kind, "pack")) && o->mean > 0.05 && o->mean < 1;
 }
 
-static bool read_trace(const struct options *o, struct trace *t)
+static bool read_trace(const char *file, struct trace *t)
 {
-    struct trace_error err;
+    struct words_error err;
     char *text;
     size_t len;
     bool ok;
 
-    if (!o->file)
-        return trace_generate(t, o->guests, o->seed);
-    text = command_read(o->file, TRACE_BYTES, &len);
+    text = command_read(file, TRACE_BYTES, &len);
     if (!text)
         return false;
     ok = trace_parse(t, text, len, &err);
     if (!ok)
-        fprintf(stderr, "%s:%u: %s\n", o->file, err.line, err.text);
+        fprintf(stderr, "%s:%u: %s\n", file, err.line, err.text);
     free(text);
     return ok;
 }
@@ -96,18 +94,22 @@ int command_trace(int argc, char **argv)
     c.seed = o.seed;
     c.pack = pack;
     c.bandwidth_kbps = pack ? CLOUDSIM_KBPS : 0;
-    ok = read_trace(&o, &t);
-    if (ok) {
-        ok = (pack ? tw_open_pack(&w, &t, o.hosts, o.memory) : tw_open_mean(&w, &t, o.mean)) &&
-             s->play(&w, &c);
-        if (ok) {
-            w.now = (vi_time)TRACE_STEPS * TRACE_STEP_S * VI_SEC;
-            tw_settle_all(&w);
-            show(&w, pack);
-        } else
-            fprintf(stderr, "violin-sim: no memory, or too few guests\n");
-        tw_close(&w);
+    if (o.file)
+        ok = read_trace(o.file, &t);
+    else
+        trace_generate(&t, o.guests, o.seed);
+    if (ok && !(pack ? tw_open_pack(&w, &t, o.hosts, o.memory) : tw_open_mean(&w, &t, o.mean))) {
+        fprintf(stderr, "violin-sim: there are too few guests, or too few hosts for them\n");
+        ok = false;
     }
+
+    if (ok) {
+        s->play(&w, &c);
+        w.now = (vi_time)TRACE_STEPS * TRACE_STEP_S * VI_SEC;
+        tw_settle_all(&w);
+        show(&w, pack);
+    }
+    tw_close(&w);
     trace_free(&t);
     return ok ? 0 : 2;
 }

@@ -17,11 +17,13 @@
 #include "overlay/session/mesh.h"
 #include "overlay/bulk/stream.h"
 #include "overlay/switch/switch.h"
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/store.h"
 #include "peer/daemon/events.h"
 #include "policy/handover/handover.h"
 #include "policy/policy.h"
+#include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/sim/host/member.h"
 
@@ -270,65 +272,47 @@ static void m_do(struct mesh *m, unsigned kind, unsigned to)
     (void)mesh_step(m, now, &ev);
 }
 
-static bool mesh_case(void)
+/* Two speak to each other: directly, or of three the last two through the first. */
+static bool meshes_speak(unsigned n, uint64_t seed)
 {
-    struct mesh *m[2];
+    struct mesh *m[MESHES] = {NULL};
     struct vi_rng rng;
-    unsigned came = 0;
-    bool done = false;
+    unsigned came = 0, a = n - 2, b = n - 1;
+    bool made = true;
     m_configure();
-    vi_rng_seed(&rng, 6);
+    vi_rng_seed(&rng, seed);
     now = 50 * VI_SEC;
-    for (unsigned i = 0; i < 2; i++)
-        m[i] = mesh_new(&mc[i], &rng, now);
-    if (!m[0] || !m[1])
-        done = failed_one();
-    for (unsigned turn = 0; m[0] && m[1] && !done && turn < 200; turn++) {
+    for (unsigned i = 0; i < n; i++)
+        made &= (m[i] = mesh_new(&mc[i], &rng, now)) != NULL;
+
+    for (unsigned turn = 0; made && came < 6 && turn < 200 * (n - 1); turn++) {
         now += VI_SEC / 2;
-        for (unsigned i = 0; i < 2; i++) {
+        for (unsigned i = 0; i < n; i++) {
             m_do(m[i], MESH_EV_TICK, 0);
-            if (i == 0)
-                m_do(m[i], MESH_EV_CONNECT, 1);
-            m_do(m[i], MESH_EV_SEND, i ^ 1);
+            if (i < a)
+                continue;
+            if (n == MESHES)
+                m_do(m[i], MESH_EV_CONNECT, 0);
+            if (n == MESHES || i == a)
+                m_do(m[i], MESH_EV_CONNECT, a + b - i);
+            m_do(m[i], MESH_EV_SEND, a + b - i);
         }
-        came += m_deliver(m, 2);
-        done = came >= 6;
+        came += m_deliver(m, n);
     }
-    mesh_free(m[0]);
-    mesh_free(m[1]);
-    return done;
+
+    for (unsigned i = 0; i < n; i++)
+        mesh_free(m[i]);
+    return made ? came >= 6 : failed_one();
 }
 
-/* Two speak through a third. */
+static bool mesh_case(void)
+{
+    return meshes_speak(2, 6);
+}
+
 static bool relay_case(void)
 {
-    struct mesh *m[MESHES];
-    struct vi_rng rng;
-    unsigned came = 0;
-    bool done = false;
-    m_configure();
-    vi_rng_seed(&rng, 9);
-    now = 50 * VI_SEC;
-    for (unsigned i = 0; i < MESHES; i++)
-        m[i] = mesh_new(&mc[i], &rng, now);
-    if (!m[0] || !m[1] || !m[2])
-        done = failed_one();
-    for (unsigned turn = 0; m[0] && m[1] && m[2] && !done && turn < 400; turn++) {
-        now += VI_SEC / 2;
-        for (unsigned i = 0; i < MESHES; i++) {
-            m_do(m[i], MESH_EV_TICK, 0);
-            if (!i)
-                continue;
-            m_do(m[i], MESH_EV_CONNECT, 0);
-            m_do(m[i], MESH_EV_CONNECT, 3 - i);
-            m_do(m[i], MESH_EV_SEND, 3 - i);
-        }
-        came += m_deliver(m, MESHES);
-        done = came >= 6;
-    }
-    for (unsigned i = 0; i < MESHES; i++)
-        mesh_free(m[i]);
-    return done;
+    return meshes_speak(MESHES, 9);
 }
 
 /* ---- a bulk stream of 300 kB ----------------------------------------------------------------- */
@@ -550,8 +534,6 @@ static bool makers_case(void)
 
 /* ---- */
 
-static unsigned passed, failed;
-
 static bool run(const char *name, bool (*work)(void), unsigned long at, unsigned long for_n)
 {
     bool ok;
@@ -561,13 +543,8 @@ static bool run(const char *name, bool (*work)(void), unsigned long at, unsigned
     armed = true;
     ok = work();
     armed = false;
-    if (ok)
-        passed++;
-    else {
-        failed++;
-        printf("CASE=%s N=%lu: not done, %lu from the %luth allocation on failed\n", name, at,
-               for_n, at);
-    }
+    tally(ok, "CASE=%s N=%lu: not done, %lu from the %luth allocation on failed", name, at, for_n,
+          at);
     return counted >= at; /* it struck */
 }
 
@@ -583,7 +560,7 @@ int main(void)
     if (sodium_init() < 0)
         return 1;
     fail_sqlite_too();
-    for (unsigned i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (unsigned i = 0; i < ARRAY_SIZE(cases); i++) {
         unsigned long at = 0;
         if (only && strcmp(only, cases[i].name) != 0)
             continue;
@@ -597,6 +574,5 @@ int main(void)
                 break;
         printf("  %-8s each of %lu allocations failed\n", cases[i].name, at - 1);
     }
-    printf("oom: %u passed, %u failed\n", passed, failed);
-    return failed > 0;
+    return tally_end("oom");
 }

@@ -4,6 +4,7 @@
 
 #include <sodium.h>
 
+#include "peer/base/array.h"
 #include "tests/sim/command.h"
 #include "tests/sim/membership/measure.h"
 
@@ -26,7 +27,6 @@ static int usage(FILE *out, int status)
 static int measure(int argc, char **argv)
 {
     struct measure_config mc = {.seed = 1, .anomalous = 8, .blocked_s = 8, .normal_s = .064};
-    static struct measured m;
     const struct measure_case *c = measure_cases;
     const struct command_option options[] = {{"--swim", .flag = &mc.swim},
                                              {"--seed", .seed = &mc.seed},
@@ -45,31 +45,25 @@ static int measure(int argc, char **argv)
     if (!argc || !c->name || command_options(argc - 1, argv + 1, options, NULL, 0))
         return usage(stderr, 2);
 
-    if (!measure_run(c, &mc, &m)) {
-        fprintf(stderr, "violin-sim: %s, seed %llu: it came to no end\n", c->name,
-                (unsigned long long)mc.seed);
-        return 1;
-    }
-    for (unsigned k = 0; k < m.n; k++)
-        printf("%s %.9g\n", m.f[k].name, m.f[k].value);
-    return 0;
+    if (measure_run(c, &mc))
+        return 0;
+    fprintf(stderr, "violin-sim: %s, seed %llu: it came to no end\n", c->name,
+            (unsigned long long)mc.seed);
+    return 1;
 }
 
 int main(int argc, char **argv)
 {
+    static const struct {
+        const char *name;
+        int (*run)(int argc, char **argv);
+    } commands[] = {{"measure", measure},     {"run", command_run},     {"soak", command_soak},
+                    {"adapt", command_adapt}, {"scale", command_scale}, {"trace", command_trace}};
+
     if (sodium_init() < 0)
         return 1;
-    if (argc >= 2 && !strcmp(argv[1], "measure"))
-        return measure(argc - 2, argv + 2);
-    if (argc >= 2 && !strcmp(argv[1], "run"))
-        return command_run(argc - 2, argv + 2);
-    if (argc >= 2 && !strcmp(argv[1], "soak"))
-        return command_soak(argc - 2, argv + 2);
-    if (argc >= 2 && !strcmp(argv[1], "adapt"))
-        return command_adapt(argc - 2, argv + 2);
-    if (argc >= 2 && !strcmp(argv[1], "scale"))
-        return command_scale(argc - 2, argv + 2);
-    if (argc >= 2 && !strcmp(argv[1], "trace"))
-        return command_trace(argc - 2, argv + 2);
+    for (size_t k = 0; argc >= 2 && k < ARRAY_SIZE(commands); k++)
+        if (!strcmp(argv[1], commands[k].name))
+            return commands[k].run(argc - 2, argv + 2);
     return usage(argc >= 2 && !strcmp(argv[1], "--help") ? stdout : stderr, argc >= 2 ? 0 : 2);
 }

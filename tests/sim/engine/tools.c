@@ -1,6 +1,7 @@
 /* Small things that all simulators need. See tools.h. */
 #include "tests/sim/engine/tools.h"
 
+#include <malloc.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -26,6 +27,25 @@ void *with_room(void *list, size_t n, size_t size)
     if (n & (n - 1))
         return list;
     return must_have(realloc(list, (n ? 2 * n : 1) * size));
+}
+
+double heap_bytes(void)
+{
+    struct mallinfo2 m = mallinfo2();
+
+    return (double)m.uordblks + (double)m.hblkhd;
+}
+
+static int by_value(const void *a, const void *b)
+{
+    double x = *(const double *)a, y = *(const double *)b;
+
+    return (x > y) - (x < y);
+}
+
+void sort_numbers(double *numbers, size_t n)
+{
+    qsort(numbers, n, sizeof *numbers, by_value);
 }
 
 unsigned setting(const char *name, unsigned otherwise)

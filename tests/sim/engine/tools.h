@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdio.h>
 
+#include "peer/base/clock.h"
+
 /* A run that has lacked memory proves nothing, so these end the program instead of failing. */
 void *must_have(void *memory);
 void *zeroed(size_t n, size_t size);
@@ -13,6 +15,17 @@ void *zeroed(size_t n, size_t size);
 void *with_room(void *list, size_t n, size_t size);
 /* Adds an element to a list of n, and returns its address. The list may move. */
 #define APPEND(list, n) ((list) = with_room(list, n, sizeof *(list)), &(list)[(n)++])
+
+/* The bytes that the program has allocated; 0 under a sanitizer. */
+double heap_bytes(void);
+
+static inline double in_seconds(vi_time t)
+{
+    return (double)t / 1e6;
+}
+
+/* Sorts them, the least first. */
+void sort_numbers(double *numbers, size_t n);
 
 /* Begins the function that the linker puts in the place of `name` (--wrap). The compiler checks
  * that both have the same type. The original is then called __real_name(). */

@@ -379,6 +379,15 @@ void world_start(struct world *w, unsigned at)
     world_touch(w, at);
 }
 
+void world_start_all(struct world *w, vi_time gap)
+{
+    for (unsigned n = 0; n < w->cfg.nodes; n++) {
+        world_resume(w, n);
+        world_start(w, n);
+        world_run_for(w, gap);
+    }
+}
+
 void world_crash(struct world *w, unsigned at)
 {
     struct node *n = &w->nodes[at];

@@ -70,6 +70,8 @@ void world_after(struct world *w, vi_time delay, void (*fn)(void *arg), const vo
                  size_t size);
 
 void world_start(struct world *w, unsigned n); /* also restarts */
+/* Lets all run, one after the other with a gap after each. */
+void world_start_all(struct world *w, vi_time gap);
 void world_crash(struct world *w, unsigned n); /* datagrams to it under way find nobody */
 /* A paused node neither ticks nor receives; datagrams wait in its socket (at most 4096). */
 void world_pause(struct world *w, unsigned n);
@@ -100,6 +102,11 @@ void world_run(struct world *w, vi_time until); /* up to and including; then now
 void world_run_for(struct world *w, vi_time duration);
 /* The same, but it stops as soon as `failure` has a text. */
 void world_run_unless(struct world *w, vi_time duration, const char *failure);
+
+/* Runs in steps until the condition holds, or for `most`. */
+#define WORLD_AWAIT(w, step, most, condition)                                                      \
+    for (vi_time end_ = world_now(w) + (most); !(condition) && world_now(w) < end_;)               \
+    world_run_for(w, step)
 
 uint64_t world_hash(const struct world *w); /* of all that was handled so far */
 /* Memory that the world itself holds: nodes, what is under way. */

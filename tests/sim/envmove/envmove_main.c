@@ -13,17 +13,17 @@
  * somewhere (but for a host's death with the only copy), nothing is open, no lease or grant is
  * left; and an operator's order to move what was left works where there is room.
  *
- * SEEDS=100, SEED=1 (the first); one seed alone, with what happens: SEEDS=1 SEED=n TRACE=1. */
+ * SEEDS=100, SEED=1 (the first); one seed alone, with what happens: SEED=n TRACE=1. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "tests/sim/engine/seeds.h"
 #include "tests/sim/envmove/world.h"
 
 static struct {
-    unsigned passed, failed, moved, splits, refused, taken_over, shifts, undecided,
-        struck[EW_FAULTS];
+    unsigned moved, splits, refused, taken_over, shifts, undecided, struck[EW_FAULTS];
 } sum;
 
 static void shortage(void)
@@ -92,84 +92,64 @@ static void hostile(void)
     }
 }
 
-static const char *open_ones(unsigned n)
+static void look_for_open_ones(unsigned n)
 {
-    static char text[160];
     const struct simhost *h = ew_host(n);
     struct handover_view hv;
     struct envmove_view v;
-    unsigned pos = 0;
-    if (!h->moves)
-        return "a peer is not back";
-    while (handover_next(h->handovers, &pos, &hv))
-        if (!hv.over && !hv.undecided) {
-            snprintf(text, sizeof text, "a handover of host %u is open: %s", n,
-                     handover_state_text(hv.state));
-            return text;
-        }
-    for (pos = 0; envmove_next(h->moves, &pos, &v);)
-        if (!v.over) {
-            snprintf(text, sizeof text, "host %u has part %d of a move open: %s", n, (int)v.part,
-                     envmove_phase_text(v.phase));
-            return text;
-        }
-    return NULL;
+    if (!h->moves) {
+        ew_bad("a peer is not back");
+        return;
+    }
+
+    for (unsigned pos = 0; handover_next(h->handovers, &pos, &hv);)
+        if (!hv.over && !hv.undecided)
+            ew_bad("a handover of host %u is open: %s", n, handover_state_text(hv.state));
+    for (unsigned pos = 0; envmove_next(h->moves, &pos, &v);)
+        if (!v.over)
+            ew_bad("host %u has part %d of a move open: %s", n, (int)v.part,
+                   envmove_phase_text(v.phase));
+    for (unsigned i = 0; i < h->records.n; i++)
+        if (h->records.all[i].kind == RECORD_MOVE)
+            ew_bad("a grant or a lease is left in a journal");
 }
 
-static const char *judge(void)
+static void judge(void)
 {
-    static char text[160];
-    for (unsigned n = 0; n < ew->n_hosts; n++) {
-        const char *bad = open_ones(n);
-        if (bad)
-            return bad;
-        for (unsigned i = 0; i < ew_host(n)->records.n; i++)
-            if (ew_host(n)->records.all[i].kind == RECORD_MOVE)
-                return "a grant or a lease is left in a journal";
-    }
+    for (unsigned n = 0; n < ew->n_hosts; n++)
+        look_for_open_ones(n);
     for (unsigned g = 0; g < ew->n_guests; g++) {
         unsigned runs = ew_running(g, NULL), copies = 0;
         for (unsigned n = 0; n < ew->n_hosts; n++)
             copies += simhost_state(ew_host(n), g) != COPY_ABSENT;
-        if (runs != 1 && !(runs == 0 && ew->guest[g].may_be_gone)) {
-            snprintf(text, sizeof text, "guest %u: %u copies run", g, runs);
-            return text;
-        }
-        if (copies != runs) {
-            snprintf(text, sizeof text, "guest %u: %u copies beside the one that runs", g,
-                     copies - runs);
-            return text;
-        }
+        if (runs != 1 && !(runs == 0 && ew->guest[g].may_be_gone))
+            ew_bad("guest %u: %u copies run", g, runs);
+        if (copies != runs)
+            ew_bad("guest %u: %u copies beside the one that runs", g, copies - runs);
     }
-    return NULL;
 }
 
 /* What is left in domain 0 of environment 0 is moved by an operator, now that all is well again. */
-static const char *resolve(unsigned domain)
+static void resolve(unsigned domain)
 {
-    if (!ew->roomy)
-        return NULL;
     memset(ew->site.fault, 0, sizeof ew->site.fault);
     if (ew_order(0, domain))
-        return "an order isn't taken";
+        ew_bad("an order isn't taken");
     site_run(&ew->site, 900 * VI_SEC);
-    if (ew->site.failure[0])
-        return ew->site.failure;
     for (unsigned g = 0; g < ew->n_guests; g++) {
         int where = -1;
         if (ew->guest[g].env == 0 && !ew->guest[g].pinned && ew_running(g, &where) == 1 &&
             ew->host[where].domain == ew->env[0].home)
-            return "a guest is still where it was, though there is room and nothing disturbs";
+            ew_bad("a guest is still where it was, though there is room and nothing disturbs");
     }
-    return judge();
+    judge();
 }
 
-static const char *play(uint64_t seed, bool trace)
+static void play(uint64_t seed)
 {
-    const char *bad;
     unsigned to;
     ew_begin(seed);
-    ew->trace = trace;
+    ew->trace = getenv("TRACE");
     to = 1 + vi_rng_below(&ew->rng, ew->n_domains - 1);
     site_run(&ew->site, 2 * VI_SEC);
     ew->forbidden = seed % 21 == 10;
@@ -186,20 +166,17 @@ static const char *play(uint64_t seed, bool trace)
     site_run(&ew->site, 1800 * VI_SEC);
     sum.undecided += ew_operator_decides();
     site_run(&ew->site, 1000 * VI_SEC);
-    bad = ew->site.failure[0] ? ew->site.failure : judge();
-    return bad ? bad : resolve(to);
+    judge();
+    if (ew->roomy && !ew->site.failure[0])
+        resolve(to);
 }
 
-static void one(uint64_t seed, bool trace)
+static uint64_t one(unsigned seed)
 {
-    const char *bad = play(seed, trace);
-    bool shown = bad && ++sum.failed <= 20;
-
-    sum.passed += !bad;
-    if (shown)
-        printf("SEED=%llu: %s\n", (unsigned long long)seed, bad);
+    play(seed);
+    tally(!ew->site.failure[0], "SEED=%u: %s", seed, ew->site.failure);
     for (const struct site_fault *f = ew->site.fault; f < ew->site.fault + SITE_FAULTS; f++) {
-        if (shown && f->what)
+        if (ew->site.failure[0] && f->what)
             printf("    %s at point %u of %u\n", ew_fault_names[f->what], f->at, ew->site.points);
         sum.struck[f->what] += f->at < ew->site.points;
     }
@@ -209,24 +186,20 @@ static void one(uint64_t seed, bool trace)
     sum.taken_over += ew->taken_over;
     sum.shifts += ew->shifts;
     site_close(&ew->site);
+    return 0;
 }
 
 int main(void)
 {
-    unsigned first = setting("SEED", 1), n = setting("SEEDS", 100);
-    bool trace = getenv("TRACE") != NULL;
-    for (unsigned i = 0; i < n; i++)
-        one(first + i, trace);
+    unsigned n = play_seeds(100, 0, one);
     printf("faults that struck:");
     for (unsigned f = 1; f < EW_FAULTS; f++)
         printf(" %s %u%s", ew_fault_names[f], sum.struck[f], f + 1 < EW_FAULTS ? "," : "\n");
     printf("moves: %u whole, %u split, %u refused, %u taken over, %u guests made room, %u "
            "undecided handovers\n",
            sum.moved, sum.splits, sum.refused, sum.taken_over, sum.shifts, sum.undecided);
-    if (n >= 100 && (!sum.moved || !sum.refused || !sum.taken_over || !sum.shifts)) {
-        printf("something never happened in %u seeds\n", n);
-        sum.failed++;
-    }
-    printf("envmove: %u passed, %u failed\n", sum.passed, sum.failed);
-    return sum.failed > 0;
+    if (n >= 100)
+        tally(sum.moved && sum.refused && sum.taken_over && sum.shifts,
+              "something never happened in %u seeds", n);
+    return tally_end("envmove");
 }

@@ -197,15 +197,7 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
 
 static bool arriving(void *arg, const struct vi_id *uuid)
 {
-    const struct simhost *h = arg;
-    struct handover_view v;
-    unsigned pos = 0;
-    while (handover_next(h->handovers, &pos, &v))
-        if (v.role == HANDOVER_DESTINATION && !v.over && v.state != HANDOVER_DEST_ABORTED &&
-            v.state != HANDOVER_DEST_LOST && v.state != HANDOVER_DEST_RUNNING &&
-            v.state != HANDOVER_DEST_ADMITTING && vi_id_equal(&v.guest->uuid, uuid))
-            return true;
-    return false;
+    return handover_brings(((struct simhost *)arg)->handovers, uuid);
 }
 
 static bool guest_here(void *arg, const struct vi_id *uuid, bool *busy)

@@ -42,6 +42,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+#include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/sim/handover/disks.h"
 #include "tests/sim/handover/world.h"
@@ -220,25 +222,21 @@ static const char *play(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault 
     return bad;
 }
 
-static unsigned passed, failed;
-
 static void run_case(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
 {
     unsigned points;
     const char *bad = play(a, fa, b, fb, &points);
-    passed += !bad;
-    if (bad && ++failed <= 20)
-        printf("%s%s%sCASE=\"%u %d %u %d\": %s (%s at point %u, %s at point %u); source %d, "
-               "destination "
-               "%d\n",
-               older ? "OLDER=1 " : "", for_destination ? "FOR_D=1 " : "",
-               hw_options.large   ? "LARGE=1 "
-               : hw_options.stale ? "STALE=1 "
-               : hw_options.back  ? "BACK=1 "
-               : hw_options.disk  ? "DISK=1 "
-                                  : "",
-               a, (int)fa, b, (int)fb, bad, hw_fault_names[fa], a, hw_fault_names[fb], b,
-               (int)hw_state(0), (int)hw_state(1));
+    tally(!bad,
+          "%s%s%sCASE=\"%u %d %u %d\": %s (%s at point %u, %s at point %u); source %d, destination "
+          "%d",
+          older ? "OLDER=1 " : "", for_destination ? "FOR_D=1 " : "",
+          hw_options.large   ? "LARGE=1 "
+          : hw_options.stale ? "STALE=1 "
+          : hw_options.back  ? "BACK=1 "
+          : hw_options.disk  ? "DISK=1 "
+                             : "",
+          a, (int)fa, b, (int)fb, bad ? bad : "", hw_fault_names[fa], a, hw_fault_names[fb], b,
+          (int)hw_state(0), (int)hw_state(1));
     site_close(&hw->site);
 }
 
@@ -274,16 +272,11 @@ static unsigned undisturbed(const char *name, unsigned seed)
 {
     unsigned points;
     const char *bad = play(seed, HW_NONE, 0, HW_NONE, &points);
-    if (bad || (!hw->h[0].moved && !hw_options.stuck)) {
-        printf("%s: an undisturbed handover fails: %s\n", name, bad ? bad : "it does not move");
-        failed++;
-    } else
-        passed++;
+    tally(!bad && (hw->h[0].moved || hw_options.stuck), "%s: an undisturbed handover fails: %s",
+          name, bad ? bad : "it does not move");
     site_close(&hw->site);
-    if (hw_options.back && !hw_options.stale && hwd->copied >= HWD_BLOCKS) {
-        printf("%s: more than what changed was copied\n", name);
-        failed++;
-    }
+    if (hw_options.back && !hw_options.stale)
+        tally(hwd->copied < HWD_BLOCKS, "%s: more than what changed was copied", name);
     return points;
 }
 
@@ -315,14 +308,15 @@ int main(void)
 {
     static const struct {
         const char *name;
-        bool disk, back, stale, pairs, stuck, large;
-    } parts[] = {{"plain", .pairs = true},
-                 {"disk", .disk = true, .pairs = true},
-                 {"back", .disk = true, .back = true, .pairs = true},
-                 {"stale", .disk = true, .back = true, .stale = true},
-                 {"stuck", .stuck = true},
-                 {"stuck", .disk = true, .stuck = true},
-                 {"large", .disk = true, .large = true}};
+        struct hw_options options;
+        bool pairs;
+    } parts[] = {{"plain", {0}, true},
+                 {"disk", {.disk = true}, true},
+                 {"back", {.disk = true, .back = true}, true},
+                 {"stale", {.disk = true, .back = true, .stale = true}, false},
+                 {"stuck", {.stuck = true}, false},
+                 {"stuck", {.disk = true, .stuck = true}, false},
+                 {"large", {.disk = true, .large = true}, false}};
     const char *one = getenv("CASE"), *pairs = getenv("PAIRS"), *only = getenv("ONLY");
     unsigned a, b;
     int fa, fb;
@@ -339,20 +333,14 @@ int main(void)
     if (one && sscanf(one, "%u %d %u %d", &a, &fa, &b, &fb) == 4 && fa >= 0 && fa < HW_FAULTS &&
         fb >= 0 && fb < HW_FAULTS) {
         run_case(a, (enum hw_fault)fa, b, (enum hw_fault)fb);
-        printf("handover: %u passed, %u failed\n", passed, failed);
-        return failed > 0;
+        return tally_end("handover");
     }
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        hw_options.disk = parts[i].disk;
-        hw_options.back = parts[i].back;
-        hw_options.stale = parts[i].stale;
-        hw_options.stuck = parts[i].stuck;
-        hw_options.large = parts[i].large;
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
+        hw_options = parts[i].options;
         if (!only || strcmp(only, parts[i].name) == 0)
-            all_cases(parts[i].name, (parts[i].pairs || (parts[i].large && getenv("ALL"))) &&
+            all_cases(parts[i].name, (parts[i].pairs || (hw_options.large && getenv("ALL"))) &&
                                          (!pairs || strcmp(pairs, "0") != 0) &&
-                                         (!parts[i].disk || !pairs || strcmp(pairs, "plain")));
+                                         (!hw_options.disk || !pairs || strcmp(pairs, "plain")));
     }
-    printf("handover: %u passed, %u failed\n", passed, failed);
-    return failed > 0;
+    return tally_end("handover");
 }

@@ -5,8 +5,8 @@
 #ifndef TESTS_SIM_HOSTILE_WORLD_H
 #define TESTS_SIM_HOSTILE_WORLD_H
 
-#include "policy/policy.h"
 #include "tests/sim/engine/tools.h"
+#include "tests/sim/host/balancer.h"
 
 #define HW_HOSTS  16
 #define HW_GUESTS 48
@@ -26,9 +26,9 @@ enum hw_way {            /* of a hostile guest, in memory and CPU alike */
 };
 
 struct hw_guest {
-    bool used, hostile;
-    unsigned env, host, from; /* from: where it was before its last move */
-    struct policy_guest in;   /* as the hypervisor has it */
+    bool hostile;
+    unsigned env, host;
+    struct policy_guest *in; /* as the hypervisor has it */
     enum hw_way memory, cpu;
     bool obeys; /* its balloon does */
     vi_time period, phase;
@@ -36,38 +36,22 @@ struct hw_guest {
     uint64_t used_kb, base_kb;  /* really; without its short peaks */
     uint64_t peak_kb;           /* of the last nine minutes at least */
     vi_time peak_at, next_peak;
-    vi_time moved_at, arrives; /* arrives: being moved to `to`; 0: not */
-    unsigned to;
+    vi_time moved_at;
     uint64_t epoch;
-    double wanted_s, fair_s,
-        got_s; /* CPU seconds of the current span: wanted, what is its due, got */
+    double fair_s, got_s; /* CPU seconds of the current span: what is its due, and what it got */
 };
 
 struct hw_host {
-    struct hw *w;
-    struct policy *p;
-    struct vi_id id;
     double delay_s; /* of what others state */
     vi_time next;
-    struct policy_load load; /* as it last said */
-    uint8_t summary[POLICY_SUMMARY];
-    size_t summary_len;
-    vi_time said_at;
-    struct {
-        unsigned host;
-        struct vi_id guest;
-        uint8_t question[POLICY_PROBE];
-        size_t len;
-    } probe[8];
-    unsigned n_probes;
 };
 
 struct hw {
-    struct policy_config cfg;
+    struct balancers all; /* first, so that its hooks find the world */
     struct vi_rng rng;
-    vi_time now, begun;
+    vi_time begun;
     uint64_t total_kb, dom0_kb;
-    unsigned cpus, n_hosts, n_guests;
+    unsigned cpus;
     struct policy_env env[HW_ENVS]; /* 0: the hostile one */
     struct hw_host host[HW_HOSTS];
     struct hw_guest guest[HW_GUESTS];
@@ -76,14 +60,14 @@ struct hw {
         vi_time at;
     } move[HW_MOVES],
         unheard[HW_MOVES]; /* unheard: who got a guest was not told what others had seen */
-    unsigned n_moves, n_unheard, most_in_hour, refused;
+    unsigned n_moves, n_unheard, most_in_hour;
     bool trace;
     char failure[FAILURE_TEXT];
 };
 
 /* A domain drawn from the seed. */
-void hw_open(struct hw *w, uint64_t seed);
-void hw_close(struct hw *w);
+struct hw *hw_new(uint64_t seed);
+void hw_free(struct hw *w);
 /* One second. What must never be is looked for all the while; see w->failure. */
 void hw_second(struct hw *w);
 

@@ -12,7 +12,7 @@
  *
  * YEARS=2 lets every seed go on for years.
  * SEEDS=10, SEED=1 (the first), DAYS=1. A failure prints its seed and all that had happened. One
- * seed, with the logs of all hosts: SEEDS=1 SEED=n TRACE=1. */
+ * seed, with the logs of all hosts: SEED=n TRACE=1. */
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +21,7 @@
 
 #include "peer/base/log.h"
 #include "tests/sim/engine/invariants.h"
+#include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/sim/machines/week.h"
 
@@ -42,6 +43,8 @@ int fdatasync(int fd)
     (void)fd;
     return 0;
 }
+
+static char dir[] = "/tmp/violin-weeks-XXXXXX";
 
 static double number(const char *name, double otherwise)
 {
@@ -124,37 +127,40 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
     return remove(path);
 }
 
-int main(void)
+static uint64_t play_seed(unsigned seed)
 {
-    struct week *w = calloc(1, sizeof *w);
-    unsigned seeds = setting("SEEDS", sample_of(10)), first = setting("SEED", 1), failed = 0;
+    struct week *w = zeroed(1, sizeof *w);
     vi_time span = (vi_time)(number("DAYS", 1) * (double)DAY);
-    char dir[] = "/tmp/violin-weeks-XXXXXX";
-    if (!w || !mkdtemp(dir))
-        return 1;
+    uint64_t hash;
+
     if (span > DAY) /* they take a quarter of the time */
         invariants_every = 31;
+    week_begin(w, seed, dir);
+    play(w, span);
+    if ((span > DAY && seed % YEARS_EVERY == 1) || getenv("YEARS"))
+        play_years(w, (vi_time)(number("YEARS", 2) * 365 * (double)DAY));
+
+    if (w->failed[0])
+        print_events(w);
+    tally(!w->failed[0], "SEED=%u: after %.3f h: %s", seed,
+          (double)world_now(w->all->w) / (double)VI_HOUR, w->failed);
+    hash = world_hash(w->all->w);
+    printf(
+        "seed %u: %u things happened, %u migrations, awake for %.1f h, twice %.0f s, hash %llx\n",
+        seed, w->events, w->migrated, (double)w->awake / (double)VI_HOUR,
+        in_seconds(w->longest_twice), (unsigned long long)hash);
+    week_end(w);
+    free(w);
+    return hash;
+}
+
+int main(void)
+{
+    if (!mkdtemp(dir))
+        return 1;
     setvbuf(stdout, NULL, _IOLBF, 0);
     vi_log_level(getenv("TRACE") ? "debug" : "error");
-    for (unsigned s = first; s < first + seeds; s++) {
-        week_begin(w, s, dir);
-        play(w, span);
-        if ((span > DAY && s % YEARS_EVERY == 1) || getenv("YEARS"))
-            play_years(w, (vi_time)(number("YEARS", 2) * 365 * (double)DAY));
-        if (w->failed[0]) {
-            print_events(w);
-            printf("SEED=%u: after %.3f h: %s\n", s, (double)world_now(w->all->w) / (double)VI_HOUR,
-                   w->failed);
-        }
-        printf("seed %u: %u things happened, %u migrations, awake for %.1f h, twice %.0f s, hash "
-               "%llx\n",
-               s, w->events, w->migrated, (double)w->awake / (double)VI_HOUR,
-               (double)w->longest_twice / 1e6, (unsigned long long)world_hash(w->all->w));
-        failed += w->failed[0] != 0;
-        week_end(w);
-    }
+    play_seeds(sample_of(10), 0, play_seed);
     (void)nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
-    free(w);
-    printf("weeks: %u passed, %u failed\n", seeds - failed, failed);
-    return failed ? 1 : 0;
+    return tally_end("weeks");
 }

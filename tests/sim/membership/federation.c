@@ -280,14 +280,8 @@ static bool is_agreed(struct federation *f)
 
 bool federation_settle(struct federation *f, vi_time most)
 {
-    vi_time end = world_now(f->w) + most;
-
-    while (!is_agreed(f)) {
-        if (world_now(f->w) >= end)
-            return false;
-        world_run_for(f->w, 250 * VI_MSEC);
-    }
-    return true;
+    WORLD_AWAIT(f->w, 250 * VI_MSEC, most, is_agreed(f));
+    return is_agreed(f);
 }
 
 bool federation_known(struct federation *f, unsigned who)

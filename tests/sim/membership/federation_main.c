@@ -7,21 +7,12 @@
  * Invariants: every domain's running members agree in the end and have one representative; the
  * representatives know exactly each other and have fresh summaries; a part that is cut off has a
  * representative of its own, one, while it is; the same seed makes the same run. */
-#include <stdio.h>
-#include <stdlib.h>
 
+#include "tests/sim/engine/seeds.h"
 #include "tests/sim/membership/federation.h"
 
 #define NODES_MAX 64
-
-static void start_all(struct federation *f, unsigned n)
-{
-    for (unsigned k = 0; k < n; k++) {
-        world_resume(federation_world(f), k);
-        world_start(federation_world(f), k);
-        world_run_for(federation_world(f), 100 * VI_MSEC);
-    }
-}
+#define START_GAP (100 * VI_MSEC)
 
 static void trouble(struct federation *f, unsigned n, struct vi_rng *r)
 {
@@ -46,7 +37,7 @@ static void trouble(struct federation *f, unsigned n, struct vi_rng *r)
             world_resume(w, k);
         break;
     }
-    world_run_for(federation_world(f), (vi_time)vi_rng_below(r, 8000) * VI_MSEC);
+    world_run_for(w, (vi_time)vi_rng_below(r, 8000) * VI_MSEC);
 }
 
 /* One domain of the others cut in two: each half that is large enough has one representative. */
@@ -59,7 +50,7 @@ static bool halves(struct federation *f, unsigned members, unsigned n)
     for (unsigned k = 0; k < members / 2; k++)
         side[k] = true;
     world_partition(w, side);
-    world_run_for(federation_world(f), 120 * VI_SEC);
+    world_run_for(w, 120 * VI_SEC);
     for (unsigned k = 0; k < members; k++)
         acting[side[k]] += federation_acts(f, k);
     CHECK(acting[0] == 1 && acting[1] == 1, "%u and %u represent the halves of a domain", acting[0],
@@ -71,66 +62,48 @@ static bool halves(struct federation *f, unsigned members, unsigned n)
     return true;
 }
 
-static bool one(uint64_t seed, uint64_t *hash)
+static bool holds(struct federation *f, unsigned members, unsigned n)
+{
+    struct world *w = federation_world(f);
+
+    world_start_all(w, START_GAP);
+    CHECK(federation_settle(f, 300 * VI_SEC), "they don't find each other");
+    if (!halves(f, members, n))
+        return false;
+    for (unsigned k = 0; k < 40; k++)
+        trouble(f, n, world_rng(w));
+
+    world_heal(w);
+    world_start_all(w, START_GAP);
+    CHECK(federation_settle(f, 400 * VI_SEC), "not healed after all was well again");
+    world_run_for(w, 60 * VI_SEC);
+    CHECK(federation_summaries(f, 60 * VI_SEC) >= .999, "only %.0f %% of the summaries are fresh",
+          100 * federation_summaries(f, 60 * VI_SEC));
+    return true;
+}
+
+static uint64_t play(unsigned seed)
 {
     struct federation_config c = {.seed = seed,
-                                  .domains = 2 + (unsigned)(seed % 5),
-                                  .members = 3 + (unsigned)(seed % 6),
+                                  .domains = 2 + seed % 5,
+                                  .members = 3 + seed % 6,
                                   .net = {.delay_min = VI_MSEC,
                                           .delay_max = 40 * VI_MSEC,
                                           .loss = .02,
                                           .duplicate = .02,
                                           .reorder = .02,
                                           .reorder_delay = 100 * VI_MSEC}};
-    unsigned n = c.domains * c.members;
     struct federation *f = federation_new(&c);
-    struct world *w;
-    bool ok;
+    uint64_t hash;
 
-    w = federation_world(f);
-    start_all(f, n);
-    ok = federation_settle(f, 300 * VI_SEC);
-    if (!ok)
-        printf("  they don't find each other\n");
-    ok = ok && halves(f, c.members, n);
-    for (unsigned k = 0; ok && k < 40; k++)
-        trouble(f, n, world_rng(w));
-    world_heal(w);
-    start_all(f, n);
-    if (ok && !federation_settle(f, 400 * VI_SEC)) {
-        printf("  not healed after all was well again\n");
-        ok = false;
-    }
-    world_run_for(federation_world(f), 60 * VI_SEC);
-    if (ok && federation_summaries(f, 60 * VI_SEC) < .999) {
-        printf("  only %.0f %% of the summaries are fresh\n",
-               100 * federation_summaries(f, 60 * VI_SEC));
-        ok = false;
-    }
-    *hash = world_hash(w);
+    tally(holds(f, c.members, c.domains * c.members), "SEED=%u has failed", seed);
+    hash = world_hash(federation_world(f));
     federation_free(f);
-    if (!ok)
-        printf("FAILED federation: SEED=%llu replays it\n", (unsigned long long)seed);
-    return ok;
+    return hash;
 }
 
 int main(void)
 {
-    uint64_t first = setting("SEED", 1), n = getenv("SEED") ? 1 : setting("SEEDS", 40);
-    unsigned passed = 0, failed = 0;
-    uint64_t hash, again;
-
-    for (uint64_t s = first; s < first + n; s++) {
-        bool ok = one(s, &hash);
-
-        if (ok && s == first && (!one(s, &again) || again != hash)) {
-            printf("FAILED: seed %llu ran differently the second time\n", (unsigned long long)s);
-            ok = false;
-        }
-        passed += ok;
-        failed += !ok;
-    }
-    printf("seeds %llu to %llu\n", (unsigned long long)first, (unsigned long long)(first + n - 1));
-    printf("federation: %u passed, %u failed\n", passed, failed);
-    return failed != 0;
+    play_seeds(40, 1, play);
+    return tally_end("federation");
 }

@@ -9,23 +9,27 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define SUMMARY 20  /* bytes of one that is published */
 #define TRACKED 512 /* nodes of which every belief of every other is remembered */
+
+/* It outlives its crashes. */
+struct peer {
+    struct peers *p;
+    unsigned n;
+    struct gossip *g;
+    uint64_t seen;    /* the greatest incarnation that has left it */
+    uint64_t version; /* that it has published last */
+    struct peers_traffic traffic;
+};
 
 struct peers {
     struct peers_config cfg;
     struct world *w;
     struct directory directory;
-    uint64_t *seen; /* of each node, the greatest incarnation that has left it */
+    struct peer *peer;
     struct gossip_pool *pool;
     uint64_t *believed; /* incarnation of b at a, in a's present life; NULL: too many */
     struct peers_tally tally;
-    struct peers_traffic *traffic;
-};
-
-struct peer {
-    struct peers *p;
-    unsigned n;
-    struct gossip *g;
 };
 
 /* ---- keys -------------------------------------------------------------------------------------
@@ -164,7 +168,7 @@ static void carry_out(struct peer *me)
         p->tally.most_rumours = gauges.rumours;
     while ((fx = gossip_effect(me->g))) {
         if (fx->kind == GOSSIP_FX_SEND) {
-            count(&p->traffic[me->n], world_now(p->w), fx);
+            count(&me->traffic, world_now(p->w), fx);
             world_send(p->w, me->n, peers_index(p, &fx->id), fx->data, fx->len);
         } else if (fx->kind == GOSSIP_FX_PERSIST)
             p->directory.of[me->n].incarnation = fx->number;
@@ -173,9 +177,9 @@ static void carry_out(struct peer *me)
         p->tally.records += fx->kind == GOSSIP_FX_RECORD;
         p->tally.gone += fx->kind == GOSSIP_FX_GONE;
     }
-    p->tally.back += gauges.incarnation < p->seen[me->n] ||
-                     gauges.incarnation > p->directory.of[me->n].incarnation;
-    p->seen[me->n] = gauges.incarnation;
+    p->tally.back +=
+        gauges.incarnation < me->seen || gauges.incarnation > p->directory.of[me->n].incarnation;
+    me->seen = gauges.incarnation;
 }
 
 static void step(struct peer *me, vi_time now, const struct gossip_event *ev)
@@ -197,7 +201,7 @@ static void *start(void *arg, unsigned n, vi_time now)
 {
     struct peers *p = arg;
     struct directory_entry *d = &p->directory.of[n];
-    struct peer *me = zeroed(1, sizeof *me);
+    struct peer *me = &p->peer[n];
     struct gossip_config c;
 
     me->p = p;
@@ -230,10 +234,7 @@ static void *start(void *arg, unsigned n, vi_time now)
 
 static void stop(void *node)
 {
-    struct peer *me = node;
-
-    gossip_free(me->g);
-    free(me);
+    gossip_free(((struct peer *)node)->g);
 }
 
 static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
@@ -273,8 +274,7 @@ struct peers *peers_new(const struct peers_config *cfg)
                               .arg = p};
 
     p->cfg = *cfg;
-    p->seen = zeroed(cfg->n, sizeof *p->seen);
-    p->traffic = zeroed(cfg->n, sizeof *p->traffic);
+    p->peer = zeroed(cfg->n, sizeof *p->peer);
     if (cfg->n <= TRACKED && !cfg->always_pool)
         p->believed = zeroed((size_t)cfg->n * cfg->n, sizeof *p->believed);
     else
@@ -291,8 +291,7 @@ void peers_free(struct peers *p)
     world_free(p->w);
     gossip_pool_free(p->pool);
     directory_close(&p->directory);
-    free(p->seen);
-    free(p->traffic);
+    free(p->peer);
     free(p->believed);
     free(p);
 }
@@ -331,9 +330,72 @@ int peers_event(struct peers *p, unsigned n, const struct gossip_event *ev)
     return err;
 }
 
+void peers_say_record(struct peers *p, unsigned n, uint8_t kind, const struct vi_id *key,
+                      uint64_t version, uint8_t *bytes, size_t len)
+{
+    struct gossip_event ev = {.kind = GOSSIP_EV_SET_RECORD,
+                              .record = {.kind = kind,
+                                         .key = *key,
+                                         .origin = *peers_id(p, n),
+                                         .version = version,
+                                         .bytes = bytes,
+                                         .len = len}};
+
+    peers_record(p, n, kind, key, version, bytes, len);
+    peers_event(p, n, &ev);
+}
+
+void peers_say_summary(struct peers *p, unsigned n, const uint8_t *bytes, size_t len)
+{
+    struct gossip_event ev = {.kind = GOSSIP_EV_SET_SUMMARY,
+                              .summary = {.bytes = bytes, .len = len}};
+
+    if (peers_core(p, n))
+        peers_event(p, n, &ev);
+}
+
+void peers_publish(struct peers *p, unsigned n, size_t len)
+{
+    uint8_t record[GOSSIP_RECORD_MAX] = {[100] = (uint8_t)n}, summary[SUMMARY] = {0};
+    uint64_t version = ++p->peer[n].version;
+
+    memcpy(summary, &version, sizeof version);
+    peers_say_record(p, n, (uint8_t)(1 + n % 3), peers_id(p, n), version, record, len);
+    peers_say_summary(p, n, summary, sizeof summary);
+}
+
+static bool has_newest_summary(struct peers *p, unsigned a, unsigned b, vi_time age)
+{
+    struct gossip_summary s;
+
+    return gossip_summary_get(peers_core(p, a), world_node_now(p->w, a), peers_id(p, b), &s) &&
+           s.len == SUMMARY && !memcmp(s.bytes, &p->peer[b].version, sizeof(uint64_t)) &&
+           s.age < age;
+}
+
+bool peers_published(struct peers *p, unsigned liar, vi_time age, char *failure)
+{
+    for (unsigned a = 0; a < p->cfg.n; a++)
+        for (unsigned b = 0; peers_core(p, a) && b < p->cfg.n; b++) {
+            bool up = peers_core(p, b);
+            struct gossip_record r;
+
+            if (b == liar)
+                continue;
+            if (up &&
+                (!gossip_record_get(peers_core(p, a), (uint8_t)(1 + b % 3), peers_id(p, b), &r) ||
+                 r.version != p->peer[b].version))
+                return failure && fail_once(failure, "%u has not the newest record of %u", a, b);
+            if (has_newest_summary(p, a, b, age) != up)
+                return failure && fail_once(failure, "%u %s the last summary of %u", a,
+                                            up ? "lacks" : "keeps", b);
+        }
+    return true;
+}
+
 void peers_lose_disk(struct peers *p, unsigned n)
 {
-    p->directory.of[n].incarnation = p->seen[n] = 0;
+    p->directory.of[n].incarnation = p->peer[n].seen = 0;
 }
 
 struct peers_tally *peers_tally(struct peers *p)
@@ -365,7 +427,7 @@ unsigned peers_thought_down(struct peers *p, unsigned n)
 
 struct peers_traffic *peers_traffic(struct peers *p, unsigned n)
 {
-    return &p->traffic[n];
+    return &p->peer[n].traffic;
 }
 
 bool peers_same(struct peers *p)
@@ -405,7 +467,7 @@ bool peers_agreed(struct peers *p)
 
 void peers_print(struct peers *p)
 {
-    printf("  at %.3f s, rows believe of columns:\n", (double)world_now(p->w) / 1e6);
+    printf("  at %.3f s, rows believe of columns:\n", in_seconds(world_now(p->w)));
     for (unsigned a = 0; a < p->cfg.n; a++) {
         struct gossip *g = peers_core(p, a);
         struct gossip_gauges gauges;

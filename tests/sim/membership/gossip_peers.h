@@ -37,6 +37,16 @@ void peers_sign(struct peers *p, unsigned n, const uint8_t *data, size_t len,
  * caller's. Other records are refused by all. */
 void peers_record(struct peers *p, unsigned n, uint8_t kind, const struct vi_id *key,
                   uint64_t version, uint8_t *bytes, size_t len);
+/* Makes such a record, and gives it to n's core. */
+void peers_say_record(struct peers *p, unsigned n, uint8_t kind, const struct vi_id *key,
+                      uint64_t version, uint8_t *bytes, size_t len);
+/* If n runs, it has a new summary. */
+void peers_say_summary(struct peers *p, unsigned n, const uint8_t *bytes, size_t len);
+/* n says the next version of its own record, of `len` bytes, and of its summary. */
+void peers_publish(struct peers *p, unsigned n, size_t len);
+/* Do all running nodes have what the running ones have published last, with summaries younger than
+ * `age`, and no summary of another? `liar` doesn't count. `failure` says why not, or is NULL. */
+bool peers_published(struct peers *p, unsigned liar, vi_time age, char *failure);
 /* Restarts lose the disk: the incarnation starts at 0 again. */
 void peers_lose_disk(struct peers *p, unsigned n);
 

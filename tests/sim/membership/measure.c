@@ -1,24 +1,18 @@
 /* The cases of the gossip benchmark. See measure.h. */
 #include "tests/sim/membership/measure.h"
 
-#include <malloc.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <time.h>
 
 #include "tests/sim/membership/federation.h"
 #include "tests/sim/membership/gossip_peers.h"
 
 static const struct world_net lan = {.delay_min = 200, .delay_max = 2 * VI_MSEC};
 
-void figure(struct measured *m, const char *name, double value)
+static void figure(const char *name, double value)
 {
-    if (m->n == FIGURES_MAX)
-        return;
-    snprintf(m->f[m->n].name, sizeof m->f[m->n].name, "%s", name);
-    m->f[m->n++].value = value;
+    printf("%s %.9g\n", name, value);
 }
 
 void measure_swim(struct gossip_config *c)
@@ -37,13 +31,20 @@ void measure_swim(struct gossip_config *c)
 /* ---- what all cases share ----------------------------------------------------------------------
  */
 
+/* What the healthy members have said of one. */
+struct verdicts {
+    bool faulty;
+    unsigned known_by; /* how often they have declared it dead, if it is faulty */
+    vi_time first, last;
+};
+
 struct run {
     const struct measure_config *c;
     struct peers *p;
     struct world *w;
     unsigned n;
     struct vi_rng *rng;
-    bool *faulty;
+    struct verdicts *of;
     vi_time from; /* events before don't count */
     /* one that is watched */
     unsigned subject;
@@ -53,13 +54,9 @@ struct run {
     uint64_t wrong, wrong_healthy;   /* removals of ones that aren't faulty: by anyone, by ones that
                                         aren't either */
     uint64_t faulty_down, faulty_up; /* of faulty ones, at healthy ones */
-    uint64_t subjects_hit;
-    bool *hit;
-    vi_time *first_of; /* first detection of each faulty one by a healthy one */
-    vi_time *last_of;
-    unsigned *known_by;
     unsigned *chosen;
-    double began, heap_before; /* by the machine, before the world was made */
+    vi_time began; /* by the machine, before the world was made */
+    double heap_before;
 };
 
 static const struct measure_config *tuning; /* of the run under way: tune() has no argument */
@@ -80,21 +77,17 @@ static void down(struct run *r, unsigned at, unsigned about, vi_time now)
         r->first = r->knowing++ ? r->first : now;
         r->last = now;
     }
-    if (!r->faulty[about]) {
+    if (!r->of[about].faulty) {
         r->wrong++;
-        r->wrong_healthy += !r->faulty[at];
-        if (!r->faulty[at] && !r->hit[about]) {
-            r->hit[about] = true;
-            r->subjects_hit++;
-        }
+        r->wrong_healthy += !r->of[at].faulty;
         return;
     }
-    if (r->faulty[at])
+    if (r->of[at].faulty)
         return;
     r->faulty_down++;
-    if (!r->known_by[about]++)
-        r->first_of[about] = now;
-    r->last_of[about] = now;
+    if (!r->of[about].known_by++)
+        r->of[about].first = now;
+    r->of[about].last = now;
 }
 
 static void notice(void *arg, unsigned at, unsigned about, const struct gossip_effect *fx)
@@ -106,8 +99,8 @@ static void notice(void *arg, unsigned at, unsigned about, const struct gossip_e
         return;
     if (fx->change == GOSSIP_DOWN)
         down(r, at, about, now);
-    else if (fx->change == GOSSIP_UP && fx->was == GOSSIP_DEAD && r->faulty[about] &&
-             !r->faulty[at])
+    else if (fx->change == GOSSIP_UP && fx->was == GOSSIP_DEAD && r->of[about].faulty &&
+             !r->of[at].faulty)
         r->faulty_up++;
 }
 
@@ -124,11 +117,7 @@ static void open_run(struct run *r, unsigned n)
     r->n = r->subject = n;
     tuning = r->c;
     r->p = peers_new(&pc);
-    r->faulty = zeroed(n, sizeof *r->faulty);
-    r->hit = zeroed(n, sizeof *r->hit);
-    r->first_of = zeroed(n, sizeof *r->first_of);
-    r->last_of = zeroed(n, sizeof *r->last_of);
-    r->known_by = zeroed(n, sizeof *r->known_by);
+    r->of = zeroed(n, sizeof *r->of);
     r->w = peers_world(r->p);
     r->rng = world_rng(r->w);
 }
@@ -137,28 +126,13 @@ static void close_run(struct run *r)
 {
     peers_free(r->p);
     free(r->chosen);
-    free(r->faulty);
-    free(r->hit);
-    free(r->first_of);
-    free(r->last_of);
-    free(r->known_by);
-}
-
-static void pass(struct run *r, vi_time t)
-{
-    world_run(r->w, world_now(r->w) + t);
+    free(r->of);
 }
 
 static bool until_same(struct run *r, vi_time most)
 {
-    vi_time end = world_now(r->w) + most;
-
-    while (!peers_same(r->p)) {
-        if (world_now(r->w) >= end)
-            return false;
-        pass(r, 100 * VI_MSEC);
-    }
-    return true;
+    WORLD_AWAIT(r->w, 100 * VI_MSEC, most, peers_same(r->p));
+    return peers_same(r->p);
 }
 
 static bool rumours(struct run *r)
@@ -176,22 +150,14 @@ static bool rumours(struct run *r)
 /* All started within five seconds, and known to one another. */
 static bool form(struct run *r)
 {
-    for (unsigned k = 0; k < r->n; k++) {
-        world_start(r->w, k);
-        pass(r, 5 * VI_SEC / r->n);
-    }
+    world_start_all(r->w, 5 * VI_SEC / r->n);
     if (!until_same(r, 600 * VI_SEC))
         return false;
     while (rumours(r)) /* of the beginning */
-        pass(r, VI_SEC);
-    pass(r, 10 * VI_SEC);
+        world_run_for(r->w, VI_SEC);
+    world_run_for(r->w, 10 * VI_SEC);
     r->from = world_now(r->w);
     return true;
-}
-
-static double seconds(vi_time t)
-{
-    return (double)t / 1e6;
 }
 
 static unsigned *choose(struct run *r, unsigned many)
@@ -201,9 +167,9 @@ static unsigned *choose(struct run *r, unsigned many)
     for (unsigned k = 0; k < many;) {
         unsigned one = vi_rng_below(r->rng, r->n);
 
-        if (r->faulty[one])
+        if (r->of[one].faulty)
             continue;
-        r->faulty[one] = true;
+        r->of[one].faulty = true;
         who[k++] = one;
     }
     return who;
@@ -213,7 +179,7 @@ static unsigned *choose(struct run *r, unsigned many)
 
 #define CRASHES 5
 
-static bool crash(struct run *r, struct measured *m)
+static bool crash(struct run *r)
 {
     bool ok = true;
 
@@ -222,17 +188,16 @@ static bool crash(struct run *r, struct measured *m)
 
         r->subject = 1 + vi_rng_below(r->rng, r->n - 1);
         r->knowing = 0;
-        pass(r, (vi_time)vi_rng_below(r->rng, 1000) * VI_MSEC);
+        world_run_for(r->w, (vi_time)vi_rng_below(r->rng, 1000) * VI_MSEC);
         at = world_now(r->w);
         world_crash(r->w, r->subject);
-        while (r->knowing < r->n - 1 && world_now(r->w) - at < 120 * VI_SEC)
-            pass(r, 50 * VI_MSEC);
+        WORLD_AWAIT(r->w, 50 * VI_MSEC, 120 * VI_SEC, r->knowing >= r->n - 1);
         ok = r->knowing == r->n - 1;
-        figure(m, "known_to_first_s", seconds(r->first - at));
-        figure(m, "known_to_all_s", seconds(r->last - at));
+        figure("known_to_first_s", in_seconds(r->first - at));
+        figure("known_to_all_s", in_seconds(r->last - at));
         world_start(r->w, r->subject);
         ok = ok && until_same(r, 120 * VI_SEC);
-        pass(r, 5 * VI_SEC);
+        world_run_for(r->w, 5 * VI_SEC);
     }
     return ok;
 }
@@ -245,7 +210,7 @@ static void block(struct run *r, const unsigned *who, unsigned n, bool on)
         world_block(r->w, who[k], on);
 }
 
-static bool interval(struct run *r, struct measured *m)
+static bool interval(struct run *r)
 {
     unsigned *who = choose(r, r->c->anomalous);
     vi_time end;
@@ -253,38 +218,38 @@ static bool interval(struct run *r, struct measured *m)
     end = world_now(r->w) + (vi_time)((r->c->duration_s > 0 ? r->c->duration_s : 120) * 1e6);
     while (world_now(r->w) < end) {
         block(r, who, r->c->anomalous, true);
-        pass(r, (vi_time)(r->c->blocked_s * 1e6));
+        world_run_for(r->w, (vi_time)(r->c->blocked_s * 1e6));
         block(r, who, r->c->anomalous, false);
-        pass(r, (vi_time)(r->c->normal_s * 1e6));
+        world_run_for(r->w, (vi_time)(r->c->normal_s * 1e6));
     }
-    pass(r, 15 * VI_SEC);
-    figure(m, "false_positive", (double)r->wrong);
-    figure(m, "false_positive_healthy", (double)r->wrong_healthy);
+    world_run_for(r->w, 15 * VI_SEC);
+    figure("false_positive", (double)r->wrong);
+    figure("false_positive_healthy", (double)r->wrong_healthy);
     return true;
 }
 
 /* Blocked for good, as far as the others can see: how soon is it known? */
-static bool threshold(struct run *r, struct measured *m)
+static bool threshold(struct run *r)
 {
     unsigned *who = choose(r, r->c->anomalous);
     vi_time at;
 
     at = world_now(r->w);
     block(r, who, r->c->anomalous, true);
-    pass(r, (vi_time)((r->c->blocked_s > 0 ? r->c->blocked_s : 60) * 1e6));
+    world_run_for(r->w, (vi_time)((r->c->blocked_s > 0 ? r->c->blocked_s : 60) * 1e6));
     for (unsigned k = 0; k < r->c->anomalous; k++) {
-        if (r->known_by[who[k]])
-            figure(m, "first_detection_s", seconds(r->first_of[who[k]] - at));
-        if (r->known_by[who[k]] >= r->n - r->c->anomalous)
-            figure(m, "known_to_healthy_s", seconds(r->last_of[who[k]] - at));
+        if (r->of[who[k]].known_by)
+            figure("first_detection_s", in_seconds(r->of[who[k]].first - at));
+        if (r->of[who[k]].known_by >= r->n - r->c->anomalous)
+            figure("known_to_healthy_s", in_seconds(r->of[who[k]].last - at));
     }
-    figure(m, "false_positive", (double)r->wrong);
+    figure("false_positive", (double)r->wrong);
     return true;
 }
 
 /* ---- Rapid's: one in a hundred members with a bad network ------------------------------------ */
 
-static bool unstable(struct run *r, struct measured *m, bool flip)
+static bool unstable(struct run *r, bool flip)
 {
     unsigned many = r->n / 100, down_now = 0;
     unsigned *who = choose(r, many);
@@ -298,33 +263,33 @@ static bool unstable(struct run *r, struct measured *m, bool flip)
             else
                 world_node_loss(r->w, who[k], .8, .8);
         }
-        pass(r, 20 * VI_SEC);
+        world_run_for(r->w, 20 * VI_SEC);
     }
     for (unsigned k = 0; k < many; k++)
         down_now += peers_thought_down(r->p, who[k]) > (r->n - many) / 2;
-    figure(m, "healthy_removed", (double)r->wrong_healthy);
-    figure(m, "healthy_removed_by_faulty", (double)(r->wrong - r->wrong_healthy));
-    figure(m, "oscillations_per_faulty_10min",
-           (double)r->faulty_up / (r->n - many) / many * 600 / seconds(length));
-    figure(m, "removals_per_faulty_10min",
-           (double)r->faulty_down / (r->n - many) / many * 600 / seconds(length));
-    figure(m, "faulty_removed_at_the_end_pct", 100.0 * down_now / many);
+    figure("healthy_removed", (double)r->wrong_healthy);
+    figure("healthy_removed_by_faulty", (double)(r->wrong - r->wrong_healthy));
+    figure("oscillations_per_faulty_10min",
+           (double)r->faulty_up / (r->n - many) / many * 600 / in_seconds(length));
+    figure("removals_per_faulty_10min",
+           (double)r->faulty_down / (r->n - many) / many * 600 / in_seconds(length));
+    figure("faulty_removed_at_the_end_pct", 100.0 * down_now / many);
     for (unsigned k = 0; k < many; k++)
         world_node_loss(r->w, who[k], 0, 0);
     begin = world_now(r->w);
-    figure(m, "healed_after_s",
-           until_same(r, 600 * VI_SEC) ? seconds(world_now(r->w) - begin) : -1);
+    figure("healed_after_s",
+           until_same(r, 600 * VI_SEC) ? in_seconds(world_now(r->w) - begin) : -1);
     return true;
 }
 
-static bool loss80(struct run *r, struct measured *m)
+static bool loss80(struct run *r)
 {
-    return unstable(r, m, false);
+    return unstable(r, false);
 }
 
-static bool flipflop(struct run *r, struct measured *m)
+static bool flipflop(struct run *r)
 {
-    return unstable(r, m, true);
+    return unstable(r, true);
 }
 
 /* ---- traffic --------------------------------------------------------------------------------- */
@@ -341,49 +306,39 @@ static void summaries(struct run *r, vi_time length)
 {
     vi_time end = world_now(r->w) + length, step = SUMMARY_EVERY / r->n;
     uint8_t bytes[40] = {0};
-    struct gossip_event ev = {.kind = GOSSIP_EV_SET_SUMMARY,
-                              .summary = {.bytes = bytes, .len = sizeof bytes}};
 
     for (unsigned k = 0; world_now(r->w) < end; k = (k + 1) % r->n) {
-        if (peers_core(r->p, k))
-            peers_event(r->p, k, &ev);
-        pass(r, step ? step : 1);
+        peers_say_summary(r->p, k, bytes, sizeof bytes);
+        world_run_for(r->w, step ? step : 1);
     }
 }
 
-static int by_value(const void *a, const void *b)
-{
-    double x = *(const double *)a, y = *(const double *)b;
-
-    return (x > y) - (x < y);
-}
-
-static void staleness(struct run *r, struct measured *m)
+static void staleness(struct run *r)
 {
     size_t cap = (size_t)r->n * r->n, have = 0;
-    double *age = malloc(cap * sizeof *age), sum = 0;
+    double *age = zeroed(cap, sizeof *age), sum = 0;
 
-    for (unsigned k = 0; age && k < r->n; k++) {
+    for (unsigned k = 0; k < r->n; k++) {
         struct gossip_summary s;
         size_t pos = 0;
 
         while (peers_core(r->p, k) && have < cap &&
                gossip_summary_next(peers_core(r->p, k), world_now(r->w), &pos, &s)) {
-            age[have] = seconds(s.age);
+            age[have] = in_seconds(s.age);
             sum += age[have++];
         }
     }
-    if (age && have) {
-        qsort(age, have, sizeof *age, by_value);
-        figure(m, "summary_age_mean_s", sum / (double)have);
-        figure(m, "summary_age_p50_s", age[have / 2]);
-        figure(m, "summary_age_p99_s", age[have * 99 / 100]);
-        figure(m, "summaries_known_pct", 100.0 * (double)have / (double)cap);
+    if (have) {
+        sort_numbers(age, have);
+        figure("summary_age_mean_s", sum / (double)have);
+        figure("summary_age_p50_s", age[have / 2]);
+        figure("summary_age_p99_s", age[have * 99 / 100]);
+        figure("summaries_known_pct", 100.0 * (double)have / (double)cap);
     }
     free(age);
 }
 
-static bool traffic(struct run *r, struct measured *m)
+static bool traffic(struct run *r)
 {
     unsigned *who = choose(r, r->n / 100);
     vi_time begin;
@@ -391,13 +346,13 @@ static bool traffic(struct run *r, struct measured *m)
 
     traffic_reset(r);
     begin = world_now(r->w);
-    pass(r, 30 * VI_SEC);
+    world_run_for(r->w, 30 * VI_SEC);
     for (unsigned k = 0; k < r->n; k++)
         idle += (double)peers_traffic(r->p, k)->membership;
-    figure(m, "idle_tx_bytes_per_s_mean", idle / r->n / 30);
+    figure("idle_tx_bytes_per_s_mean", idle / r->n / 30);
     for (unsigned k = 0; k < r->n / 100; k++)
         world_crash(r->w, who[k]);
-    pass(r, 60 * VI_SEC);
+    world_run_for(r->w, 60 * VI_SEC);
     for (unsigned k = 0; k < r->n; k++) {
         const struct peers_traffic *t = peers_traffic(r->p, k);
 
@@ -411,11 +366,11 @@ static bool traffic(struct run *r, struct measured *m)
 
         snprintf(name, sizeof name, "tx_bytes_per_s_type_%u", j);
         if (type[j] > 0)
-            figure(m, name, type[j] / r->n / seconds(world_now(r->w) - begin));
+            figure(name, type[j] / r->n / in_seconds(world_now(r->w) - begin));
     }
-    figure(m, "membership_tx_bytes_per_s_mean",
-           membership / r->n / seconds(world_now(r->w) - begin));
-    figure(m, "membership_tx_bytes_per_s_max", most);
+    figure("membership_tx_bytes_per_s_mean",
+           membership / r->n / in_seconds(world_now(r->w) - begin));
+    figure("membership_tx_bytes_per_s_max", most);
     for (unsigned k = 0; k < r->n / 100; k++)
         world_start(r->w, who[k]);
     summaries(r, 30 * VI_SEC);
@@ -424,34 +379,34 @@ static bool traffic(struct run *r, struct measured *m)
     summaries(r, 60 * VI_SEC);
     for (unsigned k = 0; k < r->n; k++)
         store += (double)peers_traffic(r->p, k)->store;
-    figure(m, "summaries_tx_bytes_per_s_mean", store / r->n / seconds(world_now(r->w) - begin));
-    staleness(r, m);
+    figure("summaries_tx_bytes_per_s_mean", store / r->n / in_seconds(world_now(r->w) - begin));
+    staleness(r);
     return true;
 }
 
 /* ---- joining, spreading, size ---------------------------------------------------------------- */
 
-static bool join(struct run *r, struct measured *m)
+static bool join(struct run *r)
 {
     bool ok;
     vi_time begin;
 
     world_start(r->w, 0);
-    pass(r, VI_SEC);
+    world_run_for(r->w, VI_SEC);
     begin = world_now(r->w);
     for (unsigned k = 1; k < r->n; k++)
         world_start(r->w, k);
     ok = until_same(r, 600 * VI_SEC);
-    figure(m, "join_s", seconds(world_now(r->w) - begin));
+    figure("join_s", in_seconds(world_now(r->w) - begin));
     return ok;
 }
 
-static bool update(struct run *r, struct measured *m)
+static bool update(struct run *r)
 {
     bool ok = true;
 
     world_net(r->w)->loss = .25;
-    pass(r, 20 * VI_SEC);
+    world_run_for(r->w, 20 * VI_SEC);
     for (unsigned k = 0; ok && k < 5; k++) {
         uint8_t meta[4] = {(uint8_t)k, 1, 2, 3};
         struct gossip_event ev = {.kind = GOSSIP_EV_SET_SELF,
@@ -463,7 +418,7 @@ static bool update(struct run *r, struct measured *m)
         gossip_config_domain(&d);
         peers_event(r->p, who, &ev);
         while (all < r->n && world_now(r->w) - begin < 120 * VI_SEC) {
-            pass(r, 50 * VI_MSEC);
+            world_run_for(r->w, 50 * VI_MSEC);
             all = 0;
             for (unsigned j = 0; j < r->n; j++) {
                 struct gossip_member x;
@@ -472,55 +427,47 @@ static bool update(struct run *r, struct measured *m)
                        x.meta_len == 4 && x.meta[0] == k;
             }
         }
-        figure(m, "update_everywhere_s", seconds(world_now(r->w) - begin));
-        figure(m, "update_everywhere_syncs",
-               ceil(seconds(world_now(r->w) - begin) / seconds(d.sync_interval)));
+        figure("update_everywhere_s", in_seconds(world_now(r->w) - begin));
+        figure("update_everywhere_syncs",
+               ceil(in_seconds(world_now(r->w) - begin) / in_seconds(d.sync_interval)));
         ok = all == r->n;
-        pass(r, 5 * VI_SEC);
+        world_run_for(r->w, 5 * VI_SEC);
     }
     return ok;
 }
 
-static double wall(void)
+static void converged(const struct run *r, const struct world *w, vi_time since)
 {
-    struct timespec t;
+    double wall_s = in_seconds(vi_clock_boottime() - r->began);
 
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+    figure("converged_after_s", in_seconds(world_now(w) - since));
+    figure("wall_s", wall_s);
+    figure("events_per_s", (double)world_events(w) / wall_s);
 }
 
-static double heap_bytes(void)
+static void memory(const struct run *r, const struct world *w, double pairs)
 {
-    struct mallinfo2 i = mallinfo2();
-
-    return (double)i.uordblks + (double)i.hblkhd;
+    figure("bytes_per_observer_and_member",
+           (heap_bytes() - r->heap_before - (double)world_bytes(w)) / pairs);
 }
 
 /* Very many in one process: does it come to an end, how soon, how large. */
-static bool flat(struct run *r, struct measured *m)
+static bool flat(struct run *r)
 {
-    double pairs = (double)r->n * r->n;
+    vi_time t = world_now(r->w);
     bool ok;
-    vi_time t;
 
-    t = world_now(r->w);
-    for (unsigned k = 0; k < r->n; k++) {
-        world_start(r->w, k);
-        pass(r, 20 * VI_SEC / r->n);
-    }
+    world_start_all(r->w, 20 * VI_SEC / r->n);
     ok = until_same(r, 1200 * VI_SEC);
-    figure(m, "converged_after_s", seconds(world_now(r->w) - t));
-    figure(m, "wall_s", wall() - r->began);
-    figure(m, "events_per_s", (double)world_events(r->w) / (wall() - r->began));
-    pass(r, 5 * VI_SEC);
-    figure(m, "bytes_per_observer_and_member",
-           (heap_bytes() - r->heap_before - (double)world_bytes(r->w)) / pairs);
+    converged(r, r->w, t);
+    world_run_for(r->w, 5 * VI_SEC);
+    memory(r, r->w, (double)r->n * r->n);
     return ok;
 }
 
 /* The representative of a domain crashes: until another represents it, and until all others know
  * that one. */
-static bool replaced(struct federation *f, unsigned domain, struct measured *m)
+static bool replaced(struct federation *f, unsigned domain)
 {
     struct world *w = federation_world(f);
     vi_time at = world_now(w);
@@ -529,17 +476,15 @@ static bool replaced(struct federation *f, unsigned domain, struct measured *m)
     if (federation_acting(f, domain, &old) != 1)
         return false;
     world_crash(w, old);
-    while (!federation_acting(f, domain, &now) && world_now(w) - at < 60 * VI_SEC)
-        world_run(w, world_now(w) + 50 * VI_MSEC);
-    figure(m, "representative_after_crash_s", seconds(world_now(w) - at));
-    while (!(federation_acting(f, domain, &now) == 1 && federation_known(f, now)) &&
-           world_now(w) - at < 120 * VI_SEC)
-        world_run(w, world_now(w) + 50 * VI_MSEC);
-    figure(m, "representative_known_after_crash_s", seconds(world_now(w) - at));
+    WORLD_AWAIT(w, 50 * VI_MSEC, 60 * VI_SEC, federation_acting(f, domain, &now));
+    figure("representative_after_crash_s", in_seconds(world_now(w) - at));
+    WORLD_AWAIT(w, 50 * VI_MSEC, at + 120 * VI_SEC - world_now(w),
+                federation_acting(f, domain, &now) == 1 && federation_known(f, now));
+    figure("representative_known_after_crash_s", in_seconds(world_now(w) - at));
     return true;
 }
 
-static bool federated(struct run *r, struct measured *m)
+static bool federated(struct run *r)
 {
     struct federation_config fc = {.seed = r->c->seed,
                                    .domains = r->c->domains ? r->c->domains : 100,
@@ -557,17 +502,13 @@ static bool federated(struct run *r, struct measured *m)
         world_run(w, t + 20 * VI_SEC * (vi_time)(k + 1) / n);
     }
     ok = federation_settle(f, 300 * VI_SEC);
-    figure(m, "converged_after_s", seconds(world_now(w) - t));
-    figure(m, "wall_s", wall() - r->began);
-    figure(m, "events_per_s", (double)world_events(w) / (wall() - r->began));
-    figure(m, "bytes_per_observer_and_member",
-           (heap_bytes() - r->heap_before - (double)world_bytes(w)) /
-               ((double)n * fc.members + (double)fc.domains * fc.domains));
-    world_run(w, world_now(w) + 40 * VI_SEC);
-    figure(m, "summaries_fresh_pct", 100 * federation_summaries(f, 60 * VI_SEC));
+    converged(r, w, t);
+    memory(r, w, (double)n * fc.members + (double)fc.domains * fc.domains);
+    world_run_for(w, 40 * VI_SEC);
+    figure("summaries_fresh_pct", 100 * federation_summaries(f, 60 * VI_SEC));
     for (unsigned k = 0; ok && k < 5; k++) {
-        ok = replaced(f, (k * 17 + 3) % fc.domains, m);
-        world_run(w, world_now(w) + 10 * VI_SEC);
+        ok = replaced(f, (k * 17 + 3) % fc.domains);
+        world_run_for(w, 10 * VI_SEC);
     }
     ok = ok && federation_settle(f, 300 * VI_SEC);
     federation_free(f);
@@ -595,15 +536,15 @@ const struct measure_case measure_cases[] = {
     {0},
 };
 
-bool measure_run(const struct measure_case *which, const struct measure_config *c,
-                 struct measured *m)
+bool measure_run(const struct measure_case *which, const struct measure_config *c)
 {
-    struct run r = {.c = c, .from = VI_NEVER, .began = wall(), .heap_before = heap_bytes()};
+    struct run r = {
+        .c = c, .from = VI_NEVER, .began = vi_clock_boottime(), .heap_before = heap_bytes()};
     bool ok;
 
     if (which->members)
         open_run(&r, c->n ? c->n : which->members);
-    ok = (!which->formed || form(&r)) && which->play(&r, m);
+    ok = (!which->formed || form(&r)) && which->play(&r);
     close_run(&r);
     return ok;
 }

@@ -8,18 +8,6 @@
 
 #include "gossip/gossip.h"
 
-#define FIGURES_MAX 256
-
-struct figure {
-    char name[48];
-    double value;
-};
-
-struct measured {
-    struct figure f[FIGURES_MAX];
-    unsigned n;
-};
-
 struct measure_config {
     uint64_t seed;
     unsigned n;         /* members; 0: as the case has it */
@@ -32,20 +20,17 @@ struct measure_config {
     unsigned domains;   /* federation: so many; 0: 100 */
 };
 
-void figure(struct measured *m, const char *name, double value);
-
 struct run;
 struct measure_case {
     const char *name, *what;
-    bool (*play)(struct run *r, struct measured *m);
+    bool (*play)(struct run *r);
     unsigned members; /* unless the config says how many; 0: it makes its own world */
     bool formed;      /* they know each other before it is played */
 };
 /* The last one has a NULL name. */
 extern const struct measure_case measure_cases[];
-/* False: it came to no end. */
-bool measure_run(const struct measure_case *which, const struct measure_config *c,
-                 struct measured *m);
+/* Prints the figures. False: it came to no end. */
+bool measure_run(const struct measure_case *which, const struct measure_config *c);
 
 /* SWIM with suspicion and incarnations, as memberlist without Lifeguard: no local health, one fixed
  * suspicion, no guards, others' verdicts believed. */

@@ -1,50 +1,33 @@
 /* Random mixed faults, and invariants. See soak.h. */
 #include "tests/sim/membership/soak.h"
 
-#include <malloc.h>
-#include <stdarg.h>
+#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "tests/sim/membership/soak_hostile.h"
 
 #define PER_ORIGIN 2048 /* records that gossip_config_domain() accepts from one peer */
 #define PAYLOAD    120
+#define PEERS_MAX  200
+#define LOOK_EVERY (500 * VI_MSEC)
 
 struct soak {
-    struct soak_report *out;
+    char *failure;
     struct peers *p;
     struct world *w;
     struct vi_rng rng; /* the plan's, apart from what the network throws */
     unsigned n;
-    bool *left;        /* said good-bye, its process still there */
-    uint64_t *version; /* of each one's record and summary */
+    bool crypto;
+    bool alone;           /* the liar is the only fault */
+    bool left[PEERS_MAX]; /* said good-bye, its process still there */
     struct hostile hostile;
     unsigned liar; /* n: nobody */
     bool lying;
     uint64_t evicted; /* others than the liar declared dead, where nobody else does wrong */
     unsigned evicted_one;
     double before; /* memory in use before the world was made */
+    double memory; /* bytes a peer, at most */
 };
-
-static bool broken(struct soak *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static bool broken(struct soak *s, const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    vsnprintf(s->out->why, sizeof s->out->why, fmt, ap);
-    va_end(ap);
-    return false;
-}
-
-static double in_use(void)
-{
-    struct mallinfo2 m = mallinfo2();
-
-    return (double)m.uordblks + (double)m.hblkhd;
-}
 
 static double chance(struct soak *s)
 {
@@ -78,14 +61,15 @@ static bool bounded(struct soak *s, unsigned who)
     while (gossip_member_next(g, &pos, &m)) {
         members++;
         if (peers_index(s->p, &m.id) == s->n)
-            return broken(s, "%u has a member that nobody admitted", who);
+            return fail_once(s->failure, "%u has a member that nobody admitted", who);
     }
     if (now.rumours > s->n || now.suspects > s->n || now.summaries > s->n || members > s->n)
-        return broken(s, "%u has %u rumours, %u suspects, %u summaries, %u members of %u", who,
-                      now.rumours, now.suspects, now.summaries, members, s->n);
+        return fail_once(s->failure,
+                         "%u has %u rumours, %u suspects, %u summaries, %u members of %u", who,
+                         now.rumours, now.suspects, now.summaries, members, s->n);
     if (now.relays > 256 || now.seeds > 256 || now.effects || now.records > s->n + PER_ORIGIN)
-        return broken(s, "%u has %u relays, %u seeds, %u effects, %u records", who, now.relays,
-                      now.seeds, now.effects, now.records);
+        return fail_once(s->failure, "%u has %u relays, %u seeds, %u effects, %u records", who,
+                         now.relays, now.seeds, now.effects, now.records);
     return true;
 }
 
@@ -104,48 +88,17 @@ static bool sane(struct soak *s)
         if (!bounded(s, who))
             return false;
     if (t->back)
-        return broken(s, "an incarnation went back %u times", t->back);
+        return fail_once(s->failure, "an incarnation went back %u times", t->back);
     if (t->most_effects > 4096 + 4 * s->n + 64)
-        return broken(s, "%u effects waited", t->most_effects);
-    if (s->out->alone && s->evicted)
-        return broken(s, "one liar had %u declared dead, %llu verdicts in all", s->evicted_one,
-                      (unsigned long long)s->evicted);
-    memory = (in_use() - s->before - (double)world_bytes(s->w)) / s->n;
-    if (memory > s->out->memory)
-        s->out->memory = memory;
+        return fail_once(s->failure, "%u effects waited", t->most_effects);
+    if (s->alone && s->evicted)
+        return fail_once(s->failure, "one liar had %u declared dead, %llu verdicts in all",
+                         s->evicted_one, (unsigned long long)s->evicted);
+    memory = (heap_bytes() - s->before - (double)world_bytes(s->w)) / s->n;
+    if (memory > s->memory)
+        s->memory = memory;
     if (memory > memory_bound(s))
-        return broken(s, "%.0f bytes a peer, %.0f at most", memory, memory_bound(s));
-    return true;
-}
-
-static bool published(struct soak *s, bool tell)
-{
-    for (unsigned a = 0; a < s->n; a++) {
-        struct gossip *g = peers_core(s->p, a);
-        unsigned fresh = 0, up = 0;
-        struct gossip_summary sum;
-        size_t pos = 0;
-
-        for (unsigned b = 0; g && b < s->n; b++) {
-            struct gossip_record rec;
-
-            if (!world_node(s->w, b) || b == s->liar)
-                continue;
-            up++;
-            if (gossip_record_get(g, (uint8_t)(1 + b % 3), peers_id(s->p, b), &rec) &&
-                rec.version == s->version[b])
-                continue;
-            return tell ? broken(s, "%u has not the newest record of %u", a, b) : false;
-        }
-        while (g && gossip_summary_next(g, world_node_now(s->w, a), &pos, &sum)) {
-            unsigned b = peers_index(s->p, &sum.id);
-
-            fresh +=
-                b < s->n && b != s->liar && sum.len == 20 && !memcmp(sum.bytes, &s->version[b], 8);
-        }
-        if (g && fresh != up)
-            return tell ? broken(s, "%u has %u of %u newest summaries", a, fresh, up) : false;
-    }
+        return fail_once(s->failure, "%.0f bytes a peer, %.0f at most", memory, memory_bound(s));
     return true;
 }
 
@@ -179,33 +132,10 @@ static void lie(void *arg, struct world *w, uint64_t gap)
     world_at(w, world_now(w) + (vi_time)gap, lie, s, gap);
 }
 
-static void run(struct soak *s, vi_time t)
-{
-    world_run(s->w, world_now(s->w) + t);
-}
-
 static void publish(struct soak *s, unsigned who)
 {
-    uint8_t bytes[PAYLOAD] = {0};
-    struct gossip_event ev = {.kind = GOSSIP_EV_SET_RECORD};
-
-    if (!peers_core(s->p, who) || s->left[who])
-        return;
-    s->version[who]++;
-    ev.record.kind = (uint8_t)(1 + who % 3);
-    ev.record.key = ev.record.origin = *peers_id(s->p, who);
-    ev.record.version = s->version[who];
-    bytes[100] = (uint8_t)who;
-    peers_record(s->p, who, ev.record.kind, &ev.record.key, ev.record.version, bytes, sizeof bytes);
-    ev.record.bytes = bytes;
-    ev.record.len = sizeof bytes;
-    peers_event(s->p, who, &ev);
-    ev.kind = GOSSIP_EV_SET_SUMMARY;
-    memset(bytes, 0, sizeof bytes);
-    memcpy(bytes, &s->version[who], 8);
-    ev.summary.bytes = bytes;
-    ev.summary.len = 20;
-    peers_event(s->p, who, &ev);
+    if (peers_core(s->p, who) && !s->left[who])
+        peers_publish(s->p, who, PAYLOAD);
 }
 
 static void start(struct soak *s, unsigned who)
@@ -240,7 +170,7 @@ static void move(struct soak *s, unsigned who)
 
 static void split(struct soak *s)
 {
-    bool side[256] = {false};
+    bool side[PEERS_MAX] = {false};
     double share = chance(s);
 
     for (unsigned k = 0; k < s->n; k++)
@@ -323,7 +253,7 @@ static void peace(struct soak *s)
         world_mute(s->w, who, false);
         world_block(s->w, who, false);
         world_resume(s->w, who);
-        if (!s->out->alone && who > 1 && chance(s) < .15) {
+        if (!s->alone && who > 1 && chance(s) < .15) {
             if (chance(s) < .5)
                 leave(s, who);
             else
@@ -332,7 +262,7 @@ static void peace(struct soak *s)
             start(s, who);
         }
     }
-    run(s, 3 * VI_SEC);
+    world_run_for(s->w, 3 * VI_SEC);
     for (unsigned who = 0; who < s->n; who++)
         if (s->left[who])
             world_crash(s->w, who);
@@ -340,26 +270,10 @@ static void peace(struct soak *s)
 
 /* ---- one seed -------------------------------------------------------------------------------- */
 
-static vi_time until(struct soak *s, vi_time most, bool (*fn)(struct soak *s))
+static bool agree(struct soak *s, vi_time within)
 {
-    vi_time begin = world_now(s->w);
-
-    while (!fn(s)) {
-        if (world_now(s->w) - begin >= most)
-            return -1;
-        run(s, 500 * VI_MSEC);
-    }
-    return world_now(s->w) - begin;
-}
-
-static bool agreed(struct soak *s)
-{
+    WORLD_AWAIT(s->w, LOOK_EVERY, within, peers_agreed(s->p));
     return peers_agreed(s->p);
-}
-
-static bool all_published(struct soak *s)
-{
-    return published(s, false);
 }
 
 static bool aftermath(struct soak *s)
@@ -367,16 +281,17 @@ static bool aftermath(struct soak *s)
     peace(s);
     if (!sane(s))
         return false;
-    if (until(s, 300 * VI_SEC, agreed) < 0)
-        return broken(s, "not all agree 300 s after all was well again");
+    if (!agree(s, 300 * VI_SEC))
+        return fail_once(s->failure, "not all agree 300 s after all was well again");
     for (unsigned who = 0; who < s->n; who++)
         publish(s, who);
-    if (until(s, 120 * VI_SEC, all_published) < 0)
-        return published(s, true);
-    run(s, 30 * VI_SEC);
+    WORLD_AWAIT(s->w, LOOK_EVERY, 120 * VI_SEC, peers_published(s->p, s->liar, VI_NEVER, NULL));
+    if (!peers_published(s->p, s->liar, VI_NEVER, s->failure))
+        return false;
+    world_run_for(s->w, 30 * VI_SEC);
     /* a peer that has just come back may still be going beyond its own old numbers */
-    if (until(s, 30 * VI_SEC, agreed) < 0)
-        return broken(s, "all agreed, and don't any more");
+    if (!agree(s, 30 * VI_SEC))
+        return fail_once(s->failure, "all agreed, and don't any more");
     return sane(s);
 }
 
@@ -384,33 +299,33 @@ static bool play(struct soak *s)
 {
     unsigned actions = 15 + vi_rng_below(&s->rng, 30);
 
-    if (!s->out->alone && chance(s) < .5)
+    if (!s->alone && chance(s) < .5)
         for (unsigned who = 0; who < s->n; who++)
             world_clock_rate(s->w, who, .9 + .2 * chance(s));
-    if (!s->out->alone)
+    if (!s->alone)
         weather(s);
     for (unsigned who = 0; who < s->n; who++) {
         world_start(s->w, who);
-        run(s, upto(s, 20 * VI_SEC / s->n));
+        world_run_for(s->w, upto(s, 20 * VI_SEC / s->n));
     }
-    run(s, upto(s, 20 * VI_SEC));
-    if (s->out->alone) {
-        if (until(s, 120 * VI_SEC, agreed) < 0)
-            return broken(s, "not all agree at the beginning");
+    world_run_for(s->w, upto(s, 20 * VI_SEC));
+    if (s->alone) {
+        if (!agree(s, 120 * VI_SEC))
+            return fail_once(s->failure, "not all agree at the beginning");
         s->evicted = 0;
     }
-    if (s->out->hostile) {
+    if (s->liar < s->n) {
         vi_time gap = 10 * VI_MSEC + upto(s, 200 * VI_MSEC);
 
         s->lying = true;
         world_at(s->w, world_now(s->w), lie, s, (uint64_t)gap);
     }
     for (unsigned k = 0; k < actions; k++) {
-        if (s->out->alone)
+        if (s->alone)
             publish(s, anybody(s));
         else
             act(s);
-        run(s, upto(s, 5 * VI_SEC));
+        world_run_for(s->w, upto(s, 5 * VI_SEC));
         if (!sane(s))
             return false;
     }
@@ -435,41 +350,40 @@ static void open_soak(struct soak *s, uint64_t seed)
                                .arg = s};
 
     vi_rng_seed(&s->rng, seed * UINT64_C(0x9e3779b97f4a7c15) + 7);
-    s->before = in_use();
+    s->before = heap_bytes();
     s->n = size_of(s);
-    s->out->peers = cfg.n = s->n;
-    s->out->crypto = cfg.crypto = seed % 8 == 0 && s->n <= 64;
-    s->out->hostile = s->n >= 4 && chance(s) < .4;
-    s->out->alone = s->out->hostile && chance(s) < .4;
-    s->liar = s->out->hostile ? 2 + vi_rng_below(&s->rng, s->n - 2) : s->n;
-    s->left = zeroed(s->n, sizeof *s->left);
-    s->version = zeroed(s->n, sizeof *s->version);
+    cfg.n = s->n;
+    s->crypto = cfg.crypto = seed % 8 == 0 && s->n <= 64;
+    s->liar = s->n;
+    if (s->n >= 4 && chance(s) < .4) {
+        s->alone = chance(s) < .4;
+        s->liar = 2 + vi_rng_below(&s->rng, s->n - 2);
+    }
     s->p = peers_new(&cfg);
     s->w = peers_world(s->p);
-    if (s->out->hostile)
+    if (s->liar < s->n)
         hostile_init(&s->hostile, s->p, s->n, s->liar, seed);
 }
 
-bool soak_one(uint64_t seed, struct soak_report *out)
+uint64_t soak_one(uint64_t seed, bool verbose, char failure[FAILURE_TEXT])
 {
-    struct soak *s = zeroed(1, sizeof *s);
-    bool ok;
+    struct soak s = {.failure = failure};
+    uint64_t hash;
 
-    *out = (struct soak_report){0};
-    s->out = out;
-    open_soak(s, seed);
-    ok = play(s);
-    out->seconds = (double)world_now(s->w) / 1e6;
-    out->events = world_events(s->w);
-    out->hash = world_hash(s->w);
-    if (!ok && s->n <= 32)
-        peers_print(s->p);
+    failure[0] = 0;
+    open_soak(&s, seed);
+    if (!play(&s) && s.n <= 32)
+        peers_print(s.p);
+    hash = world_hash(s.w);
+    if (verbose)
+        printf("seed %" PRIu64 ": %u peers%s%s%s, %.1f s, %" PRIu64 " events, trace %016" PRIx64
+               ", %.0f bytes a peer\n",
+               seed, s.n, s.crypto ? ", Ed25519" : "", s.liar < s.n ? ", a liar" : "",
+               s.alone ? " alone" : "", in_seconds(world_now(s.w)), world_events(s.w), hash,
+               s.memory);
 
-    peers_free(s->p);
-    free(s->left);
-    free(s->version);
-    if (ok && in_use() > s->before + 524288) /* what malloc keeps at hand is less */
-        ok = broken(s, "%.0f bytes are never given back", in_use() - s->before);
-    free(s);
-    return ok;
+    peers_free(s.p);
+    if (heap_bytes() > s.before + 524288) /* what malloc keeps at hand is less */
+        fail_once(failure, "%.0f bytes are never given back", heap_bytes() - s.before);
+    return hash;
 }

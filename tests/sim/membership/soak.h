@@ -3,19 +3,10 @@
 #ifndef TESTS_SIM_SOAK_H
 #define TESTS_SIM_SOAK_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "tests/sim/engine/tools.h"
 
-struct soak_report {
-    unsigned peers;
-    bool crypto, hostile, alone; /* alone: the hostile member is the only fault */
-    double seconds;              /* of the world */
-    uint64_t events, hash;
-    double memory; /* bytes a peer, at most; 0: can't be measured here */
-    char why[200]; /* it failed */
-};
-
-/* false: an invariant is broken; why says which, and the state is printed where it is small. */
-bool soak_one(uint64_t seed, struct soak_report *out);
+/* Returns the run's hash, and may print a line about it. If an invariant is broken, `failure` says
+ * which, and the state is printed where it is small. */
+uint64_t soak_one(uint64_t seed, bool verbose, char failure[FAILURE_TEXT]);
 
 #endif

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "tests/sim/engine/seeds.h"
 #include "tests/sim/sleep/dorm.h"
 #include "tests/sim/trace/systems.h"
 #include "tests/sim/engine/tools.h"
@@ -80,11 +81,11 @@ static void set_load(struct nights *n, unsigned step)
 
 /* ---- mishaps ---- */
 
-static void kill_fullest(struct nights *n, struct violin *v)
+static void kill_fullest(struct nights *n, struct balancers *all)
 {
     unsigned worst = TW_NOWHERE;
     for (unsigned h = 0; h < n->world.n_hosts; h++)
-        if (ts_violin_quiet(v, h) &&
+        if (balancer_is_quiet(all, h) &&
             (worst == TW_NOWHERE || n->world.host[h].n > n->world.host[worst].n))
             worst = h;
     if (worst == TW_NOWHERE)
@@ -119,15 +120,15 @@ static void repair(struct nights *n)
 }
 
 /* Starts one guest of a dead host on the first host that has room. */
-static void restart_one(struct nights *n, struct violin *v, unsigned dead)
+static void restart_one(struct nights *n, struct balancers *all, unsigned dead)
 {
     const struct tw *w = &n->world;
     unsigned g = w->host[dead].guest[0];
     n->orphaned_s = fmax(n->orphaned_s, (double)(w->now - n->died_at) / VI_SEC);
     for (unsigned h = 0; w->now - n->died_at >= NOTICED && h < w->n_hosts; h++)
-        if (!n->host[h].shut && ts_violin_quiet(v, h) && tw_free_kb(w, h) >= w->guest[g].kb &&
+        if (!n->host[h].shut && balancer_is_quiet(all, h) && tw_free_kb(w, h) >= w->guest[g].kb &&
             w->host[h].demand + w->guest[g].demand <= w->host[h].capacity) {
-            ts_violin_restart(v, g, h);
+            ts_violin_restart(all, g, h);
             return;
         }
 }
@@ -208,10 +209,15 @@ static void count(struct nights *n)
 
 static bool load(void *arg, unsigned reader, unsigned of, struct policy_load *out)
 {
-    return ts_violin_summary(arg, reader, of, out);
+    struct policy_peer peer;
+    bool has = balancer_summary(arg, reader, of, &peer);
+
+    if (has)
+        *out = peer.load;
+    return has;
 }
 
-static void each_second(void *arg, struct violin *v)
+static void each_second(void *arg, struct balancers *all)
 {
     struct nights *n = arg;
     struct tw *w = &n->world;
@@ -219,32 +225,32 @@ static void each_second(void *arg, struct violin *v)
     if ((at + 1) % TRACE_STEP_S == 0)
         set_load(n, (unsigned)((w->now / VI_SEC + 1) / TRACE_STEP_S));
     if (at == 2 * 3600)
-        kill_fullest(n, v);
+        kill_fullest(n, all);
     if (at >= 3 * 3600 && at < 3 * 3600 + n->deaf)
         deafen_next(n->dorm);
     if (at == 11 * 3600)
         repair(n);
     for (unsigned i = 0; i < w->n_hosts; i++)
-        n->dorm->host[i].facts.needed = w->host[i].n || !ts_violin_quiet(v, i);
-    n->dorm->arg = v;
+        n->dorm->host[i].facts.needed = w->host[i].n || !balancer_is_quiet(all, i);
+    n->dorm->arg = all;
     dorm_second(n->dorm);
     for (unsigned i = 0; i < w->n_hosts; i++) {
         const struct dorm_host *h = &n->dorm->host[i];
-        w->host[i].off = h->power != DORM_ON;
-        if (n->host[i].shut != (h->closed || w->host[i].off)) {
+        all->host[i].off = h->power != DORM_ON;
+        if (n->host[i].shut != (h->closed || all->host[i].off)) {
             n->host[i].shut = !n->host[i].shut;
-            ts_violin_close(v, i, n->host[i].shut);
+            policy_set_draining(all->host[i].core, w->now, n->host[i].shut);
         }
         if (h->power == DORM_DEAD && w->host[i].n)
-            restart_one(n, v, i);
+            restart_one(n, all, i);
     }
     count(n);
 }
 
-static bool begin(struct nights *n, unsigned hosts, uint64_t seed)
+static void begin(struct nights *n, unsigned hosts, uint64_t seed)
 {
     n->trace.n = hosts * GUESTS_EACH;
-    n->trace.guest = calloc(n->trace.n, sizeof *n->trace.guest);
+    n->trace.guest = zeroed(n->trace.n, sizeof *n->trace.guest);
     n->dorm = dorm_new(hosts, seed + 1);
     n->dorm->cfg.on = setting("SLEEP", 1);
     n->dorm->load = load;
@@ -252,8 +258,7 @@ static bool begin(struct nights *n, unsigned hosts, uint64_t seed)
     n->deaf = setting("DEAF", 2);
     n->fewest_on = hosts;
     vi_rng_seed(&n->rng, seed);
-    if (!n->trace.guest || !tw_open(&n->world, &n->trace, hosts))
-        return false;
+    tw_open(&n->world, &n->trace, hosts);
     for (unsigned h = 0; h < hosts; h++) {
         n->world.host[h] = (struct tw_host){.capacity = 800, .cpus = 8, .kb = 48 * GIB};
         n->dorm->host[h].facts.room = (struct sleep_room){48 * GIB, 800};
@@ -267,30 +272,18 @@ static bool begin(struct nights *n, unsigned hosts, uint64_t seed)
         tw_place(&n->world, g, g % hosts);
     }
     set_load(n, 0);
-    return true;
 }
 
-static int ascending(const void *a, const void *b)
-{
-    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
-}
-
-static unsigned fails(bool holds, const char *what)
-{
-    printf("%s %s\n", holds ? "ok   " : "FAIL ", what);
-    return !holds;
-}
-
-static unsigned report(struct nights *n, unsigned days)
+static void report(struct nights *n, unsigned days)
 {
     double host_s = (double)n->dorm->n * days * DAY_S;
-    unsigned slept = 0, reported = 0, failed = 0;
+    unsigned slept = 0, reported = 0;
     bool on = n->dorm->cfg.on;
     for (unsigned i = 0; i < n->dorm->n; i++) {
         slept += n->dorm->host[i].slept;
         reported += n->dorm->host[i].reported;
     }
-    qsort(n->wait_s, n->waits, sizeof *n->wait_s, ascending);
+    sort_numbers(n->wait_s, n->waits);
     printf("figures: energy_kwh=%.1f asleep_pct=%.1f fewest_on=%u sleeps=%u moves=%llu "
            "unserved_cpu_pct=%.4f out_of_memory_s=%.0f short_by_sleep_s=%.0f room_median_s=%.0f "
            "room_longest_s=%.0f deaf_called=%u deaf_reported=%u deaths=%u restart_longest_s=%.0f\n",
@@ -298,34 +291,32 @@ static unsigned report(struct nights *n, unsigned days)
            (unsigned long long)n->world.tally.moves, 100 * n->unserved / n->wanted, n->starved_s,
            n->blamed_s, n->wait_s[n->waits / 2], n->wait_s[n->waits ? n->waits - 1 : 0],
            n->deaf_called, reported, n->deaths, n->orphaned_s);
-    failed += fails(on ? n->off_s > host_s / 5 : !slept, "hosts sleep if that is switched on");
-    failed +=
-        fails(slept <= 2 * n->dorm->n * days, "hosts are not switched off and on all the time");
-    failed += fails(n->blamed_s <= 0, "an awake host has room whenever a guest is short");
-    failed +=
-        fails(reported == n->deaf_called && (reported || !on), "just the deaf hosts are reported");
-    failed +=
-        fails(n->deaths == days && n->orphaned_s < 120, "a dead host's guests wait for no boot");
-    printf("nights: %u passed, %u failed\n", 5 - failed, failed);
-    return failed;
+    tally(on ? n->off_s > host_s / 5 : !slept, "FAILED: hosts sleep if that is switched on");
+    tally(slept <= 2 * n->dorm->n * days, "FAILED: hosts are not switched off and on all the time");
+    tally(n->blamed_s <= 0, "FAILED: an awake host has room whenever a guest is short");
+    tally(reported == n->deaf_called && (reported || !on),
+          "FAILED: just the deaf hosts are reported");
+    tally(n->deaths == days && n->orphaned_s < 120,
+          "FAILED: a dead host's guests wait for no boot");
 }
 
 int main(void)
 {
     unsigned hosts = setting("HOSTS", 20), days = setting("DAYS", 1), seed = setting("SEED", 1);
-    struct nights *n = hosts >= 4 && hosts <= DORM_HOSTS && days ? calloc(1, sizeof *n) : NULL;
+    struct nights *n = hosts >= 4 && hosts <= DORM_HOSTS && days ? zeroed(1, sizeof *n) : NULL;
     struct ts_config c = {
         .seed = seed, .pack = true, .more_days = days - 1, .each_second = each_second, .arg = n};
-    bool good;
     if (!n) {
         fprintf(stderr, "nights: HOSTS must be 4 to %d, and DAYS at least 1\n", DORM_HOSTS);
         return 2;
     }
     printf("HOSTS=%u DAYS=%u SEED=%u\n", hosts, days, seed);
-    good = begin(n, hosts, seed) && ts_violin(&n->world, &c) && !report(n, days);
+    begin(n, hosts, seed);
+    ts_violin(&n->world, &c);
+    report(n, days);
     dorm_free(n->dorm);
     tw_close(&n->world);
     trace_free(&n->trace);
     free(n);
-    return !good;
+    return tally_end("nights");
 }

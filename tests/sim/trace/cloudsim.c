@@ -17,6 +17,8 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "tests/sim/engine/tools.h"
+
 #define G4_CORE 1860.0
 #define G5_CORE 2660.0
 #define HOST_KB (UINT64_C(4096) * 1024)
@@ -59,12 +61,13 @@ static void make_host(struct tw_host *h, bool g5, bool memory)
 
 bool tw_open_pack(struct tw *w, const struct trace *t, unsigned hosts, bool memory)
 {
-    double *taken = calloc(hosts, sizeof *taken);
-    uint64_t *kb = calloc(hosts, sizeof *kb);
+    double *taken = zeroed(hosts, sizeof *taken);
+    uint64_t *kb = zeroed(hosts, sizeof *kb);
     unsigned each = (t->n + TYPES - 1) / TYPES;
-    bool ok = taken && kb && tw_open(w, t, hosts);
+    bool ok = true;
 
-    for (unsigned h = 0; ok && h < hosts; h++)
+    tw_open(w, t, hosts);
+    for (unsigned h = 0; h < hosts; h++)
         make_host(&w->host[h], h % 2, memory);
     for (unsigned g = 0; ok && g < t->n; g++) {
         unsigned type = g / each, h;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "policy/host/internal.h"
+#include "tests/sim/engine/tools.h"
 
 /* Returns how bad a host's prospects are if a guest comes (sign 1), leaves (-1), or neither (0). */
 typedef double risk_of(const struct tw *w, const void *known, unsigned host, unsigned guest,
@@ -66,13 +67,11 @@ static double past_risk(const struct tw *w, const void *known, unsigned host, un
     return policy_unserved(mean, sqrt(fmax(0, variance + PAST_SURPRISE * mean)), h->capacity);
 }
 
-bool ts_knows_past(struct tw *w, const struct ts_config *c)
+void ts_knows_past(struct tw *w, const struct ts_config *c)
 {
-    struct moments *of = calloc(w->n_guests, sizeof *of);
+    struct moments *of = zeroed(w->n_guests, sizeof *of);
 
     (void)c;
-    if (!of)
-        return false;
     for (unsigned k = 0; k < TRACE_STEPS; k++) {
         double weight = 1 / fmin(k + 1, PAST_STEPS);
 
@@ -88,7 +87,6 @@ bool ts_knows_past(struct tw *w, const struct ts_config *c)
                 ;
     }
     free(of);
-    return true;
 }
 
 /* ---- knows the whole day ----
@@ -129,7 +127,7 @@ static double day_risk(const struct tw *w, const void *known, unsigned host, uns
     return risk;
 }
 
-bool ts_knows_day(struct tw *w, const struct ts_config *c)
+void ts_knows_day(struct tw *w, const struct ts_config *c)
 {
     (void)c;
     for (unsigned k = 0; k < TRACE_STEPS; k++) {
@@ -139,5 +137,4 @@ bool ts_knows_day(struct tw *w, const struct ts_config *c)
                    best_move(w, h, day_risk, NULL, 1, 1))
                 ;
     }
-    return true;
 }

@@ -4,6 +4,8 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "tests/sim/engine/tools.h"
+
 const struct ts_system ts_systems[] = {
     {"static", "nobody moves", ts_static},
     {"orchestra", "Xen Orchestra's balancer, performance plan", ts_orchestra},
@@ -13,12 +15,11 @@ const struct ts_system ts_systems[] = {
     {"violin", "the policy cores, one a host", ts_violin},
     {NULL, NULL, NULL}};
 
-bool ts_static(struct tw *w, const struct ts_config *c)
+void ts_static(struct tw *w, const struct ts_config *c)
 {
     (void)c;
     for (unsigned k = 0; k < TRACE_STEPS; k++)
         tw_begin_step(w, k);
-    return true;
 }
 
 /* ---- Xen Orchestra ----
@@ -108,15 +109,14 @@ static void xo_relieve(struct tw *w, unsigned host, double *use, struct busy *gu
     }
 }
 
-bool ts_orchestra(struct tw *w, const struct ts_config *c)
+void ts_orchestra(struct tw *w, const struct ts_config *c)
 {
-    double *use = calloc(w->n_hosts, sizeof *use);
-    struct busy *order = calloc(w->n_hosts, sizeof *order),
-                *guests = calloc(w->n_guests, sizeof *guests);
-    bool ok = use && order && guests;
+    double *use = zeroed(w->n_hosts, sizeof *use);
+    struct busy *order = zeroed(w->n_hosts, sizeof *order),
+                *guests = zeroed(w->n_guests, sizeof *guests);
 
     (void)c;
-    for (unsigned k = 0; ok && k < TRACE_STEPS; k++) {
+    for (unsigned k = 0; k < TRACE_STEPS; k++) {
         unsigned n = 0;
 
         tw_begin_step(w, k);
@@ -131,7 +131,6 @@ bool ts_orchestra(struct tw *w, const struct ts_config *c)
     free(use);
     free(order);
     free(guests);
-    return ok;
 }
 
 /* ---- greedy ----
@@ -181,13 +180,13 @@ static bool greedy_one(struct tw *w, double *use, bool *stuck)
     return true;
 }
 
-bool ts_greedy(struct tw *w, const struct ts_config *c)
+void ts_greedy(struct tw *w, const struct ts_config *c)
 {
-    double *use = calloc(w->n_hosts, sizeof *use);
-    bool *stuck = calloc(w->n_hosts, sizeof *stuck), ok = use && stuck;
+    double *use = zeroed(w->n_hosts, sizeof *use);
+    bool *stuck = zeroed(w->n_hosts, sizeof *stuck);
 
     (void)c;
-    for (unsigned k = 0; ok && k < TRACE_STEPS; k++) {
+    for (unsigned k = 0; k < TRACE_STEPS; k++) {
         tw_begin_step(w, k);
         for (unsigned h = 0; h < w->n_hosts; h++)
             stuck[h] = false;
@@ -196,5 +195,4 @@ bool ts_greedy(struct tw *w, const struct ts_config *c)
     }
     free(use);
     free(stuck);
-    return ok;
 }

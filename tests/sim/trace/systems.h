@@ -2,10 +2,8 @@
 #ifndef TESTS_SIM_TRACE_SYSTEMS_H
 #define TESTS_SIM_TRACE_SYSTEMS_H
 
+#include "tests/sim/host/balancer.h"
 #include "tests/sim/trace/world.h"
-
-struct policy_load;
-struct violin;
 
 struct ts_config {
     uint64_t seed;
@@ -13,34 +11,27 @@ struct ts_config {
     double bandwidth_kbps; /* violin: of a move; 0: the policy's own figure */
     unsigned more_days;    /* violin: the trace is played so many times again */
     /* violin: called after each second, and may change the world and the trace; or NULL */
-    void (*each_second)(void *arg, struct violin *v);
+    void (*each_second)(void *arg, struct balancers *all);
     void *arg;
 };
 
+/* Plays the whole trace. */
+typedef void ts_play(struct tw *w, const struct ts_config *c);
+
 struct ts_system {
     const char *name, *what;
-    /* The whole trace; false: no memory. */
-    bool (*play)(struct tw *w, const struct ts_config *c);
+    ts_play *play;
 };
 extern const struct ts_system ts_systems[]; /* the last has no name */
 
-bool ts_static(struct tw *w, const struct ts_config *c);
-bool ts_orchestra(struct tw *w, const struct ts_config *c);
-bool ts_greedy(struct tw *w, const struct ts_config *c);
-bool ts_knows_past(struct tw *w, const struct ts_config *c);
-bool ts_knows_day(struct tw *w, const struct ts_config *c);
-bool ts_violin(struct tw *w, const struct ts_config *c);
+void ts_static(struct tw *w, const struct ts_config *c);
+void ts_orchestra(struct tw *w, const struct ts_config *c);
+void ts_greedy(struct tw *w, const struct ts_config *c);
+void ts_knows_past(struct tw *w, const struct ts_config *c);
+void ts_knows_day(struct tw *w, const struct ts_config *c);
+void ts_violin(struct tw *w, const struct ts_config *c);
 
-/* ---- for each_second ---- */
-
-/* A host's summary, as the reader has it. False: it has none. */
-bool ts_violin_summary(const struct violin *v, unsigned reader, unsigned of,
-                       struct policy_load *out);
-/* Is no guest on its way to or from the host? */
-bool ts_violin_quiet(const struct violin *v, unsigned host);
-/* A closed host takes no guests. */
-void ts_violin_close(struct violin *v, unsigned host, bool closed);
-/* Starts a guest anew on another host. */
-void ts_violin_restart(struct violin *v, unsigned guest, unsigned to);
+/* For each_second: starts a guest anew on another host. */
+void ts_violin_restart(struct balancers *all, unsigned guest, unsigned to);
 
 #endif

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "peer/base/rng.h"
+#include "tests/sim/engine/tools.h"
 
 #define PI 3.14159265358979323846
 
@@ -26,7 +27,7 @@
 
 struct reader {
     const char *at, *end;
-    struct trace_error *err;
+    struct words_error *err;
 };
 
 static bool fail(struct reader *r, const char *why)
@@ -104,7 +105,7 @@ static unsigned lines_of(const char *text, size_t len)
     return n;
 }
 
-bool trace_parse(struct trace *t, const char *text, size_t len, struct trace_error *err)
+bool trace_parse(struct trace *t, const char *text, size_t len, struct words_error *err)
 {
     struct reader r = {.at = text, .end = text + len, .err = err};
     unsigned lines = len <= TRACE_BYTES ? lines_of(text, len) : TRACE_GUESTS + 1;
@@ -113,9 +114,7 @@ bool trace_parse(struct trace *t, const char *text, size_t len, struct trace_err
     memset(err, 0, sizeof *err);
     if (!lines || lines > TRACE_GUESTS)
         return fail(&r, lines ? "the file is larger than 4096 guests" : "the file is empty");
-    t->guest = calloc(lines, sizeof *t->guest);
-    if (!t->guest)
-        return fail(&r, "no memory");
+    t->guest = zeroed(lines, sizeof *t->guest);
     for (; r.at < r.end; t->n++) {
         err->line = t->n + 1;
         if (!read_line(&r, &t->guest[t->n]))
@@ -178,20 +177,16 @@ static void one_guest(struct trace_guest *g, struct vi_rng *r, double phase)
     }
 }
 
-bool trace_generate(struct trace *t, unsigned guests, uint64_t seed)
+void trace_generate(struct trace *t, unsigned guests, uint64_t seed)
 {
     struct vi_rng r;
     double phase;
 
-    memset(t, 0, sizeof *t);
-    t->guest = calloc(guests ? guests : 1, sizeof *t->guest);
-    if (!t->guest)
-        return false;
+    t->guest = zeroed(guests, sizeof *t->guest);
     vi_rng_seed(&r, seed);
     phase = 2 * PI * vi_rng_unit(&r);
     for (t->n = 0; t->n < guests; t->n++) {
         snprintf(t->guest[t->n].name, TRACE_NAME, "guest-%04u", t->n);
         one_guest(&t->guest[t->n], &r, phase);
     }
-    return true;
 }

@@ -6,9 +6,7 @@
 #ifndef TESTS_SIM_TRACE_H
 #define TESTS_SIM_TRACE_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tests/sim/engine/words.h"
 
 #define TRACE_STEPS  288
 #define TRACE_STEP_S 300
@@ -26,17 +24,12 @@ struct trace {
     struct trace_guest *guest; /* in the order of their names */
 };
 
-struct trace_error {
-    unsigned line;
-    char text[120];
-};
-
 /* A file's text, which need not end in a NUL. Refused, with the line and why: more than
  * TRACE_GUESTS lines, a line of another form, a percentage above 100, a name twice or too long, no
  * line at all. The trace is to be freed either way. */
-bool trace_parse(struct trace *t, const char *text, size_t len, struct trace_error *err);
-/* A day of that form; the same seed makes the same day. How: in trace.c. false: no memory. */
-bool trace_generate(struct trace *t, unsigned guests, uint64_t seed);
+bool trace_parse(struct trace *t, const char *text, size_t len, struct words_error *err);
+/* A day of that form; the same seed makes the same day. How: in trace.c. */
+void trace_generate(struct trace *t, unsigned guests, uint64_t seed);
 void trace_free(struct trace *t);
 
 #endif

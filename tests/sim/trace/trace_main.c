@@ -11,6 +11,8 @@
 
 #include <sodium.h>
 
+#include "tests/sim/engine/seeds.h"
+#include "tests/sim/engine/tools.h"
 #include "tests/sim/trace/systems.h"
 
 #define GUESTS 200
@@ -19,28 +21,24 @@
     0.25 /* points, of the mean: with ten hosts one more that is overloaded for five minutes of a  \
             day is 0.03 */
 
-static unsigned passed, failed;
+static double more[2]; /* by how much Violin's overload is above Orchestra's, over all days */
 
-static void check(uint64_t seed, double mean, bool ok, const char *what)
+static void check(unsigned seed, double mean, bool ok, const char *what)
 {
-    passed += ok;
-    failed += !ok;
-    if (!ok)
-        printf("FAILED: seed %" PRIu64 ", mean %.2f: %s: SEED=%" PRIu64
-               " build/tests/trace replays it\n",
-               seed, mean, what, seed);
+    tally(ok, "SEED=%u: mean %.2f: %s", seed, mean, what);
 }
 
-static bool play(const struct trace *t, double mean, uint64_t seed,
-                 bool (*system)(struct tw *w, const struct ts_config *c), struct tw_tally *out)
+static struct tw_tally play(const struct trace *t, double mean, uint64_t seed, ts_play *system)
 {
-    struct ts_config c = {.seed = seed};
+    struct tw_tally y;
     struct tw w;
-    bool ok = tw_open_mean(&w, t, mean) && system(&w, &c);
 
-    *out = w.tally;
+    if (!tw_open_mean(&w, t, mean))
+        abort();
+    system(&w, &(struct ts_config){.seed = seed});
+    y = w.tally;
     tw_close(&w);
-    return ok;
+    return y;
 }
 
 static double overload(const struct tw_tally *y)
@@ -48,27 +46,19 @@ static double overload(const struct tw_tally *y)
     return 100.0 * (double)y->overloaded / (double)y->host_steps;
 }
 
-/* more: by how much Violin's overload is above Orchestra's. */
-static void one(uint64_t seed, double mean, double *more)
+/* Returns by how much Violin's overload is above Orchestra's. */
+static double compare(const struct trace *t, unsigned seed, double mean)
 {
-    struct tw_tally idle, xo, violin, again, past, day;
-    struct trace t;
-    bool ok = trace_generate(&t, GUESTS, seed) && play(&t, mean, seed, ts_static, &idle) &&
-              play(&t, mean, seed, ts_orchestra, &xo) && play(&t, mean, seed, ts_violin, &violin) &&
-              play(&t, mean, seed, ts_violin, &again) &&
-              play(&t, mean, seed, ts_knows_past, &past) &&
-              play(&t, mean, seed, ts_knows_day, &day);
+    struct tw_tally idle = play(t, mean, seed, ts_static), xo = play(t, mean, seed, ts_orchestra),
+                    violin = play(t, mean, seed, ts_violin), again = play(t, mean, seed, ts_violin),
+                    past = play(t, mean, seed, ts_knows_past),
+                    day = play(t, mean, seed, ts_knows_day);
 
-    trace_free(&t);
-    check(seed, mean, ok, "it can't be played");
-    if (!ok)
-        return;
-    printf("seed %" PRIu64
-           ", mean %.2f: overload static %.2f, orchestra %.2f, violin %.2f %%; moves %" PRIu64
-           ", %" PRIu64 "\n",
-           seed, mean, overload(&idle), overload(&xo), overload(&violin), xo.moves, violin.moves);
+    printf(
+        "seed %u, mean %.2f: overload static %.2f, orchestra %.2f, violin %.2f %%; moves %" PRIu64
+        ", %" PRIu64 "\n",
+        seed, mean, overload(&idle), overload(&xo), overload(&violin), xo.moves, violin.moves);
     check(seed, mean, idle.moves == 0 && xo.moves > 0, "static moves, or orchestra doesn't");
-    *more += overload(&violin) - overload(&xo);
     check(seed, mean, violin.overloaded * 2 <= idle.overloaded,
           "violin is little better than nothing");
     check(seed, mean, violin.moves < xo.moves, "violin needs more moves");
@@ -76,27 +66,31 @@ static void one(uint64_t seed, double mean, double *more)
           "a planner that knows more does no better");
     check(seed, mean, violin.returns == 0, "violin sends a guest back");
     check(seed, mean, !memcmp(&violin, &again, sizeof again), "the same seed makes another run");
+    return overload(&violin) - overload(&xo);
+}
+
+static void play_day(unsigned seed)
+{
+    struct trace t;
+
+    trace_generate(&t, GUESTS, seed);
+    more[0] += compare(&t, seed, 0.5);
+    more[1] += compare(&t, seed, 0.6);
+    trace_free(&t);
 }
 
 int main(void)
 {
-    const char *only = getenv("SEED");
-    uint64_t first = only ? strtoull(only, NULL, 10) : 1, n = only ? 1 : DAYS;
-    double more[2] = {0, 0};
+    unsigned first = setting("SEED", 1), days = getenv("SEED") ? 1 : DAYS;
 
     if (sodium_init() < 0)
         return 1;
-    for (uint64_t seed = first; seed < first + n; seed++) {
-        one(seed, 0.5, &more[0]);
-        one(seed, 0.6, &more[1]);
+    for (unsigned seed = first; seed < first + days; seed++)
+        play_day(seed);
+    for (unsigned k = 0; k < 2 && days == DAYS; k++) {
+        printf("mean %s: violin's overload %+.2f points beside orchestra's, mean of the days\n",
+               k ? "0.60" : "0.50", more[k] / days);
+        tally(more[k] / days <= MARGIN, "FAILED: that is too much");
     }
-    for (unsigned k = 0; k < 2 && !only; k++) {
-        bool ok = more[k] / DAYS <= MARGIN;
-        passed += ok;
-        failed += !ok;
-        printf("%smean %s: violin's overload %+.2f points beside orchestra's, mean of the days\n",
-               ok ? "" : "FAILED: ", k ? "0.60" : "0.50", more[k] / DAYS);
-    }
-    printf("trace: %u passed, %u failed\n", passed, failed);
-    return failed > 0;
+    return tally_end("trace");
 }

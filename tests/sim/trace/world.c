@@ -10,20 +10,13 @@
 #define GUEST_KB (UINT64_C(1024) * 1024)
 #define HOST_KB  (UINT64_C(256) * 1024 * 1024)
 
-bool tw_open(struct tw *w, const struct trace *t, unsigned hosts)
+void tw_open(struct tw *w, const struct trace *t, unsigned hosts)
 {
-    memset(w, 0, sizeof *w);
-    w->t = t;
-    w->n_hosts = hosts;
-    w->n_guests = t->n;
-    w->host = calloc(hosts, sizeof *w->host);
-    w->guest = calloc(t->n, sizeof *w->guest);
-    w->came = calloc(hosts, sizeof *w->came);
-    for (unsigned g = 0; w->guest && g < t->n; g++) {
-        w->guest[g].host = TW_NOWHERE;
-        w->guest[g].moved_at = VI_NEVER;
-    }
-    return w->host && w->guest && w->came;
+    *w = (struct tw){.t = t, .n_hosts = hosts, .n_guests = t->n};
+    w->host = zeroed(hosts, sizeof *w->host);
+    w->guest = zeroed(t->n, sizeof *w->guest);
+    for (unsigned g = 0; g < t->n; g++)
+        w->guest[g] = (struct tw_guest){.host = TW_NOWHERE, .moved_at = VI_NEVER};
 }
 
 bool tw_open_mean(struct tw *w, const struct trace *t, double mean)
@@ -35,13 +28,11 @@ bool tw_open_mean(struct tw *w, const struct trace *t, double mean)
         for (unsigned k = 0; k < TRACE_STEPS; k++)
             sum += t->guest[g].pct[k];
     hosts = (unsigned)lround(sum / TRACE_STEPS / 400 / mean);
-    if (hosts < 2 || !tw_open(w, t, hosts))
+    if (hosts < 2)
         return false;
-    for (unsigned h = 0; h < hosts; h++) {
-        w->host[h].capacity = 400;
-        w->host[h].cpus = 4;
-        w->host[h].kb = HOST_KB;
-    }
+    tw_open(w, t, hosts);
+    for (unsigned h = 0; h < hosts; h++)
+        w->host[h] = (struct tw_host){.capacity = 400, .cpus = 4, .kb = HOST_KB};
     for (unsigned g = 0; g < t->n; g++) {
         w->guest[g].scale = 1;
         w->guest[g].kb = GUEST_KB;
@@ -52,11 +43,10 @@ bool tw_open_mean(struct tw *w, const struct trace *t, double mean)
 
 void tw_close(struct tw *w)
 {
-    for (unsigned h = 0; w->host && h < w->n_hosts; h++)
+    for (unsigned h = 0; h < w->n_hosts; h++)
         free(w->host[h].guest);
     free(w->host);
     free(w->guest);
-    free(w->came);
     memset(w, 0, sizeof *w);
 }
 
@@ -116,7 +106,7 @@ void tw_move(struct tw *w, unsigned guest, unsigned to)
     }
     w->host[to].got_guest = true;
     tw_place(w, guest, to);
-    w->came[to] = true;
+    w->host[to].came = true;
 }
 
 uint64_t tw_free_kb(const struct tw *w, unsigned host)
@@ -178,8 +168,8 @@ static void tally_host(struct tw *w, unsigned host)
 
     w->tally.host_steps++;
     w->tally.overloaded += over;
-    w->tally.to_overload += over && w->came[host] && h->past[0] < h->capacity;
-    w->came[host] = false;
+    w->tally.to_overload += over && h->came && h->past[0] < h->capacity;
+    h->came = false;
     w->tally.demanded += h->demand;
     w->tally.unserved += over ? h->demand - h->capacity : 0;
     memmove(h->past + 1, h->past, sizeof h->past - sizeof h->past[0]);

@@ -22,7 +22,6 @@ struct tw_host {
     double capacity;
     uint32_t cpus; /* as the policy is told; what they have more than the capacity is dom0's */
     uint64_t kb;
-    bool off;            /* violin: its core stands still, and nobody has its summary */
     const double *watts; /* at 0, 10, … 100 % of the capacity; NULL: not counted */
     unsigned *guest, n;
     double demand;
@@ -30,6 +29,7 @@ struct tw_host {
         past[TW_HISTORY]; /* demand at the latest steps, at most the capacity; the latest first */
     vi_time settled;
     bool got_guest; /* by a move */
+    bool came;      /* one came in the last step */
 };
 
 struct tw_guest {
@@ -65,11 +65,10 @@ struct tw {
     struct tw_host *host;
     struct tw_guest *guest;
     struct tw_tally tally;
-    bool *came; /* to this host in the last step */
 };
 
-/* Bare: so many hosts, guests that are nowhere. To be closed either way. */
-bool tw_open(struct tw *w, const struct trace *t, unsigned hosts);
+/* Bare: so many hosts, guests that are nowhere. */
+void tw_open(struct tw *w, const struct trace *t, unsigned hosts);
 /* Hosts of 4 CPUs, guests of one; as many hosts as make the mean of all demand that part of all
  * capacity; guests are dealt round robin in the order of their names. 1 GiB a guest; memory never
  * limits. */

@@ -22,7 +22,7 @@ static size_t line(char *out, const char *name, unsigned values, const char *val
 static void refused(const char *name, unsigned values, const char *value, const char *why)
 {
     struct trace t;
-    struct trace_error err;
+    struct words_error err;
     size_t n = line(text, "good", TRACE_STEPS, "1");
 
     n += line(text + n, name, values, value);
@@ -35,7 +35,7 @@ static void refused(const char *name, unsigned values, const char *value, const 
 static void test_read(void **unused)
 {
     struct trace t;
-    struct trace_error err;
+    struct words_error err;
     size_t n = line(text, "zoi host", TRACE_STEPS, "7");
     (void)unused;
 
@@ -52,7 +52,7 @@ static void test_refused(void **unused)
 {
     char longest[200];
     struct trace t;
-    struct trace_error err;
+    struct words_error err;
     size_t n;
     (void)unused;
 
@@ -82,7 +82,7 @@ static void test_too_many(void **unused)
 {
     char *many = malloc(TRACE_GUESTS + 1);
     struct trace t;
-    struct trace_error err;
+    struct words_error err;
     (void)unused;
 
     assert_non_null(many);
@@ -110,7 +110,8 @@ static void test_made_up(void **unused)
     struct trace t, again;
     (void)unused;
 
-    assert_true(trace_generate(&t, N, 5) && trace_generate(&again, N, 5));
+    trace_generate(&t, N, 5);
+    trace_generate(&again, N, 5);
     assert_memory_equal(t.guest, again.guest, N * sizeof *t.guest);
     for (unsigned g = 0; g < N; g++) {
         const uint8_t *p = t.guest[g].pct;
@@ -150,7 +151,7 @@ static void test_tally(void **unused)
     struct tw w;
     (void)unused;
 
-    assert_true(trace_generate(&t, 8, 1));
+    trace_generate(&t, 8, 1);
     for (unsigned g = 0; g < 8; g++)
         memset(t.guest[g].pct, g % 2 ? 100 : 20, TRACE_STEPS);
     assert_true(tw_open_mean(&w, &t, 0.6)); /* 480 of 800 */
@@ -180,7 +181,7 @@ static void test_pack_setting(void **unused)
     struct tw w;
     (void)unused;
 
-    assert_true(trace_generate(&t, 8, 1));
+    trace_generate(&t, 8, 1);
     for (unsigned g = 0; g < 8; g++)
         memset(t.guest[g].pct, 0, TRACE_STEPS);
     assert_true(tw_open_pack(&w, &t, 10, false));
