@@ -57,6 +57,18 @@ int command_options(int argc, char **argv, const struct command_option *options,
     return n;
 }
 
+int command_usage(const char *command, const struct command_option *options)
+{
+    fprintf(stderr, "usage: violin-sim %s\n", command);
+    for (const struct command_option *o = options; o->name; o++)
+        fprintf(stderr, "  %s %s\n", o->name,
+                o->shown     ? o->shown
+                : o->flag    ? ""
+                : o->seconds ? "S"
+                             : "N");
+    return 2;
+}
+
 char *command_read(const char *path, size_t most, size_t *len)
 {
     FILE *f = strcmp(path, "-") ? fopen(path, "r") : stdin;

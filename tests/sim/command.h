@@ -25,31 +25,16 @@ struct command_option {
     vi_time *seconds;
     double least, most; /* of the last three */
     bool *given;        /* may be NULL */
+    const char *shown;  /* for its value in the usage; NULL: N, or S for seconds */
 };
 /* Returns how many of the arguments are files, or -1 if one is wrong. */
 int command_options(int argc, char **argv, const struct command_option *options, const char **files,
                     int most_files);
+/* Prints how the command is used, after a wrong argument. Returns the exit status. */
+int command_usage(const char *command, const struct command_option *options);
 /* Returns up to most + 1 bytes of a file or of "-", to be freed. NULL: it has said why not. */
 char *command_read(const char *path, size_t most, size_t *len);
 /* Closes a file, whose writer has returned err. False: it has said what went wrong. */
 bool command_written(const char *path, FILE *f, int err);
-
-#define COMMAND_RUN_USAGE "violin-sim run FILE [--seed N] [--json OUT] [--svg OUT] [--trace]"
-#define COMMAND_SOAK_USAGE                                                                         \
-    "violin-sim soak [--seconds N] [--seed FIRST] [--seeds N] [--jobs J] [--verbose]"
-#define COMMAND_ADAPT_USAGE                                                                        \
-    "violin-sim adapt FILE... [--seeds N] [--seed FIRST] [--systems "                              \
-    "reference,violin-20s,violin-modelled]\n"                                                      \
-    "                        [--json OUT] [--html OUT] [--events] [--aloud]"
-#define COMMAND_SCALE_USAGE                                                                        \
-    "violin-sim scale [--seed N] [--domains N] [--hosts N] [--guests N] [--hot N] [--hot-domains " \
-    "N] [--hot-guests N]\n"                                                                        \
-    "                        [--base CPUS] [--wants CPUS] [--noise CPUS] [--before S] [--after "   \
-    "S] [--period S]\n"                                                                            \
-    "                        [--layers N] [--roomy N] [--events]"
-#define COMMAND_TRACE_USAGE                                                                        \
-    "violin-sim trace [FILE|-] [--system violin] [--case mean|pack] [--mean 0.5] [--seed N]\n"     \
-    "                        [--hosts 800] [--memory] [--guests 1052]   (without FILE: a "         \
-    "generated day)"
 
 #endif

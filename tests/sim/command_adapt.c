@@ -45,17 +45,20 @@ static bool read_options(int argc, char **argv, struct options *o)
     const struct command_option options[] = {
         {"--events", .flag = &o->events},
         {"--aloud", .flag = &aloud},
-        {"--json", .text = &o->json},
-        {"--html", .text = &o->html},
-        {"--systems", .text = &systems},
-        {"--seed", .seed = &o->first},
+        {"--json", .text = &o->json, .shown = "OUT"},
+        {"--html", .text = &o->html, .shown = "OUT"},
+        {"--systems", .text = &systems, .shown = "reference,violin-20s,violin-modelled"},
+        {"--seed", .seed = &o->first, .shown = "FIRST"},
         {"--seeds", .whole = &o->seeds, .least = 1, .most = PR_SEEDS},
         {0}};
     int files = command_options(argc, argv, options, o->file, FILES);
 
     o->files = (unsigned)files;
     policy_run_aloud(aloud);
-    return files > 0 && (!systems || read_systems(o, systems));
+    if (files > 0 && (!systems || read_systems(o, systems)))
+        return true;
+    command_usage("adapt FILE...", options);
+    return false;
 }
 
 static bool read_case(const char *path, struct pr_case *c)
@@ -102,10 +105,8 @@ int command_adapt(int argc, char **argv)
     struct pr_case *cases = NULL;
     bool ok = read_options(argc, argv, &o);
 
-    if (!ok) {
-        fprintf(stderr, "usage: " COMMAND_ADAPT_USAGE "\n");
+    if (!ok)
         return 2;
-    }
     cases = zeroed(o.files, sizeof *cases);
     for (unsigned k = 0; k < o.files && (ok = read_case(o.file[k], &cases[k])); k++)
         play(&o, &cases[k]);

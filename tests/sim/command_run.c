@@ -40,8 +40,8 @@ int command_run(int argc, char **argv)
 {
     struct options o = {0};
     const struct command_option options[] = {{"--trace", .flag = &o.trace},
-                                             {"--json", .text = &o.json},
-                                             {"--svg", .text = &o.svg},
+                                             {"--json", .text = &o.json, .shown = "OUT"},
+                                             {"--svg", .text = &o.svg, .shown = "OUT"},
                                              {"--seed", .seed = &o.seed, .given = &o.seeded},
                                              {0}};
     struct scenario *s = zeroed(1, sizeof *s);
@@ -51,7 +51,7 @@ int command_run(int argc, char **argv)
     size_t len;
 
     if (command_options(argc, argv, options, &o.file, 1) != 1) {
-        fprintf(stderr, "usage: " COMMAND_RUN_USAGE "\n");
+        command_usage("run FILE", options);
     } else if ((text = command_read(o.file, SC_FILE_MAX, &len))) {
         if (scenario_parse(s, text, len, &err))
             status = play(&o, s);

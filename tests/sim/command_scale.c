@@ -46,9 +46,9 @@ int command_scale(int argc, char **argv)
         {"--hot", .whole = &c.hot},
         {"--hot-domains", .whole = &c.hot_domains},
         {"--hot-guests", .whole = &c.hot_guests},
-        {"--base", .real = &c.base, .most = 1},
-        {"--wants", .real = &c.wants, .most = 1},
-        {"--noise", .real = &c.noise, .most = 1},
+        {"--base", .real = &c.base, .most = 1, .shown = "CPUS"},
+        {"--wants", .real = &c.wants, .most = 1, .shown = "CPUS"},
+        {"--noise", .real = &c.noise, .most = 1, .shown = "CPUS"},
         {"--before", .seconds = &c.before, .least = 1},
         {"--after", .seconds = &c.after, .least = 1},
         {"--period", .seconds = &c.period, .least = 1},
@@ -56,10 +56,8 @@ int command_scale(int argc, char **argv)
 
     scale_config_init(&c, 1);
     c.measure = true;
-    if (command_options(argc, argv, options, NULL, 0)) {
-        fprintf(stderr, "usage: " COMMAND_SCALE_USAGE "\n");
-        return 2;
-    }
+    if (command_options(argc, argv, options, NULL, 0))
+        return command_usage("scale", options);
     if (c.layers > 1 &&
         (c.domains > 1 || c.hosts * c.layers > GOSSIP_MEMBERS_MAX || c.before < VI_MIN)) {
         fprintf(stderr,

@@ -80,17 +80,15 @@ int command_soak(int argc, char **argv)
     const struct command_option options[] = {
         {"--verbose", .flag = &o.verbose},
         {"--seconds", .seconds = &o.length},
-        {"--seed", .seed = &o.first},
+        {"--seed", .seed = &o.first, .shown = "FIRST"},
         {"--seeds", .whole = &o.seeds, .least = 1},
         {"--jobs", .whole = &o.jobs, .least = 1, .most = JOBS_MAX},
         {0}};
     struct job *job;
     vi_time began = vi_clock_boottime();
 
-    if (command_options(argc, argv, options, NULL, 0)) {
-        fprintf(stderr, "usage: " COMMAND_SOAK_USAGE "\n");
-        return 2;
-    }
+    if (command_options(argc, argv, options, NULL, 0))
+        return command_usage("soak", options);
     job = mmap(NULL, JOBS_MAX * sizeof *job, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,
                0);
     if (job == MAP_FAILED) {

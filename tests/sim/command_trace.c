@@ -17,20 +17,31 @@ struct options {
     bool memory;
 };
 
-static bool read_options(int argc, char **argv, struct options *o)
+/* Returns the system, or NULL after it has said how the command is used. */
+static const struct ts_system *read_options(int argc, char **argv, struct options *o)
 {
     const struct command_option options[] = {
         {"--memory", .flag = &o->memory},
-        {"--system", .text = &o->system},
-        {"--case", .text = &o->kind},
+        {"--system", .text = &o->system, .shown = "NAME"},
+        {"--case", .text = &o->kind, .shown = "mean|pack"},
         {"--seed", .seed = &o->seed},
         {"--guests", .whole = &o->guests, .least = 2, .most = TRACE_GUESTS},
         {"--hosts", .whole = &o->hosts, .least = 2, .most = 1000},
-        {"--mean", .real = &o->mean},
+        {"--mean", .real = &o->mean, .shown = "0.5"},
         {0}};
+    bool ok = command_options(argc, argv, options, &o->file, 1) >= 0 &&
+              (!strcmp(o->kind, "mean") || !strcmp(o->kind, "pack")) && o->mean > 0.05 &&
+              o->mean < 1;
 
-    return command_options(argc, argv, options, &o->file, 1) >= 0 &&
-           (!strcmp(o->kind, "mean") || !strcmp(o->kind, "pack")) && o->mean > 0.05 && o->mean < 1;
+    for (const struct ts_system *s = ts_systems; ok && s->name; s++)
+        if (!strcmp(s->name, o->system))
+            return s;
+
+    command_usage("trace [FILE|-]   (without FILE: a generated day)", options);
+    fprintf(stderr, "systems:\n");
+    for (const struct ts_system *s = ts_systems; s->name; s++)
+        fprintf(stderr, "  %-15s %s\n", s->name, s->what);
+    return NULL;
 }
 
 static bool read_trace(const char *file, struct trace *t)
@@ -77,19 +88,13 @@ int command_trace(int argc, char **argv)
     struct options o = {
         .system = "violin", .kind = "mean", .seed = 1, .guests = 1052, .hosts = 800, .mean = 0.5};
     struct ts_config c = {0};
-    const struct ts_system *s = ts_systems;
+    const struct ts_system *s = read_options(argc, argv, &o);
     struct trace t = {0};
     struct tw w = {0};
-    bool pack, ok = read_options(argc, argv, &o);
+    bool pack, ok = true;
 
-    while (ok && s->name && strcmp(s->name, o.system) != 0)
-        s++;
-    if (!ok || !s->name) {
-        fprintf(stderr, "usage: " COMMAND_TRACE_USAGE "\nsystems:\n");
-        for (s = ts_systems; s->name; s++)
-            fprintf(stderr, "  %-15s %s\n", s->name, s->what);
+    if (!s)
         return 2;
-    }
     pack = !strcmp(o.kind, "pack");
     c.seed = o.seed;
     c.pack = pack;

@@ -8,22 +8,6 @@
 #include "tests/sim/command.h"
 #include "tests/sim/membership/measure.h"
 
-static int usage(FILE *out, int status)
-{
-    fprintf(out,
-            "usage: " COMMAND_RUN_USAGE "\n"
-            "       " COMMAND_SOAK_USAGE "\n"
-            "       " COMMAND_ADAPT_USAGE "\n"
-            "       " COMMAND_SCALE_USAGE "\n"
-            "       " COMMAND_TRACE_USAGE "\n"
-            "       violin-sim measure CASE [--seed N] [--n N] [--swim] [--alpha A] [--beta B]\n"
-            "                  [--anomalous N] [--blocked S] [--normal S] [--duration S] "
-            "[--domains N]\n\ncases:\n");
-    for (const struct measure_case *c = measure_cases; c->name; c++)
-        fprintf(out, "  %-18s %s\n", c->name, c->what);
-    return status;
-}
-
 static int measure(int argc, char **argv)
 {
     struct measure_config mc = {.seed = 1, .anomalous = 8, .blocked_s = 8, .normal_s = .064};
@@ -42,8 +26,13 @@ static int measure(int argc, char **argv)
 
     while (argc && c->name && strcmp(c->name, argv[0]) != 0)
         c++;
-    if (!argc || !c->name || command_options(argc - 1, argv + 1, options, NULL, 0))
-        return usage(stderr, 2);
+    if (!argc || !c->name || command_options(argc - 1, argv + 1, options, NULL, 0)) {
+        command_usage("measure CASE", options);
+        fprintf(stderr, "cases:\n");
+        for (c = measure_cases; c->name; c++)
+            fprintf(stderr, "  %-18s %s\n", c->name, c->what);
+        return 2;
+    }
 
     if (measure_run(c, &mc))
         return 0;
@@ -55,15 +44,24 @@ static int measure(int argc, char **argv)
 int main(int argc, char **argv)
 {
     static const struct {
-        const char *name;
+        const char *name, *what;
         int (*run)(int argc, char **argv);
-    } commands[] = {{"measure", measure},     {"run", command_run},     {"soak", command_soak},
-                    {"adapt", command_adapt}, {"scale", command_scale}, {"trace", command_trace}};
+    } commands[] = {{"run", "plays a scenario of the membership", command_run},
+                    {"soak", "plays random faults, seed after seed", command_soak},
+                    {"adapt", "plays experiments of the policy", command_adapt},
+                    {"scale", "plays many peers, some of whose hosts get hot", command_scale},
+                    {"trace", "plays a day of CPU use under a balancer", command_trace},
+                    {"measure", "plays one case of the gossip's benchmark", measure}};
+    bool help = argc == 2 && !strcmp(argv[1], "--help");
 
     if (sodium_init() < 0)
         return 1;
     for (size_t k = 0; argc >= 2 && k < ARRAY_SIZE(commands); k++)
         if (!strcmp(argv[1], commands[k].name))
             return commands[k].run(argc - 2, argv + 2);
-    return usage(argc >= 2 && !strcmp(argv[1], "--help") ? stdout : stderr, argc >= 2 ? 0 : 2);
+
+    fprintf(help ? stdout : stderr, "usage: violin-sim COMMAND [--help]\n");
+    for (size_t k = 0; k < ARRAY_SIZE(commands); k++)
+        fprintf(help ? stdout : stderr, "  %-8s %s\n", commands[k].name, commands[k].what);
+    return help ? 0 : 2;
 }

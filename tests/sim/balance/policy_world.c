@@ -122,6 +122,14 @@ static void take_away(struct pw_world *w, unsigned guest)
 
 /* ---- what there is ---- */
 
+const char *pw_host_name(const struct pw_world *w, unsigned host, char out[PW_HOST_NAME])
+{
+    const struct pw_domain *d = &w->s->domain[w->host[host].domain];
+
+    snprintf(out, PW_HOST_NAME, "%s.%u", d->name, host - d->first);
+    return out;
+}
+
 double pw_guest_demand(const struct pw_world *w, unsigned guest)
 {
     const struct pw_env_state *e = &w->env[w->guest[guest].env];
@@ -149,7 +157,7 @@ uint64_t pw_free_kb(const struct pw_world *w, unsigned host)
 
 /* ---- time ---- */
 
-static void settle(struct pw_world *w, unsigned env)
+void pw_settle_env(struct pw_world *w, unsigned env)
 {
     struct pw_env_state *e = &w->env[env];
     double span = (double)(w->now - e->settled) / 1e6;
@@ -169,15 +177,10 @@ static void settle(struct pw_world *w, unsigned env)
     }
 }
 
-void pw_settle_env(struct pw_world *w, unsigned env)
-{
-    settle(w, env);
-}
-
 void pw_settle_host(struct pw_world *w, unsigned host)
 {
     for (unsigned k = 0; k < w->host[host].n; k++)
-        settle(w, w->guest[w->host[host].guest[k]].env);
+        pw_settle_env(w, w->guest[w->host[host].guest[k]].env);
 }
 
 static void stage_end(struct pw_world *w, unsigned env)
@@ -192,7 +195,7 @@ static void stage_end(struct pw_world *w, unsigned env)
 
 void pw_rates_changed(struct pw_world *w, unsigned env, double rate)
 {
-    settle(w, env);
+    pw_settle_env(w, env);
     w->env[env].rate = rate;
     stage_end(w, env);
 }
@@ -330,7 +333,7 @@ void pw_activate(struct pw_world *w, unsigned guest)
     struct pw_guest *g = &w->guest[guest];
     unsigned from = g->host, to = g->to;
 
-    settle(w, g->env);
+    pw_settle_env(w, g->env);
     stop_moving(w, guest);
     take_away(w, guest);
     put(w, guest, to);
@@ -344,7 +347,7 @@ void pw_cancel(struct pw_world *w, unsigned guest)
 
     if (!g->streaming && !g->streamed)
         return;
-    settle(w, g->env);
+    pw_settle_env(w, g->env);
     stop_moving(w, guest);
     begin_stay(w, guest);
     note(w, PW_STAYS, g->env, guest, g->host, g->to, 0);
@@ -363,7 +366,7 @@ static void check_memory(struct pw_world *w, unsigned env)
 
         if (e->used_kb <= g->kb)
             continue;
-        settle(w, env);
+        pw_settle_env(w, env);
         e->state = PW_DIED;
         e->ended = w->now;
         e->used_kb = g->kb / 2;
@@ -394,7 +397,7 @@ static void stage_over(struct pw_world *w, unsigned env)
 {
     struct pw_env_state *e = &w->env[env];
 
-    settle(w, env);
+    pw_settle_env(w, env);
     if (++e->stage >= w->s->env[env].n_stages) {
         e->stage--;
         finish(w, env);
@@ -431,13 +434,10 @@ vi_time pw_next(struct pw_world *w)
     }
     if (!w->next_stale)
         return w->next;
-    for (unsigned e = 0; e < w->s->n_envs; e++) {
-        vi_time of = due(w, e);
-
-        t = of < t ? of : t;
-    }
+    for (unsigned e = 0; e < w->s->n_envs; e++)
+        t = sooner(t, due(w, e));
     for (unsigned k = 0; k < w->n_moving; k++)
-        t = w->guest[w->moving[k]].until < t ? w->guest[w->moving[k]].until : t;
+        t = sooner(t, w->guest[w->moving[k]].until);
     w->next_stale = false;
     return w->next = t;
 }
@@ -497,7 +497,7 @@ static void create(struct pw_world *w, unsigned env)
              hosts = w->s->domain[domain].hosts, at[PW_GUESTS], n = 0;
     double *more = zeroed(hosts, sizeof *more);
 
-    for (; more && n < d->guests; n++) {
+    for (; n < d->guests; n++) {
         at[n] = best_host(w, domain, d->kb, more, d->each_host);
         if (at[n] == PW_NOWHERE)
             break;

@@ -20,18 +20,19 @@
 #include "policy/host/rules.h"
 #include "tests/sim/engine/words.h"
 
-#define PW_NAME    24
-#define PW_TITLE   100
-#define PW_STAGES  16
-#define PW_USES    16
-#define PW_ORDERS  32
-#define PW_QUOTES  32
-#define PW_RULES   32
-#define PW_TALKS   32
-#define PW_GUESTS  64 /* of an environment */
-#define PW_NOWHERE UINT32_MAX
-#define PW_MIB     UINT64_C(1024)
-#define PW_ROUNDS  5 /* of pre-copy at most, as libxl's */
+#define PW_NAME      24
+#define PW_HOST_NAME (PW_NAME + 12)
+#define PW_TITLE     100
+#define PW_STAGES    16
+#define PW_USES      16
+#define PW_ORDERS    32
+#define PW_QUOTES    32
+#define PW_RULES     32
+#define PW_TALKS     32
+#define PW_GUESTS    64 /* of an environment */
+#define PW_NOWHERE   UINT32_MAX
+#define PW_MIB       UINT64_C(1024)
+#define PW_ROUNDS    5 /* of pre-copy at most, as libxl's */
 
 /* ---- what is simulated ---- */
 
@@ -204,6 +205,8 @@ void pw_settle_env(struct pw_world *w, unsigned env);
 void pw_create_due(struct pw_world *w);
 double pw_demand(const struct pw_world *w,
                  unsigned host); /* what its guests would use, if they could */
+/* "D1.0" is the first host of domain D1. Returns `out`. */
+const char *pw_host_name(const struct pw_world *w, unsigned host, char out[PW_HOST_NAME]);
 double pw_guest_demand(const struct pw_world *w, unsigned guest);
 uint64_t pw_free_kb(const struct pw_world *w, unsigned host); /* reserved memory isn't free */
 void pw_set_weight(struct pw_world *w, unsigned guest, uint32_t weight);

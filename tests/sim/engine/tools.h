@@ -19,6 +19,11 @@ void *with_room(void *list, size_t n, size_t size);
 /* The bytes that the program has allocated; 0 under a sanitizer. */
 double heap_bytes(void);
 
+static inline vi_time sooner(vi_time a, vi_time b)
+{
+    return a < b ? a : b;
+}
+
 static inline double in_seconds(vi_time t)
 {
     return (double)t / 1e6;

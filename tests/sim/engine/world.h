@@ -25,11 +25,6 @@ struct world_ops {
     vi_time (*deadline)(const void *node);
 };
 
-static inline vi_time sooner(vi_time a, vi_time b)
-{
-    return a < b ? a : b;
-}
-
 /* Chances are 0 … 1. */
 struct world_net {
     vi_time delay_min, delay_max; /* uniform */

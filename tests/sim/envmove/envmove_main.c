@@ -145,6 +145,13 @@ static void resolve(unsigned domain)
     judge();
 }
 
+/* An operator decides by where the guest runs. */
+static int keeps(struct simhost *h, const struct handover_view *v)
+{
+    (void)h;
+    return v->role == HANDOVER_SOURCE && ew_running(ew_guest_of(&v->guest->uuid), NULL) == 0;
+}
+
 static void play(uint64_t seed)
 {
     unsigned to;
@@ -164,7 +171,7 @@ static void play(uint64_t seed)
                 1, to != ew->env[1].home ? to : 0); /* to the same domain, if that isn't its own */
     }
     site_run(&ew->site, 1800 * VI_SEC);
-    sum.undecided += ew_operator_decides();
+    sum.undecided += site_decide(&ew->site, keeps);
     site_run(&ew->site, 1000 * VI_SEC);
     judge();
     if (ew->roomy && !ew->site.failure[0])

@@ -181,23 +181,3 @@ int ew_order(unsigned env, unsigned domain)
     memset(&ev.domain, 0xd0 + (int)domain, sizeof ev.domain);
     return simhost_tell_moves(ew_host(ew->rep[ew->env[env].home]), &ev);
 }
-
-unsigned ew_operator_decides(void)
-{
-    unsigned decided = 0;
-    for (unsigned n = 0; n < ew->n_hosts; n++) {
-        struct simhost *h = ew_host(n);
-        struct handover_view v;
-        unsigned pos = 0;
-        while (h->moves && handover_next(h->handovers, &pos, &v)) {
-            struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE, .id = v.id};
-            if (!v.undecided)
-                continue;
-            ev.keep =
-                v.role == HANDOVER_SOURCE && ew_running(ew_guest_of(&v.guest->uuid), NULL) == 0;
-            (void)simhost_tell(h, &ev);
-            decided++;
-        }
-    }
-    return decided;
-}

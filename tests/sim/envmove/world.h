@@ -82,8 +82,6 @@ void ew_begin(uint64_t seed);
 struct simhost *ew_host(unsigned n);
 /* An operator at the representative of the environment's guests; 0 or an error. */
 int ew_order(unsigned env, unsigned domain);
-/* Undecided handovers are decided, by where the guest runs. Returns how many there were. */
-unsigned ew_operator_decides(void);
 unsigned ew_running(unsigned guest, int *where);
 unsigned ew_guest_of(const struct vi_id *uuid);
 

@@ -32,7 +32,7 @@ struct packing {
 struct central {
     struct pw_world *w;
     struct env_view *env;
-    unsigned *place;                /* of each guest of the plan at hand */
+    unsigned place[PW_GUESTS];      /* of each guest of the plan at hand */
     struct packing *pack, *planned; /* planned: begins when the environment that moves has come */
     unsigned n_pack, n_planned, waits_for; /* environment; PW_NOWHERE: none */
     unsigned next_order;
@@ -350,18 +350,14 @@ void policy_reference_play(struct pw_world *w)
     vi_time next = 0;
 
     c.env = zeroed(s->n_envs + 1, sizeof *c.env);
-    c.place = zeroed(PW_GUESTS, sizeof *c.place);
     c.pack = zeroed(w->n_guests + 1, sizeof *c.pack);
     c.planned = zeroed(w->n_guests + 1, sizeof *c.planned);
     c.left = zeroed(s->n_hosts, sizeof *c.left);
     c.left_kb = zeroed(s->n_hosts, sizeof *c.left_kb);
     while (w->now < s->length && !pw_over(w)) {
-        vi_time t = pw_next(w),
-                o = c.next_order < s->n_orders ? s->order[c.next_order].at : VI_NEVER;
+        vi_time order = c.next_order < s->n_orders ? s->order[c.next_order].at : VI_NEVER;
 
-        t = t < next ? t : next;
-        t = t < o ? t : o;
-        pw_advance(w, t < s->length ? t : s->length);
+        pw_advance(w, sooner(sooner(pw_next(w), next), sooner(order, s->length)));
         arrivals(&c);
         orders(&c);
         if (w->now >= next) {
@@ -370,7 +366,6 @@ void policy_reference_play(struct pw_world *w)
         }
     }
     free(c.env);
-    free(c.place);
     free(c.pack);
     free(c.planned);
     free(c.left);

@@ -1,9 +1,11 @@
 /* Figures of played scenarios, as text and JSON. See policy_report.h. */
 #include "tests/sim/experiments/policy_report.h"
 
-#include <math.h>
-#include <stdlib.h>
 #include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/text.h"
+#include "tests/sim/engine/tools.h"
 
 /* ---- figures -----------------------------------------------------------------------------------
  */
@@ -18,81 +20,27 @@ static double less(double before, double after)
     return before > 0 ? 100 * (before - after) / before : 0;
 }
 
-static double average_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
+/* -1: never */
+static double created_after_s(const struct pw_world *w, unsigned e)
 {
-    (void)e;
-    return less(pw_average_s(still(c)), pw_average_s(w));
+    if (w->env[e].created > 0)
+        return in_seconds(w->env[e].created - w->s->env[e].start);
+    return w->env[e].state == PW_WAITS ? -1 : 0;
 }
 
-static double overall_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    (void)e;
-    return less(pw_overall_s(still(c)), pw_overall_s(w));
-}
-
-static double reduction_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    return less(pw_execution_s(still(c), e), pw_execution_s(w, e));
-}
-
-static double seconds_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    (void)c;
-    return pw_execution_s(w, e);
-}
-
-static double overhead_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    return pw_execution_s(w, e) - pw_execution_s(still(c), e);
-}
-
-static double died_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    (void)c;
-    return w->env[e].state == PW_DIED;
-}
-
-static double created_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    (void)c;
-    return w->env[e].created > 0         ? (double)(w->env[e].created - w->s->env[e].start) / 1e6
-           : w->env[e].state == PW_WAITS ? -1
-                                         : 0;
-}
-
-static double most_memory_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
+static double most_memory_mib(const struct pw_world *w, unsigned e)
 {
     uint64_t most = w->s->env[e].kb;
 
-    (void)c;
     for (unsigned k = 0; k < w->n_notes; k++)
         if (w->note[k].env == e && w->note[k].kind == PW_GROWS && w->note[k].kb > most)
             most = w->note[k].kb;
     return (double)most / 1024;
 }
 
-static double moves_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    (void)c;
-    return w->env[e].moves;
-}
-
-static double migrations_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    (void)c, (void)e;
-    return pw_moves(w);
-}
-
-static double sent_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
-{
-    (void)c, (void)e;
-    return w->sent_kb / 1024;
-}
-
 void pr_order(const struct pw_world *w, char *out, size_t cap)
 {
     unsigned came[PW_FILE_ENVS] = {0};
-    size_t n = 0;
 
     out[0] = 0;
     for (unsigned k = 0; k < w->n_notes; k++) {
@@ -111,25 +59,24 @@ void pr_order(const struct pw_world *w, char *out, size_t cap)
             mark = ">";
             where = w->s->domain[w->host[p->to].domain].name;
         }
-        if (mark && n + 2 * PW_NAME + 3 < cap)
-            n += (size_t)snprintf(out + n, cap - n, "%s%s%s%s", n ? " " : "", name, mark, where);
+        if (mark)
+            vi_text_item(out, cap, " ", "%s%s%s", name, mark, where);
     }
 }
 
-static double order_of(const struct pr_case *c, const struct pw_world *w, unsigned e)
+static bool is_in_order(const struct pr_case *c, const struct pw_world *w)
 {
     char theirs[2000], ours[2000];
 
-    (void)e;
     if (!c->n[PW_REFERENCE])
-        return 0;
+        return false;
     pr_order(c->run[PW_REFERENCE][0]->w, theirs, sizeof theirs);
     pr_order(w, ours, sizeof ours);
     return !strcmp(theirs, ours);
 }
 
 /* What is of interest where. */
-enum { WHERE_ENDS = 1, WHERE_ORDERED = 2, WHERE_GOES_ON = 4 };
+enum { WHERE_ENDS = 1, WHERE_ORDERED = 2, WHERE_GOES_ON = 4, EVERYWHERE = 7 };
 
 static unsigned kind_of(const struct pr_case *c)
 {
@@ -141,32 +88,56 @@ static unsigned kind_of(const struct pr_case *c)
     return WHERE_ENDS;
 }
 
+/* Those from REDUCTION on are told of each environment. */
+enum figure {
+    AVERAGE,
+    OVERALL,
+    MIGRATIONS,
+    ORDER,
+    SENT,
+    REDUCTION,
+    EXECUTION,
+    OVERHEAD,
+    MOVES,
+    DIED,
+    CREATED,
+    MEMORY
+};
+
 static const struct {
     const char *name, *unit;
     unsigned where;
-    bool each;
-    double (*of)(const struct pr_case *c, const struct pw_world *w, unsigned e);
 } figures[] = {
-    {"average_reduction_pct", "%", WHERE_ENDS, false, average_of},
-    {"overall_reduction_pct", "%", WHERE_ENDS, false, overall_of},
-    {"migrations", "guests", WHERE_ENDS | WHERE_ORDERED | WHERE_GOES_ON, false, migrations_of},
-    {"order_as_reference", "0/1", WHERE_ENDS | WHERE_ORDERED | WHERE_GOES_ON, false, order_of},
-    {"sent_mib", "MiB", WHERE_ENDS | WHERE_ORDERED | WHERE_GOES_ON, false, sent_of},
-    {"reduction_pct", "%", WHERE_ENDS, true, reduction_of},
-    {"execution_s", "s", WHERE_ENDS | WHERE_ORDERED, true, seconds_of},
-    {"overhead_s", "s", WHERE_ORDERED, true, overhead_of},
-    {"moves", "guests", WHERE_ENDS | WHERE_GOES_ON, true, moves_of},
-    {"died", "0/1", WHERE_GOES_ON, true, died_of},
-    {"created_after_s", "s", WHERE_GOES_ON, true, created_of}, /* -1: never */
-    {"memory_most_mib", "MiB", WHERE_GOES_ON, true, most_memory_of},
+    [AVERAGE] = {"average_reduction_pct", "%", WHERE_ENDS},
+    [OVERALL] = {"overall_reduction_pct", "%", WHERE_ENDS},
+    [MIGRATIONS] = {"migrations", "guests", EVERYWHERE},
+    [ORDER] = {"order_as_reference", "0/1", EVERYWHERE},
+    [SENT] = {"sent_mib", "MiB", EVERYWHERE},
+    [REDUCTION] = {"reduction_pct", "%", WHERE_ENDS},
+    [EXECUTION] = {"execution_s", "s", WHERE_ENDS | WHERE_ORDERED},
+    [OVERHEAD] = {"overhead_s", "s", WHERE_ORDERED},
+    [MOVES] = {"moves", "guests", WHERE_ENDS | WHERE_GOES_ON},
+    [DIED] = {"died", "0/1", WHERE_GOES_ON},
+    [CREATED] = {"created_after_s", "s", WHERE_GOES_ON},
+    [MEMORY] = {"memory_most_mib", "MiB", WHERE_GOES_ON},
 };
-#define FIGURES (sizeof figures / sizeof figures[0])
 
-static int by_size(const void *a, const void *b)
+static double value_of(const struct pr_case *c, const struct pw_world *w, enum figure f, unsigned e)
 {
-    double x = *(const double *)a, y = *(const double *)b;
-
-    return x < y ? -1 : x > y;
+    switch (f) {
+    case AVERAGE: return less(pw_average_s(still(c)), pw_average_s(w));
+    case OVERALL: return less(pw_overall_s(still(c)), pw_overall_s(w));
+    case MIGRATIONS: return pw_moves(w);
+    case ORDER: return is_in_order(c, w);
+    case SENT: return w->sent_kb / 1024;
+    case REDUCTION: return less(pw_execution_s(still(c), e), pw_execution_s(w, e));
+    case EXECUTION: return pw_execution_s(w, e);
+    case OVERHEAD: return pw_execution_s(w, e) - pw_execution_s(still(c), e);
+    case MOVES: return w->env[e].moves;
+    case DIED: return w->env[e].state == PW_DIED;
+    case CREATED: return created_after_s(w, e);
+    default: return most_memory_mib(w, e);
+    }
 }
 
 static void sum_up(const struct pr_case *c, enum pw_system system, unsigned f, unsigned e,
@@ -176,14 +147,14 @@ static void sum_up(const struct pr_case *c, enum pw_system system, unsigned f, u
 
     out->n = c->n[system];
     out->unit = figures[f].unit;
-    snprintf(out->name, sizeof out->name, "%s%s%s", figures[f].each ? c->s.env[e].name : "",
-             figures[f].each ? "_" : "", figures[f].name);
+    snprintf(out->name, sizeof out->name, "%s%s%s", f >= REDUCTION ? c->s.env[e].name : "",
+             f >= REDUCTION ? "_" : "", figures[f].name);
     out->mean = 0;
     for (unsigned k = 0; k < out->n; k++) {
-        v[k] = figures[f].of(c, c->run[system][k]->w, e);
+        v[k] = value_of(c, c->run[system][k]->w, f, e);
         out->mean += v[k] / out->n;
     }
-    qsort(v, out->n, sizeof v[0], by_size);
+    sort_numbers(v, out->n);
     out->min = v[0];
     out->max = v[out->n - 1];
     out->median = (v[(out->n - 1) / 2] + v[out->n / 2]) / 2;
@@ -195,8 +166,8 @@ bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k, struc
 
     if (!c->n[system])
         return false;
-    for (unsigned f = 0; f < FIGURES; f++) {
-        unsigned n = figures[f].each ? c->s.n_envs : 1;
+    for (unsigned f = 0; f < ARRAY_SIZE(figures); f++) {
+        unsigned n = f >= REDUCTION ? c->s.n_envs : 1;
 
         if (!(figures[f].where & kind))
             continue;
@@ -209,22 +180,24 @@ bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k, struc
     return false;
 }
 
+const struct pw_quote *pr_quote(const struct pr_case *c, const char *metric)
+{
+    for (unsigned q = 0; q < c->s.n_quotes; q++)
+        if (!strcmp(c->s.quote[q].metric, metric))
+            return &c->s.quote[q];
+    return NULL;
+}
+
 /* ---- text ------------------------------------------------------------------------------------ */
 
-static void one_row(const struct pr_case *c, unsigned k, FILE *out)
+static void one_row(const struct pr_case *c, unsigned k, struct pr_metric m, FILE *out)
 {
-    struct pr_metric m;
+    const struct pw_quote *quote = pr_quote(c, m.name);
 
-    if (!pr_metric(c, PW_STATIC, k, &m))
-        return;
-    fprintf(out, "  %-26s", m.name);
-    for (unsigned q = 0; q <= c->s.n_quotes; q++)
-        if (q == c->s.n_quotes)
-            fprintf(out, " %9s", "-");
-        else if (!strcmp(c->s.quote[q].metric, m.name)) {
-            fprintf(out, " %9.1f", c->s.quote[q].value);
-            break;
-        }
+    if (quote)
+        fprintf(out, "  %-26s %9.1f", m.name, quote->value);
+    else
+        fprintf(out, "  %-26s %9s", m.name, "-");
     for (unsigned sys = 0; sys < PW_SYSTEMS; sys++) {
         char range[40] = "";
 
@@ -250,7 +223,7 @@ int pr_text(const struct pr_case *cases, unsigned n, FILE *out)
                         c->n[sys] > 1 ? 12 : 1, "");
         fputc('\n', out);
         for (unsigned k = 0; pr_metric(c, PW_STATIC, k, &m); k++)
-            one_row(c, k, out);
+            one_row(c, k, m, out);
         fputc('\n', out);
     }
     return ferror(out) ? -1 : 0;
@@ -259,6 +232,7 @@ int pr_text(const struct pr_case *cases, unsigned n, FILE *out)
 int pr_events(const struct pw_run *r, FILE *out)
 {
     const struct pw_world *w = r->w;
+    char host[PW_HOST_NAME];
 
     for (unsigned k = 0; k < w->n_notes; k++) {
         const struct pw_note *p = &w->note[k];
@@ -268,11 +242,9 @@ int pr_events(const struct pw_run *r, FILE *out)
             fprintf(out, ".%u", w->guest[p->guest].index);
         fprintf(out, " %s", pw_note_names[p->kind]);
         if (p->from != PW_NOWHERE)
-            fprintf(out, ", from %s.%u", w->s->domain[w->host[p->from].domain].name,
-                    p->from - w->s->domain[w->host[p->from].domain].first);
+            fprintf(out, ", from %s", pw_host_name(w, p->from, host));
         if (p->to != PW_NOWHERE && p->to != p->from)
-            fprintf(out, " to %s.%u", w->s->domain[w->host[p->to].domain].name,
-                    p->to - w->s->domain[w->host[p->to].domain].first);
+            fprintf(out, " to %s", pw_host_name(w, p->to, host));
         if (p->kb)
             fprintf(out, ", %.0f MiB", (double)p->kb / 1024);
         fputc('\n', out);

@@ -29,6 +29,9 @@ void pr_order(const struct pw_world *w, char *out, size_t cap);
 /* The k-th of what is told of a system in a case; false: there is none. Sets out. */
 bool pr_metric(const struct pr_case *c, enum pw_system system, unsigned k, struct pr_metric *out);
 
+/* What the paper says of that metric; NULL: nothing. */
+const struct pw_quote *pr_quote(const struct pr_case *c, const char *metric);
+
 /* All return 0, or -1 when out can't be written. */
 int pr_text(const struct pr_case *cases, unsigned n, FILE *out);
 int pr_json(const struct pr_case *cases, unsigned n, FILE *out);

@@ -18,11 +18,8 @@ void policy_run_aloud(bool aloud)
 
 static void play_static(struct pw_world *w)
 {
-    while (w->now < w->s->length && !pw_over(w)) {
-        vi_time t = pw_next(w);
-
-        pw_advance(w, t < w->s->length ? t : w->s->length);
-    }
+    while (w->now < w->s->length && !pw_over(w))
+        pw_advance(w, sooner(pw_next(w), w->s->length));
 }
 
 static void play_violin(struct pw_run *r)

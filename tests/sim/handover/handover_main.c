@@ -156,8 +156,13 @@ static bool for_destination;
 /* As an operator does who has looked at both hosts: a guest that runs at the destination stays
  * there, else the source's copy of it goes on (for_destination: is given up, for what was written
  * there); a disk that is given up at the source is kept at the destination. */
-static bool keeps(int n)
+static int keeps(struct simhost *h, const struct handover_view *v)
 {
+    unsigned n = h->n;
+
+    (void)v;
+    if (n == 1 && for_destination)
+        return -1; /* the source tells it */
     if (n == 1 && hw_options.stuck && hw_state(1) == COPY_PAUSED) {
         /* Where the source's copy is gone, only mending the device model helps. */
         hw->mended = hw_state(0) != COPY_SUSPENDED;
@@ -179,17 +184,7 @@ static const char *operator_decides(void)
 {
     struct open_ones o;
     const char *bad;
-    for (int n = 0; n < 2; n++) {
-        struct handover_view v;
-        unsigned pos = 0;
-        while (hw_host(n)->handovers && handover_next(hw_host(n)->handovers, &pos, &v)) {
-            struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE, .id = v.id};
-            if (!v.undecided || (n == 1 && for_destination)) /* the source tells it */
-                continue;
-            ev.keep = keeps(n);
-            (void)simhost_tell(hw_host(n), &ev);
-        }
-    }
+    site_decide(&hw->site, keeps);
     site_run(&hw->site, 300 * VI_SEC);
     o = open_ones();
     if (hw->site.failure[0])

@@ -124,6 +124,10 @@ void site_close(struct site *s);
 /* Stops early at a failure. */
 void site_run(struct site *s, vi_time duration);
 vi_time site_now(const struct site *s);
+/* An operator decides the undecided handovers, as `keeps` says: 1, 0, or -1 for not at this host.
+ * Returns how many. */
+unsigned site_decide(struct site *s,
+                     int (*keeps)(struct simhost *h, const struct handover_view *v));
 /* NULL: no host has this id. */
 struct simhost *site_host(const struct site *s, const struct vi_id *id);
 

@@ -142,3 +142,21 @@ void site_run(struct site *s, vi_time duration)
 {
     world_run_unless(s->w, duration, s->failure);
 }
+
+unsigned site_decide(struct site *s, int (*keeps)(struct simhost *h, const struct handover_view *v))
+{
+    struct handover_view v;
+    unsigned decided = 0;
+
+    for (struct simhost *h = s->host; h < s->host + s->cfg.world.nodes; h++)
+        for (unsigned pos = 0; h->handovers && handover_next(h->handovers, &pos, &v);) {
+            int keep = v.undecided ? keeps(h, &v) : -1;
+
+            if (keep < 0)
+                continue;
+            (void)simhost_tell(
+                h, &(struct handover_event){.kind = HANDOVER_EV_RESOLVE, .id = v.id, .keep = keep});
+            decided++;
+        }
+    return decided;
+}

@@ -197,9 +197,11 @@ static void want(struct hw *w, struct hw_guest *g)
     if (g->hostile)
         return;
     /* it works, or idles for long with a short peak now and then */
-    if (vi_rng_below(&w->rng, 1800) == 0)
+    if (vi_rng_below(&w->rng, 1800) == 0 && w->all.now >= g->base_until) {
         g->base_kb =
             g->in->max_kb / 200 * (vi_rng_below(&w->rng, 2) ? 10 : 45 + vi_rng_below(&w->rng, 25));
+        g->base_until = w->all.now + w->all.cfg.period; /* no host could see a shorter use */
+    }
     if (w->all.now >= g->next_peak + VI_MIN)
         g->next_peak = w->all.now + (4 + vi_rng_below(&w->rng, 4)) * VI_MIN;
     g->used_kb = w->all.now >= g->next_peak ? g->base_kb + g->in->max_kb / 20 : g->base_kb;
@@ -303,38 +305,36 @@ static void evaluate(struct hw *w, unsigned n)
 /* No environment moves more in any hour than its budget, whichever hosts its guests were on; but
  * who got a guest and was not told in that hour what had been seen elsewhere may make it one more.
  */
-static void count_move(struct hw *w, const struct hw_guest *g)
+static void count_move(struct hw *w, const struct hw_guest *g, bool heard)
 {
     unsigned n = 0, more = 0;
     if (w->n_moves >= HW_MOVES) {
         fail_once(w->failure, "more than %u moves", HW_MOVES);
         return;
     }
-    w->move[w->n_moves].env = g->env;
-    w->move[w->n_moves++].at = w->all.now;
-    for (unsigned i = 0; i < w->n_moves; i++)
-        n += w->move[i].env == g->env && w->all.now - w->move[i].at < VI_HOUR;
-    for (unsigned i = 0; i < w->n_unheard; i++)
-        more += w->unheard[i].env == g->env && w->all.now - w->unheard[i].at < VI_HOUR;
+    w->move[w->n_moves++] = (struct hw_move){g->env, w->all.now, heard};
+    for (const struct hw_move *m = w->move; m < w->move + w->n_moves; m++)
+        if (m->env == g->env && w->all.now - m->at < VI_HOUR) {
+            n++;
+            more += !m->heard;
+        }
     w->most_in_hour = n > w->most_in_hour ? n : w->most_in_hour;
     if (n > w->all.cfg.moves_per_hour + more)
         fail_once(w->failure, "environment %u has moved %u times in an hour", g->env, n);
 }
 
 /* What the new host asks the old one; one answer in fifty is lost. */
-static void hear_of_moves(struct hw *w, const struct hw_guest *g, unsigned from)
+static bool hear_of_moves(struct hw *w, const struct hw_guest *g, unsigned from)
 {
     uint8_t q[POLICY_MOVES], a[POLICY_MOVES];
     int n = policy_moves_ask(&g->in->env, q);
     n = policy_moves_tell(w->all.host[from].core, w->all.now, q, (size_t)n, a);
-    if (vi_rng_below(&w->rng, 50) == 0 && w->n_unheard < HW_MOVES) {
-        w->unheard[w->n_unheard].env = g->env;
-        w->unheard[w->n_unheard++].at = w->all.now;
-        return;
-    }
+    if (vi_rng_below(&w->rng, 50) == 0)
+        return false;
     if (n < 0 ||
         policy_moves_heard(w->all.host[g->host].core, w->all.now, &g->in->env, a, (size_t)n))
         fail_once(w->failure, "the moves of an environment can't be told");
+    return true;
 }
 
 static void arrived(struct balancers *all, unsigned guest)
@@ -344,8 +344,7 @@ static void arrived(struct balancers *all, unsigned guest)
     g->host = all->guest[guest].to;
     g->moved_at = all->now;
     g->epoch++;
-    hear_of_moves(w, g, all->guest[guest].from);
-    count_move(w, g);
+    count_move(w, g, hear_of_moves(w, g, all->guest[guest].from));
 }
 
 /* ---- a second ---- */

@@ -35,7 +35,7 @@ struct hw_guest {
     double demand_pct, got_pct; /* wanted; given in the last step */
     uint64_t used_kb, base_kb;  /* really; without its short peaks */
     uint64_t peak_kb;           /* of the last nine minutes at least */
-    vi_time peak_at, next_peak;
+    vi_time peak_at, next_peak, base_until;
     vi_time moved_at;
     uint64_t epoch;
     double fair_s, got_s; /* CPU seconds of the current span: what is its due, and what it got */
@@ -55,12 +55,12 @@ struct hw {
     struct policy_env env[HW_ENVS]; /* 0: the hostile one */
     struct hw_host host[HW_HOSTS];
     struct hw_guest guest[HW_GUESTS];
-    struct {
+    struct hw_move {
         unsigned env;
         vi_time at;
-    } move[HW_MOVES],
-        unheard[HW_MOVES]; /* unheard: who got a guest was not told what others had seen */
-    unsigned n_moves, n_unheard, most_in_hour;
+        bool heard; /* who got the guest was told what others had seen */
+    } move[HW_MOVES];
+    unsigned n_moves, most_in_hour;
     bool trace;
     char failure[FAILURE_TEXT];
 };

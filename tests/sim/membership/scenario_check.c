@@ -31,12 +31,12 @@ static bool cut_off(const struct scenario_run *r, const struct sc_event *e, unsi
 
 bool sr_healthy(const struct scenario_run *r, unsigned who, vi_time now)
 {
-    if (!r->is_up[who] || now - r->started[who] < SR_GRACE)
+    if (!r->peer[who].is_up || now - r->peer[who].started < SR_GRACE)
         return false;
     for (unsigned k = 0; k < r->s->nevents; k++) {
         const struct sc_event *e = &r->s->event[k];
 
-        if (!felt(r, k, now) || !r->in_event[(size_t)k * r->n + who])
+        if (!felt(r, k, now) || !r->outcome[k].has[who])
             continue;
         if (e->verb == SC_LEAVE ||
             (e->verb >= SC_PAUSE && e->verb <= SC_LOSS && e->verb != SC_PARTITION &&
@@ -52,7 +52,7 @@ bool sr_excused(const struct scenario_run *r, unsigned by, unsigned who, vi_time
         return true;
     for (unsigned k = 0; k < r->s->nevents; k++) {
         const struct sc_event *e = &r->s->event[k];
-        const bool *in = &r->in_event[(size_t)k * r->n];
+        const bool *in = r->outcome[k].has;
 
         if (!felt(r, k, now))
             continue;
@@ -94,8 +94,7 @@ static const struct sr_outcome *last_of(const struct scenario_run *r, enum sc_ve
     for (unsigned k = r->s->nevents; k > 0; k--) {
         const struct sr_outcome *o = &r->outcome[k - 1];
 
-        if (r->s->event[k - 1].verb != verb || !o->begun ||
-            !r->in_event[(size_t)(k - 1) * r->n + who])
+        if (r->s->event[k - 1].verb != verb || !o->begun || !o->has[who])
             continue;
         for (unsigned j = 0; j < o->nsubjects; j++)
             if (o->subject[j].who == who)
@@ -131,24 +130,24 @@ static void check_within(const struct scenario_run *r, const struct sc_expect *e
         then = dead || starting ? s->all : s->back;
         if (then == VI_NEVER || (dead && starting)) {
             say(c, false, "%u was never %s for all (%u of %u say dead at the end, %u alive)", who,
-                state, r->dead[who], r->up - r->is_up[who], r->alive[who]);
+                state, r->peer[who].dead, r->up - r->peer[who].is_up, r->peer[who].alive);
             return;
         }
         most = then - from > most ? then - from : most;
         if (most > e->within) {
-            say(c, false, "%u was %s for all after %.2f s", who, state, (double)most / 1e6);
+            say(c, false, "%u was %s for all after %.2f s", who, state, in_seconds(most));
             return;
         }
     }
-    say(c, true, "after %.2f s", (double)most / 1e6);
+    say(c, true, "after %.2f s", in_seconds(most));
 }
 
 static void check_never(const struct scenario_run *r, const struct sc_expect *e, struct sr_check *c)
 {
     for (unsigned who = 0; who < r->n; who++)
-        if (sc_has(&e->set, who) && r->removed[who]) {
+        if (sc_has(&e->set, who) && r->peer[who].removed) {
             say(c, false, "%u was declared dead %llu times", who,
-                (unsigned long long)r->removed[who]);
+                (unsigned long long)r->peer[who].removed);
             return;
         }
     say(c, true, "never");
@@ -158,7 +157,7 @@ static void check_removed(const struct scenario_run *r, struct sr_check *c, uint
 {
     if (n && r->nshown)
         say(c, false, "%llu wrong verdicts; the first: %u on %u at %.2f s", (unsigned long long)n,
-            r->shown[0].by, r->shown[0].who, (double)r->shown[0].at / 1e6);
+            r->shown[0].by, r->shown[0].who, in_seconds(r->shown[0].at));
     else
         say(c, true, "none");
 }

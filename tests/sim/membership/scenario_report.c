@@ -4,17 +4,12 @@
 #include <inttypes.h>
 #include <jansson.h>
 
-static double seconds(vi_time t)
-{
-    return (double)t / 1e6;
-}
-
 static void column(FILE *out, vi_time t, vi_time from)
 {
     if (t == VI_NEVER || from == VI_NEVER)
         fprintf(out, " %8s", "-");
     else
-        fprintf(out, " %8.2f", seconds(t - from));
+        fprintf(out, " %8.2f", in_seconds(t - from));
 }
 
 void scenario_text(const struct scenario_run *r, const char *name, FILE *out)
@@ -22,12 +17,12 @@ void scenario_text(const struct scenario_run *r, const char *name, FILE *out)
     const struct scenario *s = r->s;
 
     fprintf(out, "%s: %u peers, %s, seed %" PRIu64 ", %.0f s\n", name, r->n,
-            s->swim ? "swim" : "violin", r->seed, seconds(s->length));
+            s->swim ? "swim" : "violin", r->seed, in_seconds(s->length));
     fprintf(out, "%8s %8s %8s %8s %8s  %s\n", "at", "first", "last", "all", "back", "event");
     for (unsigned k = 0; k < s->nevents; k++) {
         const struct sr_outcome *o = &r->outcome[k];
 
-        fprintf(out, "%8.2f", seconds(s->event[k].at));
+        fprintf(out, "%8.2f", in_seconds(s->event[k].at));
         column(out, o->first, o->at);
         column(out, o->last, o->at);
         column(out, o->all, o->at);
@@ -37,7 +32,7 @@ void scenario_text(const struct scenario_run *r, const char *name, FILE *out)
     fprintf(out, "healthy ones declared dead: %" PRIu64 ", by healthy ones: %" PRIu64 "\n",
             r->wrong, r->wrong_by_healthy);
     for (unsigned k = 0; k < r->nshown; k++)
-        fprintf(out, "  at %.2f s: %u by %u\n", seconds(r->shown[k].at), r->shown[k].who,
+        fprintf(out, "  at %.2f s: %u by %u\n", in_seconds(r->shown[k].at), r->shown[k].who,
                 r->shown[k].by);
     fprintf(out,
             "traffic a peer: membership %.0f B/s, at most %.0f B in a second; summaries and "
@@ -54,7 +49,7 @@ void scenario_text(const struct scenario_run *r, const char *name, FILE *out)
 static void put(json_t *o, const char *name, vi_time t, vi_time from)
 {
     if (t != VI_NEVER && from != VI_NEVER)
-        json_object_set_new(o, name, json_real(seconds(t - from)));
+        json_object_set_new(o, name, json_real(in_seconds(t - from)));
 }
 
 static json_t *events(const struct scenario_run *r)
@@ -65,7 +60,7 @@ static json_t *events(const struct scenario_run *r)
         const struct sr_outcome *o = &r->outcome[k];
         json_t *e = json_object(), *who = json_array();
 
-        json_object_set_new(e, "at_s", json_real(seconds(r->s->event[k].at)));
+        json_object_set_new(e, "at_s", json_real(in_seconds(r->s->event[k].at)));
         json_object_set_new(e, "event", json_string(r->s->event[k].text));
         for (unsigned j = 0; j < o->nsubjects; j++)
             json_array_append_new(who, json_integer(o->subject[j].who));
@@ -97,8 +92,8 @@ static json_t *wrong(const struct scenario_run *r)
 
     for (unsigned k = 0; k < r->nshown; k++)
         json_array_append_new(all,
-                              json_pack("{s:f, s:i, s:i}", "at_s", seconds(r->shown[k].at), "peer",
-                                        (int)r->shown[k].who, "by", (int)r->shown[k].by));
+                              json_pack("{s:f, s:i, s:i}", "at_s", in_seconds(r->shown[k].at),
+                                        "peer", (int)r->shown[k].who, "by", (int)r->shown[k].by));
     return all;
 }
 
@@ -111,7 +106,7 @@ int scenario_json(const struct scenario_run *r, const char *name, FILE *out)
     snprintf(hash, sizeof hash, "%016" PRIx64, r->hash);
     j = json_pack("{s:s, s:s, s:i, s:I, s:f, s:s, s:I, s:b, s:b}", "scenario", name, "system",
                   r->s->swim ? "swim" : "violin", "peers", (int)r->n, "seed", (json_int_t)r->seed,
-                  "length_s", seconds(r->s->length), "trace", hash, "events_handled",
+                  "length_s", in_seconds(r->s->length), "trace", hash, "events_handled",
                   (json_int_t)r->events, "agreed_at_end", r->agreed, "ok", r->ok);
     if (!j)
         return -1;

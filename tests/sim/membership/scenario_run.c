@@ -21,40 +21,33 @@ static vi_time now_of(const struct scenario_run *r)
 
 static void sample(struct scenario_run *r, unsigned who)
 {
-    struct sr_row *row = &r->row[who];
-    struct sr_sample s = {.at = now_of(r),
-                          .suspecting = r->suspecting[who],
-                          .dead = r->dead[who],
-                          .observers = r->up - r->is_up[who]};
+    struct sr_peer *p = &r->peer[who];
+    struct sr_sample *last = p->n_samples ? &p->sample[p->n_samples - 1] : NULL;
+    vi_time at = now_of(r);
 
-    row->doubted |= s.suspecting || s.dead;
-    if (row->n && s.at - row->v[row->n - 1].at < r->grain) {
-        s.at = row->v[row->n - 1].at;
-        row->v[row->n - 1] = s;
-        return;
-    }
-    *APPEND(row->v, row->n) = s;
+    p->doubted |= p->suspecting || p->dead;
+    if (last && at - last->at < r->grain)
+        at = last->at;
+    else
+        last = APPEND(p->sample, p->n_samples);
+    *last = (struct sr_sample){at, p->suspecting, p->dead, r->up - p->is_up};
 }
 
-static unsigned *counter(struct scenario_run *r, uint8_t state)
+static void count(struct sr_peer *of, uint8_t state, int more)
 {
-    return state == GOSSIP_ALIVE                          ? r->alive
-           : state == GOSSIP_SUSPECT                      ? r->suspecting
-           : state == GOSSIP_DEAD || state == GOSSIP_LEFT ? r->dead
-                                                          : NULL;
+    if (state == GOSSIP_ALIVE)
+        of->alive += (unsigned)more;
+    else if (state == GOSSIP_SUSPECT)
+        of->suspecting += (unsigned)more;
+    else if (state == GOSSIP_DEAD || state == GOSSIP_LEFT)
+        of->dead += (unsigned)more;
 }
 
 static void believe(struct scenario_run *r, unsigned at, unsigned who, uint8_t state)
 {
-    uint8_t *b = &r->belief[(size_t)at * r->n + who];
-    unsigned *c = counter(r, *b);
-
-    if (c)
-        c[who]--;
-    *b = state;
-    c = counter(r, state);
-    if (c)
-        c[who]++;
+    count(&r->peer[who], r->peer[at].belief[who], -1);
+    count(&r->peer[who], state, 1);
+    r->peer[at].belief[who] = state;
 }
 
 /* ---- what became of each event --------------------------------------------------------------- */
@@ -66,15 +59,15 @@ static bool starts(enum sc_verb v)
 
 static bool all_alive(const struct scenario_run *r, unsigned who)
 {
-    unsigned observers = r->up - r->is_up[who];
+    unsigned observers = r->up - r->peer[who].is_up;
 
-    return r->is_up[who] && observers && r->alive[who] == observers;
+    return r->peer[who].is_up && observers && r->peer[who].alive == observers;
 }
 
 /* Nobody who is up takes it for a member: also who forgot it, or never knew it. */
 static bool all_dead(const struct scenario_run *r, unsigned who)
 {
-    return r->up > r->is_up[who] && !r->alive[who] && !r->suspecting[who];
+    return r->up > r->peer[who].is_up && !r->peer[who].alive && !r->peer[who].suspecting;
 }
 
 /* Times that are there once it is so of every subject. */
@@ -116,7 +109,7 @@ static void heard_of(struct scenario_run *r, unsigned who, enum gossip_change ch
         struct sr_outcome *o = &r->outcome[k];
         bool to_life = starts(r->s->event[k].verb);
 
-        if (!o->begun || !r->in_event[(size_t)k * r->n + who])
+        if (!o->begun || !r->outcome[k].has[who])
             continue;
         if (to_life ? o->all == VI_NEVER &&
                           (change == GOSSIP_UP ||
@@ -133,7 +126,7 @@ static void wrongly(struct scenario_run *r, unsigned at, unsigned who)
 {
     vi_time now = now_of(r);
 
-    r->removed[who]++;
+    r->peer[who].removed++;
     if (sr_excused(r, at, who, now))
         return;
     r->wrong++;
@@ -150,7 +143,7 @@ static void tell(const struct scenario_run *r, unsigned at, unsigned who,
 {
     unsigned accuser = peers_index(r->p, &fx->why.accuser);
 
-    fprintf(r->trace, "%.3f %u: %u %s, %s", (double)now_of(r) / 1e6, at, who,
+    fprintf(r->trace, "%.3f %u: %u %s, %s", in_seconds(now_of(r)), at, who,
             gossip_change_text(fx->change), gossip_state_text(fx->state));
     if (fx->why.reason != GOSSIP_WHY_NONE)
         fprintf(r->trace, " (%s", gossip_reason_text(fx->why.reason));
@@ -184,7 +177,7 @@ static void one_faulty(struct scenario_run *r, unsigned who)
     for (unsigned k = 0; k < r->s->nevents; k++) {
         const struct sc_event *e = &r->s->event[k];
 
-        if (!r->outcome[k].begun || r->outcome[k].over || !r->in_event[(size_t)k * r->n + who])
+        if (!r->outcome[k].begun || r->outcome[k].over || !r->outcome[k].has[who])
             continue;
         pause |= e->verb == SC_PAUSE;
         block |= e->verb == SC_BLOCK;
@@ -203,11 +196,6 @@ static void one_faulty(struct scenario_run *r, unsigned who)
         world_resume(r->w, who);
 }
 
-static void partition(struct scenario_run *r, unsigned k)
-{
-    world_partition(r->w, &r->in_event[(size_t)k * r->n]);
-}
-
 /* The network and everybody's faults, as the events that are on have them. */
 static void apply(struct scenario_run *r)
 {
@@ -219,7 +207,7 @@ static void apply(struct scenario_run *r)
         if (!r->outcome[k].begun || r->outcome[k].over)
             continue;
         if (e->verb == SC_PARTITION)
-            partition(r, k);
+            world_partition(r->w, r->outcome[k].has);
         if (e->verb == SC_NET)
             *world_net(r->w) = e->net;
         for (unsigned a = 0; e->verb == SC_CUT && a < r->n; a++)
@@ -231,19 +219,14 @@ static void apply(struct scenario_run *r)
         one_faulty(r, who);
 }
 
-static void down_begins(struct scenario_run *r, unsigned who)
-{
-    *APPEND(r->down, r->ndown) = (struct sr_down){who, now_of(r), VI_NEVER};
-}
-
 static void crash(struct scenario_run *r, unsigned who)
 {
-    if (!r->is_up[who])
+    if (!r->peer[who].is_up)
         return;
     world_crash(r->w, who);
-    r->is_up[who] = false;
+    r->peer[who].is_up = false;
     r->up--;
-    down_begins(r, who);
+    *APPEND(r->down, r->ndown) = (struct sr_down){who, now_of(r), VI_NEVER};
     for (unsigned b = 0; b < r->n; b++) {
         believe(r, who, b, 0);
         sample(r, b);
@@ -261,7 +244,7 @@ static void alive_again(struct scenario_run *r, unsigned who)
         enum sc_verb v = r->s->event[k].verb;
 
         if ((v == SC_CRASH || v == SC_LEAVE) && r->outcome[k].begun && !r->outcome[k].over &&
-            r->in_event[(size_t)k * r->n + who]) {
+            r->outcome[k].has[who]) {
             r->outcome[k].over = true;
             r->outcome[k].end = now_of(r);
         }
@@ -274,13 +257,13 @@ static void start_one(void *arg, struct world *w, uint64_t a)
     const struct sc_event *e = &r->s->event[a >> 32];
     unsigned who = (unsigned)(a & UINT32_MAX);
 
-    if (r->is_up[who])
+    if (r->peer[who].is_up)
         return;
     if (e->without_disk)
         peers_lose_disk(r->p, who);
-    r->is_up[who] = true; /* before: starting it makes effects */
+    r->peer[who].is_up = true; /* before: starting it makes effects */
     r->up++;
-    r->started[who] = now_of(r);
+    r->peer[who].started = now_of(r);
     world_start(w, who);
     alive_again(r, who);
     for (unsigned b = 0; b < r->n; b++)
@@ -307,7 +290,7 @@ static void on_one(struct scenario_run *r, const struct sc_event *e, unsigned in
         world_at(r->w, at, start_one, r, (uint64_t)index << 32 | who);
         return;
     }
-    if (!r->is_up[who])
+    if (!r->peer[who].is_up)
         return;
     if (e->verb == SC_CRASH) {
         crash(r, who);
@@ -358,22 +341,18 @@ static void look(void *arg, struct world *w, uint64_t at)
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-static void tune_swim(struct gossip_config *c)
-{
-    measure_swim(c);
-}
-
 static void make_outcome(struct scenario_run *r, unsigned index)
 {
     const struct sc_event *e = &r->s->event[index];
     struct sr_outcome *o = &r->outcome[index];
 
     o->at = o->end = o->first = o->last = o->all = o->back = VI_NEVER;
+    o->has = zeroed(r->n, sizeof *o->has);
     o->subject = zeroed(r->n, sizeof *o->subject);
     for (unsigned who = 0; who < r->n; who++) {
         if (!sc_has(&e->set, who) && !(e->verb == SC_CUT && sc_has(&e->to, who)))
             continue;
-        r->in_event[(size_t)index * r->n + who] = true;
+        o->has[who] = true;
         o->subject[o->nsubjects++] = (struct sr_subject){who, VI_NEVER, VI_NEVER};
     }
 }
@@ -385,21 +364,15 @@ static void make(struct scenario_run *r)
                               .n = s->peers,
                               .net = s->net,
                               .crypto = s->crypto,
-                              .tune = s->swim ? tune_swim : NULL,
+                              .tune = s->swim ? measure_swim : NULL,
                               .notice = notice,
                               .arg = r};
 
     r->n = s->peers;
     r->grain = s->length / ROW_SAMPLES;
-    r->belief = zeroed((size_t)r->n * r->n, 1);
-    r->suspecting = zeroed(r->n, sizeof *r->suspecting);
-    r->dead = zeroed(r->n, sizeof *r->dead);
-    r->alive = zeroed(r->n, sizeof *r->alive);
-    r->is_up = zeroed(r->n, sizeof *r->is_up);
-    r->started = zeroed(r->n, sizeof *r->started);
-    r->removed = zeroed(r->n, sizeof *r->removed);
-    r->row = zeroed(r->n, sizeof *r->row);
-    r->in_event = zeroed((size_t)s->nevents * r->n, sizeof *r->in_event);
+    r->peer = zeroed(r->n, sizeof *r->peer);
+    for (unsigned who = 0; who < r->n; who++)
+        r->peer[who].belief = zeroed(r->n, 1);
     r->outcome = zeroed(s->nevents, sizeof *r->outcome);
     for (unsigned k = 0; k < s->nevents; k++)
         make_outcome(r, k);
@@ -424,7 +397,7 @@ static void schedule(struct scenario_run *r)
 
 static void sum_up(struct scenario_run *r)
 {
-    double seconds = (double)r->s->length / 1e6;
+    double seconds = in_seconds(r->s->length);
 
     for (unsigned who = 0; who < r->n; who++) {
         const struct peers_traffic *t = peers_traffic(r->p, who);
@@ -460,20 +433,16 @@ void scenario_run_free(struct scenario_run *r)
     if (!r)
         return;
     peers_free(r->p);
-    for (unsigned k = 0; r->outcome && k < r->s->nevents; k++)
+    for (unsigned k = 0; k < r->s->nevents; k++) {
+        free(r->outcome[k].has);
         free(r->outcome[k].subject);
-    for (unsigned who = 0; r->row && who < r->n; who++)
-        free(r->row[who].v);
-    free(r->belief);
-    free(r->suspecting);
-    free(r->dead);
-    free(r->alive);
-    free(r->is_up);
-    free(r->started);
-    free(r->removed);
-    free(r->in_event);
+    }
+    for (unsigned who = 0; who < r->n; who++) {
+        free(r->peer[who].belief);
+        free(r->peer[who].sample);
+    }
     free(r->outcome);
-    free(r->row);
+    free(r->peer);
     free(r->down);
     free(r);
 }

@@ -22,6 +22,7 @@ struct sr_subject {
     vi_time all, back;
 };
 struct sr_outcome {
+    bool *has; /* of each peer: is it a subject? */
     struct sr_subject *subject;
     unsigned nsubjects;
     bool begun, over; /* over: the fault ended, or (a crash) somebody was started again */
@@ -33,10 +34,15 @@ struct sr_sample {
     vi_time at;
     unsigned suspecting, dead, observers;
 };
-struct sr_row {
-    struct sr_sample *v;
-    unsigned n;
-    bool doubted; /* somebody once suspected it */
+struct sr_peer {
+    bool is_up;
+    vi_time started;                  /* the last time */
+    uint8_t *belief;                  /* of each other one: enum gossip_state, 0: none */
+    unsigned suspecting, dead, alive; /* how many believe that of it */
+    uint64_t removed;                 /* verdicts on it by anybody */
+    bool doubted;                     /* somebody once suspected it */
+    struct sr_sample *sample;
+    unsigned n_samples;
 };
 
 struct sr_down {
@@ -57,16 +63,10 @@ struct scenario_run {
     struct world *w;
     unsigned n;
 
-    uint8_t *belief;                     /* of b at a: enum gossip_state, 0: none */
-    unsigned *suspecting, *dead, *alive; /* how many believe that of one */
+    struct sr_peer *peer;
     unsigned up;
-    bool *is_up;
-    vi_time *started;  /* the last time */
-    uint64_t *removed; /* verdicts on one by anybody */
-    bool *in_event;    /* event × peer */
     struct sr_outcome *outcome;
-    struct sr_row *row;
-    vi_time grain; /* samples of a row are at least so far apart */
+    vi_time grain; /* samples of a peer are at least so far apart */
     struct sr_down *down;
     unsigned ndown;
 

@@ -5,8 +5,10 @@
 
 #include <inttypes.h>
 
-#define LEFT     64.0
-#define WIDTH    1100.0
+#include "peer/base/array.h"
+#include "tests/sim/engine/plot.h"
+
+#define TOP      76.0
 #define ROW      14.0
 #define BELIEF   8.0 /* of a row; below it the truth */
 #define TRUTH    3.0
@@ -14,219 +16,123 @@
 #define ALL_ROWS 64 /* so many peers all have a row, of more only those ever suspected */
 #define ROWS_MAX 400
 
-struct picture {
-    const struct scenario_run *r;
-    FILE *out;
-    double top;
-    unsigned rows;
-};
-
-static const struct {
-    enum sc_verb verb;
+struct key {
     const char *name, *colour;
-} truths[] = {
-    {SC_CRASH, "down", "#333333"},       {SC_PAUSE, "paused", "#1f6fd6"},
-    {SC_BLOCK, "blocked", "#17a2b8"},    {SC_MUTE, "mute", "#7a5195"},
-    {SC_PARTITION, "parted", "#b07aa1"}, {SC_CUT, "cut one way", "#d45087"},
-    {SC_LOSS, "lossy", "#8c6d31"},
 };
-#define TRUTHS (sizeof truths / sizeof truths[0])
 
-static double x_of(const struct picture *p, vi_time t)
+enum { ALIVE, SUSPECTED, DEAD };
+static const struct key beliefs[] = {[ALIVE] = {"alive for all", "#dfeedd"},
+                                     [SUSPECTED] = {"suspected (darker: by more)", "#f0a30a"},
+                                     [DEAD] = {"dead or left (darker: for more)", "#c0152f"}};
+
+static const struct key truths[SC_NET + 1] = {
+    [SC_CRASH] = {"down", "#333333"},       [SC_PAUSE] = {"paused", "#1f6fd6"},
+    [SC_BLOCK] = {"blocked", "#17a2b8"},    [SC_MUTE] = {"mute", "#7a5195"},
+    [SC_PARTITION] = {"parted", "#b07aa1"}, [SC_CUT] = {"cut one way", "#d45087"},
+    [SC_LOSS] = {"lossy", "#8c6d31"},
+};
+
+static void box(const struct plot *p, vi_time from, vi_time to, double y, double height,
+                const struct key *key, double opacity)
 {
-    if (t > p->r->s->length)
-        t = p->r->s->length;
-    return LEFT + WIDTH * (double)t / (double)p->r->s->length;
+    plot_box(p, plot_x(p, from), plot_x(p, to), y, height, key->colour, opacity, "");
 }
 
-static void escaped(FILE *out, const char *text)
+static void believed(const struct plot *p, const struct sr_peer *of, double y)
 {
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
+    box(p, 0, p->length, y, BELIEF, &beliefs[ALIVE], 1);
+    for (unsigned k = 0; k < of->n_samples; k++) {
+        const struct sr_sample *s = &of->sample[k];
+        vi_time to = k + 1 < of->n_samples ? s[1].at : p->length;
 
-        if (c == '<' || c == '>' || c == '&' || c == '"')
-            fprintf(out, "&#%u;", c);
-        else
-            fputc(c < ' ' || c >= 127 ? '?' : c, out);
+        if (s->observers && s->suspecting)
+            box(p, s->at, to, y, BELIEF, &beliefs[SUSPECTED],
+                .15 + .85 * s->suspecting / s->observers);
+        if (s->observers && s->dead)
+            box(p, s->at, to, y, BELIEF, &beliefs[DEAD], .15 + .85 * s->dead / s->observers);
     }
 }
 
-static void box(const struct picture *p, vi_time from, vi_time to, double y, double height,
-                const char *colour, double opacity)
+static void truth(const struct plot *p, const struct scenario_run *r, unsigned who, double y)
 {
-    double a = x_of(p, from), b = x_of(p, to);
-
-    if (b - a < 0.5)
-        b = a + 0.5;
-    fprintf(p->out,
-            "<rect x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.1f\" fill=\"%s\" "
-            "fill-opacity=\"%.2f\"/>\n",
-            a, y, b - a, height, colour, opacity);
-}
-
-static void beliefs(const struct picture *p, unsigned who, double y)
-{
-    const struct sr_row *row = &p->r->row[who];
-
-    for (unsigned k = 0; k < row->n; k++) {
-        const struct sr_sample *s = &row->v[k];
-        vi_time to = k + 1 < row->n ? row->v[k + 1].at : p->r->s->length;
-
-        if (!s->observers)
-            continue;
-        if (s->suspecting)
-            box(p, s->at, to, y, BELIEF, "#f0a30a", .15 + .85 * s->suspecting / s->observers);
-        if (s->dead)
-            box(p, s->at, to, y, BELIEF, "#c0152f", .15 + .85 * s->dead / s->observers);
-    }
-}
-
-static const char *colour_of(enum sc_verb verb)
-{
-    for (size_t k = 0; k < TRUTHS; k++)
-        if (truths[k].verb == verb)
-            return truths[k].colour;
-    return NULL;
-}
-
-static void truth(const struct picture *p, unsigned who, double y)
-{
-    const struct scenario_run *r = p->r;
-
     for (unsigned k = 0; k < r->s->nevents; k++) {
         const struct sr_outcome *o = &r->outcome[k];
-        const char *colour = colour_of(r->s->event[k].verb);
+        enum sc_verb verb = r->s->event[k].verb;
 
-        if (r->s->event[k].verb >= SC_PAUSE && colour && o->begun &&
-            r->in_event[(size_t)k * r->n + who])
-            box(p, o->at, o->end, y + BELIEF + 1, TRUTH, colour, 1);
+        if (verb >= SC_PAUSE && truths[verb].name && o->begun && o->has[who])
+            box(p, o->at, o->end, y, TRUTH, &truths[verb], 1);
     }
     for (unsigned k = 0; k < r->ndown; k++)
         if (r->down[k].who == who)
-            box(p, r->down[k].from, r->down[k].to, y + BELIEF + 1, TRUTH, truths[0].colour, 1);
+            box(p, r->down[k].from, r->down[k].to, y, TRUTH, &truths[SC_CRASH], 1);
 }
 
-static bool has_row(const struct scenario_run *r, unsigned who)
-{
-    return r->n <= ALL_ROWS || r->row[who].doubted;
-}
-
-static void one_row(const struct picture *p, unsigned who, double y)
+static void one_row(const struct plot *p, const struct scenario_run *r, unsigned who, double y)
 {
     fprintf(p->out, "<g><title>peer %u</title>\n", who);
-    fprintf(p->out, "<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"end\">%u</text>\n", LEFT - 6,
-            y + BELIEF, who);
-    box(p, 0, p->r->s->length, y, BELIEF, "#dfeedd", 1);
-    beliefs(p, who, y);
-    truth(p, who, y);
+    plot_text(p, PLOT_LEFT - 6, y + BELIEF, PLOT_END, "%u", who);
+    believed(p, &r->peer[who], y);
+    truth(p, r, who, y + BELIEF + 1);
     fprintf(p->out, "</g>\n");
 }
 
-static void axis(const struct picture *p)
+static void marks(const struct plot *p, const struct scenario *s, double bottom)
 {
-    static const int steps[] = {1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200};
-    double bottom = p->top + p->rows * ROW, length = (double)p->r->s->length / 1e6;
-    int step = steps[0];
-
-    for (size_t k = 0; k < sizeof steps / sizeof steps[0] && length / step > 20; k++)
-        step = steps[k];
-    for (int t = 0; t <= length; t += step) {
-        double x = x_of(p, t * VI_SEC);
-
-        fprintf(p->out,
-                "<line x1=\"%.1f\" y1=\"%.1f\" x2=\"%.1f\" y2=\"%.1f\" stroke=\"#00000022\"/>\n", x,
-                p->top, x, bottom + 4);
-        fprintf(p->out, "<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"middle\">%d s</text>\n", x,
-                bottom + 16, t);
-    }
-}
-
-static void marks(const struct picture *p)
-{
-    const struct scenario *s = p->r->s;
     unsigned labels = 0;
 
-    for (unsigned k = 0; k < s->nevents; k++) {
-        double x = x_of(p, s->event[k].at), y;
+    for (const struct sc_event *e = s->event; e < s->event + s->nevents; e++) {
+        double x = plot_x(p, e->at), y = labels < LABELS ? TOP - 6 - 12 * (labels % 3) : TOP;
+        bool at_right = x > PLOT_LEFT + PLOT_WIDTH * .75;
+        char title[SC_TEXT + 20];
 
-        if (s->event[k].verb == SC_START)
+        if (e->verb == SC_START)
             continue;
-        y = p->top - 6 - 12 * (labels % 3);
-        fprintf(p->out,
-                "<line x1=\"%.1f\" y1=\"%.1f\" x2=\"%.1f\" y2=\"%.1f\" stroke=\"#000000\" "
-                "stroke-opacity=\"0.35\""
-                " stroke-dasharray=\"2 3\"><title>%.1f s: ",
-                x, labels < LABELS ? y : p->top, x, p->top + p->rows * ROW,
-                (double)s->event[k].at / 1e6);
-        escaped(p->out, s->event[k].text);
-        fprintf(p->out, "</title></line>\n");
-        if (labels++ >= LABELS)
-            continue;
-        fprintf(p->out, "<text x=\"%.1f\" y=\"%.1f\"%s>", x > LEFT + WIDTH * .75 ? x - 3 : x + 3, y,
-                x > LEFT + WIDTH * .75 ? " text-anchor=\"end\"" : "");
-        escaped(p->out, s->event[k].text);
-        fprintf(p->out, "</text>\n");
+        snprintf(title, sizeof title, "%.1f s: %s", in_seconds(e->at), e->text);
+        plot_box(p, x, x + 1, y, bottom - y, "#000000", .35, title);
+        if (labels++ < LABELS)
+            plot_text(p, at_right ? x - 3 : x + 3, y, at_right ? PLOT_END : "", "%s", e->text);
     }
 }
 
-static void legend(const struct picture *p)
+static void legend(const struct plot *p, const struct key *keys, size_t n, double y, double height,
+                   double gap)
 {
-    double y = p->top + p->rows * ROW + 28, x = LEFT;
-    static const struct {
-        const char *name, *colour;
-    } beliefs_of[] = {{"alive for all", "#dfeedd"},
-                      {"suspected (darker: by more)", "#f0a30a"},
-                      {"dead or left (darker: for more)", "#c0152f"}};
+    double x = PLOT_LEFT;
 
-    for (size_t k = 0; k < 3; k++, x += 200)
-        fprintf(p->out,
-                "<rect x=\"%.1f\" y=\"%.1f\" width=\"14\" height=\"8\" fill=\"%s\"/><text "
-                "x=\"%.1f\" y=\"%.1f\">%s"
-                "</text>\n",
-                x, y, beliefs_of[k].colour, x + 18, y + 8, beliefs_of[k].name);
-    x = LEFT;
-    y += 18;
-    for (size_t k = 0; k < TRUTHS; k++, x += 110)
-        fprintf(p->out,
-                "<rect x=\"%.1f\" y=\"%.1f\" width=\"14\" height=\"3\" fill=\"%s\"/><text "
-                "x=\"%.1f\" y=\"%.1f\">%s"
-                "</text>\n",
-                x, y + 3, truths[k].colour, x + 18, y + 8, truths[k].name);
+    for (size_t k = 0; k < n; k++)
+        if (keys[k].name) {
+            plot_box(p, x, x + 14, y - height, height, keys[k].colour, 1, "");
+            plot_text(p, x + 18, y, "", "%s", keys[k].name);
+            x += gap;
+        }
 }
 
 int scenario_svg(const struct scenario_run *r, const char *name, FILE *out)
 {
-    struct picture p = {.r = r, .out = out, .top = 76};
-    double y = p.top, height;
+    struct plot p = {out, " xmlns=\"http://www.w3.org/2000/svg\"", r->s->length};
+    unsigned row[ROWS_MAX], rows = 0;
+    double bottom;
 
-    for (unsigned who = 0; who < r->n && p.rows < ROWS_MAX; who++)
-        p.rows += has_row(r, who);
-    height = p.top + p.rows * ROW + 64;
+    for (unsigned who = 0; who < r->n && rows < ROWS_MAX; who++)
+        if (r->n <= ALL_ROWS || r->peer[who].doubted)
+            row[rows++] = who;
+    bottom = TOP + rows * ROW;
+
     fprintf(out,
-            "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %.0f %.0f\" width=\"%.0f\" "
-            "height=\"%.0f\" "
-            "font-family=\"sans-serif\" font-size=\"10\" fill=\"#222222\">\n",
-            LEFT + WIDTH + 20, height, LEFT + WIDTH + 20, height);
-    fprintf(out,
-            "<rect width=\"100%%\" height=\"100%%\" fill=\"#ffffff\"/>\n<text x=\"%.0f\" y=\"20\" "
-            "font-size=\"15\">",
-            LEFT);
-    escaped(out, name);
-    fprintf(out,
-            ": who believed whom dead when</text>\n<text x=\"%.0f\" y=\"35\">%u peers, %s, seed "
-            "%" PRIu64 ", trace %016" PRIx64 "; healthy ones declared dead: %" PRIu64 "</text>\n",
-            LEFT, r->n, r->s->swim ? "swim" : "violin", r->seed, r->hash, r->wrong);
-    for (unsigned who = 0, rows = 0; who < r->n && rows < p.rows; who++) {
-        if (!has_row(r, who))
-            continue;
-        one_row(&p, who, y);
-        y += ROW;
-        rows++;
-    }
-    axis(&p);
-    marks(&p);
-    legend(&p);
-    fprintf(out, "</svg>\n");
+            "<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?>\n"); /* any bytes are a text in it */
+    plot_begin(&p, bottom + 64);
+    plot_text(&p, PLOT_LEFT, 20, " font-size=\"15\"", "%s: who believed whom dead when", name);
+    plot_text(&p, PLOT_LEFT, 35, "",
+              "%u peers, %s, seed %" PRIu64 ", trace %016" PRIx64
+              "; healthy ones declared dead: %" PRIu64,
+              r->n, r->s->swim ? "swim" : "violin", r->seed, r->hash, r->wrong);
+
+    for (unsigned k = 0; k < rows; k++)
+        one_row(&p, r, row[k], TOP + k * ROW);
+    plot_axis(&p, TOP, bottom + 4);
+    marks(&p, r->s, bottom);
+    legend(&p, beliefs, ARRAY_SIZE(beliefs), bottom + 36, BELIEF, 200);
+    legend(&p, truths, ARRAY_SIZE(truths), bottom + 54, TRUTH, 110);
+    plot_end(&p);
     return ferror(out) ? -1 : 0;
 }

@@ -96,9 +96,11 @@ struct watch {
     struct scale_result *r;
     unsigned notes;
     bool print;
-    bool *came; /* guests came to this host */
-    bool *over_range, *over;
-    unsigned *left;       /* guests that left it */
+    struct watched {
+        bool came; /* guests came to this host */
+        bool over_range, over;
+        unsigned left; /* guests that left it */
+    } * host;
     unsigned *first_host; /* of each guest */
     vi_time hot, unserved_at;
 };
@@ -119,9 +121,9 @@ static void take_notes(struct watch *x)
             x->r->moves_before++;
         else
             x->r->moves++;
-        x->came[n->to] = true;
-        if (++x->left[n->from] > x->r->most_moves)
-            x->r->most_moves = x->left[n->from];
+        x->host[n->to].came = true;
+        if (++x->host[n->from].left > x->r->most_moves)
+            x->r->most_moves = x->host[n->from].left;
         if (x->first_host[n->guest] == PW_NOWHERE)
             x->first_host[n->guest] = n->from;
         else
@@ -149,15 +151,15 @@ static void look(struct watch *x)
         double wants = pw_demand(x->w, h), of = wants / CPUS;
 
         unserved += wants > CPUS + 1e-6 ? wants - CPUS : 0;
-        if (!x->came[h])
+        if (!x->host[h].came)
             continue;
         x->r->fullest_pct = fmax(x->r->fullest_pct, 100 * of);
-        if (!x->over_range[h] && out_of_range(x->w, h)) {
-            x->over_range[h] = true;
+        if (!x->host[h].over_range && out_of_range(x->w, h)) {
+            x->host[h].over_range = true;
             x->r->over_range++;
         }
-        x->r->over += !x->over[h] && of > 1 + 1e-6;
-        x->over[h] |= of > 1 + 1e-6;
+        x->r->over += !x->host[h].over && of > 1 + 1e-6;
+        x->host[h].over |= of > 1 + 1e-6;
     }
     x->r->unserved_pct = fmax(x->r->unserved_pct, 100 * unserved);
     if (unserved > 0)
@@ -168,22 +170,10 @@ static void watch_open(struct watch *x, const struct pw_world *w, struct scale_r
                        vi_time hot)
 {
     *x = (struct watch){.w = w, .r = r, .hot = hot, .unserved_at = hot};
-    x->came = zeroed(w->s->n_hosts, sizeof *x->came);
-    x->over_range = zeroed(w->s->n_hosts, sizeof *x->over_range);
-    x->over = zeroed(w->s->n_hosts, sizeof *x->over);
-    x->left = zeroed(w->s->n_hosts, sizeof *x->left);
+    x->host = zeroed(w->s->n_hosts, sizeof *x->host);
     x->first_host = zeroed(w->n_guests, sizeof *x->first_host);
     for (unsigned g = 0; g < w->n_guests; g++)
         x->first_host[g] = PW_NOWHERE;
-}
-
-static void watch_close(struct watch *x)
-{
-    free(x->came);
-    free(x->over_range);
-    free(x->over);
-    free(x->left);
-    free(x->first_host);
 }
 
 /* ---- running ---- */
@@ -239,7 +229,8 @@ static bool play(struct violin *v, struct pw_world *w, const struct scale_config
                               : (double)(x.unserved_at + LOOK_EVERY - c->before) / 1e6;
         out->hash = violin_hash(v);
     }
-    watch_close(&x);
+    free(x.host);
+    free(x.first_host);
     return ok;
 }
 

@@ -129,6 +129,20 @@ static void send_for_host(struct simhost *sim, enum site_channel c, const struct
     vn_send(vn_of(sim), c == SITE_HANDOVER ? VIOLIN_HANDOVER : VIOLIN_ENVMOVE, to, data, len);
 }
 
+bool vn_ask(struct vn_probing about, const struct vi_id *whom, unsigned method,
+            const uint8_t *question, size_t len, call_done *done)
+{
+    struct vn_host *h = about.h;
+
+    for (struct vn_probing *p = h->probing; p < h->probing + CALLS_MAX; p++)
+        if (!p->used) {
+            *p = about;
+            p->used = !calls_ask(h->calls, vn_now(h), whom, method, question, len, done, p);
+            return p->used;
+        }
+    return false;
+}
+
 /* ---- nodes ---- */
 
 static void pump(struct simhost *sim)
@@ -316,18 +330,14 @@ static void go_on(struct violin *v, vi_time t, bool until_over)
         vn_catch_up(v);
     }
     while (v->pw->now < t && !(until_over && pw_over(v->pw))) {
-        vi_time next, order;
+        vi_time next;
 
         take_notes(v);
         orders(v);
-        next = pw_next(v->pw);
-        order = next_order_at(v);
-        next = next < t ? next : t;
-        next = next < order ? next : order;
+        next = sooner(pw_next(v->pw), sooner(t, next_order_at(v)));
         while (world_step(v->site.w, v->begin + next)) {
             take_notes(v);
-            if (pw_next(v->pw) < next)
-                next = pw_next(v->pw);
+            next = sooner(next, pw_next(v->pw));
         }
         world_run(v->site.w, v->begin + next);
         vn_catch_up(v);

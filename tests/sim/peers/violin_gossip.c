@@ -126,11 +126,20 @@ static void publish_summary(struct vn_host *h)
         federation_summary_encode(&s, h->sim->who->sk, b, sizeof b));
 }
 
+static void take_summary(struct vn_host *h, struct vn_view *v, const struct federation_summary *s)
+{
+    if (s->version > v->summary_version)
+        v->heard = vn_now(h);
+    v->summary_version = s->version;
+    v->free_kb = s->memory_free_mib * 1024;
+    v->capacity_pct = s->cpu_pct;
+    v->demand_pct = s->cpu_used_pct;
+}
+
 static void take_view(struct vn_host *h, const uint8_t *bytes, size_t len)
 {
     struct federation_view f;
     struct vi_id key;
-    struct vn_view *v;
     unsigned d;
 
     if (federation_view_decode(&f, bytes, len))
@@ -139,15 +148,9 @@ static void take_view(struct vn_host *h, const uint8_t *bytes, size_t len)
     d = vn_domain_of(h->v, &key);
     if (d == PW_NOWHERE)
         return;
-    v = &h->view[d];
-    if (f.summary.version > v->summary_version)
-        v->heard = vn_now(h);
-    v->version = f.version;
-    v->summary_version = f.summary.version;
-    v->free_kb = f.summary.memory_free_mib * 1024;
-    v->capacity_pct = f.summary.cpu_pct;
-    v->demand_pct = f.summary.cpu_used_pct;
-    cert_peer_id(&v->rep, f.rep.ed);
+    take_summary(h, &h->view[d], &f.summary);
+    h->view[d].version = f.version;
+    cert_peer_id(&h->view[d].rep, f.rep.ed);
 }
 
 static void publish_view(struct vn_host *h, unsigned rep)
@@ -188,19 +191,12 @@ static void summary_came(struct vn_host *h, const struct vi_id *key)
     unsigned d = vn_domain_of(h->v, key);
     struct gossip_record r;
     struct federation_summary s;
-    struct vn_view *v;
 
     if (d == PW_NOWHERE || !gossip_record_get(h->m.fed, FEDERATION_RECORD_SUMMARY, key, &r) ||
         federation_summary_decode(&s, r.bytes, r.len))
         return;
-    v = &h->view[d];
-    if (!v->version || s.version <= v->summary_version)
-        return;
-    v->heard = vn_now(h);
-    v->summary_version = s.version;
-    v->free_kb = s.memory_free_mib * 1024;
-    v->capacity_pct = s.cpu_pct;
-    v->demand_pct = s.cpu_used_pct;
+    if (h->view[d].version && s.version > h->view[d].summary_version)
+        take_summary(h, &h->view[d], &s);
 }
 
 /* Of a domain of which our members heard nothing lately? */

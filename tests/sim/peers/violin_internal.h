@@ -81,6 +81,9 @@ unsigned vn_guest_of(const struct violin *v, const struct vi_id *id);
 vi_time vn_now(const struct vn_host *h);
 void vn_send(struct vn_host *h, enum violin_channel c, const struct vi_id *to, const uint8_t *data,
              size_t len);
+/* Asks another host. `done` gets a copy of `about`, and must clear its `used`. False: it won't. */
+bool vn_ask(struct vn_probing about, const struct vi_id *whom, unsigned method,
+            const uint8_t *question, size_t len, call_done *done);
 /* Everything the cores asked for is carried out. */
 void vn_pump(struct vn_host *h);
 /* The hypervisor's world goes on to now. */

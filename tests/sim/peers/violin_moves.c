@@ -214,13 +214,13 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
 void vn_moves_effect(struct simhost *sim, const struct envmove_effect *fx)
 {
     const struct vn_host *h = vn_of(sim);
-    const struct pw_scenario *s = h->v->pw->s;
     unsigned e = vn_env_of(h->v, &fx->env);
+    char host[PW_HOST_NAME];
 
     if (fx->kind == ENVMOVE_FX_NOTE && h->v->cfg.say)
-        printf("%9.3f s  %s.%u, %s: %s\n", (double)(world_now(h->v->site.w) - h->v->begin) / 1e6,
-               s->domain[h->m.domain].name, h->m.n - s->domain[h->m.domain].first,
-               e == PW_NOWHERE ? "?" : s->env[e].name, fx->why);
+        printf("%9.3f s  %s, %s: %s\n", in_seconds(world_now(h->v->site.w) - h->v->begin),
+               pw_host_name(h->v->pw, h->m.n, host),
+               e == PW_NOWHERE ? "?" : h->v->pw->s->env[e].name, fx->why);
 }
 
 void vn_moves_evaluated(struct vn_host *h)

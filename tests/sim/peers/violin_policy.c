@@ -209,18 +209,10 @@ static void probe(struct vn_host *h, const struct policy_effect *fx)
 {
     struct policy_event ev = {
         .kind = POLICY_EV_PROBED, .guest = fx->guest, .peer = fx->peer, .err = VI_EFULL};
-    unsigned k = 0;
 
-    while (k < CALLS_MAX && h->probing[k].used)
-        k++;
-    if (k < CALLS_MAX) {
-        h->probing[k] = (struct vn_probing){true, h, fx->peer, fx->guest};
-        if (!calls_ask(h->calls, vn_now(h), &fx->peer, CALL_LOAD, fx->data, fx->len, on_probed,
-                       &h->probing[k]))
-            return;
-        h->probing[k].used = false;
-    }
-    policy_step(h->policy, vn_now(h), &ev);
+    if (!vn_ask((struct vn_probing){true, h, fx->peer, fx->guest}, &fx->peer, CALL_LOAD, fx->data,
+                fx->len, on_probed))
+        policy_step(h->policy, vn_now(h), &ev);
 }
 
 static void perform(struct vn_host *h, const struct policy_effect *fx)

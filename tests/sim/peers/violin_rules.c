@@ -142,21 +142,6 @@ static void on_history(void *arg, int err, const uint8_t *body, size_t len)
         (void)policy_history_heard(p->h->policy, vn_now(p->h), &p->guest, &p->peer, body, len);
 }
 
-static void ask(struct vn_probing about, const struct vi_id *whom, unsigned method,
-                const uint8_t *question, int len, call_done *done)
-{
-    struct vn_host *h = about.h;
-    unsigned k = 0;
-
-    while (k < CALLS_MAX && h->probing[k].used)
-        k++;
-    if (k == CALLS_MAX || len < 0)
-        return;
-    h->probing[k] = about;
-    if (calls_ask(h->calls, vn_now(h), whom, method, question, (size_t)len, done, &h->probing[k]))
-        h->probing[k].used = false;
-}
-
 void vn_rules_came(struct vn_host *h, const struct handover_guest *g, const struct vi_id *from)
 {
     unsigned n = vn_host_of(h->v, from), guest = vn_guest_of(h->v, &g->uuid);
@@ -166,10 +151,10 @@ void vn_rules_came(struct vn_host *h, const struct handover_guest *g, const stru
         h->v->epoch[guest]++;
     if (n == PW_NOWHERE || h->v->pw->host[n].domain != h->m.domain)
         return; /* another domain's hosts aren't asked */
-    ask((struct vn_probing){true, h, g->env, g->uuid}, from, CALL_MOVES, moves,
-        policy_moves_ask(&g->env, moves), on_moves);
-    ask((struct vn_probing){true, h, *from, g->uuid}, from, CALL_HISTORY, history,
-        policy_history_ask(&g->uuid, history), on_history);
+    vn_ask((struct vn_probing){true, h, g->env, g->uuid}, from, CALL_MOVES, moves,
+           (size_t)policy_moves_ask(&g->env, moves), on_moves);
+    vn_ask((struct vn_probing){true, h, *from, g->uuid}, from, CALL_HISTORY, history,
+           (size_t)policy_history_ask(&g->uuid, history), on_history);
 }
 
 int vn_rules_moves(struct vn_host *h, const struct vi_id *from, const uint8_t *body, size_t len,

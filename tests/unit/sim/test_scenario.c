@@ -156,10 +156,10 @@ static void what_happened_is_told(void **state)
     assert_int_equal(r->ndown, 1);
     assert_true(r->down[0].who == 5 && r->down[0].from == 20 * VI_SEC &&
                 r->down[0].to == 40 * VI_SEC);
-    assert_true(r->row[5].doubted);
-    assert_int_equal(r->removed[5], 11);
-    for (unsigned k = 1; k < r->row[5].n; k++)
-        assert_true(r->row[5].v[k - 1].at < r->row[5].v[k].at);
+    assert_true(r->peer[5].doubted);
+    assert_int_equal(r->peer[5].removed, 11);
+    for (unsigned k = 1; k < r->peer[5].n_samples; k++)
+        assert_true(r->peer[5].sample[k - 1].at < r->peer[5].sample[k].at);
     scenario_run_free(r);
     free(s);
 }
