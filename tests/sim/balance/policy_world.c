@@ -110,11 +110,8 @@ static void take_away(struct pw_world *w, unsigned guest)
     struct pw_host *h = &w->host[g->host];
 
     for (unsigned k = 0; k < h->n; k++)
-        if (h->guest[k] == guest) {
-            memmove(h->guest + k, h->guest + k + 1, (h->n - k - 1) * sizeof *h->guest);
-            h->n--;
-            break;
-        }
+        if (h->guest[k] == guest)
+            REMOVE(h->guest, h->n, &h->guest[k]);
     touch(w, g->host);
     end_stay(w, guest);
     g->host = PW_NOWHERE;

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "peer/base/clock.h"
 
@@ -15,6 +16,9 @@ void *zeroed(size_t n, size_t size);
 void *with_room(void *list, size_t n, size_t size);
 /* Adds an element to a list of n, and returns its address. The list may move. */
 #define APPEND(list, n) ((list) = with_room(list, n, sizeof *(list)), &(list)[(n)++])
+
+/* Takes the element at that address out. The others keep their order. */
+#define REMOVE(list, n, at) memmove(at, (at) + 1, (size_t)((list) + --(n) - (at)) * sizeof *(list))
 
 /* The bytes that the program has allocated; 0 under a sanitizer. */
 double heap_bytes(void);

@@ -4,15 +4,10 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "tests/sim/handover/world.h"
 
 static struct hwd disk;
 struct hwd *hwd = &disk;
-
-static void bad(const char *what)
-{
-    if (!disk.bad)
-        disk.bad = what;
-}
 
 void hwd_begin(bool back, bool stale)
 {
@@ -144,10 +139,7 @@ static int finish(void)
 
 static int make(struct hwd_copy *c, const struct vi_id *id, bool full)
 {
-    if (c->kind == HWD_TRUE) {
-        bad("a true copy is written over");
-        return VI_EEXIST;
-    }
+    hw_never(c->kind == HWD_TRUE, "a true copy is written over");
     if (disk.asked.base ? c->kind != HWD_OLD || !vi_id_equal(&c->by, &disk.asked.since) : full)
         return VI_EFULL;
     if (!disk.asked.base)
@@ -175,10 +167,8 @@ static int own(struct hwd_copy *c, const struct vi_id *id)
 {
     if (c->kind == HWD_TRUE && vi_id_equal(&c->by, id))
         return 0;
-    if (c->kind != HWD_ARRIVING || !vi_id_equal(&c->by, id) || !c->synced) {
-        bad("a copy is owned that is none, or isn't whole");
-        return VI_ENOTFOUND;
-    }
+    hw_never(c->kind != HWD_ARRIVING || !vi_id_equal(&c->by, id) || !c->synced,
+             "a copy is owned that is none, or isn't whole");
     c->kind = HWD_TRUE;
     c->since = *id;
     c->generation = disk.asked.generation + 1;
@@ -264,29 +254,22 @@ static bool whole(const struct hwd_copy *c)
 
 void hwd_check(int n)
 {
-    if (n >= 0 && disk.copy[n].kind != HWD_TRUE)
-        bad("the guest runs on a copy that is not the true one");
-    else if (n >= 0 && !whole(&disk.copy[n]))
-        bad("the copy that it runs on lacks a write");
-    if (disk.copy[0].kind == HWD_TRUE && disk.copy[1].kind == HWD_TRUE &&
-        disk.copy[0].generation == disk.copy[1].generation)
-        bad("two true copies of one generation");
+    hw_never(n >= 0 && disk.copy[n].kind != HWD_TRUE,
+             "the guest runs on a copy that is not the true one");
+    hw_never(n >= 0 && !whole(&disk.copy[n]), "the copy that it runs on lacks a write");
+    hw_never(disk.copy[0].kind == HWD_TRUE && disk.copy[1].kind == HWD_TRUE &&
+                 disk.copy[0].generation == disk.copy[1].generation,
+             "two true copies of one generation");
 }
 
-const char *hwd_judge(int runs)
+void hwd_judge(int runs)
 {
     int n = disk.copy[1].kind == HWD_TRUE ? 1 : 0;
-    if (disk.bad)
-        return disk.bad;
-    if (disk.copy[n].kind != HWD_TRUE)
-        return "no true copy of the disk is left";
-    if (disk.copy[1 - n].kind == HWD_TRUE)
-        return "two true copies of the disk";
-    if (disk.copy[1 - n].kind == HWD_ARRIVING)
-        return "a copy of the disk is left that is neither true nor old";
-    if (runs >= 0 && runs != n)
-        return "it runs where the true copy isn't";
-    if (!whole(&disk.copy[n]))
-        return "the true copy lacks a write";
-    return disk.mirror ? "the mirror is left" : NULL;
+    hw_never(disk.copy[n].kind != HWD_TRUE, "no true copy of the disk is left");
+    hw_never(disk.copy[1 - n].kind == HWD_TRUE, "two true copies of the disk");
+    hw_never(disk.copy[1 - n].kind == HWD_ARRIVING,
+             "a copy of the disk is left that is neither true nor old");
+    hw_never(runs >= 0 && runs != n, "it runs where the true copy isn't");
+    hw_never(!whole(&disk.copy[n]), "the true copy lacks a write");
+    hw_never(disk.mirror, "the mirror is left");
 }

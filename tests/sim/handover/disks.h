@@ -34,15 +34,14 @@ struct hwd_copy {
 
 struct hwd {
     struct hwd_copy copy[2];
-    struct handover_disk asked;    /* as the handover's last operation had it */
-    bool mirror, broken, finished; /* the source's device is a mirror; its other leg is gone */
+    struct handover_disk asked; /* as the handover's last operation had it */
+    bool mirror, broken;        /* the source's device is a mirror; its other leg is gone */
     bool in_sync[HWD_BLOCKS];
     bool open;          /* the destination takes writes */
     bool stalled;       /* and nothing comes through */
     vi_time full_until; /* the destination's storage is full */
     uint64_t written, acked[HWD_BLOCKS], pending[HWD_BLOCKS];
     unsigned copied; /* blocks that the mirror moved because they weren't there */
-    const char *bad; /* the first thing that must never be */
 };
 extern struct hwd *hwd;
 
@@ -67,7 +66,7 @@ void hwd_decided_for(int n);
 /* n: where the guest runs; -1: nowhere. */
 void hwd_check(int n);
 /* In the end, when all is over: one true copy with all that was written; no other but an old one.
- * NULL, or what is wrong. */
-const char *hwd_judge(int runs);
+ */
+void hwd_judge(int runs);
 
 #endif

@@ -2,15 +2,15 @@
  *
  * After every step: never two running copies. In the end:
  *
- *   struck by                          what must have come of it
- *   a crash, a cut, a full disk        exactly one copy runs
- *   a cut for good                     one runs; or none, and the handover is shown as open or
- * undecided xl reboot, on either side          exactly one copy runs, in whatever domain xl rename,
- * on either side          exactly one copy runs, it moved, and it has the name it should have xl
- * destroy, shutdown, a panic      of a running guest, of the source's copy before GO is journalled,
- * of the destination's after OWNED, or of the last copy: none runs, for ever; of another copy:
- * exactly one runs reboot of a host                   the same, but where none would run, the other
- * copy may live on
+ *   struck by                      what must have come of it
+ *   a crash, a cut, a full disk    exactly one copy runs
+ *   a cut for good                 one runs; or none, and it is shown as open or undecided
+ *   xl reboot, on either side      exactly one copy runs, in whatever domain
+ *   xl rename, on either side      exactly one copy runs, it moved, and it has the right name
+ *   xl destroy, shutdown, a panic  of a running guest, of the source's copy before GO is
+ *                                  journalled, of the destination's after OWNED, or of the last
+ *                                  copy: none runs, for ever; of another copy: exactly one runs
+ *   reboot of a host               the same, but where none would run, the other may live on
  *
  * No handover stays open (but in a cut for good) except undecided ones; those appear only where a
  * host died; once an operator decides they end, too. No copy is left over beside the one that runs.
@@ -78,77 +78,44 @@ static bool host_died(void)
     return has(HW_REBOOT_S) || has(HW_REBOOT_D);
 }
 
-/* How many copies run: see the table above. */
-static const char *judge_copies(void)
+/* How many copies run: see the table above. A copy beside the one that runs would hold its memory,
+ * and stand in the way of the next handover. One that panicked was kept by whoever configured it
+ * so. */
+static void judge_copies(void)
 {
-    unsigned running = hw_running();
-    if (running > 1)
-        return "two copies run";
-    if (running == 1)
-        return hw->gone && !host_died() ? "it runs again though somebody ended it" : NULL;
-    if (hw->gone || hw->may_be_gone)
-        return NULL;
-    return "no copy runs";
-}
-
-/* A copy beside the one that runs would hold its memory, and stand in the way of the next handover.
- * One that panicked was kept by whoever configured it so. */
-static const char *judge_leftovers(void)
-{
+    hw_never(hw_running() && hw->gone && !host_died(), "it runs again though somebody ended it");
+    hw_never(!hw_running() && !hw->gone && !hw->may_be_gone, "no copy runs");
     for (int n = 0; n < 2; n++)
-        if (hw_state(n) == COPY_PAUSED || hw_state(n) == COPY_SUSPENDED)
-            return n ? "a copy is left at the destination" : "a copy is left at the source";
-    return NULL;
+        hw_never(hw_state(n) == COPY_PAUSED || hw_state(n) == COPY_SUSPENDED,
+                 n ? "a copy is left at the destination" : "a copy is left at the source");
+    if (hw_options.disk)
+        hwd_judge(hw_runs_at());
 }
 
-static const char *judge_rename(void)
+static void judge_rename(void)
 {
-    bool alone = hw->site.fault[1].what == HW_NONE;
-    const char *name =
-        has(HW_XL_RENAME_D) && hw->site.fault[0].at < hw->site.points ? NULL : HW_NAME;
-    if (!alone ||
-        (hw->site.fault[0].what != HW_XL_RENAME_S && hw->site.fault[0].what != HW_XL_RENAME_D))
-        return NULL;
-    if (!hw->h[0].moved || hw_state(1) != COPY_RUNS)
-        return "a new name kept it from moving";
-    if (name && strcmp(hw->h[1].name, name) != 0)
-        return "it did not come under the name it was offered by";
-    if (strcmp(hw->h[1].name, HW_NAME) != 0 && strcmp(hw->h[1].name, HW_RENAMED) != 0)
-        return "it runs under neither its own name nor the operator's";
-    return NULL;
+    bool renamed_there = has(HW_XL_RENAME_D) && hw->site.fault[0].at < hw->site.points;
+    bool as_offered = !strcmp(hw->h[1].name, HW_NAME);
+    if (hw->site.fault[1].what != HW_NONE || (!has(HW_XL_RENAME_S) && !has(HW_XL_RENAME_D)))
+        return;
+
+    hw_never(!hw->h[0].moved || hw_state(1) != COPY_RUNS, "a new name kept it from moving");
+    hw_never(!as_offered && !renamed_there, "it did not come under the name it was offered by");
+    hw_never(!as_offered && strcmp(hw->h[1].name, HW_RENAMED) != 0,
+             "it runs under neither its own name nor the operator's");
 }
 
-static const char *judge_disks(void)
-{
-    return hw_options.disk ? hwd_judge(hw_runs_at()) : NULL;
-}
-
-static const char *judge(void)
+static void judge(void)
 {
     struct open_ones o = open_ones();
-    const char *bad;
-    if (hw->site.failure[0])
-        return hw->site.failure;
-    if (hw->boasted)
-        return "the disks are called complete before the journal has that";
-    if (hw->garbled)
-        return "a host had another guest in hand than the offered one";
-    if (hw->twice)
-        return "two copies ran";
-    if (hw_options.disk && hwd->bad)
-        return hwd->bad;
-    if (o.undecided && !host_died() && !hw_options.stuck)
-        return "undecided though no host died";
-    if (has(HW_CUT_FOR_GOOD) && o.open + o.undecided)
-        return hw_running() <= 1 ? NULL : "two copies run";
-    if (o.open && !(hw_options.stuck && o.undecided))
-        return "it never ends";
-    if (o.undecided)
-        return NULL; /* judged once it is decided */
-    bad = judge_copies();
-    bad = bad ? bad : judge_leftovers();
-    bad = bad ? bad : judge_disks();
-    return bad ? bad : judge_rename();
+    hw_never(hw_running() > 1, "two copies run");
+    hw_never(o.undecided && !host_died() && !hw_options.stuck, "undecided though no host died");
+    hw_never(o.open && !has(HW_CUT_FOR_GOOD) && !(hw_options.stuck && o.undecided),
+             "it never ends");
+    if (o.open + o.undecided)
+        return; /* judged once it is decided */
+    judge_copies();
+    judge_rename();
 }
 
 static bool for_destination;
@@ -180,48 +147,39 @@ static int keeps(struct simhost *h, const struct handover_view *v)
 
 /* An undecided handover is decided, knowing where the guest runs; then nothing may be open any
  * more. */
-static const char *operator_decides(void)
+static void operator_decides(void)
 {
     struct open_ones o;
-    const char *bad;
     site_decide(&hw->site, keeps);
     site_run(&hw->site, 300 * VI_SEC);
     o = open_ones();
-    if (hw->site.failure[0])
-        return hw->site.failure;
-    if (hw->twice)
-        return "two copies ran after an operator's decision";
-    if (o.open + o.undecided)
-        return "an operator's decision does not end it";
-    bad = judge_copies();
-    bad = bad ? bad : judge_leftovers();
-    return bad ? bad : judge_disks();
+    hw_never(hw_running() > 1, "two copies run");
+    hw_never(o.open + o.undecided, "an operator's decision does not end it");
+    judge_copies();
 }
 
 static bool older;
 
-/* The caller closes hw->site. */
-static const char *play(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb,
-                        unsigned *points)
+/* Returns how many fault points it has met. The caller closes hw->site. */
+static unsigned play(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
 {
-    const char *bad;
+    unsigned points;
     hw_begin(a * 1000003ULL + b * 31ULL + (unsigned)fa * 7ULL + (unsigned)fb, older, a, fa, b, fb);
     site_run(&hw->site, 600 * VI_SEC);
-    *points = hw->site.points;
+    points = hw->site.points;
     if (hw_options
             .stuck) /* its fault points go on to the end, and the last fault needs time, too */
         site_run(&hw->site, 300 * VI_SEC);
-    bad = judge();
-    if (!bad && !has(HW_CUT_FOR_GOOD))
-        bad = operator_decides();
-    return bad;
+    judge();
+    if (!has(HW_CUT_FOR_GOOD))
+        operator_decides();
+    return points;
 }
 
 static void run_case(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
 {
-    unsigned points;
-    const char *bad = play(a, fa, b, fb, &points);
-    tally(!bad,
+    play(a, fa, b, fb);
+    tally(!hw->site.failure[0],
           "%s%s%sCASE=\"%u %d %u %d\": %s (%s at point %u, %s at point %u); source %d, destination "
           "%d",
           older ? "OLDER=1 " : "", for_destination ? "FOR_D=1 " : "",
@@ -230,7 +188,7 @@ static void run_case(unsigned a, enum hw_fault fa, unsigned b, enum hw_fault fb)
           : hw_options.back  ? "BACK=1 "
           : hw_options.disk  ? "DISK=1 "
                              : "",
-          a, (int)fa, b, (int)fb, bad ? bad : "", hw_fault_names[fa], a, hw_fault_names[fb], b,
+          a, (int)fa, b, (int)fb, hw->site.failure, hw_fault_names[fa], a, hw_fault_names[fb], b,
           (int)hw_state(0), (int)hw_state(1));
     site_close(&hw->site);
 }
@@ -265,13 +223,12 @@ static bool in_pairs(int f)
 /* Returns how many fault points it has met. */
 static unsigned undisturbed(const char *name, unsigned seed)
 {
-    unsigned points;
-    const char *bad = play(seed, HW_NONE, 0, HW_NONE, &points);
-    tally(!bad && (hw->h[0].moved || hw_options.stuck), "%s: an undisturbed handover fails: %s",
-          name, bad ? bad : "it does not move");
+    unsigned points = play(seed, HW_NONE, 0, HW_NONE);
+    hw_never(!hw->h[0].moved && !hw_options.stuck, "it does not move");
+    hw_never(hw_options.back && !hw_options.stale && hwd->copied >= HWD_BLOCKS,
+             "more than what changed was copied");
+    tally(!hw->site.failure[0], "%s: an undisturbed handover fails: %s", name, hw->site.failure);
     site_close(&hw->site);
-    if (hw_options.back && !hw_options.stale)
-        tally(hwd->copied < HWD_BLOCKS, "%s: more than what changed was copied", name);
     return points;
 }
 

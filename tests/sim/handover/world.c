@@ -42,6 +42,12 @@ struct hw_options hw_options;
 const struct vi_id hw_older = {.b = {0x66}};
 static struct handover_guest offered;
 
+void hw_never(bool is, const char *what)
+{
+    if (is)
+        fail_once(hw->site.failure, "%s", what);
+}
+
 struct simhost *hw_host(int n)
 {
     return &hw->site.host[n];
@@ -70,9 +76,8 @@ static bool is_cut(const struct simhost *a, const struct simhost *b)
 
 static void check_one_runs(void)
 {
-    if (hw_running() == 2)
-        hw->twice++;
-    else if (hw_options.disk)
+    hw_never(hw_running() == 2, "two copies ran");
+    if (hw_options.disk)
         hwd_check(hw_runs_at());
 }
 
@@ -299,13 +304,15 @@ static bool is_as_offered(const struct handover_guest *g)
 static bool effect(struct simhost *h, const struct handover_effect *fx)
 {
     if (fx->kind == HANDOVER_FX_HV || fx->kind == HANDOVER_FX_ADMIT) {
-        hw->garbled |= !is_as_offered(fx->guest);
+        hw_never(!is_as_offered(fx->guest),
+                 "a host had another guest in hand than the offered one");
         hwd->asked = fx->guest->disks[0];
     }
     if (fx->kind == HANDOVER_FX_PERSIST && now() >= h->disk_fails_until)
         note_record(&hw->h[h->n], fx);
     if (fx->kind == HANDOVER_FX_SEND)
-        hw->boasted |= is_boast(&hw->h[h->n], fx);
+        hw_never(is_boast(&hw->h[h->n], fx),
+                 "the disks are called complete before the journal has that");
     if (fx->kind == HANDOVER_FX_END_STREAM)
         hwd_cut();
     if (fx->kind == HANDOVER_FX_OVER)

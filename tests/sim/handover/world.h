@@ -54,9 +54,6 @@ struct hw {
     struct site site;
     struct hw_host h[2];
     vi_time cut_until;
-    bool boasted;     /* a host said what its journal doesn't have */
-    bool garbled;     /* a host acted on another guest than the one that was offered */
-    unsigned twice;   /* how often two copies were seen running */
     bool gone;        /* somebody ended the guest: no copy may run in the end */
     bool mended;      /* the destination can unpause the guest again */
     bool may_be_gone; /* a host died with what may have been the only copy */
@@ -79,6 +76,8 @@ extern struct hw_options hw_options;
  * hw->site. */
 void hw_begin(uint64_t seed, bool older, unsigned a, enum hw_fault fa, unsigned b,
               enum hw_fault fb);
+/* The case fails if this is so. */
+void hw_never(bool is, const char *what);
 struct simhost *hw_host(int n);
 enum copy_state hw_state(int n);
 unsigned hw_running(void);

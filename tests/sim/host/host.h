@@ -46,6 +46,17 @@ struct simhost {
     vi_time back_at;
 };
 
+/* A guest's memory on its way. */
+struct memory_stream {
+    struct vi_id id;
+    struct simhost *from, *to;
+    unsigned guest;
+    bool broken;
+    /* For a world that times its streams by itself. */
+    bool flows, restoring; /* flows: its end wasn't told yet */
+    uint64_t reserved_kb;  /* at its destination, until the guest is there */
+};
+
 /* Something that takes a while. It is done even if the peer has crashed, which then isn't told. */
 struct simjob {
     void (*run)(const struct simjob *job);
@@ -182,6 +193,8 @@ void simjob_operated(const struct simjob *job);
 /* For simjob_after(): the handover's stream reaches the job's host. */
 void simjob_arrives(const struct simjob *job);
 
+/* NULL: there is none. The pointer is valid until the streams change. */
+struct memory_stream *site_stream(const struct site *s, const struct vi_id *id);
 void site_break_stream(struct site *s, const struct vi_id *id);
 /* The streams from and to this host end. One that has come whole only does if it is `lost` here. */
 void simhost_break_streams(struct simhost *h, bool lost);

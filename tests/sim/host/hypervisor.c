@@ -1,6 +1,4 @@
 /* A simulated host's hypervisor: its copies of guests, and their streams of memory. See host.h. */
-#include <string.h>
-
 #include "peer/base/err.h"
 #include "tests/sim/host/host.h"
 
@@ -11,13 +9,6 @@
 #define STREAM_ENDS    (900 * VI_MSEC)
 /* From the request to restore it. */
 #define GUEST_IS_BUILT VI_SEC
-
-struct memory_stream {
-    struct vi_id id;
-    struct simhost *from, *to;
-    unsigned guest;
-    bool broken;
-};
 
 /* ---- copies ---- */
 
@@ -49,10 +40,8 @@ void simhost_destroy(struct simhost *h, unsigned guest)
 {
     struct guest_copy *c = simhost_copy(h, guest);
 
-    if (!c)
-        return;
-    h->n_copies--;
-    memmove(c, c + 1, (size_t)(h->copy + h->n_copies - c) * sizeof *c);
+    if (c)
+        REMOVE(h->copy, h->n_copies, c);
 }
 
 /* The copy that the job was begun for. */
@@ -65,7 +54,7 @@ static struct guest_copy *copy_for(const struct simjob *job)
 
 /* ---- streams ---- */
 
-static struct memory_stream *stream_of(const struct site *s, const struct vi_id *id)
+struct memory_stream *site_stream(const struct site *s, const struct vi_id *id)
 {
     for (unsigned i = s->n_streams; i-- > 0;)
         if (vi_id_equal(&s->stream[i].id, id))
@@ -87,7 +76,7 @@ static bool is_being_sent(const struct memory_stream *x)
 
 void site_break_stream(struct site *s, const struct vi_id *id)
 {
-    struct memory_stream *x = stream_of(s, id);
+    struct memory_stream *x = site_stream(s, id);
 
     if (x)
         x->broken = true;
@@ -110,7 +99,7 @@ void simjob_arrives(const struct simjob *job)
 
 static void stream_knocks(const struct simjob *job)
 {
-    struct memory_stream *x = stream_of(job->h->site, &job->id);
+    struct memory_stream *x = site_stream(job->h->site, &job->id);
 
     x->broken |= job->crashes != job->h->crashes || !job->h->handovers ||
                  !handover_expects_stream(job->h->handovers, &job->id, &x->from->who->id);
@@ -123,7 +112,7 @@ static void guest_stops(const struct simjob *job)
 {
     struct guest_copy *c = copy_for(job);
 
-    if (c && c->is == COPY_RUNS && flows(stream_of(job->h->site, &job->id))) {
+    if (c && c->is == COPY_RUNS && flows(site_stream(job->h->site, &job->id))) {
         c->is = COPY_SUSPENDED;
         c->saving = true;
     }
@@ -166,7 +155,7 @@ static int end_stream(const struct simjob *job, struct guest_copy *c)
     c->saving = false;
     if (c->is != COPY_RUNS && c->is != COPY_SUSPENDED)
         return VI_ENOTFOUND;
-    if (!flows(stream_of(job->h->site, &job->id))) {
+    if (!flows(site_stream(job->h->site, &job->id))) {
         site_break_stream(job->h->site, &job->id);
         return VI_EIO;
     }
@@ -175,7 +164,7 @@ static int end_stream(const struct simjob *job, struct guest_copy *c)
 
 static int restore(const struct simjob *job, struct handover_event *answer)
 {
-    const struct memory_stream *x = stream_of(job->h->site, &job->id);
+    const struct memory_stream *x = site_stream(job->h->site, &job->id);
 
     if (!flows(x) || is_being_sent(x) || simhost_copy(job->h, job->guest))
         return VI_EIO;

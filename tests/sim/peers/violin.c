@@ -417,7 +417,6 @@ struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw)
 
 void violin_free(struct violin *v)
 {
-    vn_hv_free(v);
     site_close(&v->site);
     gossip_pool_free(v->pool);
     free(v->id_filter);

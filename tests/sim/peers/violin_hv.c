@@ -1,7 +1,5 @@
 /* What the simulated hosts' hypervisors have to do with policy_world, which knows a guest's memory,
  * CPU and stall. Streams take as long as it says. */
-#include <stdlib.h>
-
 #include "peer/base/err.h"
 #include "tests/sim/peers/violin_internal.h"
 
@@ -25,36 +23,16 @@ void vn_hv_created(struct violin *v, unsigned env)
 
 /* ---- streams ---- */
 
-static struct vn_stream *stream_of(struct violin *v, const struct vi_id *id)
+static void release(struct violin *v, struct memory_stream *x)
 {
-    struct vn_stream *x = v->streams;
-
-    while (x && !vi_id_equal(&x->id, id))
-        x = x->next;
-    return x;
+    v->pw->host[x->to->n].reserved_kb -= x->reserved_kb;
+    x->reserved_kb = 0;
 }
 
-static void release(struct violin *v, struct vn_stream *x)
+static void drop(struct violin *v, struct memory_stream *x)
 {
-    v->pw->host[x->to].reserved_kb -= x->reserved;
-    x->reserved = 0;
-}
-
-static void drop(struct violin *v, struct vn_stream *x)
-{
-    struct vn_stream **at = &v->streams;
-
     release(v, x);
-    while (*at != x)
-        at = &(*at)->next;
-    *at = x->next;
-    free(x);
-}
-
-void vn_hv_free(struct violin *v)
-{
-    while (v->streams)
-        drop(v, v->streams);
+    REMOVE(v->site.stream, v->site.n_streams, x);
 }
 
 static void sent(const struct simjob *job)
@@ -66,15 +44,15 @@ static void sent(const struct simjob *job)
     vn_catch_up(v);
     if (!job->err && (!c || c->domid != job->domid))
         ev.err = VI_ENOTFOUND;
-    if (job->err && stream_of(v, &job->id))
-        drop(v, stream_of(v, &job->id));
+    if (job->err && site_stream(&v->site, &job->id))
+        drop(v, site_stream(&v->site, &job->id));
     simjob_answer(job, &ev);
 }
 
 static void restored(const struct simjob *job)
 {
     struct vn_host *h = vn_of(job->h);
-    const struct vn_stream *x = stream_of(h->v, &job->id);
+    const struct memory_stream *x = site_stream(&h->v->site, &job->id);
     struct handover_event ev = {.kind = HANDOVER_EV_HV};
 
     vn_catch_up(h->v);
@@ -88,20 +66,20 @@ static void restored(const struct simjob *job)
 }
 
 /* Both ends hear of a stream that ended; the destination only if it has begun to build. */
-static void tell_ends(struct violin *v, struct vn_stream *x, int err)
+static void tell_ends(struct memory_stream *x, int err)
 {
-    struct simjob job = {.h = &v->site.host[x->from], .id = x->id, .guest = x->guest, .err = err};
+    struct simjob job = {.h = x->from, .id = x->id, .guest = x->guest, .err = err};
     const struct guest_copy *c = simhost_copy(job.h, x->guest);
 
     x->flows = false;
     job.domid = c ? c->domid : 0;
     simjob_after(job, 0, sent);
-    job.h = &v->site.host[x->to];
+    job.h = x->to;
     if (x->restoring)
         simjob_after(job, BUILT, restored);
 }
 
-static void breaks(struct violin *v, struct vn_stream *x)
+static void breaks(struct violin *v, struct memory_stream *x)
 {
     bool flowed = x->flows;
 
@@ -112,12 +90,12 @@ static void breaks(struct violin *v, struct vn_stream *x)
         pw_cancel(v->pw, x->guest);
     release(v, x);
     if (flowed)
-        tell_ends(v, x, VI_EIO);
+        tell_ends(x, VI_EIO);
 }
 
 void vn_hv_end_stream(struct violin *v, const struct vi_id *id)
 {
-    struct vn_stream *x = stream_of(v, id);
+    struct memory_stream *x = site_stream(&v->site, id);
 
     if (x)
         breaks(v, x);
@@ -127,9 +105,12 @@ void vn_hv_ended(struct violin *v, unsigned env)
 {
     unsigned first = v->pw->env[env].first, n = v->pw->s->env[env].guests;
 
-    for (struct vn_stream *x = v->streams; x; x = x->next)
+    for (unsigned k = v->site.n_streams; k-- > 0;) {
+        struct memory_stream *x = &v->site.stream[k];
+
         if (x->guest >= first && x->guest < first + n)
             breaks(v, x);
+    }
     for (unsigned h = 0; h < v->pw->s->n_hosts; h++)
         for (unsigned g = first; vn_host(v, h) && g < first + n; g++)
             if (simhost_copy(&v->site.host[h], g)) {
@@ -145,7 +126,7 @@ void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx)
     struct simjob job = simjob_for(h->sim, fx);
     const struct guest_copy *c = simhost_copy(h->sim, job.guest);
     unsigned to = vn_host_of(v, &fx->peer);
-    struct vn_stream *x;
+    struct memory_stream *x;
     struct policy_view pv;
 
     if (!c || c->domid != fx->domid || c->is != COPY_RUNS || to == PW_NOWHERE || !vn_host(v, to)) {
@@ -154,16 +135,14 @@ void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx)
         return;
     }
 
-    x = zeroed(1, sizeof *x);
-    *x = (struct vn_stream){.id = fx->id,
-                            .from = h->m.n,
-                            .to = to,
-                            .guest = job.guest,
-                            .flows = true,
-                            .reserved = (uint32_t)v->pw->guest[job.guest].kb,
-                            .next = v->streams};
-    v->streams = x;
-    v->pw->host[to].reserved_kb += x->reserved;
+    x = APPEND(v->site.stream, v->site.n_streams);
+    *x = (struct memory_stream){.id = fx->id,
+                                .from = h->sim,
+                                .to = &v->site.host[to],
+                                .guest = job.guest,
+                                .flows = true,
+                                .reserved_kb = v->pw->guest[job.guest].kb};
+    v->pw->host[to].reserved_kb += x->reserved_kb;
     vn_catch_up(v);
     (void)policy_view(h->policy, vn_now(h), &fx->guest->uuid, &pv);
     pw_stream(v->pw, x->guest, to, v->cfg.stall, v->cfg.stall ? pv.entitlement_pct / 100 : 0);
@@ -172,7 +151,7 @@ void vn_hv_suspend(struct vn_host *h, const struct handover_effect *fx)
 
 void vn_hv_restore(struct vn_host *h, const struct handover_effect *fx)
 {
-    struct vn_stream *x = stream_of(h->v, &fx->id);
+    struct memory_stream *x = site_stream(&h->v->site, &fx->id);
     struct simjob job = simjob_for(h->sim, fx);
 
     if (x)
@@ -185,20 +164,23 @@ void vn_hv_restore(struct vn_host *h, const struct handover_effect *fx)
 
 void vn_hv_streams(struct violin *v)
 {
-    for (struct vn_stream *x = v->streams; x; x = x->next)
+    for (unsigned k = v->site.n_streams; k-- > 0;) {
+        struct memory_stream *x = &v->site.stream[k];
+
         if (x->flows && v->pw->guest[x->guest].streamed) {
-            struct guest_copy *c = simhost_copy(&v->site.host[x->from], x->guest);
+            struct guest_copy *c = simhost_copy(x->from, x->guest);
 
             if (c)
                 c->is = COPY_SUSPENDED;
-            tell_ends(v, x, 0);
+            tell_ends(x, 0);
         }
+    }
 }
 
 int vn_hv_operate(const struct simjob *job, struct handover_event *answer)
 {
     struct vn_host *h = vn_of(job->h);
-    struct vn_stream *x = stream_of(h->v, &job->id);
+    struct memory_stream *x = site_stream(&h->v->site, &job->id);
     int err;
 
     vn_catch_up(h->v);

@@ -36,15 +36,6 @@ struct vn_host {
     } probing[CALLS_MAX];
 };
 
-/* One handover's stream. */
-struct vn_stream {
-    struct vi_id id;
-    unsigned from, to, guest;
-    bool broken, flows, restoring; /* flows: its end wasn't told yet */
-    uint32_t reserved;             /* at its destination: whose memory is taken until it is there */
-    struct vn_stream *next;
-};
-
 struct violin {
     struct site site; /* first, so that its hooks find the peers */
     struct violin_config cfg;
@@ -57,7 +48,6 @@ struct violin {
     struct vi_id *domain_id, *env_id;
     struct policy_rule rule[PW_RULES];
     uint32_t *epoch; /* of each guest: how often it moved */
-    struct vn_stream *streams;
     unsigned notes_taken, next_order;
     vi_time order_again;
     struct violin_count count;
@@ -157,6 +147,5 @@ void vn_hv_restore(struct vn_host *h, const struct handover_effect *fx);
 void vn_hv_end_stream(struct violin *v, const struct vi_id *id);
 void vn_hv_streams(struct violin *v); /* those that are through are told of */
 int vn_hv_operate(const struct simjob *job, struct handover_event *answer);
-void vn_hv_free(struct violin *v);
 
 #endif

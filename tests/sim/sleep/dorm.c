@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/config/config.h"
+#include "tests/sim/engine/tools.h"
 
 struct vi_id dorm_id(unsigned host)
 {
@@ -84,11 +85,9 @@ static void start(struct dorm *d, unsigned host)
     h->dorm = d;
     if (!d->cfg.suspends || !h->closed) {
         sleep_free(h->core);
-        h->core = sleep_new(&d->cfg, &id, d->now);
+        h->core = must_have(sleep_new(&d->cfg, &id, d->now));
         h->closed = false;
     }
-    if (!h->core)
-        abort();
     set_power(h, DORM_ON, 0);
 }
 
@@ -175,9 +174,9 @@ unsigned dorm_count(const struct dorm *d, enum dorm_power power)
 
 struct dorm *dorm_new(unsigned hosts, uint64_t seed)
 {
-    struct dorm *d = calloc(1, sizeof *d);
+    struct dorm *d = zeroed(1, sizeof *d);
     struct config c;
-    if (!d || hosts > DORM_HOSTS)
+    if (hosts > DORM_HOSTS)
         abort();
     config_defaults(&c);
     d->cfg = (struct sleep_config){.on = true,

@@ -66,11 +66,8 @@ static void take_away(struct tw *w, unsigned guest)
     struct tw_host *h = &w->host[w->guest[guest].host];
 
     for (unsigned k = 0; k < h->n; k++)
-        if (h->guest[k] == guest) {
-            memmove(h->guest + k, h->guest + k + 1, (h->n - k - 1) * sizeof *h->guest);
-            h->n--;
-            break;
-        }
+        if (h->guest[k] == guest)
+            REMOVE(h->guest, h->n, &h->guest[k]);
     h->demand = 0;
     for (unsigned k = 0; k < h->n; k++)
         h->demand += w->guest[h->guest[k]].demand;
