@@ -25,7 +25,8 @@
 #include "policy/policy.h"
 #include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
-#include "tests/sim/host/member.h"
+#include "tests/unit/gossip/trusting.h"
+#include "tests/unit/overlay/members.h"
 
 static unsigned long counted, fail_at, fail_for;
 static bool armed;
@@ -67,18 +68,6 @@ static struct gossip_config gc[2];
 static struct gossip *gg[2];
 static vi_time now;
 
-static void g_sign(void *arg, const uint8_t *data, size_t len, uint8_t sig[GOSSIP_SIG])
-{
-    stub_sign(sig, data, len, ((const struct gossip_config *)arg)->key);
-}
-
-static bool g_admit(void *arg, const struct vi_id *id, const uint8_t key[GOSSIP_KEY],
-                    const uint8_t *cert, size_t len)
-{
-    (void)arg, (void)id, (void)key;
-    return len == 1 && cert[0] == 'c';
-}
-
 static bool g_accept(void *arg, uint8_t kind, const struct vi_id *key, const struct vi_id *origin,
                      uint64_t version, const uint8_t *bytes, size_t len)
 {
@@ -89,18 +78,12 @@ static bool g_accept(void *arg, uint8_t kind, const struct vi_id *key, const str
 static void g_configure(unsigned i)
 {
     struct gossip_config *c = &gc[i];
-    gossip_config_domain(c);
-    memset(c->key, (int)i + 1, sizeof c->key);
-    vi_id_hash(&c->id, "violin peer", c->key, sizeof c->key, NULL, 0);
+    trusting_config(c, (uint8_t)(i + 1));
     c->addr.len = 1;
     c->addr.b[0] = (uint8_t)i;
     c->name[0] = (char)('a' + i);
     c->cert[0] = 'c';
     c->cert_len = 1;
-    c->arg = c;
-    c->sign = g_sign;
-    c->verify = stub_verify;
-    c->admit = g_admit;
     c->accept = g_accept;
 }
 
@@ -193,46 +176,6 @@ out:
 
 /* ---- two mesh peers shake hands and speak ---------------------------------------------------- */
 
-#define MESHES 3
-
-static struct mesh_config mc[MESHES];
-static struct mesh_trust trust;
-static struct vi_id mid[MESHES];
-static struct mesh_addr maddr[MESHES];
-static uint8_t mx[MESHES][32];
-static bool m_made;
-
-static void m_configure(void)
-{
-    uint8_t pk[32], sk[64], ed_pk[32], ed_sk[64], seed[32] = {1};
-    if (m_made)
-        return;
-    m_made = true;
-    crypto_sign_seed_keypair(pk, sk, seed);
-    snprintf(trust.domain, sizeof trust.domain, "lab");
-    memcpy(trust.authority, pk, 32);
-    for (unsigned i = 0; i < MESHES; i++) {
-        struct cert *c = &mc[i].cert;
-        seed[0] = (uint8_t)(2 + i);
-        crypto_sign_seed_keypair(ed_pk, ed_sk, seed);
-        memset(mc[i].secret, (int)(7 + i), 32);
-        crypto_scalarmult_base(mx[i], mc[i].secret);
-        cert_peer_id(&mid[i], ed_pk);
-        maddr[i] =
-            (struct mesh_addr){.family = 4, .port = 7000, .ip = {10, 0, 0, (uint8_t)(i + 1)}};
-        snprintf(c->domain, sizeof c->domain, "lab");
-        snprintf(c->host, sizeof c->host, "h%u", i);
-        memcpy(c->ed, ed_pk, 32);
-        memcpy(c->x, mx[i], 32);
-        c->not_before = WALL - VI_HOUR;
-        c->not_after = WALL + 24 * VI_HOUR;
-        mc[i].has_cert = cert_issue(c, sk) == 0;
-        mc[i].trust = &trust;
-        mc[i].trusts = 1;
-        mc[i].wall_minus_now = WALL;
-    }
-}
-
 /* All that waits among n meshes is delivered. Of three, the last two can't reach each other
  * directly, and only their messages count. Returns how many messages came. */
 static unsigned m_deliver(struct mesh *m[], unsigned n)
@@ -242,11 +185,11 @@ static unsigned m_deliver(struct mesh *m[], unsigned n)
     for (unsigned i = 0, quiet = 0; quiet < n; i = (i + 1) % n) {
         const struct mesh_effect *fx = mesh_effect(m[i]);
         struct mesh_event ev = {.kind = MESH_EV_DATAGRAM,
-                                .datagram = {.from = maddr[i], .data = data}};
-        unsigned to = fx && fx->kind == MESH_FX_DATAGRAM ? fx->addr.ip[3] - 1U : n;
+                                .datagram = {.from = address_of(i), .data = data}};
+        unsigned to = fx && fx->kind == MESH_FX_DATAGRAM ? fx->addr.ip[3] : n;
         quiet = fx ? 0 : quiet + 1;
         came += fx && fx->kind == MESH_FX_DELIVER &&
-                (n < MESHES || (i && !vi_id_equal(&fx->peer, &mid[0])));
+                (n < MEMBERS || (i && !vi_id_equal(&fx->peer, &id[0])));
         if (to >= n || fx->len > sizeof data || (i && to))
             continue;
         memcpy(data, fx->data, fx->len);
@@ -260,11 +203,11 @@ static void m_do(struct mesh *m, unsigned kind, unsigned to)
 {
     struct mesh_event ev = {.kind = kind};
     if (kind == MESH_EV_CONNECT) {
-        ev.connect.peer = mid[to];
-        ev.connect.x = mx[to];
-        ev.connect.addr = maddr[to];
+        ev.connect.peer = id[to];
+        ev.connect.x = x[to];
+        ev.connect.addr = address_of(to);
     } else if (kind == MESH_EV_SEND) {
-        ev.send.peer = mid[to];
+        ev.send.peer = id[to];
         ev.send.channel = 1;
         ev.send.data = (const uint8_t *)"hello";
         ev.send.len = 5;
@@ -275,15 +218,14 @@ static void m_do(struct mesh *m, unsigned kind, unsigned to)
 /* Two speak to each other: directly, or of three the last two through the first. */
 static bool meshes_speak(unsigned n, uint64_t seed)
 {
-    struct mesh *m[MESHES] = {NULL};
+    struct mesh *m[MEMBERS] = {NULL};
     struct vi_rng rng;
     unsigned came = 0, a = n - 2, b = n - 1;
     bool made = true;
-    m_configure();
     vi_rng_seed(&rng, seed);
     now = 50 * VI_SEC;
     for (unsigned i = 0; i < n; i++)
-        made &= (m[i] = mesh_new(&mc[i], &rng, now)) != NULL;
+        made &= (m[i] = mesh_new(&cfg[i], &rng, now)) != NULL;
 
     for (unsigned turn = 0; made && came < 6 && turn < 200 * (n - 1); turn++) {
         now += VI_SEC / 2;
@@ -291,9 +233,9 @@ static bool meshes_speak(unsigned n, uint64_t seed)
             m_do(m[i], MESH_EV_TICK, 0);
             if (i < a)
                 continue;
-            if (n == MESHES)
+            if (n == MEMBERS)
                 m_do(m[i], MESH_EV_CONNECT, 0);
-            if (n == MESHES || i == a)
+            if (n == MEMBERS || i == a)
                 m_do(m[i], MESH_EV_CONNECT, a + b - i);
             m_do(m[i], MESH_EV_SEND, a + b - i);
         }
@@ -312,7 +254,7 @@ static bool mesh_case(void)
 
 static bool relay_case(void)
 {
-    return meshes_speak(MESHES, 9);
+    return meshes_speak(MEMBERS, 9);
 }
 
 /* ---- a bulk stream of 300 kB ----------------------------------------------------------------- */
@@ -324,13 +266,12 @@ static bool stream_case(void)
     struct vi_rng rng;
     size_t said = 0, came = 0;
     bool done = false, bad = false, ended = false;
-    m_configure();
     vi_rng_seed(&rng, 7);
     for (size_t i = 0; i < sizeof plain; i++)
         plain[i] = (uint8_t)(i * 31 >> 3);
     now = 50 * VI_SEC;
-    s[0] = stream_new(&mc[0], &rng, mx[1], &mid[1], "purpose", 7, now);
-    s[1] = stream_new(&mc[1], &rng, NULL, NULL, NULL, 0, now);
+    s[0] = stream_new(&cfg[0], &rng, x[1], &id[1], "purpose", 7, now);
+    s[1] = stream_new(&cfg[1], &rng, NULL, NULL, NULL, 0, now);
     if (!s[0] || !s[1])
         bad = true;
     for (unsigned turn = 0; !bad && !done && turn < 2000; turn++) {
@@ -390,16 +331,16 @@ static bool knows_mac(struct vswitch *s, struct switch_table *t, const struct vi
 static bool switch_case(void)
 {
     static const uint8_t mac[2][1][6] = {{{2, 0, 0, 0, 0, 1}}, {{2, 0, 0, 0, 0, 2}}};
-    struct vi_id id[2], env, guest[2];
+    struct vi_id host[2], env, guest[2];
     struct vswitch *s[2];
     struct switch_table *t[2] = {NULL, NULL};
     bool done = false;
     memset(env.b, 9, sizeof env.b);
     for (unsigned i = 0; i < 2; i++) {
         struct switch_config c = {.first_counter = 1, .key_of = no_key};
-        memset(id[i].b, (int)i + 1, sizeof id[i].b);
+        memset(host[i].b, (int)i + 1, sizeof host[i].b);
         memset(guest[i].b, (int)i + 11, sizeof guest[i].b);
-        c.self = id[i];
+        c.self = host[i];
         s[i] = switch_new(&c, now = VI_SEC);
     }
     if (!s[0] || !s[1])
@@ -413,7 +354,7 @@ static bool switch_case(void)
             switch_step(s[i], now,
                         &ev); /* as the daemon does: again with every look at the guests */
             ev = (struct switch_event){
-                .kind = SWITCH_EV_PARTICIPANTS, .env = env, .peers = &id[i ^ 1], .n = 1};
+                .kind = SWITCH_EV_PARTICIPANTS, .env = env, .peers = &host[i ^ 1], .n = 1};
             switch_step(s[i], now, &ev);
             ev = (struct switch_event){.kind = SWITCH_EV_LOCAL,
                                        .env = env,
@@ -426,7 +367,7 @@ static bool switch_case(void)
             switch_step(s[i], now, &tick);
             while ((fx = switch_effect(s[i]))) {
                 static struct switch_effect copy;
-                struct switch_event msg = {.kind = SWITCH_EV_MESSAGE, .peer = id[i]};
+                struct switch_event msg = {.kind = SWITCH_EV_MESSAGE, .peer = host[i]};
                 copy = *fx;
                 msg.data = copy.data;
                 msg.len = copy.len;
@@ -470,10 +411,10 @@ static void fail_sqlite_too(void)
     sqlite3_config(SQLITE_CONFIG_MALLOC, &m);
 }
 
-static bool count_record(void *arg, const struct vi_id *id, const void *record, size_t len)
+static bool count_record(void *arg, const struct vi_id *key, const void *record, size_t len)
 {
     unsigned *n = arg;
-    (void)id;
+    (void)key;
     *n += len == 6 && memcmp(record, "record", 6) == 0;
     return true;
 }
@@ -483,16 +424,16 @@ static bool count_record(void *arg, const struct vi_id *id, const void *record, 
 static bool store_case(void)
 {
     char dir[] = "/tmp/violin-oom-XXXXXX", file[64], why[256];
-    struct vi_id id;
+    struct vi_id key;
     unsigned put = 0, have = 0;
     struct store *s;
     bool ok = true, was = armed;
-    memset(id.b, 3, sizeof id.b);
+    memset(key.b, 3, sizeof key.b);
     if (!mkdtemp(dir))
         return false;
     s = store_open(dir, why, sizeof why);
     for (unsigned i = 0; s && i < 3; i++)
-        put += store_journal_put(s, &id, "record", 6) == 0;
+        put += store_journal_put(s, &key, "record", 6) == 0;
     if (!s)
         ok = failed_one();
     store_close(s);
@@ -559,6 +500,7 @@ int main(void)
     const char *only = getenv("CASE"), *n = getenv("N");
     if (sodium_init() < 0)
         return 1;
+    make_members(WALL, 0);
     fail_sqlite_too();
     for (unsigned i = 0; i < ARRAY_SIZE(cases); i++) {
         unsigned long at = 0;
