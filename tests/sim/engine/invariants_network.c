@@ -1,5 +1,5 @@
 /* Every step of the gossip, mesh and switch cores, followed by the question whether all holds that
- * must. The linker puts these in the place of the cores' own functions (--wrap, CHECKED_NETWORK in
+ * must. The linker puts these in the place of the cores' own functions (--wrap, CHECKED in
  * the Makefile), so no test has to call them. */
 #include <stdio.h>
 #include <stdlib.h>
