@@ -152,7 +152,9 @@ int cli_order(struct cli_client *c, const struct args *a, const char *method,
 bool cli_is_true(const msgpack_object *map, const char *key);
 bool cli_text_is(const msgpack_object *map, const char *key, const char *text);
 uint32_t cli_length(const msgpack_object *list); /* 0 if it is no list */
-double cli_seconds_now(void);                    /* for durations */
+/* Steps *item, which is NULL at first, to the list's next element. False: there is none. */
+bool cli_each(const msgpack_object *list, const msgpack_object **item);
+double cli_seconds_now(void); /* for durations */
 void cli_pause(unsigned ms);
 
 /* A map of numbers, on one line after lead; nothing when it is empty. */

@@ -95,10 +95,9 @@ static bool own_copy(struct cli_client *c, char *id, size_t cap)
     if (!c->disk || cli_call_quietly(c, "disk.list", NULL, &r))
         return false;
 
-    const msgpack_object *disks = cli_get(&r, "disks");
-    for (uint32_t i = 0; i < cli_length(disks); i++)
-        if (cli_text_is(&disks->via.array.ptr[i], "name", c->disk))
-            return cli_get_text(&disks->via.array.ptr[i], "id", id, cap);
+    for (const msgpack_object *disk = NULL; cli_each(cli_get(&r, "disks"), &disk);)
+        if (cli_text_is(disk, "name", c->disk))
+            return cli_get_text(disk, "id", id, cap);
     return false;
 }
 

@@ -153,6 +153,15 @@ uint32_t cli_length(const msgpack_object *list)
     return list && list->type == MSGPACK_OBJECT_ARRAY ? list->via.array.size : 0;
 }
 
+bool cli_each(const msgpack_object *list, const msgpack_object **item)
+{
+    if (!cli_length(list))
+        return false;
+
+    *item = *item ? *item + 1 : list->via.array.ptr;
+    return *item < list->via.array.ptr + cli_length(list);
+}
+
 void cli_print_numbers(const msgpack_object *map, const char *lead)
 {
     char line[4096] = "", text[64];

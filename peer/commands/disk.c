@@ -284,10 +284,10 @@ static int do_show(struct cli_client *c, struct args *a)
     if (cli_get(&r, "copies"))
         cli_table(cli_get(&r, "copies"), copy_fields, no_copies(&r));
     silent = cli_get(&r, "silent");
-    for (uint32_t i = 0; i < cli_length(silent); i++) {
+    for (const msgpack_object *host = NULL; cli_each(silent, &host);) {
         char name[200];
         printf("%s did not answer whether it has a copy\n",
-               cli_format_value(&silent->via.array.ptr[i], CLI_TEXT, name, sizeof name));
+               cli_format_value(host, CLI_TEXT, name, sizeof name));
     }
     if (cli_get_number(&r, "unasked", 0) > 0)
         printf("%.0f more hosts were not asked\n", cli_get_number(&r, "unasked", 0));
@@ -372,12 +372,11 @@ static int do_detach(struct cli_client *c, struct args *a)
 /* Lists the hosts that have a copy: "host1, host2, ..." */
 static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
 {
-    const msgpack_object *copies = cli_get(r, "copies");
     size_t at = 0;
     out[0] = '\0';
-    for (uint32_t i = 0; i < cli_length(copies); i++) {
+    for (const msgpack_object *copy = NULL; cli_each(cli_get(r, "copies"), &copy);) {
         char host[80] = "";
-        (void)text_of(&copies->via.array.ptr[i], "host", host, sizeof host);
+        (void)text_of(copy, "host", host, sizeof host);
         if (at + strlen(host) + 8 < cap)
             at += (size_t)snprintf(out + at, cap - at, "%s%s", at ? ", " : "", host);
         else if (strcmp(out + at - 3, "..."))

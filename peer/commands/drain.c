@@ -121,15 +121,14 @@ static void print_commands(struct cli_client *c, const char *host)
     uint32_t others = 0;
     cli_one_param(&p, "without", host);
     moves = cli_call_quietly(c, "plan", &p, &plan) ? NULL : cli_get(&plan, "moves");
-    for (uint32_t i = 0; i < cli_length(moves); i++)
-        others += !is_from(&moves->via.array.ptr[i], host);
+    for (const msgpack_object *move = NULL; cli_each(moves, &move);)
+        others += !is_from(move, host);
     if (cli_length(moves))
         fprintf(stderr, "These commands help, in this order:\n");
     else
         fprintf(stderr,
                 "No migration would make room: shut guests down, or add memory or a host.\n");
-    for (uint32_t i = 0; i < cli_length(moves); i++) {
-        const msgpack_object *m = &moves->via.array.ptr[i];
+    for (const msgpack_object *m = NULL; cli_each(moves, &m);) {
         if (others && is_from(m, host))
             continue;
         cli_get_text(m, "from", from, sizeof from);

@@ -172,9 +172,9 @@ static int print_events(struct cli_client *c, const struct args *a, uint64_t aft
     }
     if (!cli_length(&r) && !a->follow)
         printf("no such events since this peer started\n");
-    for (uint32_t i = 0; r.type == MSGPACK_OBJECT_ARRAY && i < r.via.array.size; i++) {
-        *last = number_of(&r.via.array.ptr[i]);
-        print_event(&r.via.array.ptr[i], a->json);
+    for (const msgpack_object *item = NULL; cli_each(&r, &item);) {
+        *last = number_of(item);
+        print_event(item, a->json);
     }
     return 0;
 }

@@ -16,9 +16,8 @@ static const struct cli_option options[] = {
 static void lines(const msgpack_object *list, const char *lead)
 {
     char text[512];
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        printf("%s%s\n", lead,
-               cli_format_value(&list->via.array.ptr[i], CLI_TEXT, text, sizeof text));
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        printf("%s%s\n", lead, cli_format_value(item, CLI_TEXT, text, sizeof text));
 }
 
 static void names(const msgpack_object *r, const char *key, const char *before)
@@ -191,8 +190,7 @@ static void print_guest(const msgpack_object *r)
     list = cli_get(r, "hosts");
     if (cli_length(list))
         printf("\nOther hosts\n");
-    for (uint32_t i = 0; i < cli_length(list); i++) {
-        const msgpack_object *h = &list->via.array.ptr[i];
+    for (const msgpack_object *h = NULL; cli_each(list, &h);) {
         printf("  %-12s", cli_format_value(cli_get(h, "host"), CLI_TEXT, when, sizeof when));
         printf(" %s\n", cli_format_value(cli_get(h, "text"), CLI_TEXT, text, sizeof text));
     }
@@ -293,11 +291,9 @@ static void print_host(const msgpack_object *r)
     guests = cli_get(r, "latest");
     if (cli_length(guests))
         printf("\nLatest changes (`violin history` has all)\n");
-    for (uint32_t i = 0; i < cli_length(guests); i++) {
-        printf("  %s", cli_format_value(cli_get(&guests->via.array.ptr[i], "at"), CLI_TIME, text,
-                                        sizeof text));
-        printf("  %s\n", cli_format_value(cli_get(&guests->via.array.ptr[i], "text"), CLI_TEXT,
-                                          text, sizeof text));
+    for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
+        printf("  %s", cli_format_value(cli_get(guest, "at"), CLI_TIME, text, sizeof text));
+        printf("  %s\n", cli_format_value(cli_get(guest, "text"), CLI_TEXT, text, sizeof text));
     }
 }
 
@@ -305,10 +301,8 @@ static void print_host(const msgpack_object *r)
 
 static void print_domains(const msgpack_object *r)
 {
-    const msgpack_object *list = cli_get(r, "domains");
     char text[160];
-    for (uint32_t i = 0; i < cli_length(list); i++) {
-        const msgpack_object *d = &list->via.array.ptr[i];
+    for (const msgpack_object *d = NULL; cli_each(cli_get(r, "domains"), &d);) {
         printf("  %s ", cli_format_value(cli_get(d, "domain"), CLI_TEXT, text, sizeof text));
         if (cli_is_true(d, "fits"))
             printf("has room for all of it, as far as is known here\n");
@@ -352,11 +346,9 @@ static void print_env(const msgpack_object *r)
         names(r, "silent", "these hosts did not answer: ");
     printf("%s",
            cli_length(o) ? "\nLatest decisions here\n" : "\nNothing was decided about it here.\n");
-    for (uint32_t i = 0; i < cli_length(o); i++) {
-        const msgpack_object *d = &o->via.array.ptr[i];
+    for (const msgpack_object *d = NULL; cli_each(o, &d);)
         printf("  %s  %s\n", cli_format_value(cli_get(d, "at"), CLI_TIME, when, sizeof when),
                cli_format_value(cli_get(d, "text"), CLI_TEXT, text, sizeof text));
-    }
     o = cli_get(r, "moves");
     if (cli_length(o)) {
         printf("\n");
@@ -441,8 +433,7 @@ static void print_weights(const msgpack_object *list)
 {
     char command[256];
     unsigned n = 0;
-    for (uint32_t i = 0; i < cli_length(list); i++) {
-        const msgpack_object *s = &list->via.array.ptr[i];
+    for (const msgpack_object *s = NULL; cli_each(list, &s);) {
         if (!cli_text_is(s, "kind", "weight"))
             continue;
         printf("%s\n", cli_format_value(cli_get(s, "command"), CLI_TEXT, command, sizeof command));
@@ -475,9 +466,9 @@ static int do_todo(struct cli_client *c, struct args *a)
                            : "nothing to do: in mode auto the policy acts by itself");
         return 0;
     }
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        if (!cli_text_is(&list->via.array.ptr[i], "kind", "weight"))
-            print_suggestion(&list->via.array.ptr[i]);
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        if (!cli_text_is(item, "kind", "weight"))
+            print_suggestion(item);
     print_weights(list);
     return 0;
 }

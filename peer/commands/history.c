@@ -94,8 +94,8 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
     if (!cli_length(list))
         return;
     printf("\n%s\n", heading);
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        print_record(&list->via.array.ptr[i]);
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        print_record(item);
     r = list->via.array.ptr[cli_length(list) - 1];
     cli_get_text(&r, "kind", kind, sizeof kind);
     if (!strcmp(kind, "arrived") && cli_get_text(&r, "words.from", from, sizeof from))
@@ -157,8 +157,8 @@ static int do_history(struct cli_client *c, struct args *a)
     list = cli_get(&r, "records");
     if (!cli_length(list))
         printf("this host's history has no such records\n");
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        print_record(&list->via.array.ptr[i]);
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        print_record(item);
     print_summary(&r);
     return 0;
 }

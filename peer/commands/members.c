@@ -118,8 +118,8 @@ static void print_history(const msgpack_object *m)
         printf("  nobody has suspected it since this peer started\n");
         return;
     }
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        print_doubt(&list->via.array.ptr[i]);
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        print_doubt(item);
 }
 
 static void print_standing(const msgpack_object *r)
@@ -151,8 +151,8 @@ static int do_why(struct cli_client *c, const struct args *a, const struct cli_p
     if (!cli_length(list))
         printf("no host%s%s was suspected, dead or gone since this peer started\n",
                a->state ? " that is now " : "", a->state ? a->state : "");
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        print_history(&list->via.array.ptr[i]);
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        print_history(item);
     if (has(&r, "standing"))
         print_standing(&r);
     return 0;

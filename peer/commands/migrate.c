@@ -7,12 +7,11 @@
 
 static void print_lost_of(const msgpack_object *disk)
 {
-    const msgpack_object *ranges = cli_get(disk, "ranges");
     char name[80];
     cli_format_value(cli_get(disk, "disk"), CLI_TEXT, name, sizeof name);
-    for (uint32_t i = 0; i < cli_length(ranges); i++) {
-        double offset = cli_get_number(&ranges->via.array.ptr[i], "offset", 0),
-               bytes = cli_get_number(&ranges->via.array.ptr[i], "bytes", 0);
+    for (const msgpack_object *range = NULL; cli_each(cli_get(disk, "ranges"), &range);) {
+        double offset = cli_get_number(range, "offset", 0),
+               bytes = cli_get_number(range, "bytes", 0);
         printf("disk %s: bytes %.0f-%.0f could not be read, and are zeros now\n", name, offset,
                offset + bytes - 1);
     }
@@ -28,8 +27,8 @@ static void print_lost(const msgpack_object *h)
     const msgpack_object *lost = cli_get(h, "lost");
     if (lost && !cli_length(lost))
         printf("all of its disks could be read: nothing is lost\n");
-    for (uint32_t i = 0; i < cli_length(lost); i++)
-        print_lost_of(&lost->via.array.ptr[i]);
+    for (const msgpack_object *disk = NULL; cli_each(lost, &disk);)
+        print_lost_of(disk);
 }
 
 static void say_if_displaced(struct cli_client *c, const char *disk)
@@ -41,9 +40,8 @@ static void say_if_displaced(struct cli_client *c, const char *disk)
 
     cli_one_param(&p, "disk", disk);
     copies = cli_call_quietly(c, "disk.show", &p, &r) ? NULL : cli_get(&r, "copies");
-    for (uint32_t i = 0; i < cli_length(copies); i++)
-        if (cli_is_true(&copies->via.array.ptr[i], "displaced") &&
-            cli_get_text(&copies->via.array.ptr[i], "host", host, sizeof host) &&
+    for (const msgpack_object *copy = NULL; cli_each(copies, &copy);)
+        if (cli_is_true(copy, "displaced") && cli_get_text(copy, "host", host, sizeof host) &&
             cli_get_text(&r, "name", name, sizeof name))
             fprintf(stderr,
                     "disk %s is now a file in the `disk-folder` of %s: its `disk-adopt` allows no "
@@ -60,9 +58,9 @@ static void say_displaced(struct cli_client *c, const char *handover)
         cli_call_quietly(c, "disk.list", NULL, &r) ? NULL : cli_get(&r, "disks");
     unsigned n = 0;
 
-    for (uint32_t i = 0; i < cli_length(disks) && n < HV_DISKS_MAX; i++)
-        if (cli_text_is(&disks->via.array.ptr[i], "handover", handover) &&
-            cli_get_text(&disks->via.array.ptr[i], "id", ids[n], sizeof ids[n]))
+    for (const msgpack_object *disk = NULL; cli_each(disks, &disk) && n < HV_DISKS_MAX;)
+        if (cli_text_is(disk, "handover", handover) &&
+            cli_get_text(disk, "id", ids[n], sizeof ids[n]))
             n++;
     for (unsigned i = 0; i < n; i++)
         say_if_displaced(c, ids[i]);

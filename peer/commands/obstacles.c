@@ -40,8 +40,8 @@ static void print_obstacle(const msgpack_object *o)
 
 static bool stays(const msgpack_object *obstacles)
 {
-    for (uint32_t i = 0; i < cli_length(obstacles); i++)
-        if (!cli_is_true(&obstacles->via.array.ptr[i], "elsewhere"))
+    for (const msgpack_object *obstacle = NULL; cli_each(obstacles, &obstacle);)
+        if (!cli_is_true(obstacle, "elsewhere"))
             return true;
     return false;
 }
@@ -54,8 +54,8 @@ static void print_guest(const msgpack_object *guest, const char *name_key)
     cli_format_value(cli_get(guest, name_key), CLI_TEXT, name, sizeof name);
     if (cli_length(list))
         printf("\n%s %s:\n", name, stays(list) ? "stays here" : "can't go to every host");
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        print_obstacle(&list->via.array.ptr[i]);
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        print_obstacle(item);
     if (cli_get(guest, "more_obstacles"))
         printf("  - and %.0f more, which are shown when these are gone\n",
                cli_get_number(guest, "more_obstacles", 0));
@@ -82,10 +82,8 @@ static int by_setting(const void *a, const void *b)
 /* Adds those of a guest that all[n] doesn't have yet, and returns the new number. */
 static unsigned add_wishes(const msgpack_object *guest, struct wish *all, unsigned n)
 {
-    const msgpack_object *list = cli_get(guest, "obstacles");
-
-    for (uint32_t i = 0; i < cli_length(list) && n < WISHES_MOST; i++) {
-        const msgpack_object *o = &list->via.array.ptr[i];
+    for (const msgpack_object *o = NULL;
+         cli_each(cli_get(guest, "obstacles"), &o) && n < WISHES_MOST;) {
         unsigned same = 0;
         if (!cli_get(o, "setting"))
             continue;

@@ -40,19 +40,18 @@ static void print_move(const msgpack_object *m, unsigned number)
 
 static void print_moves(const msgpack_object *r)
 {
-    const msgpack_object *list = cli_get(r, "moves"), *stuck = cli_get(r, "stuck");
+    const msgpack_object *list = cli_get(r, "moves");
     unsigned n = 0, first = 0;
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        n += !cli_is_true(&list->via.array.ptr[i], "makes_room");
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        n += !cli_is_true(item, "makes_room");
     if (n)
         printf("%u guest(s) would move, in this order:\n", n);
     else if (!cli_get(r, "elsewhere"))
         printf("no guest would move\n");
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        if (!cli_is_true(&list->via.array.ptr[i], "makes_room"))
-            print_move(&list->via.array.ptr[i], ++first);
-    for (uint32_t i = 0; i < cli_length(stuck); i++) {
-        const msgpack_object *s = &stuck->via.array.ptr[i];
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        if (!cli_is_true(item, "makes_room"))
+            print_move(item, ++first);
+    for (const msgpack_object *s = NULL; cli_each(cli_get(r, "stuck"), &s);) {
         char guest[80], host[80], why[512], line[800];
         cli_get_text(s, "guest", guest, sizeof guest);
         cli_get_text(s, "host", host, sizeof host);
@@ -103,11 +102,10 @@ static void print_hosts(const msgpack_object *r)
 
 static void print_notes(const msgpack_object *r)
 {
-    const msgpack_object *silent = cli_get(r, "silent"), *notes = cli_get(r, "notes");
+    const msgpack_object *silent = cli_get(r, "silent");
     char text[256];
-    for (uint32_t i = 0; i < cli_length(notes); i++)
-        printf("note: %s\n",
-               cli_format_value(&notes->via.array.ptr[i], CLI_TEXT, text, sizeof text));
+    for (const msgpack_object *note = NULL; cli_each(cli_get(r, "notes"), &note);)
+        printf("note: %s\n", cli_format_value(note, CLI_TEXT, text, sizeof text));
     if (cli_length(silent))
         printf("these hosts did not answer: %s\n",
                cli_format_value(silent, CLI_TEXT, text, sizeof text));

@@ -21,12 +21,10 @@ static bool find_living(struct cli_client *c, const char *who, char *id, size_t 
     msgpack_object r;
     if (cli_call_quietly(c, "members", NULL, &r))
         return false;
-    for (uint32_t i = 0; i < cli_length(&r); i++) {
-        const msgpack_object *m = &r.via.array.ptr[i];
+    for (const msgpack_object *m = NULL; cli_each(&r, &m);)
         if (is_meant(m, "name", who) &&
             (cli_text_is(m, "state", "alive") || cli_text_is(m, "state", "suspect")))
             return cli_get_text(m, "id", id, cap);
-    }
     return false;
 }
 
@@ -36,10 +34,10 @@ static unsigned name_all(const msgpack_object *r, const char *list, const char *
 {
     const msgpack_object *all = cli_get(r, list);
     unsigned n = (unsigned)cli_get_number(r, count, 0);
-    for (uint32_t i = 0; i < cli_length(all); i++) {
+    for (const msgpack_object *item = NULL; cli_each(all, &item);) {
         char name[80] = "", why[256] = "";
-        (void)cli_get_text(&all->via.array.ptr[i], "name", name, sizeof name);
-        (void)cli_get_text(&all->via.array.ptr[i], "why_here", why, sizeof why);
+        (void)cli_get_text(item, "name", name, sizeof name);
+        (void)cli_get_text(item, "why_here", why, sizeof why);
         fprintf(stderr, "  %s: %s\n", name, what ? what : why);
     }
     if (n > cli_length(all))
@@ -76,14 +74,14 @@ static bool absent_has_some(struct cli_client *c, const char *who)
     unsigned n = 0;
     if (cli_call_quietly(c, "absent", NULL, &r))
         return false;
-    for (uint32_t i = 0; i < cli_length(&r); i++) {
+    for (const msgpack_object *item = NULL; cli_each(&r, &item);) {
         char name[80] = "";
-        if (!is_meant(&r.via.array.ptr[i], "host", who))
+        if (!is_meant(item, "host", who))
             continue;
         if (n++ == 0)
             fprintf(stderr, "violin: %s is absent, and may have guests and their only disks:\n",
                     who);
-        (void)cli_get_text(&r.via.array.ptr[i], "environment", name, sizeof name);
+        (void)cli_get_text(item, "environment", name, sizeof name);
         fprintf(stderr, "  of the environment %s\n", name);
     }
     return n > 0;

@@ -60,10 +60,9 @@ static const struct cli_field protection_fields[] = {
 /* They come first: an operator who types `violin status` mostly wants to know what is wrong. */
 static void print_warnings(const msgpack_object *status)
 {
-    const msgpack_object *w = cli_get(status, "warnings");
     char text[512];
-    for (uint32_t i = 0; i < cli_length(w); i++)
-        cli_warn(cli_format_value(&w->via.array.ptr[i], CLI_TEXT, text, sizeof text));
+    for (const msgpack_object *warning = NULL; cli_each(cli_get(status, "warnings"), &warning);)
+        cli_warn(cli_format_value(warning, CLI_TEXT, text, sizeof text));
 }
 
 static int do_status(struct cli_client *c, struct args *a)

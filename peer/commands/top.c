@@ -155,7 +155,6 @@ static struct key *sorted(const msgpack_object *rows, const struct top_picture *
 
 static void head(struct top_picture *p, const msgpack_object *s)
 {
-    const msgpack_object *w = cli_get(s, "warnings");
     char host[64], domain[64], mode[16], when[32] = "", line[TOP_LINE], text[TOP_LINE - 10];
     time_t now = time(NULL);
     struct tm tm;
@@ -174,9 +173,9 @@ static void head(struct top_picture *p, const msgpack_object *s)
         vi_text_add(line, sizeof line, ", %.0f guest(s) migrating",
                     cli_get_number(s, "handovers.active", 0));
     add(&p->head, CLI_PLAIN, line);
-    for (uint32_t i = 0; i < cli_length(w); i++) {
+    for (const msgpack_object *warning = NULL; cli_each(cli_get(s, "warnings"), &warning);) {
         snprintf(line, sizeof line, "warning: %s",
-                 cli_format_value(&w->via.array.ptr[i], CLI_TEXT, text, sizeof text));
+                 cli_format_value(warning, CLI_TEXT, text, sizeof text));
         add(&p->head, CLI_YELLOW, line);
     }
     if (cli_get_number(s, "suggestions", 0) > 0) {
@@ -251,18 +250,16 @@ static void add_plain(struct top_picture *p, enum cli_colour colour, const char 
 /* Those of other hosts, and those that are off. */
 static void other_guests(struct top_picture *p, const msgpack_object *roster)
 {
-    const msgpack_object *rows = cli_get(roster, "guests"), *missing = cli_get(roster, "missing");
     char name[80], state[32], host[80], text[200], line[TOP_LINE];
     bool any = false;
 
-    for (uint32_t i = 0; i < cli_length(missing); i++) {
-        cli_get_text(&missing->via.array.ptr[i], "host", host, sizeof host);
-        cli_get_text(&missing->via.array.ptr[i], "why", text, sizeof text);
+    for (const msgpack_object *absent = NULL; cli_each(cli_get(roster, "missing"), &absent);) {
+        cli_get_text(absent, "host", host, sizeof host);
+        cli_get_text(absent, "why", text, sizeof text);
         snprintf(line, sizeof line, "%s %s: its guests aren't shown", host, text);
         add(&p->guests, CLI_YELLOW, line);
     }
-    for (uint32_t i = 0; i < cli_length(rows); i++) {
-        const msgpack_object *o = &rows->via.array.ptr[i];
+    for (const msgpack_object *o = NULL; cli_each(cli_get(roster, "guests"), &o);) {
         cli_get_text(o, "name", name, sizeof name);
         cli_get_text(o, "state", state, sizeof state);
         cli_get_text(o, "host", host, sizeof host);

@@ -111,8 +111,7 @@ static void write_figures(FILE *out, const msgpack_object *rows, const struct fi
 {
     for (const struct figure *f = figures; f < figures + n; f++) {
         head(out, f->name, "gauge", f->help);
-        for (uint32_t i = 0; i < cli_length(rows); i++) {
-            const msgpack_object *row = &rows->via.array.ptr[i];
+        for (const msgpack_object *row = NULL; cli_each(rows, &row);) {
             if (!cli_get(row, f->key))
                 continue;
             fputs(f->name, out);
@@ -128,8 +127,7 @@ static void write_members(FILE *out, const msgpack_object *members)
     char state[16];
     head(out, "violin_host_up", "gauge",
          "Whether the host is alive: 1, or 0 if it is suspected or dead.");
-    for (uint32_t i = 0; i < cli_length(members); i++) {
-        const msgpack_object *m = &members->via.array.ptr[i];
+    for (const msgpack_object *m = NULL; cli_each(members, &m);) {
         cli_get_text(m, "state", state, sizeof state);
         if (!strcmp(state, "left") || !strcmp(state, "asleep"))
             continue; /* it said good-bye */
@@ -160,16 +158,15 @@ static struct guest *all_guests(const msgpack_object *hosts, unsigned *n)
 {
     struct guest *all;
     unsigned most = 0, kept = 0;
-    for (uint32_t i = 0; i < cli_length(hosts); i++)
-        most += cli_length(cli_get(&hosts->via.array.ptr[i], "guests"));
+    for (const msgpack_object *host = NULL; cli_each(hosts, &host);)
+        most += cli_length(cli_get(host, "guests"));
     *n = 0;
     all = malloc((most + 1) * sizeof *all);
-    for (uint32_t i = 0; all && i < cli_length(hosts); i++) {
-        const msgpack_object *h = &hosts->via.array.ptr[i], *guests = cli_get(h, "guests");
-        for (uint32_t k = 0; k < cli_length(guests); k++) {
-            const msgpack_object *uuid = cli_get(&guests->via.array.ptr[k], "uuid");
+    for (const msgpack_object *h = NULL; all && cli_each(hosts, &h);) {
+        for (const msgpack_object *g = NULL; cli_each(cli_get(h, "guests"), &g);) {
+            const msgpack_object *uuid = cli_get(g, "uuid");
             if (uuid && uuid->type == MSGPACK_OBJECT_STR)
-                all[(*n)++] = (struct guest){&guests->via.array.ptr[k], h};
+                all[(*n)++] = (struct guest){g, h};
         }
     }
     if (!all || *n == 0)
@@ -284,16 +281,15 @@ static void count_one(struct metrics_counter *x, const msgpack_object *migration
 
 void metrics_count(struct metrics_counts *c, const msgpack_object *news)
 {
-    const msgpack_object *hosts = cli_get(news, "hosts");
-    for (uint32_t i = 0; i < cli_length(hosts); i++) {
-        const msgpack_object *h = &hosts->via.array.ptr[i], *past = cli_get(h, "past");
+    for (const msgpack_object *h = NULL; cli_each(cli_get(news, "hosts"), &h);) {
         struct metrics_counter *x = counter_of(c, h);
         uint64_t last = x ? x->last : 0;
-        for (uint32_t k = 0; x && k < cli_length(past); k++) {
-            const msgpack_object *seq = cli_get(&past->via.array.ptr[k], "seq");
+        for (const msgpack_object *migration = NULL;
+             x && cli_each(cli_get(h, "past"), &migration);) {
+            const msgpack_object *seq = cli_get(migration, "seq");
             if (!seq || seq->type != MSGPACK_OBJECT_POSITIVE_INTEGER || seq->via.u64 <= x->last)
                 continue;
-            count_one(x, &past->via.array.ptr[k]);
+            count_one(x, migration);
             last = seq->via.u64 > last ? seq->via.u64 : last;
         }
         if (x)
@@ -309,18 +305,17 @@ static void write_news(FILE *out, const msgpack_object *hosts)
          "migrations"}};
     for (unsigned k = 0; k < 2; k++) {
         head(out, lists[k][0], "gauge", lists[k][1]);
-        for (uint32_t i = 0; i < cli_length(hosts); i++) {
-            host_labels(out, lists[k][0], &hosts->via.array.ptr[i], "host");
-            sample(out, cli_length(cli_get(&hosts->via.array.ptr[i], lists[k][2])));
+        for (const msgpack_object *host = NULL; cli_each(hosts, &host);) {
+            host_labels(out, lists[k][0], host, "host");
+            sample(out, cli_length(cli_get(host, lists[k][2])));
         }
     }
     head(out, "violin_host_migrations_undecided", "gauge",
          "Migrations of the host that a person must decide.");
-    for (uint32_t i = 0; i < cli_length(hosts); i++) {
-        const msgpack_object *h = &hosts->via.array.ptr[i], *list = cli_get(h, "migrations");
+    for (const msgpack_object *h = NULL; cli_each(hosts, &h);) {
         double n = 0;
-        for (uint32_t m = 0; m < cli_length(list); m++)
-            n += cli_get_number(&list->via.array.ptr[m], "undecided", 0);
+        for (const msgpack_object *item = NULL; cli_each(cli_get(h, "migrations"), &item);)
+            n += cli_get_number(item, "undecided", 0);
         host_labels(out, "violin_host_migrations_undecided", h, "host");
         sample(out, n);
     }

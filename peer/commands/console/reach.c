@@ -50,8 +50,7 @@ static enum reach_outcome failed(struct reach *r, int status)
 static unsigned read_places(const struct reach *r, const msgpack_object *found, struct place *out)
 {
     unsigned n = 0;
-    for (uint32_t i = 0; i < cli_length(found) && n < PLACES_MOST; i++) {
-        const msgpack_object *g = &found->via.array.ptr[i];
+    for (const msgpack_object *g = NULL; cli_each(found, &g) && n < PLACES_MOST;) {
         struct place *p = &out[n];
         if (cli_get_text(g, "host", p->host, sizeof p->host) &&
             cli_get_text(g, "host_id", p->id, sizeof p->id) &&
@@ -69,10 +68,9 @@ static enum reach_outcome nowhere(struct reach *r, const msgpack_object *missing
     const char *last = r->host[0] ? r->host : r->only_on;
     char host[REACH_TEXT], why[REACH_TEXT];
 
-    for (uint32_t i = 0; i < cli_length(missing); i++)
-        if (cli_get_text(&missing->via.array.ptr[i], "host", host, sizeof host) &&
-            cli_get_text(&missing->via.array.ptr[i], "why", why, sizeof why) &&
-            (!last[0] || !strcmp(host, last)))
+    for (const msgpack_object *absent = NULL; cli_each(missing, &absent);)
+        if (cli_get_text(absent, "host", host, sizeof host) &&
+            cli_get_text(absent, "why", why, sizeof why) && (!last[0] || !strcmp(host, last)))
             return because(r, REACH_AWAY, "%s may be on %s, which %s", r->name, host, why);
 
     if (r->host[0])

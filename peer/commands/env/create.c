@@ -243,8 +243,7 @@ static void name_absent(struct cli_client *c, const char *env)
     msgpack_object r;
     if (cli_call_quietly(c, "absent", NULL, &r))
         return;
-    for (uint32_t i = 0; i < cli_length(&r); i++) {
-        const msgpack_object *h = &r.via.array.ptr[i];
+    for (const msgpack_object *h = NULL; cli_each(&r, &h);) {
         char host[80];
         if (cli_text_is(h, "environment", env) && !cli_is_true(h, "made") &&
             cli_get_text(h, "host", host, sizeof host))

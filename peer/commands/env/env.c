@@ -174,10 +174,9 @@ static int attach_again(struct cli_client *c, const struct args *a)
     cli_one_param(&p, "name", a->arg[0]);
     if (!cli_call_quietly(c, "env.show", &p, &r))
         list = cli_get(&r, "attached");
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        if (cli_get_text(&list->via.array.ptr[i], "interface", iface, sizeof iface) &&
-            !strcmp(iface, a->arg[1]) &&
-            (!a->spare || cli_is_true(&list->via.array.ptr[i], "spare"))) {
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        if (cli_get_text(item, "interface", iface, sizeof iface) && !strcmp(iface, a->arg[1]) &&
+            (!a->spare || cli_is_true(item, "spare"))) {
             if (a->json)
                 printf("{\"environment\":\"%s\",\"interface\":\"%s\"}\n", a->arg[0], a->arg[1]);
             else

@@ -34,7 +34,6 @@ static bool add_guest(char line[LINE], const msgpack_object *g)
 /* How far the job is, and what it or its guests wait for. */
 static void describe(const msgpack_object *job, char line[LINE])
 {
-    const msgpack_object *guests = cli_get(job, "guests");
     char phase[32] = "", why[256] = "";
     unsigned left_out = 0;
     (void)cli_get_text(job, "phase", phase, sizeof phase);
@@ -48,11 +47,9 @@ static void describe(const msgpack_object *job, char line[LINE])
         vi_text_add(line, LINE, ": %.0f of %.0f guests", cli_get_number(job, "done", 0),
                     cli_get_number(job, "total", 0));
 
-    for (uint32_t i = 0; i < cli_length(guests); i++) {
-        const msgpack_object *g = &guests->via.array.ptr[i];
+    for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
         if (cli_get(g, "done") && !cli_is_true(g, "done") && (left_out || !add_guest(line, g)))
             left_out++;
-    }
 
     if (left_out && strchr(line, ';'))
         vi_text_add(line, LINE, ", and %u more", left_out);

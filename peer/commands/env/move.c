@@ -140,8 +140,8 @@ static int do_moves(struct cli_client *c, struct args *a)
         return 0;
     }
     cli_table(&r, cli_move_fields, "this host takes part in no move of an environment");
-    for (uint32_t i = 0; r.type == MSGPACK_OBJECT_ARRAY && i < r.via.array.size; i++) {
-        const msgpack_object *guests = cli_get(&r.via.array.ptr[i], "guests");
+    for (const msgpack_object *item = NULL; cli_each(&r, &item);) {
+        const msgpack_object *guests = cli_get(item, "guests");
         if (!cli_length(guests))
             continue;
         printf("\n");
@@ -171,9 +171,8 @@ static bool maybe_federated(struct cli_client *c, const char *domain)
     char name[80];
     if (cli_call(c, "domains", NULL, &r) || !(list = cli_get(&r, "domains")))
         return true;
-    for (uint32_t i = 0; i < cli_length(list); i++)
-        if (cli_get_text(&list->via.array.ptr[i], "domain", name, sizeof name) &&
-            !strcmp(name, domain))
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        if (cli_get_text(item, "domain", name, sizeof name) && !strcmp(name, domain))
             return true;
     return false;
 }

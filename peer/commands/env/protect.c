@@ -21,9 +21,9 @@ int cli_order_protection(struct cli_client *c, const char *env, bool disks, cons
 /* Copies and migrations may take hours, and end by themselves. */
 static bool is_under_way(const msgpack_object *guests)
 {
-    for (uint32_t i = 0; i < cli_length(guests); i++) {
+    for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
         char why[400] = "";
-        (void)cli_get_text(&guests->via.array.ptr[i], "missing", why, sizeof why);
+        (void)cli_get_text(guest, "missing", why, sizeof why);
         if (strstr(why, "are being copied") || strstr(why, "it migrates,") ||
             strstr(why, "after its migration"))
             return true;
@@ -33,7 +33,7 @@ static bool is_under_way(const msgpack_object *guests)
 
 static int say_in_vain(const msgpack_object *r, const msgpack_object *env, const char *name)
 {
-    const msgpack_object *missing = cli_get(env, "missing"), *guests = cli_get(r, "guests");
+    const msgpack_object *missing = cli_get(env, "missing");
     const msgpack_object *reason = cli_length(missing) ? missing->via.array.ptr : NULL;
     char why[400], guest[80] = "";
     if (cli_text_is(env, "protect", "no")) {
@@ -41,9 +41,9 @@ static int say_in_vain(const msgpack_object *r, const msgpack_object *env, const
         return CLI_FAILED;
     }
 
-    for (uint32_t i = 0; !reason && i < cli_length(guests); i++)
-        if ((reason = cli_get(&guests->via.array.ptr[i], "missing")))
-            (void)cli_get_text(&guests->via.array.ptr[i], "name", guest, sizeof guest);
+    for (const msgpack_object *g = NULL; !reason && cli_each(cli_get(r, "guests"), &g);)
+        if ((reason = cli_get(g, "missing")))
+            (void)cli_get_text(g, "name", guest, sizeof guest);
     fprintf(stderr,
             "violin: the protection of %s has made no progress for two minutes: %s%s%s\n"
             "It stays ordered, and `violin env protection %s` shows when it holds.\n",

@@ -39,10 +39,9 @@ static const struct cli_field host_columns[] = {
 
 void cli_print_missing(const msgpack_object *env)
 {
-    const msgpack_object *list = cli_get(env, "missing");
     char line[LINE] = "  ";
-    for (uint32_t i = 0; i < cli_length(list); i++) {
-        cli_format_value(&list->via.array.ptr[i], CLI_TEXT, line + 2, sizeof line - 2);
+    for (const msgpack_object *item = NULL; cli_each(cli_get(env, "missing"), &item);) {
+        cli_format_value(item, CLI_TEXT, line + 2, sizeof line - 2);
         cli_line(line, 4);
     }
 }
@@ -67,8 +66,7 @@ static void print_env(const msgpack_object *env, const msgpack_object *guests, u
     add(line, "; since ", env, "since", CLI_TIME);
     cli_line(line, 4);
     cli_print_missing(env);
-    for (uint32_t i = 0; i < cli_length(guests); i++) {
-        const msgpack_object *g = &guests->via.array.ptr[i];
+    for (const msgpack_object *g = NULL; cli_each(guests, &g);) {
         if (!cli_get(g, "missing") || !cli_text_is(g, "environment", name) || ++lacking > most)
             continue;
         line[0] = '\0';
@@ -83,9 +81,9 @@ static void print_env(const msgpack_object *env, const msgpack_object *guests, u
 
 void cli_print_protection(const msgpack_object *r, unsigned parts)
 {
-    const msgpack_object *envs = cli_get(r, "environments"), *guests = cli_get(r, "guests");
-    for (uint32_t i = 0; i < cli_length(envs); i++)
-        print_env(&envs->via.array.ptr[i], guests, parts & CLI_PROTECTED_GUESTS ? UINT32_MAX : 3);
+    const msgpack_object *guests = cli_get(r, "guests");
+    for (const msgpack_object *env = NULL; cli_each(cli_get(r, "environments"), &env);)
+        print_env(env, guests, parts & CLI_PROTECTED_GUESTS ? UINT32_MAX : 3);
     if ((parts & CLI_PROTECTED_GUESTS) && cli_length(guests)) {
         printf("\n");
         cli_table(guests, guest_columns, "");
@@ -120,13 +118,12 @@ void cli_explain_protection(struct cli_client *c, const char *name)
         return;
     envs = cli_get(&r, "environments");
     guests = cli_get(&r, "guests");
-    for (uint32_t i = 0; i < cli_length(envs); i++)
-        if (cli_text_is(&envs->via.array.ptr[i], "name", name))
-            print_env(&envs->via.array.ptr[i], guests, UINT32_MAX);
-    for (uint32_t i = 0; i < cli_length(guests); i++)
-        if (cli_text_is(&guests->via.array.ptr[i], "name", name) ||
-            cli_text_is(&guests->via.array.ptr[i], "uuid", name))
-            cli_print_guest_protection(&guests->via.array.ptr[i]);
+    for (const msgpack_object *env = NULL; cli_each(envs, &env);)
+        if (cli_text_is(env, "name", name))
+            print_env(env, guests, UINT32_MAX);
+    for (const msgpack_object *guest = NULL; cli_each(guests, &guest);)
+        if (cli_text_is(guest, "name", name) || cli_text_is(guest, "uuid", name))
+            cli_print_guest_protection(guest);
 }
 
 void cli_print_guest_protection(const msgpack_object *guest)

@@ -102,8 +102,8 @@ static int follow(struct cli_client *c, const struct args *a, struct rehearsal *
         if (err)
             return err;
         guests = cli_get(&r, "guests");
-        for (uint32_t i = 0; i < cli_length(guests); i++) {
-            const struct followed *f = arrived(x, &guests->via.array.ptr[i]);
+        for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
+            const struct followed *f = arrived(x, guest);
             if (f)
                 until = fmax(until, cli_seconds_now() + PATIENCE_S);
             if (f && !a->json)

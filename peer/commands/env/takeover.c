@@ -17,9 +17,9 @@ struct takers {
 
 static void note_takers(struct takers *t, const msgpack_object *guests)
 {
-    for (uint32_t i = 0; i < cli_length(guests) && t->n < HOSTS_MOST; i++) {
+    for (const msgpack_object *guest = NULL; cli_each(guests, &guest) && t->n < HOSTS_MOST;) {
         unsigned k = 0;
-        if (!cli_get_text(&guests->via.array.ptr[i], "host", t->host[t->n], NAME))
+        if (!cli_get_text(guest, "host", t->host[t->n], NAME))
             continue;
         while (strcmp(t->host[k], t->host[t->n]))
             k++;
@@ -29,11 +29,11 @@ static void note_takers(struct takers *t, const msgpack_object *guests)
 
 static void name_late(const msgpack_object *guests)
 {
-    for (uint32_t i = 0; i < cli_length(guests); i++) {
+    for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
         char name[NAME] = "", host[NAME] = "", why[256] = "";
-        (void)cli_get_text(&guests->via.array.ptr[i], "name", name, sizeof name);
-        (void)cli_get_text(&guests->via.array.ptr[i], "host", host, sizeof host);
-        (void)cli_get_text(&guests->via.array.ptr[i], "missing", why, sizeof why);
+        (void)cli_get_text(guest, "name", name, sizeof name);
+        (void)cli_get_text(guest, "host", host, sizeof host);
+        (void)cli_get_text(guest, "missing", why, sizeof why);
         fprintf(stderr, "violin: %s hasn't started on %s yet%s%s\n", name, host, why[0] ? ": " : "",
                 why);
     }
@@ -42,8 +42,8 @@ static void name_late(const msgpack_object *guests)
 static bool has_host(const msgpack_object *hosts, const char *name)
 {
     char text[NAME];
-    for (uint32_t i = 0; i < cli_length(hosts); i++)
-        if (!strcmp(name, cli_format_value(&hosts->via.array.ptr[i], CLI_TEXT, text, sizeof text)))
+    for (const msgpack_object *host = NULL; cli_each(hosts, &host);)
+        if (!strcmp(name, cli_format_value(host, CLI_TEXT, text, sizeof text)))
             return true;
     return false;
 }

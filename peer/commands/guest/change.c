@@ -32,11 +32,10 @@ static void print_change(const char *guest, const msgpack_object *change)
 
 static void print_changes(const char *guest, const msgpack_object *r)
 {
-    const msgpack_object *changes = cli_get(r, "changes");
     bool later = false;
-    for (uint32_t i = 0; i < cli_length(changes); i++) {
-        print_change(guest, &changes->via.array.ptr[i]);
-        later |= !cli_is_true(&changes->via.array.ptr[i], "at_once");
+    for (const msgpack_object *change = NULL; cli_each(cli_get(r, "changes"), &change);) {
+        print_change(guest, change);
+        later |= !cli_is_true(change, "at_once");
     }
 
     if (later && !cli_is_true(r, "off"))
@@ -106,11 +105,10 @@ struct removal {
 
 static void read_removal(const struct args *a, const msgpack_object *r, struct removal *out)
 {
-    const msgpack_object *disks = cli_get(r, "disks");
     *out = (struct removal){.n = 0};
     (void)cli_get_text(r, "uuid", out->uuid, sizeof out->uuid);
-    for (uint32_t i = 0; i < cli_length(disks) && out->n < HV_MOVABLE_MAX; i++) {
-        const msgpack_object *k = &disks->via.array.ptr[i];
+    for (const msgpack_object *k = NULL;
+         cli_each(cli_get(r, "disks"), &k) && out->n < HV_MOVABLE_MAX;) {
         bool made = cli_is_true(k, "made_with");
         char name[80] = "";
         (void)cli_get_text(k, "name", name, sizeof name);

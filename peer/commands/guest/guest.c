@@ -160,9 +160,7 @@ static bool has_left(struct cli_client *c, const char *name, const char *uuid)
     if (cli_call_quietly(c, "locate", &p, &r))
         return false;
 
-    const msgpack_object *found = cli_get(&r, "found");
-    for (uint32_t i = 0; i < cli_length(found); i++) {
-        const msgpack_object *g = &found->via.array.ptr[i];
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&r, "found"), &g);) {
         if ((is_there(g) || cli_text_is(g, "state", "arriving")) &&
             cli_get_text(g, "host", host, sizeof host)) {
             fprintf(stderr, "violin: %s has migrated to %s meanwhile: stop it again\n", name, host);
