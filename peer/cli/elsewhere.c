@@ -30,10 +30,9 @@ void cli_print_lacking(const msgpack_object *roster, const char *consequence)
 
     fflush(stdout);
     for (uint32_t i = 0; i < named; i++) {
-        char host[80] = "", why[80] = "";
-        (void)cli_get_text(&missing->via.array.ptr[i], "host", host, sizeof host);
-        (void)cli_get_text(&missing->via.array.ptr[i], "why", why, sizeof why);
-        fprintf(stderr, "violin: %s %s: %s\n", host, why, consequence);
+        const msgpack_object *m = &missing->via.array.ptr[i];
+        fprintf(stderr, "violin: %s %s: %s\n", cli_text(m, "host"), cli_text(m, "why"),
+                consequence);
     }
     if (more > 0)
         fprintf(stderr, "violin: the same holds for %.0f more host(s)\n", more);
@@ -41,35 +40,33 @@ void cli_print_lacking(const msgpack_object *roster, const char *consequence)
 
 static void name_missing(struct cli_client *c, const msgpack_object *missing)
 {
-    char host[80] = "", why[80] = "";
     if (!cli_length(missing) || c->code != VI_ENOTFOUND)
         return;
 
-    (void)cli_get_text(&missing->via.array.ptr[0], "host", host, sizeof host);
-    (void)cli_get_text(&missing->via.array.ptr[0], "why", why, sizeof why);
-    vi_text_add(c->error, sizeof c->error, ". It may be on %s, which %s%s", host, why,
+    vi_text_add(c->error, sizeof c->error, ". It may be on %s, which %s%s",
+                cli_text(missing->via.array.ptr, "host"), cli_text(missing->via.array.ptr, "why"),
                 cli_length(missing) > 1 ? ", or on another that `violin guests --all` names" : "");
 }
 
 /* Both hosts list a guest that migrates. */
-static bool counts(const msgpack_object *found, uint32_t i)
+static bool counts(const msgpack_object *found, const msgpack_object *place)
 {
-    return cli_length(found) == 1 || !cli_text_is(&found->via.array.ptr[i], "state", "arriving");
+    return cli_length(found) == 1 || !cli_text_is(place, "state", "arriving");
 }
 
 /* The one host that has it, if that is another. Else NULL, and the first error is printed. */
 static const msgpack_object *choose(struct cli_client *c, const msgpack_object *roster)
 {
     const msgpack_object *found = cli_get(roster, "found"), *one = NULL;
-    char hosts[300] = "", host[80];
+    char hosts[300] = "";
     unsigned n = 0;
     bool here = false;
-    for (uint32_t i = 0; i < cli_length(found); i++) {
-        if (!counts(found, i) || !cli_get_text(&found->via.array.ptr[i], "host", host, sizeof host))
+    for (const msgpack_object *place = NULL; cli_each(found, &place);) {
+        if (!counts(found, place) || !cli_get(place, "host"))
             continue;
-        one = &found->via.array.ptr[i];
+        one = place;
         here |= cli_is_true(one, "here");
-        vi_text_item(hosts, sizeof hosts, ", ", "%s", host);
+        vi_text_item(hosts, sizeof hosts, ", ", "%s", cli_text(one, "host"));
         n++;
     }
     if (n == 1 && !here)
@@ -126,7 +123,6 @@ static bool go_where_it_is(struct cli_client *c, const char *kind)
     msgpack_object r;
     bool quiet = c->quiet;
     int code = c->code;
-    char host[80];
 
     if (!locate(c, kind, &r))
         r = (msgpack_object){.type = MSGPACK_OBJECT_NIL};
@@ -136,8 +132,8 @@ static bool go_where_it_is(struct cli_client *c, const char *kind)
         return false;
 
     c->found = true;
-    if (cli_get_text(there, "host", host, sizeof host))
-        fprintf(stderr, "%s is on %s\n", c->name, host);
+    if (cli_get(there, "host"))
+        fprintf(stderr, "%s is on %s\n", c->name, cli_text(there, "host"));
     return true;
 }
 

@@ -34,6 +34,14 @@ double cli_get_number(const msgpack_object *map, const char *key, double otherwi
 /* One value as text; "-" if it is not known. Control characters become '?'. Returns out. */
 char *cli_format_value(const msgpack_object *v, enum cli_format f, char *out, size_t cap);
 
+/* The same for a value, or for the one in a map, in a buffer that lasts until the end of the block
+ * in which this stands. So the text outlasts the next call, but it can't be returned. */
+#define CLI_TEXT_MAX       1200
+#define cli_text(map, key) cli_shown(map, key, CLI_TEXT)
+#define cli_text_of(value) cli_format_value(value, CLI_TEXT, (char[CLI_TEXT_MAX]){""}, CLI_TEXT_MAX)
+#define cli_shown(map, key, format)                                                                \
+    cli_format_value(cli_get(map, key), format, (char[CLI_TEXT_MAX]){""}, CLI_TEXT_MAX)
+
 /* How many characters a text has; a UTF-8 character may have several bytes. */
 int cli_width(const char *s);
 /* Cuts a text that is longer than width in place, and puts an ellipsis at its end. */

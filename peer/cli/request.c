@@ -144,8 +144,7 @@ bool cli_is_true(const msgpack_object *map, const char *key)
 
 bool cli_text_is(const msgpack_object *map, const char *key, const char *text)
 {
-    char has[160];
-    return cli_get_text(map, key, has, sizeof has) && !strcmp(has, text);
+    return cli_get(map, key) && !strcmp(cli_text(map, key), text);
 }
 
 uint32_t cli_length(const msgpack_object *list)

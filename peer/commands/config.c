@@ -30,10 +30,8 @@ static int do_print(const struct cli_context *x, struct args *a)
 static void print_names(const msgpack_object *answer, const char *key, const char *lead)
 {
     const msgpack_object *names = cli_get(answer, key);
-    char name[64];
     for (uint32_t i = 0; i < (names ? cli_length(names) : 0); i++)
-        printf("%s%s", i ? ", " : lead,
-               cli_format_value(&names->via.array.ptr[i], CLI_TEXT, name, sizeof name));
+        printf("%s%s", i ? ", " : lead, cli_text_of(&names->via.array.ptr[i]));
     if (names && cli_length(names))
         printf("\n");
 }

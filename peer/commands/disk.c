@@ -22,12 +22,10 @@ static const struct cli_field copy_fields[] = {{"host", "COPY ON", CLI_TEXT},
                                                {"generation", "GENERATION", CLI_COUNT},
                                                {NULL, NULL, CLI_TEXT}};
 
-/* A text of the answer; "" if it has none. */
-static const char *text_of(const msgpack_object *r, const char *key, char *out, size_t cap)
+/* For a text that the answer may lack. */
+static const char *or_empty(const char *text)
 {
-    if (!cli_get_text(r, key, out, cap) || !strcmp(out, "-"))
-        out[0] = '\0';
-    return out;
+    return strcmp(text, "-") ? text : "";
 }
 
 /* Says how a guest gets the disk. */
@@ -42,16 +40,14 @@ static void say_how(const char *name, const char *device)
  * any size. from: the path of an adopted one, or NULL. */
 static int exists(struct cli_client *c, const struct args *a, uint64_t mib, const char *from)
 {
-    char size[32], text[1200];
     struct cli_params p;
     msgpack_object r;
     bool same;
     cli_one_param(&p, "disk", a->arg[0]);
-    same = !cli_call_quietly(c, "disk.show", &p, &r) &&
-           !strcmp(text_of(&r, "name", text, sizeof text), a->arg[0]) &&
-           !strcmp(text_of(&r, "kind", text, sizeof text), "true");
+    same = !cli_call_quietly(c, "disk.show", &p, &r) && cli_text_is(&r, "name", a->arg[0]) &&
+           cli_text_is(&r, "kind", "true");
     if (same && from)
-        same = !strcmp(text_of(&r, "adopted", text, sizeof text), from);
+        same = cli_text_is(&r, "adopted", from);
     else if (same)
         same = !mib || cli_get_number(&r, "size", 0) == (double)(mib << 20);
     if (!same)
@@ -60,7 +56,7 @@ static int exists(struct cli_client *c, const struct args *a, uint64_t mib, cons
         cli_json(&r, true);
     else
         printf("disk %s of %s exists already, with what is on it\n", a->arg[0],
-               cli_format_value(cli_get(&r, "size"), CLI_BYTES, size, sizeof size));
+               cli_shown(&r, "size", CLI_BYTES));
     return CLI_OK;
 }
 
@@ -68,9 +64,7 @@ static int exists(struct cli_client *c, const struct args *a, uint64_t mib, cons
 
 static int made(const struct args *a, const msgpack_object *r, const char *name)
 {
-    char why[300] = "", device[300] = "";
-    (void)text_of(r, "why", why, sizeof why);
-    (void)text_of(r, "device", device, sizeof device);
+    const char *why = or_empty(cli_text(r, "why"));
     if (a->json)
         cli_json(r, true);
     if (why[0]) {
@@ -82,10 +76,8 @@ static int made(const struct args *a, const msgpack_object *r, const char *name)
         return CLI_FAILED;
     }
     if (!a->json) {
-        char size[32];
-        printf("disk %s of %s is made\n", name,
-               cli_format_value(cli_get(r, "size"), CLI_BYTES, size, sizeof size));
-        say_how(name, device);
+        printf("disk %s of %s is made\n", name, cli_shown(r, "size", CLI_BYTES));
+        say_how(name, or_empty(cli_text(r, "device")));
     }
     return CLI_OK;
 }
@@ -118,7 +110,6 @@ static int do_create(struct cli_client *c, struct args *a)
     struct envfile_disk d = {.kind = ENVFILE_EMPTY};
     struct cli_params p;
     msgpack_object r;
-    char id[64] = "";
     int err;
     if (a->n_disks > 1 || (a->n_disks == 1) == (size != NULL))
         return cli_usage(
@@ -140,8 +131,7 @@ static int do_create(struct cli_client *c, struct args *a)
     err = cli_call_make(c, "disk.create", &p, &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, d.mib, NULL) : err;
-    (void)text_of(&r, "id", id, sizeof id);
-    return follow(c, a, id, name);
+    return follow(c, a, cli_text(&r, "id"), name);
 }
 
 /* ---- adopt ---- */
@@ -163,7 +153,7 @@ static bool absolute_path(const char *path, char out[PATH_MAX])
 
 static int do_adopt(struct cli_client *c, struct args *a)
 {
-    char path[PATH_MAX], device[300] = "", name[80] = "";
+    char path[PATH_MAX];
     struct cli_params p;
     msgpack_object r;
     int err;
@@ -179,15 +169,14 @@ static int do_adopt(struct cli_client *c, struct args *a)
         cli_json(&r, true);
         return CLI_OK;
     }
-    (void)text_of(&r, "device", device, sizeof device);
-    (void)text_of(&r, "name", name, sizeof name);
+    const char *device = or_empty(cli_text(&r, "device"));
     if (device[0])
         printf("disk = [ 'phy:%s,xvda,w' ]\n", device);
     fprintf(stderr,
             "%s now migrates with its guest. In the guest's configuration, put that line into the "
             "place of\n"
             "the one with %s, with the same name as there instead of xvda. Then start the guest.\n",
-            name, path);
+            cli_text(&r, "name"), path);
     return CLI_OK;
 }
 
@@ -195,17 +184,16 @@ static int do_adopt(struct cli_client *c, struct args *a)
 
 static void say_grown(const msgpack_object *r)
 {
-    char name[80], guest[120], size[32];
+    const char *name = cli_text(r, "name"), *has = cli_shown(r, "size", CLI_BYTES);
+    const char *guest = or_empty(cli_text(r, "guest"));
 
-    (void)text_of(r, "name", name, sizeof name);
-    const char *has = cli_format_value(cli_get(r, "size"), CLI_BYTES, size, sizeof size);
     if (cli_get_number(r, "size", 0) == cli_get_number(r, "former_size", 0)) {
         printf("disk %s has %s already\n", name, has);
         return;
     }
 
     printf("disk %s has grown to %s\n", name, has);
-    if (text_of(r, "guest", guest, sizeof guest)[0])
+    if (guest[0])
         printf("to use the room, enlarge the partition and the file system in %s\n", guest);
     if (cli_is_true(r, "standby_renewed"))
         printf("its standby copy is made anew, and the guest isn't protected until that is whole: "
@@ -239,7 +227,6 @@ static int do_list(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     const msgpack_object *disks;
-    char room[32];
     int err = cli_call(c, "disk.list", NULL, &r);
     if (err)
         return err;
@@ -251,19 +238,17 @@ static int do_list(struct cli_client *c, struct args *a)
     if (disks)
         cli_table(disks, list_fields,
                   "no disks on this host: `violin disk create NAME SIZE` makes one");
-    printf("room for more: %s\n",
-           cli_format_value(cli_get(&r, "room"), CLI_BYTES, room, sizeof room));
+    printf("room for more: %s\n", cli_shown(&r, "room", CLI_BYTES));
     return CLI_OK;
 }
 
 /* Hosts of other domains aren't asked, although the true copy may be there. */
 static const char *no_copies(const msgpack_object *r)
 {
-    char kind[16] = "";
-    (void)text_of(r, "kind", kind, sizeof kind);
-    return strcmp(kind, "old") ? "no other host of this domain has a copy of it"
-                               : "no other host of this domain has a copy of it; the true copy is "
-                                 "where its guest went (violin history)";
+    return !cli_text_is(r, "kind", "old")
+               ? "no other host of this domain has a copy of it"
+               : "no other host of this domain has a copy of it; the true copy is "
+                 "where its guest went (violin history)";
 }
 
 static int do_show(struct cli_client *c, struct args *a)
@@ -284,45 +269,24 @@ static int do_show(struct cli_client *c, struct args *a)
     if (cli_get(&r, "copies"))
         cli_table(cli_get(&r, "copies"), copy_fields, no_copies(&r));
     silent = cli_get(&r, "silent");
-    for (const msgpack_object *host = NULL; cli_each(silent, &host);) {
-        char name[200];
-        printf("%s did not answer whether it has a copy\n",
-               cli_format_value(host, CLI_TEXT, name, sizeof name));
-    }
+    for (const msgpack_object *host = NULL; cli_each(silent, &host);)
+        printf("%s did not answer whether it has a copy\n", cli_text_of(host));
     if (cli_get_number(&r, "unasked", 0) > 0)
         printf("%.0f more hosts were not asked\n", cli_get_number(&r, "unasked", 0));
     return CLI_OK;
 }
 
-/* What disk.attach and disk.detach answer. why: what did not work although the rest did; or "". */
-struct attachment {
-    char disk[80], guest[80], vdev[32], why[200];
-};
-
-/* Calls the method and reads its answer. *shown: it was printed as JSON, or there was an error. */
-static int ask_attachment(struct cli_client *c, const char *method, struct cli_params *p, bool json,
-                          struct attachment *t, bool *shown)
+/* What did not work, although the rest of an attachment or detachment did. */
+static void say_but(const msgpack_object *r)
 {
-    msgpack_object r;
-    int err = cli_call(c, method, p, &r);
-    memset(t, 0, sizeof *t);
-    *shown = err || json;
-    if (!err && json)
-        cli_json(&r, true);
-    if (*shown)
-        return err ? err : CLI_OK;
-    (void)text_of(&r, "disk", t->disk, sizeof t->disk);
-    (void)text_of(&r, "guest", t->guest, sizeof t->guest);
-    (void)text_of(&r, "vdev", t->vdev, sizeof t->vdev);
-    (void)text_of(&r, "why", t->why, sizeof t->why);
-    return CLI_OK;
+    if (or_empty(cli_text(r, "why"))[0])
+        printf("but %s\n", cli_text(r, "why"));
 }
 
 static int do_attach(struct cli_client *c, struct args *a)
 {
-    struct attachment t;
     struct cli_params p;
-    bool shown;
+    msgpack_object r;
     int err;
     cli_params_init(&p);
     cli_put(&p, "disk", a->arg[0]);
@@ -332,12 +296,15 @@ static int do_attach(struct cli_client *c, struct args *a)
     c->finds = "guest";
     c->name = a->arg[1];
     c->disk = a->arg[0];
-    err = ask_attachment(c, "disk.attach", &p, a->json, &t, &shown);
-    if (shown)
+    err = cli_call(c, "disk.attach", &p, &r);
+    if (err)
         return err;
-    printf("%s has %s as %s\n", t.guest, t.disk, t.vdev);
-    if (t.why[0])
-        printf("but %s\n", t.why);
+    if (a->json) {
+        cli_json(&r, true);
+        return CLI_OK;
+    }
+    printf("%s has %s as %s\n", cli_text(&r, "guest"), cli_text(&r, "disk"), cli_text(&r, "vdev"));
+    say_but(&r);
     return CLI_OK;
 }
 
@@ -353,19 +320,21 @@ static int remove_it(struct cli_client *c, const struct args *a)
 
 static int do_detach(struct cli_client *c, struct args *a)
 {
-    struct attachment t;
     struct cli_params p;
-    bool shown;
+    msgpack_object r;
     int err;
     cli_one_param(&p, "disk", a->arg[0]);
-    err = ask_attachment(c, "disk.detach", &p, a->json, &t, &shown);
-    if (shown)
+    err = cli_call(c, "disk.detach", &p, &r);
+    if (err)
         return err;
+    if (a->json) {
+        cli_json(&r, true);
+        return CLI_OK;
+    }
     printf("%s is taken from %s; it stays here, even if the guest is removed (violin disk remove "
            "%s)\n",
-           t.disk, t.guest, t.disk);
-    if (t.why[0])
-        printf("but %s\n", t.why);
+           cli_text(&r, "disk"), cli_text(&r, "guest"), cli_text(&r, "disk"));
+    say_but(&r);
     return CLI_OK;
 }
 
@@ -375,8 +344,7 @@ static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
     size_t at = 0;
     out[0] = '\0';
     for (const msgpack_object *copy = NULL; cli_each(cli_get(r, "copies"), &copy);) {
-        char host[80] = "";
-        (void)text_of(copy, "host", host, sizeof host);
+        const char *host = cli_text(copy, "host");
         if (at + strlen(host) + 8 < cap)
             at += (size_t)snprintf(out + at, cap - at, "%s%s", at ? ", " : "", host);
         else if (strcmp(out + at - 3, "..."))
@@ -397,7 +365,7 @@ static int do_remove(struct cli_client *c, struct args *a)
         err = cli_call(c, "disk.show", &p, &r);
         if (err)
             return err;
-        (void)text_of(&r, "id", id, sizeof id);
+        cli_get_text(&r, "id", id, sizeof id);
         copy_hosts(&r, hosts, sizeof hosts);
     }
     err = remove_it(c, a);

@@ -17,7 +17,6 @@ static int do_domains(struct cli_client *c, struct args *a)
 {
     const msgpack_object *list;
     msgpack_object r;
-    char own[80] = "", rep[80] = "";
     int err = cli_call(c, "domains", NULL, &r);
     if (err)
         return err;
@@ -25,9 +24,8 @@ static int do_domains(struct cli_client *c, struct args *a)
         cli_json(&r, true);
         return 0;
     }
-    cli_get_text(&r, "domain", own, sizeof own);
-    if (cli_get_text(&r, "representative", rep, sizeof rep))
-        printf("%s is represented by %s\n", own, rep);
+    if (cli_get(&r, "representative"))
+        printf("%s is represented by %s\n", cli_text(&r, "domain"), cli_text(&r, "representative"));
     list = cli_get(&r, "domains");
     if (list)
         cli_table(list, domain_fields, "this domain is federated with no other");
@@ -36,7 +34,6 @@ static int do_domains(struct cli_client *c, struct args *a)
 
 static int print_card(struct cli_client *c, const struct args *a)
 {
-    char text[1100], id[64];
     msgpack_object r;
     struct cli_params p;
     int err;
@@ -48,14 +45,13 @@ static int print_card(struct cli_client *c, const struct args *a)
         return err;
     if (a->json)
         cli_json(&r, true);
-    else if (cli_get_text(&r, "card", text, sizeof text) &&
-             cli_get_text(&r, "authority", id, sizeof id)) {
-        printf("%s\n", text);
+    else if (cli_get(&r, "card") && cli_get(&r, "authority")) {
+        printf("%s\n", cli_text(&r, "card"));
         fprintf(
             stderr,
             "Authority %s. Nothing in the card is secret, but make sure that the other domain gets "
             "this one.\n",
-            id);
+            cli_text(&r, "authority"));
     }
     return 0;
 }
@@ -65,7 +61,7 @@ static int do_federate(struct cli_client *c, struct args *a)
     uint64_t guests = 0, memory = UINT32_MAX, cpu = UINT32_MAX;
     struct cli_params p;
     msgpack_object r;
-    char domain[80], id[64], room[CLI_CODE_MAX];
+    char room[CLI_CODE_MAX];
     const char *card;
     int err;
     if (a->card)
@@ -89,12 +85,11 @@ static int do_federate(struct cli_client *c, struct args *a)
         return err;
     if (a->json)
         cli_json(&r, true);
-    else if (cli_get_text(&r, "domain", domain, sizeof domain) &&
-             cli_get_text(&r, "authority", id, sizeof id))
+    else if (cli_get(&r, "domain") && cli_get(&r, "authority"))
         printf(
             "This domain trusts %s (authority %s). Nothing crosses until %s trusts this one, too; "
             "`violin domains` shows it.\n",
-            domain, id, domain);
+            cli_text(&r, "domain"), cli_text(&r, "authority"), cli_text(&r, "domain"));
     return 0;
 }
 

@@ -41,9 +41,7 @@ static const struct cli_option pause_options[] = {
 
 static uint32_t guests_of(const msgpack_object *r)
 {
-    const msgpack_object *g = cli_get(r, "guests");
-    return (uint32_t)cli_get_number(r, "guests_here",
-                                    g && g->type == MSGPACK_OBJECT_ARRAY ? g->via.array.size : 0);
+    return (uint32_t)cli_get_number(r, "guests_here", cli_length(cli_get(r, "guests")));
 }
 
 static void show_left(const msgpack_object *r)
@@ -68,8 +66,7 @@ static void show(const msgpack_object *r)
     static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
                                               {"why_here", "WHY IT IS STILL HERE", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
-    char host[128], when[64];
-    cli_get_text(r, "host", host, sizeof host);
+    const char *host = cli_text(r, "host");
     if (!cli_is_true(r, "draining")) {
         printf("%s takes guests\n", host);
         return;
@@ -86,7 +83,7 @@ static void show(const msgpack_object *r)
         printf("no guest is listed, but it isn't known yet whether one is here, leaves, arrives or "
                "starts");
     if (cli_get(r, "deadline"))
-        printf(", until %s", cli_format_value(cli_get(r, "deadline"), CLI_TIME, when, sizeof when));
+        printf(", until %s", cli_shown(r, "deadline", CLI_TIME));
     printf("\n");
     cli_table(cli_get(r, "guests"), fields, "");
     if (cli_is_true(r, "stuck"))
@@ -103,13 +100,6 @@ static void host_param(struct cli_params *p, const struct args *a)
     }
 }
 
-static bool is_from(const msgpack_object *move, const char *host)
-{
-    char from[128];
-    cli_get_text(move, "from", from, sizeof from);
-    return !strcmp(from, host);
-}
-
 /* Asks for a plan, and prints the commands that make room. Those of the host itself aren't needed:
  * its guests leave as soon as there is room. They are only printed if there are no others. */
 static void print_commands(struct cli_client *c, const char *host)
@@ -117,23 +107,20 @@ static void print_commands(struct cli_client *c, const char *host)
     struct cli_params p;
     msgpack_object plan;
     const msgpack_object *moves;
-    char from[128], command[300];
     uint32_t others = 0;
     cli_one_param(&p, "without", host);
     moves = cli_call_quietly(c, "plan", &p, &plan) ? NULL : cli_get(&plan, "moves");
     for (const msgpack_object *move = NULL; cli_each(moves, &move);)
-        others += !is_from(move, host);
+        others += !cli_text_is(move, "from", host);
     if (cli_length(moves))
         fprintf(stderr, "These commands help, in this order:\n");
     else
         fprintf(stderr,
                 "No migration would make room: shut guests down, or add memory or a host.\n");
     for (const msgpack_object *m = NULL; cli_each(moves, &m);) {
-        if (others && is_from(m, host))
+        if (others && cli_text_is(m, "from", host))
             continue;
-        cli_get_text(m, "from", from, sizeof from);
-        cli_get_text(m, "command", command, sizeof command);
-        fprintf(stderr, "  on %s: %s\n", from, command);
+        fprintf(stderr, "  on %s: %s\n", cli_text(m, "from"), cli_text(m, "command"));
     }
 }
 
@@ -141,13 +128,11 @@ static void print_commands(struct cli_client *c, const char *host)
 static void say_stuck(struct cli_client *c, const msgpack_object *r)
 {
     const msgpack_object *guests = cli_get(r, "guests");
-    char host[128], name[80], names[1024] = "";
+    char names[1024] = "";
     uint32_t n = cli_length(guests) < NAMED ? cli_length(guests) : NAMED;
-    cli_get_text(r, "host", host, sizeof host);
-    for (uint32_t i = 0; i < n; i++) {
-        cli_get_text(&guests->via.array.ptr[i], "name", name, sizeof name);
-        vi_text_add(names, sizeof names, "%s%s", i ? ", " : "", name);
-    }
+    const char *host = cli_text(r, "host");
+    for (uint32_t i = 0; i < n; i++)
+        vi_text_item(names, sizeof names, ", ", "%s", cli_text(&guests->via.array.ptr[i], "name"));
     if (n && guests_of(r) > n)
         vi_text_add(names, sizeof names, " and %u more", guests_of(r) - n);
     fprintf(stderr, "violin: no guest could leave %s for two minutes, and it still has %s\n", host,

@@ -36,7 +36,7 @@ static const struct cli_option trace_options[] = {
 static void add_details(char *line, size_t cap, const msgpack_object *e)
 {
     const msgpack_object *lists[] = {cli_get(e, "words"), cli_get(e, "numbers")};
-    char name[40], text[512];
+    char name[40];
     unsigned n = 0;
     for (unsigned k = 0; k < 2; k++)
         for (uint32_t i = 0;
@@ -44,9 +44,8 @@ static void add_details(char *line, size_t cap, const msgpack_object *e)
             cli_format_value(&lists[k]->via.map.ptr[i].key, CLI_TEXT, name, sizeof name);
             if (!strcmp(name, "change")) /* the text says it, too */
                 continue;
-            vi_text_add(
-                line, cap, "%s%s: %s", n++ ? ", " : "  (", name,
-                cli_format_value(&lists[k]->via.map.ptr[i].val, CLI_TEXT, text, sizeof text));
+            vi_text_add(line, cap, "%s%s: %s", n++ ? ", " : "  (", name,
+                        cli_text_of(&lists[k]->via.map.ptr[i].val));
         }
     vi_text_add(line, cap, "%s", n ? ")" : "");
 }
@@ -55,18 +54,15 @@ static void add_details(char *line, size_t cap, const msgpack_object *e)
  * if the text doesn't say them: `explain`, `history` and --json have all of them. */
 static void print_event(const msgpack_object *e, bool json)
 {
-    char line[4096] = "", text[1024], when[32], kind[32];
+    char line[4096] = "";
     if (json) {
         cli_json(e, true);
         return;
     }
-    vi_text_add(line, sizeof line, "%s  %-10s %s",
-                cli_format_value(cli_get(e, "at"), CLI_TIME, when, sizeof when),
-                cli_format_value(cli_get(e, "kind"), CLI_TEXT, kind, sizeof kind),
-                cli_format_value(cli_get(e, "text"), CLI_TEXT, text, sizeof text));
+    vi_text_add(line, sizeof line, "%s  %-10s %s", cli_shown(e, "at", CLI_TIME),
+                cli_text(e, "kind"), cli_text(e, "text"));
     if (cli_get(e, "words.command"))
-        vi_text_add(line, sizeof line, "  [%s]",
-                    cli_format_value(cli_get(e, "words.command"), CLI_TEXT, text, sizeof text));
+        vi_text_add(line, sizeof line, "  [%s]", cli_text(e, "words.command"));
     else if (cli_get(e, "words") && !cli_get(e, "words.environment"))
         add_details(line, sizeof line, e);
     cli_line(line, 21);

@@ -15,16 +15,14 @@ static const struct cli_option options[] = {
 
 static void lines(const msgpack_object *list, const char *lead)
 {
-    char text[512];
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
-        printf("%s%s\n", lead, cli_format_value(item, CLI_TEXT, text, sizeof text));
+        printf("%s%s\n", lead, cli_text_of(item));
 }
 
 static void names(const msgpack_object *r, const char *key, const char *before)
 {
     const msgpack_object *o = cli_get(r, key);
-    char text[512];
-    printf("%s%s", before, cli_length(o) ? cli_format_value(o, CLI_TEXT, text, sizeof text) : "-");
+    printf("%s%s", before, cli_length(o) ? cli_text_of(o) : "-");
 }
 
 /* ---- a guest ---- */
@@ -34,11 +32,9 @@ static void names(const msgpack_object *r, const char *key, const char *before)
 static bool only_said(const msgpack_object *decision)
 {
     const msgpack_object *done = cli_get(decision, "done");
-    char kind[32] = "";
-    (void)cli_get_text(decision, "kind", kind, sizeof kind);
     return done && done->type == MSGPACK_OBJECT_BOOLEAN && !done->via.boolean &&
-           (!strcmp(kind, "grow") || !strcmp(kind, "shrink") || !strcmp(kind, "weight") ||
-            !strcmp(kind, "move"));
+           (cli_text_is(decision, "kind", "grow") || cli_text_is(decision, "kind", "shrink") ||
+            cli_text_is(decision, "kind", "weight") || cli_text_is(decision, "kind", "move"));
 }
 
 static bool has_ending(const char *text, const char *ending)
@@ -88,19 +84,14 @@ static void print_figures(const msgpack_object *numbers)
 /* The policy repeats a suggestion or a refusal each minute for as long as it holds. */
 static bool repeats(const msgpack_object *a, const msgpack_object *b)
 {
-    char kind[32] = "", text[512] = "", other[512] = "";
-    (void)cli_get_text(a, "kind", kind, sizeof kind);
-    (void)cli_get_text(a, "text", text, sizeof text);
-    (void)cli_get_text(b, "text", other, sizeof other);
-    return cli_text_is(b, "kind", kind) && !cli_is_true(a, "done") && !cli_is_true(b, "done") &&
-           (only_said(a) || !strcmp(text, other));
+    return cli_text_is(b, "kind", cli_text(a, "kind")) && !cli_is_true(a, "done") &&
+           !cli_is_true(b, "done") && (only_said(a) || cli_text_is(a, "text", cli_text(b, "text")));
 }
 
 /* Decisions come latest first. One stands for all of its earlier repetitions. */
 static void print_decision(const msgpack_object *list, uint32_t at)
 {
     const msgpack_object *all = list->via.array.ptr, *d = &all[at], *first = d;
-    char text[512], when[32];
     unsigned times = 1;
     for (uint32_t i = 0; i < cli_length(list); i++) {
         if (i == at || !repeats(d, &all[i]))
@@ -111,16 +102,13 @@ static void print_decision(const msgpack_object *list, uint32_t at)
         times++;
     }
 
-    printf("  %s  %s", cli_format_value(cli_get(d, "at"), CLI_TIME, when, sizeof when),
-           cli_format_value(cli_get(d, "text"), CLI_TEXT, text, sizeof text));
+    printf("  %s  %s", cli_shown(d, "at", CLI_TIME), cli_text(d, "text"));
     printf("%s\n", only_said(d) ? " (not done)" : "");
     print_figures(cli_get(d, "numbers"));
     if (times > 1)
-        printf("            %u times since %s\n", times,
-               cli_format_value(cli_get(first, "at"), CLI_TIME, when, sizeof when));
+        printf("            %u times since %s\n", times, cli_shown(first, "at", CLI_TIME));
     if (cli_get(d, "command"))
-        printf("            to do it: %s\n",
-               cli_format_value(cli_get(d, "command"), CLI_TEXT, text, sizeof text));
+        printf("            to do it: %s\n", cli_text(d, "command"));
 }
 
 static void print_numbers(const msgpack_object *numbers)
@@ -154,12 +142,12 @@ static void print_numbers(const msgpack_object *numbers)
 
 static void print_pace(const msgpack_object *m)
 {
-    char line[300] = "", time[32];
+    char line[300] = "";
     if (!m)
         return;
 
     vi_text_add(line, sizeof line, "A migration would take about %s, at the %s %.0f MiB/s.",
-                cli_format_value(cli_get(m, "seconds"), CLI_SECONDS, time, sizeof time),
+                cli_shown(m, "seconds", CLI_SECONDS),
                 cli_is_true(m, "measured") ? "measured" : "assumed",
                 cli_get_number(m, "memory_mib_s", 0));
     if (cli_get(m, "last_pause_s"))
@@ -173,11 +161,10 @@ static void print_pace(const msgpack_object *m)
 static void print_guest(const msgpack_object *r)
 {
     const msgpack_object *list = cli_get(r, "decisions");
-    char text[512], when[32];
-    printf("%s", cli_format_value(cli_get(r, "guest"), CLI_TEXT, text, sizeof text));
+    printf("%s", cli_text(r, "guest"));
     if (cli_get(r, "environment"))
-        printf(" of %s", cli_format_value(cli_get(r, "environment"), CLI_TEXT, text, sizeof text));
-    printf(", %s\n", cli_format_value(cli_get(r, "state"), CLI_TEXT, text, sizeof text));
+        printf(" of %s", cli_text(r, "environment"));
+    printf(", %s\n", cli_text(r, "state"));
     print_numbers(cli_get(r, "numbers"));
     print_pace(cli_get(r, "migration"));
     printf("%s", cli_length(list) ? "\nDecisions\n" : "\nNothing was decided about it yet.\n");
@@ -190,10 +177,8 @@ static void print_guest(const msgpack_object *r)
     list = cli_get(r, "hosts");
     if (cli_length(list))
         printf("\nOther hosts\n");
-    for (const msgpack_object *h = NULL; cli_each(list, &h);) {
-        printf("  %-12s", cli_format_value(cli_get(h, "host"), CLI_TEXT, when, sizeof when));
-        printf(" %s\n", cli_format_value(cli_get(h, "text"), CLI_TEXT, text, sizeof text));
-    }
+    for (const msgpack_object *h = NULL; cli_each(list, &h);)
+        printf("  %-12s %s\n", cli_text(h, "host"), cli_text(h, "text"));
 }
 
 /* ---- why not there ---- */
@@ -201,15 +186,13 @@ static void print_guest(const msgpack_object *r)
 static void print_why_not(const msgpack_object *r)
 {
     const msgpack_object *there = cli_get(r, "there"), *here = cli_get(r, "here");
-    char guest[80], on[80], from[80], text[256];
-    cli_get_text(r, "guest", guest, sizeof guest);
-    cli_get_text(r, "on", on, sizeof on);
-    cli_get_text(r, "from", from, sizeof from);
+    const char *guest = cli_text(r, "guest");
+    const char *on = cli_text(r, "on");
+    const char *from = cli_text(r, "from");
     printf("%s, of %s, on %s? It needs %.0f MiB and %.0f %% of a CPU.\n", guest, from, on,
            cli_get_number(r, "needs_mib", 0), cli_get_number(r, "needs_pct", 0));
     if (cli_get(r, "silent"))
-        printf("  %s did not answer: %s\n", on,
-               cli_format_value(cli_get(r, "silent"), CLI_TEXT, text, sizeof text));
+        printf("  %s did not answer: %s\n", on, cli_text(r, "silent"));
     if (cli_length(there)) {
         if (cli_is_true(r, "ordered"))
             printf(
@@ -232,7 +215,7 @@ static void print_why_not(const msgpack_object *r)
     }
     print_pace(cli_get(r, "migration"));
     if (cli_get(r, "cost"))
-        printf("note: %s\n", cli_format_value(cli_get(r, "cost"), CLI_TEXT, text, sizeof text));
+        printf("note: %s\n", cli_text(r, "cost"));
     if (cli_is_true(r, "paused"))
         printf("note: %s is paused\n", on);
     if (there && (!cli_length(there) || cli_is_true(r, "ordered")))
@@ -253,15 +236,12 @@ static void print_host(const msgpack_object *r)
                                               {"why_not", "WHY NOT", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
     const msgpack_object *guests = cli_get(r, "guests"), *takes = cli_get(r, "takes");
-    char text[256], mode[32], draining[32];
     double total = cli_get_number(r, "memory_total_mib", 0),
            left = cli_get_number(r, "memory_free_mib", 0);
-    cli_get_text(r, "mode", mode, sizeof mode);
-    cli_get_text(r, "draining", draining, sizeof draining);
-    printf("%s, mode %s", cli_format_value(cli_get(r, "host"), CLI_TEXT, text, sizeof text), mode);
-    printf("%s\n", !strcmp(draining, "yes")       ? ", being drained"
-                   : !strcmp(draining, "drained") ? ", drained"
-                                                  : "");
+    printf("%s, mode %s", cli_text(r, "host"), cli_text(r, "mode"));
+    printf("%s\n", cli_text_is(r, "draining", "yes")       ? ", being drained"
+                   : cli_text_is(r, "draining", "drained") ? ", drained"
+                                                           : "");
     printf("  memory  %.0f of %.0f MiB used, %.0f free\n", total - left, total, left);
     printf("  CPU     %.0f %% demanded of %.0f %%\n", cli_get_number(r, "cpu_wanted_pct", 0),
            cli_get_number(r, "cpu_capacity_pct", 0));
@@ -272,8 +252,7 @@ static void print_host(const msgpack_object *r)
     if (cli_get(r, "disk_busy_pct"))
         printf("  disk    %.0f %% busy\n", cli_get_number(r, "disk_busy_pct", 0));
     if (cli_get(takes, "why_not"))
-        printf("  takes   no guest: %s\n",
-               cli_format_value(cli_get(takes, "why_not"), CLI_TEXT, text, sizeof text));
+        printf("  takes   no guest: %s\n", cli_text(takes, "why_not"));
     else
         printf("  takes   a guest of up to %.0f MiB and %.0f %% of a CPU; %.0f are arriving, at "
                "most %.0f may\n",
@@ -288,27 +267,23 @@ static void print_host(const msgpack_object *r)
     }
     printf("\n");
     lines(cli_get(r, "why"), "");
-    guests = cli_get(r, "latest");
-    if (cli_length(guests))
+    const msgpack_object *latest = cli_get(r, "latest");
+    if (cli_length(latest))
         printf("\nLatest changes (`violin history` has all)\n");
-    for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
-        printf("  %s", cli_format_value(cli_get(guest, "at"), CLI_TIME, text, sizeof text));
-        printf("  %s\n", cli_format_value(cli_get(guest, "text"), CLI_TEXT, text, sizeof text));
-    }
+    for (const msgpack_object *change = NULL; cli_each(latest, &change);)
+        printf("  %s  %s\n", cli_shown(change, "at", CLI_TIME), cli_text(change, "text"));
 }
 
 /* ---- an environment ---- */
 
 static void print_domains(const msgpack_object *r)
 {
-    char text[160];
     for (const msgpack_object *d = NULL; cli_each(cli_get(r, "domains"), &d);) {
-        printf("  %s ", cli_format_value(cli_get(d, "domain"), CLI_TEXT, text, sizeof text));
+        printf("  %s ", cli_text(d, "domain"));
         if (cli_is_true(d, "fits"))
             printf("has room for all of it, as far as is known here\n");
         else
-            printf("can't take all of it: %s\n",
-                   cli_format_value(cli_get(d, "why"), CLI_TEXT, text, sizeof text));
+            printf("can't take all of it: %s\n", cli_text(d, "why"));
     }
 }
 
@@ -322,9 +297,7 @@ static void print_env(const msgpack_object *r)
                                               {"why_not", "WHY NOT", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
     const msgpack_object *o = cli_get(r, "decisions"), *guests = cli_get(r, "guests");
-    char text[256], when[32];
-    printf("%s", cli_format_value(cli_get(r, "environment"), CLI_TEXT, text, sizeof text));
-    printf(", at home in %s", cli_format_value(cli_get(r, "home"), CLI_TEXT, text, sizeof text));
+    printf("%s, at home in %s", cli_text(r, "environment"), cli_text(r, "home"));
     if (cli_length(cli_get(r, "allowed")))
         names(r, "allowed", ", may also be in ");
     if (cli_length(cli_get(r, "hosts")))
@@ -333,7 +306,7 @@ static void print_env(const msgpack_object *r)
         printf("\n  no host has a running guest of it");
     if (cli_get(r, "traffic_bytes"))
         printf("\n  shares %.0f; its guests here sent %s", cli_get_number(r, "shares", 0),
-               cli_format_value(cli_get(r, "traffic_bytes"), CLI_BYTES, text, sizeof text));
+               cli_shown(r, "traffic_bytes", CLI_BYTES));
     if (cli_get_number(r, "bandwidth_mib_s", 0) > 0)
         printf(", at most %.0f MiB a second", cli_get_number(r, "bandwidth_mib_s", 0));
     printf("\n");
@@ -347,8 +320,7 @@ static void print_env(const msgpack_object *r)
     printf("%s",
            cli_length(o) ? "\nLatest decisions here\n" : "\nNothing was decided about it here.\n");
     for (const msgpack_object *d = NULL; cli_each(o, &d);)
-        printf("  %s  %s\n", cli_format_value(cli_get(d, "at"), CLI_TIME, when, sizeof when),
-               cli_format_value(cli_get(d, "text"), CLI_TEXT, text, sizeof text));
+        printf("  %s  %s\n", cli_shown(d, "at", CLI_TIME), cli_text(d, "text"));
     o = cli_get(r, "moves");
     if (cli_length(o)) {
         printf("\n");
@@ -409,19 +381,15 @@ static int do_explain(struct cli_client *c, struct args *a)
     } else if (cli_get(&r, "takes"))
         print_host(&r);
     else {
-        char env[160];
-        cli_get_text(&r, "environment", env, sizeof env);
         print_env(&r);
-        cli_explain_protection(c, env);
+        cli_explain_protection(c, cli_text(&r, "environment"));
     }
     return 0;
 }
 
 static void print_suggestion(const msgpack_object *s)
 {
-    char text[512], command[256];
-    printf("%s\n    %s", cli_format_value(cli_get(s, "command"), CLI_TEXT, command, sizeof command),
-           cli_format_value(cli_get(s, "text"), CLI_TEXT, text, sizeof text));
+    printf("%s\n    %s", cli_text(s, "command"), cli_text(s, "text"));
     if (cli_get(s, "gain_cpu_s"))
         printf(": gains %.0f CPU seconds, costs %.1f", cli_get_number(s, "gain_cpu_s", 0),
                cli_get_number(s, "cost_cpu_s", 0));
@@ -431,12 +399,11 @@ static void print_suggestion(const msgpack_object *s)
 /* Nearly every guest of an idle host has one, so they come last, and have one explanation. */
 static void print_weights(const msgpack_object *list)
 {
-    char command[256];
     unsigned n = 0;
     for (const msgpack_object *s = NULL; cli_each(list, &s);) {
         if (!cli_text_is(s, "kind", "weight"))
             continue;
-        printf("%s\n", cli_format_value(cli_get(s, "command"), CLI_TEXT, command, sizeof command));
+        printf("%s\n", cli_text(s, "command"));
         n++;
     }
     if (n)
@@ -449,7 +416,6 @@ static int do_todo(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     const msgpack_object *list;
-    char mode[32];
     int err = cli_call(c, "todo", NULL, &r);
     if (err)
         return err;
@@ -458,10 +424,9 @@ static int do_todo(struct cli_client *c, struct args *a)
         return 0;
     }
     list = cli_get(&r, "suggestions");
-    cli_get_text(&r, "mode", mode, sizeof mode);
     if (!cli_length(list)) {
         printf("%s\n", cli_guests_unknown(c) ? CLI_NO_HYPERVISOR
-                       : strcmp(mode, "auto")
+                       : !cli_text_is(&r, "mode", "auto")
                            ? "nothing to do"
                            : "nothing to do: in mode auto the policy acts by itself");
         return 0;

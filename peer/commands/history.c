@@ -28,24 +28,20 @@ static bool is_number(const msgpack_object *r, const char *key, double *out)
 static void add_figures(char *line, size_t cap, const msgpack_object *r)
 {
     const char *sep = "  ";
-    char text[32];
     double v;
     if (is_number(r, "numbers.memory_mib", &v)) {
         vi_text_add(line, cap, "%s%.0f MiB", sep, v);
         sep = ", ";
     }
     if (is_number(r, "numbers.bytes", &v) && v > 0) {
-        vi_text_add(line, cap, "%s%s sent", sep,
-                    cli_format_value(cli_get(r, "numbers.bytes"), CLI_BYTES, text, sizeof text));
+        vi_text_add(line, cap, "%s%s sent", sep, cli_shown(r, "numbers.bytes", CLI_BYTES));
         sep = ", ";
     }
     if (is_number(r, "numbers.disk_mib", &v)) {
         vi_text_add(line, cap, "%s%.0f MiB of disks", sep, v);
         sep = ", ";
         if (is_number(r, "numbers.disk_bytes", &v) && v > 0)
-            vi_text_add(
-                line, cap, ", %s sent",
-                cli_format_value(cli_get(r, "numbers.disk_bytes"), CLI_BYTES, text, sizeof text));
+            vi_text_add(line, cap, ", %s sent", cli_shown(r, "numbers.disk_bytes", CLI_BYTES));
     }
     if (is_number(r, "numbers.duration_s", &v)) {
         vi_text_add(line, cap, "%sin %.1f s", !strcmp(sep, ", ") ? " " : sep, v);
@@ -57,23 +53,18 @@ static void add_figures(char *line, size_t cap, const msgpack_object *r)
 
 static void print_record(const msgpack_object *r)
 {
-    char line[2048] = "", when[32], kind[32], text[512], from[80], to[80];
+    char line[2048] = "";
     bool ways = cli_get(r, "words.from") && cli_get(r, "words.to");
-    cli_format_value(cli_get(r, "at"), CLI_TIME, when, sizeof when);
-    cli_format_value(cli_get(r, "kind"), CLI_TEXT, kind, sizeof kind);
-    vi_text_add(line, sizeof line, "%s  %-8s ", when, kind);
-    cli_get_text(r, "text", text, sizeof text);
+    const char *kind = cli_text(r, "kind");
+    vi_text_add(line, sizeof line, "%s  %-8s ", cli_shown(r, "at", CLI_TIME), kind);
     if (ways && strcmp(kind, "failed") != 0 && strcmp(kind, "protect") != 0) {
-        cli_get_text(r, "subject", text, sizeof text);
-        cli_get_text(r, "words.from", from, sizeof from);
-        cli_get_text(r, "words.to", to, sizeof to);
-        vi_text_add(line, sizeof line, "%s  %s → %s", text, from, to);
+        vi_text_add(line, sizeof line, "%s  %s → %s", cli_text(r, "subject"),
+                    cli_text(r, "words.from"), cli_text(r, "words.to"));
         add_figures(line, sizeof line, r);
     } else
-        vi_text_add(line, sizeof line, "%s", text);
+        vi_text_add(line, sizeof line, "%s", cli_text(r, "text"));
     if (ways && cli_get(r, "words.why"))
-        vi_text_add(line, sizeof line, "  (%s)",
-                    cli_format_value(cli_get(r, "words.why"), CLI_TEXT, text, sizeof text));
+        vi_text_add(line, sizeof line, "  (%s)", cli_text(r, "words.why"));
     cli_line(line, 19);
 }
 
@@ -82,7 +73,7 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
     struct cli_params p;
     msgpack_object r;
     const msgpack_object *list;
-    char subject[300], kind[32], from[80];
+    char subject[300], from[80];
     int err;
     snprintf(subject, sizeof subject, "%s%s", strncmp(guest, "guest:", 6) ? "guest:" : "", guest);
     cli_params_init(&p);
@@ -97,22 +88,20 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
         print_record(item);
     r = list->via.array.ptr[cli_length(list) - 1];
-    cli_get_text(&r, "kind", kind, sizeof kind);
-    if (!strcmp(kind, "arrived") && cli_get_text(&r, "words.from", from, sizeof from))
+    if (cli_text_is(&r, "kind", "arrived") && cli_get_text(&r, "words.from", from, sizeof from))
         printf("%s knows why it left: `violin -H %s history %s`\n", from, from, guest);
 }
 
 static void print_summary(const msgpack_object *r)
 {
     const msgpack_object *s = cli_get(r, "summary");
-    char host[80], bytes[32], since[32], line[1024] = "";
+    char line[1024] = "";
     bool sent = cli_get_number(s, "bytes", 0) > 0;
     double pause;
-    cli_get_text(r, "host", host, sizeof host);
-    vi_text_add(line, sizeof line, "%s: %.0f migrated away", host, cli_get_number(s, "moved", 0));
+    vi_text_add(line, sizeof line, "%s: %.0f migrated away", cli_text(r, "host"),
+                cli_get_number(s, "moved", 0));
     if (sent)
-        vi_text_add(line, sizeof line, " (%s sent",
-                    cli_format_value(cli_get(s, "bytes"), CLI_BYTES, bytes, sizeof bytes));
+        vi_text_add(line, sizeof line, " (%s sent", cli_shown(s, "bytes", CLI_BYTES));
     if (is_number(s, "mean_pause_s", &pause))
         vi_text_add(line, sizeof line, "%s mean pause %.2f s", sent ? "," : " (", pause);
     vi_text_add(line, sizeof line, "%s, %.0f arrived, %.0f failed", sent || pause >= 0 ? ")" : "",
@@ -125,7 +114,7 @@ static void print_summary(const msgpack_object *r)
     vi_text_add(line, sizeof line, "; %.0f records", cli_get_number(s, "records", 0));
     if (cli_get(r, "kept.since"))
         vi_text_add(line, sizeof line, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
-                    cli_format_value(cli_get(r, "kept.since"), CLI_TIME, since, sizeof since));
+                    cli_shown(r, "kept.since", CLI_TIME));
     printf("\n");
     cli_line(line, 2);
 }

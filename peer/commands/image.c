@@ -108,7 +108,6 @@ static int wait_added(struct cli_client *c, const struct args *a)
 {
     struct cli_bar b = cli_bar_new(a, "hashing");
     msgpack_object r;
-    char hash[80], why[200];
     for (;;) {
         int err = cli_call(c, "image.adding", NULL, &r);
         if (err)
@@ -119,15 +118,14 @@ static int wait_added(struct cli_client *c, const struct args *a)
         cli_pause(200);
     }
     cli_bar_end(&b);
-    if (!cli_get_text(&r, "hash", hash, sizeof hash)) {
-        cli_get_text(&r, "why", why, sizeof why);
-        fprintf(stderr, "violin: %s\n", why);
+    if (!cli_get(&r, "hash")) {
+        fprintf(stderr, "violin: %s\n", cli_text(&r, "why"));
         return CLI_FAILED;
     }
     if (a->json)
         cli_json(&r, true);
     else
-        printf("%s\n", hash);
+        printf("%s\n", cli_text(&r, "hash"));
     return 0;
 }
 
@@ -153,17 +151,17 @@ static int exists(struct cli_client *c, const struct args *a, const char *name, 
 {
     struct cli_params p;
     msgpack_object r;
-    char hash[80] = "", hex[65];
+    char hex[65];
     cli_one_param(&p, "image", name);
     if (cli_call_quietly(c, "image.show", &p, &r) ||
         cli_get_number(&r, "size", 0) != (double)size || !hash_file(fd, hex) ||
-        !cli_get_text(&r, "hash", hash, sizeof hash) || strcmp(hash, hex))
+        !cli_text_is(&r, "hash", hex))
         return cli_print_error(c);
     if (a->json)
         cli_json(&r, true);
     else {
         fprintf(stderr, "this host has the image %s already\n", name);
-        printf("%s\n", hash);
+        printf("%s\n", hex);
     }
     return CLI_OK;
 }
@@ -173,7 +171,7 @@ static int take_in(struct cli_client *c, const struct args *a, const char *name,
 {
     struct cli_params p;
     msgpack_object r;
-    char folder[512], file[64], path[600];
+    char path[600];
     int err;
     cli_params_init(&p);
     cli_put_number(&p, "size", size);
@@ -181,9 +179,8 @@ static int take_in(struct cli_client *c, const struct args *a, const char *name,
     err = cli_call_make(c, "image.begin", &p, &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, name, from, size) : err;
-    cli_get_text(&r, "folder", folder, sizeof folder);
-    cli_get_text(&r, "file", file, sizeof file);
-    snprintf(path, sizeof path, "%s/%s", folder, file);
+    const char *file = cli_text(&r, "file");
+    snprintf(path, sizeof path, "%s/%s", cli_text(&r, "folder"), file);
     err = copy_to(c, a, from, size, path);
     if (err)
         return err;
@@ -218,14 +215,12 @@ static int do_add(struct cli_client *c, struct args *a)
 
 /* ---- fetch ---- */
 
-static int fetched(const struct args *a, const msgpack_object *r, const char *state)
+static int fetched(const struct args *a, const msgpack_object *r)
 {
-    char why[200] = "";
     if (a->json)
         cli_json(r, true);
-    if (!strcmp(state, "failed")) {
-        cli_get_text(r, "why", why, sizeof why);
-        fprintf(stderr, "violin: the image can't be fetched: %s\n", why);
+    if (cli_text_is(r, "state", "failed")) {
+        fprintf(stderr, "violin: the image can't be fetched: %s\n", cli_text(r, "why"));
         return CLI_FAILED;
     }
     if (!a->json && cli_get(r, "sources"))
@@ -238,28 +233,26 @@ static int do_fetch(struct cli_client *c, struct args *a)
     struct cli_bar b = cli_bar_new(a, "fetching");
     struct cli_params p;
     msgpack_object r;
-    char hash[80], state[32];
     int err;
     cli_one_param(&p, "image", a->arg[0]);
     err = cli_call(c, "image.fetch", &p, &r);
     if (err)
         return err;
-    cli_get_text(&r, "hash", hash, sizeof hash);
+    const char *hash = cli_text(&r, "hash");
     for (;;) {
         double size;
         cli_one_param(&p, "image", hash);
         err = cli_call(c, "image.show", &p, &r);
         if (err)
             return err;
-        cli_get_text(&r, "state", state, sizeof state);
         size = cli_get_number(&r, "size", 0);
         cli_bar_show(&b, size * cli_get_number(&r, "here_pct", 100) / 100, size);
-        if (cli_get(&r, "path") || !strcmp(state, "failed"))
+        if (cli_get(&r, "path") || cli_text_is(&r, "state", "failed"))
             break;
         cli_pause(200);
     }
     cli_bar_end(&b);
-    return fetched(a, &r, state);
+    return fetched(a, &r);
 }
 
 /* ---- the rest ---- */

@@ -30,7 +30,6 @@ static int do_invite(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char text[2048], when[32];
     uint64_t uses = 1, ttl = 3600;
     int err;
     if (!cli_number("`--uses`", a->uses, 1, 1000, &uses) ||
@@ -48,13 +47,12 @@ static int do_invite(struct cli_client *c, struct args *a)
         cli_json(&r, true);
         return CLI_OK;
     }
-    cli_format_value(cli_get(&r, "expires_at"), CLI_TIME, when, sizeof when);
+    const char *when = cli_shown(&r, "expires_at", CLI_TIME);
     if (uses == 1)
         fprintf(stderr, "On one new host (`--uses N` allows more), until %s:\n\n", when);
     else
         fprintf(stderr, "On up to %u new hosts, until %s:\n\n", (unsigned)uses, when);
-    cli_get_text(&r, "token", text, sizeof text);
-    printf("violin join %s\n", text);
+    printf("violin join %s\n", cli_text(&r, "token"));
     return CLI_OK;
 }
 
@@ -83,15 +81,13 @@ static int do_cert(struct cli_client *c, struct args *a)
 static int do_renew(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    char when[32];
     int err = cli_call(c, "cert.renew", NULL, &r);
     if (err)
         return err;
     if (a->json)
         cli_json(&r, true);
     else
-        printf("the certificate is renewed until %s\n",
-               cli_format_value(cli_get(&r, "not_after"), CLI_TIME, when, sizeof when));
+        printf("the certificate is renewed until %s\n", cli_shown(&r, "not_after", CLI_TIME));
     return CLI_OK;
 }
 
@@ -99,7 +95,6 @@ static int do_revoke(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char id[64];
     int err = cli_before_revoke(c, a);
     if (err)
         return err;
@@ -113,9 +108,9 @@ static int do_revoke(struct cli_client *c, struct args *a)
         return err;
     if (a->json)
         cli_json(&r, true);
-    else if (cli_get_text(&r, "peer", id, sizeof id))
+    else if (cli_get(&r, "peer"))
         printf("%s (%.8s) is revoked; every peer that hears of it ends its sessions with it\n",
-               a->arg[0], id);
+               a->arg[0], cli_text(&r, "peer"));
     return CLI_OK;
 }
 

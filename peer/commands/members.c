@@ -33,86 +33,60 @@ static const struct cli_field member_fields[] = {{"name", "NAME", CLI_TEXT},
                                                  {"sleep.for_s", "ASLEEP", CLI_SECONDS},
                                                  {NULL, NULL, CLI_TEXT}};
 
-#define CAP 512
-
-static bool has(const msgpack_object *map, const char *key)
-{
-    return cli_get(map, key) != NULL;
-}
-
-static const char *text_of(const msgpack_object *map, const char *key, char out[CAP])
-{
-    return cli_format_value(cli_get(map, key), CLI_TEXT, out, CAP);
-}
-
-static bool is(const msgpack_object *map, const char *key, const char *want)
-{
-    const msgpack_object *v = cli_get(map, key);
-    return v && v->type == MSGPACK_OBJECT_STR && v->via.str.size == strlen(want) &&
-           !memcmp(v->via.str.ptr, want, v->via.str.size);
-}
-
 /* "accused by host1 (a member said so), heard from host1 itself" */
 static void print_beginning(const msgpack_object *b)
 {
-    char when[CAP], t[CAP];
-    printf("  %s  ", cli_format_value(cli_get(b, "at"), CLI_TIME, when, sizeof when));
-    if (has(b, "accuser"))
-        printf("suspected by %s: ", text_of(b, "accuser", t));
-    printf("%s", text_of(b, "reason", t));
-    if (is(b, "path", "own probe"))
+    printf("  %s  ", cli_shown(b, "at", CLI_TIME));
+    if (cli_get(b, "accuser"))
+        printf("suspected by %s: ", cli_text(b, "accuser"));
+    printf("%s", cli_text(b, "reason"));
+    if (cli_text_is(b, "path", "own probe"))
         printf(", found by this host");
-    else if (is(b, "path", "direct"))
+    else if (cli_text_is(b, "path", "direct"))
         printf(", said to this host directly");
-    if (has(b, "via"))
-        printf(", heard through %s", text_of(b, "via", t));
+    if (cli_get(b, "via"))
+        printf(", heard through %s", cli_text(b, "via"));
     printf("\n");
-    if (has(b, "asked")) {
-        printf("            %s other host(s) probed it, too", text_of(b, "asked", t));
-        printf(", %s got no answer either", text_of(b, "nacks", t));
-        printf("; the accuser's local health was %s\n", text_of(b, "local_health", t));
+    if (cli_get(b, "asked")) {
+        printf("            %s other host(s) probed it, too", cli_text(b, "asked"));
+        printf(", %s got no answer either", cli_text(b, "nacks"));
+        printf("; the accuser's local health was %s\n", cli_text(b, "local_health"));
     }
 }
 
 static void print_after(const msgpack_object *b, const char *key, const char *what)
 {
-    char t[CAP];
-    if (has(b, key))
-        printf("            %s after %s\n", what,
-               cli_format_value(cli_get(b, key), CLI_SECONDS, t, sizeof t));
+    if (cli_get(b, key))
+        printf("            %s after %s\n", what, cli_shown(b, key, CLI_SECONDS));
 }
 
 static void print_doubt(const msgpack_object *b)
 {
     const msgpack_object *also = cli_get(b, "confirmed_by");
-    char t[CAP], after[CAP];
     print_beginning(b);
     if (cli_length(also))
-        printf("            confirmed by %s\n", text_of(b, "confirmed_by", t));
+        printf("            confirmed by %s\n", cli_text(b, "confirmed_by"));
     print_after(b, "dead_after_s", "declared dead");
-    if (has(b, "accuser"))
+    if (cli_get(b, "accuser"))
         print_after(b, "left_after_s", "left");
-    if (!has(b, "end"))
+    if (!cli_get(b, "end"))
         return;
-    printf("            %s after %s", text_of(b, "end", t),
-           cli_format_value(cli_get(b, "ended_after_s"), CLI_SECONDS, after, sizeof after));
-    if (!is(b, "end", "forgotten"))
+    printf("            %s after %s", cli_text(b, "end"),
+           cli_shown(b, "ended_after_s", CLI_SECONDS));
+    if (!cli_text_is(b, "end", "forgotten"))
         printf(" by the host itself");
-    if (has(b, "end_via"))
-        printf(" through %s", text_of(b, "end_via", t));
+    if (cli_get(b, "end_via"))
+        printf(" through %s", cli_text(b, "end_via"));
     printf("\n");
 }
 
 static void print_history(const msgpack_object *m)
 {
     const msgpack_object *list = cli_get(m, "doubts");
-    char name[CAP], id[CAP], state[CAP], since[CAP];
-    printf("%s (%s) is %s", text_of(m, "name", name),
-           cli_format_value(cli_get(m, "id"), CLI_SHORT_ID, id, sizeof id),
-           text_of(m, "state", state));
-    if (has(m, "since_s"))
-        printf(", since %s",
-               cli_format_value(cli_get(m, "since_s"), CLI_SECONDS, since, sizeof since));
+    printf("%s (%s) is %s", cli_text(m, "name"), cli_shown(m, "id", CLI_SHORT_ID),
+           cli_text(m, "state"));
+    if (cli_get(m, "since_s"))
+        printf(", since %s", cli_shown(m, "since_s", CLI_SECONDS));
     printf("\n");
     if (!cli_length(list)) {
         printf("  nobody has suspected it since this peer started\n");
@@ -124,11 +98,10 @@ static void print_history(const msgpack_object *m)
 
 static void print_standing(const msgpack_object *r)
 {
-    char t[CAP];
-    printf("This host: local health %s (0 is good)", text_of(r, "standing.local_health", t));
-    printf(", %s of ", text_of(r, "standing.probes_failed", t));
-    printf("%s probes failed", text_of(r, "standing.probes", t));
-    printf(", accused %s time(s)\n", text_of(r, "standing.accused", t));
+    printf("This host: local health %s (0 is good)", cli_text(r, "standing.local_health"));
+    printf(", %s of ", cli_text(r, "standing.probes_failed"));
+    printf("%s probes failed", cli_text(r, "standing.probes"));
+    printf(", accused %s time(s)\n", cli_text(r, "standing.accused"));
     if (cli_get_number(r, "standing.aside", 0) != 0)
         printf("This host stands aside, because its own probes fail. Until they are answered, it "
                "suspects nobody, and others may remove it.\n");
@@ -153,7 +126,7 @@ static int do_why(struct cli_client *c, const struct args *a, const struct cli_p
                a->state ? " that is now " : "", a->state ? a->state : "");
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
         print_history(item);
-    if (has(&r, "standing"))
+    if (cli_get(&r, "standing"))
         print_standing(&r);
     return 0;
 }

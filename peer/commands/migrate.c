@@ -7,8 +7,7 @@
 
 static void print_lost_of(const msgpack_object *disk)
 {
-    char name[80];
-    cli_format_value(cli_get(disk, "disk"), CLI_TEXT, name, sizeof name);
+    const char *name = cli_text(disk, "disk");
     for (const msgpack_object *range = NULL; cli_each(cli_get(disk, "ranges"), &range);) {
         double offset = cli_get_number(range, "offset", 0),
                bytes = cli_get_number(range, "bytes", 0);
@@ -36,17 +35,15 @@ static void say_if_displaced(struct cli_client *c, const char *disk)
     const msgpack_object *copies;
     struct cli_params p;
     msgpack_object r;
-    char name[80] = "", host[80] = "";
 
     cli_one_param(&p, "disk", disk);
     copies = cli_call_quietly(c, "disk.show", &p, &r) ? NULL : cli_get(&r, "copies");
     for (const msgpack_object *copy = NULL; cli_each(copies, &copy);)
-        if (cli_is_true(copy, "displaced") && cli_get_text(copy, "host", host, sizeof host) &&
-            cli_get_text(&r, "name", name, sizeof name))
+        if (cli_is_true(copy, "displaced") && cli_get(copy, "host") && cli_get(&r, "name"))
             fprintf(stderr,
                     "disk %s is now a file in the `disk-folder` of %s: its `disk-adopt` allows no "
                     "place like the disk's own\n",
-                    name, host);
+                    cli_text(&r, "name"), cli_text(copy, "host"));
 }
 
 /* Names the disks of a handover that have not arrived as the volumes or files that they were. */
@@ -68,21 +65,20 @@ static void say_displaced(struct cli_client *c, const char *handover)
 
 static void say_moved(const msgpack_object *h, const char *guest)
 {
-    char to[80];
     cli_migration_sum_up(h);
-    if (cli_get_text(h, "to", to, sizeof to))
-        fprintf(stderr, "%s is on %s now\n", guest, to);
+    if (cli_get(h, "to"))
+        fprintf(stderr, "%s is on %s now\n", guest, cli_text(h, "to"));
     print_lost(h);
 }
 
 /* In a refusal, "this host" is the other one. */
-static void say_not_moved(const msgpack_object *h, const char *state, const char *why)
+static void say_not_moved(const msgpack_object *h)
 {
-    char to[80] = "";
+    const char *why = cli_text(h, "why");
+    bool quoted = cli_text_is(h, "state", "refused") && strstr(why, "this host");
 
-    if (!strcmp(state, "refused") && strstr(why, "this host"))
-        cli_get_text(h, "to", to, sizeof to);
-    fprintf(stderr, "violin: the guest was not moved: %s%s%s\n", to, to[0] ? " says: " : "", why);
+    fprintf(stderr, "violin: the guest was not moved: %s%s%s\n", quoted ? cli_text(h, "to") : "",
+            quoted ? " says: " : "", why);
 }
 
 static bool has_ended(const msgpack_object *h)
@@ -98,7 +94,6 @@ int cli_follow_handover(struct cli_client *c, const struct args *a, const char *
                         msgpack_object *h)
 {
     struct cli_params p;
-    char state[48], why[256];
     struct cli_migration shown = cli_migration_new();
     cli_one_param(&p, "id", id);
     for (;; cli_pause(LOOK_MS)) {
@@ -121,9 +116,7 @@ int cli_follow_handover(struct cli_client *c, const struct args *a, const char *
 
     if (a->json)
         cli_json(h, true);
-    cli_get_text(h, "state", state, sizeof state);
-    cli_get_text(h, "why", why, sizeof why);
-    say_not_moved(h, state, why);
+    say_not_moved(h);
     return CLI_FAILED;
 }
 
@@ -131,7 +124,7 @@ static int do_migrate(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char id[64], pause[128], why[200];
+    char pause[128], why[200];
     struct envfile f;
     int err;
     if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
@@ -150,7 +143,7 @@ static int do_migrate(struct cli_client *c, struct args *a)
     err = cli_call(c, "migrate", &p, &r);
     if (err)
         return err;
-    cli_get_text(&r, "handover", id, sizeof id);
+    const char *id = cli_text(&r, "handover");
     if (!a->json && cli_pause_text(&r, pause, sizeof pause))
         fprintf(stderr, "%s %s\n", a->arg[0], pause);
     err = cli_follow_handover(c, a, id, &r);

@@ -12,18 +12,12 @@
 #define WORTH_WORDS 0.01 /* of what packing has saved */
 #define REPEAT_S    10   /* in a file or a pipe */
 
-static const char *figure(const msgpack_object *h, const char *key, enum cli_format f,
-                          char out[FIGURE])
-{
-    return cli_format_value(cli_get(h, key), f, out, FIGURE);
-}
-
 static const char *pause_text(const msgpack_object *h, const char *key, char out[FIGURE])
 {
     double s = cli_get_number(h, key, 0);
 
     if (s >= 10)
-        return figure(h, key, CLI_SECONDS, out);
+        return cli_format_value(cli_get(h, key), CLI_SECONDS, out, FIGURE);
     snprintf(out, FIGURE, "%.*f s", s < 1 ? 2 : 1, s);
     return out;
 }
@@ -37,21 +31,20 @@ static double saved_part(const msgpack_object *h)
 
 static void add_amount(const msgpack_object *h, char line[LINE])
 {
-    char a[FIGURE], b[FIGURE], c[FIGURE];
     bool has_rate = cli_get(h, "bytes_per_s");
 
     if (cli_get(h, "bytes") && has_rate)
-        vi_text_add(line, LINE, " %s", figure(h, "bytes", CLI_BYTES, a));
+        vi_text_add(line, LINE, " %s", cli_shown(h, "bytes", CLI_BYTES));
     else if (cli_get(h, "bytes"))
-        vi_text_add(line, LINE, " %s sent, the guest has %s", figure(h, "bytes", CLI_BYTES, a),
-                    figure(h, "memory_mib", CLI_MIB, b));
+        vi_text_add(line, LINE, " %s sent, the guest has %s", cli_shown(h, "bytes", CLI_BYTES),
+                    cli_shown(h, "memory_mib", CLI_MIB));
     else if (has_rate)
-        vi_text_add(line, LINE, " disks %s of %s", figure(h, "disk_in_sync_mib", CLI_MIB, b),
-                    figure(h, "disk_mib", CLI_MIB, c));
+        vi_text_add(line, LINE, " disks %s of %s", cli_shown(h, "disk_in_sync_mib", CLI_MIB),
+                    cli_shown(h, "disk_mib", CLI_MIB));
     else if (cli_get_number(h, "disk_bytes", 0) > 0)
         vi_text_add(line, LINE, " %s of its disks sent, %s of %s are copied",
-                    figure(h, "disk_bytes", CLI_BYTES, a),
-                    figure(h, "disk_in_sync_mib", CLI_MIB, b), figure(h, "disk_mib", CLI_MIB, c));
+                    cli_shown(h, "disk_bytes", CLI_BYTES),
+                    cli_shown(h, "disk_in_sync_mib", CLI_MIB), cli_shown(h, "disk_mib", CLI_MIB));
 }
 
 static void add_outlook(const msgpack_object *h, char line[LINE])
@@ -62,9 +55,9 @@ static void add_outlook(const msgpack_object *h, char line[LINE])
         return;
     if (saved_part(h) >= WORTH_WORDS)
         vi_text_add(line, LINE, ", %d %% saved", (int)(100 * saved_part(h)));
-    vi_text_add(line, LINE, ", %s/s", figure(h, "bytes_per_s", CLI_BYTES, text));
+    vi_text_add(line, LINE, ", %s/s", cli_shown(h, "bytes_per_s", CLI_BYTES));
     if (cli_get(h, "left_s"))
-        vi_text_add(line, LINE, ", %s left", figure(h, "left_s", CLI_SECONDS, text));
+        vi_text_add(line, LINE, ", %s left", cli_shown(h, "left_s", CLI_SECONDS));
     if (cli_get(h, "expected_pause_s"))
         vi_text_add(line, LINE, ", pause %s", pause_text(h, "expected_pause_s", text));
 }
@@ -129,15 +122,15 @@ void cli_migration_show(struct cli_migration *m, const msgpack_object *h)
 void cli_migration_sum_up(const msgpack_object *h)
 {
     double limit = cli_get_number(h, "max_pause_s", 0);
-    char line[LINE] = "", a[FIGURE], b[FIGURE];
+    char line[LINE] = "", a[FIGURE];
 
     if (cli_get(h, "pause_s"))
         vi_text_add(line, LINE, "it stood still for %s", pause_text(h, "pause_s", a));
     if (limit > 0 && cli_get_number(h, "pause_s", 0) > limit)
         vi_text_add(line, LINE, ", which is more than the limit of %g s", limit);
     if (saved_part(h) >= WORTH_WORDS)
-        vi_text_item(line, LINE, "; ", "%s of memory went as %s", figure(h, "bytes", CLI_BYTES, a),
-                     figure(h, "sent_bytes", CLI_BYTES, b));
+        vi_text_item(line, LINE, "; ", "%s of memory went as %s", cli_shown(h, "bytes", CLI_BYTES),
+                     cli_shown(h, "sent_bytes", CLI_BYTES));
     if (line[0])
         fprintf(stderr, "%s\n", line);
 }

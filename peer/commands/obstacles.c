@@ -15,26 +15,22 @@ struct wish {
 
 bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap)
 {
-    char time[32];
-
     if (!cli_get(guest, "pause_s"))
         return false;
     snprintf(out, cap, "can't migrate live, and stands still for about %s while it migrates",
-             cli_format_value(cli_get(guest, "pause_s"), CLI_SECONDS, time, sizeof time));
+             cli_shown(guest, "pause_s", CLI_SECONDS));
     return true;
 }
 
 static void print_obstacle(const msgpack_object *o)
 {
-    char text[TEXT], line[TEXT + 16];
+    char line[TEXT + 16];
 
-    snprintf(line, sizeof line, "  - %s",
-             cli_format_value(cli_get(o, "what"), CLI_TEXT, text, sizeof text));
+    snprintf(line, sizeof line, "  - %s", cli_text(o, "what"));
     cli_line(line, 4);
     if (!cli_get(o, "remedy"))
         return;
-    snprintf(line, sizeof line, "    remedy: %s",
-             cli_format_value(cli_get(o, "remedy"), CLI_TEXT, text, sizeof text));
+    snprintf(line, sizeof line, "    remedy: %s", cli_text(o, "remedy"));
     cli_line(line, 6);
 }
 
@@ -49,9 +45,9 @@ static bool stays(const msgpack_object *obstacles)
 static void print_guest(const msgpack_object *guest, const char *name_key)
 {
     const msgpack_object *list = cli_get(guest, "obstacles");
-    char name[80], text[TEXT], line[2 * TEXT];
+    char text[TEXT], line[2 * TEXT];
 
-    cli_format_value(cli_get(guest, name_key), CLI_TEXT, name, sizeof name);
+    const char *name = cli_text(guest, name_key);
     if (cli_length(list))
         printf("\n%s %s:\n", name, stays(list) ? "stays here" : "can't go to every host");
     for (const msgpack_object *item = NULL; cli_each(list, &item);)

@@ -16,21 +16,19 @@ static const struct cli_option options[] = {
 
 static void print_move(const msgpack_object *m, unsigned number)
 {
-    char guest[80], from[80], to[80], command[256], why[128], disks[48] = "", pause[128];
+    char disks[48] = "", pause[128];
     double disk_mib = cli_get_number(m, "disk_mib", 0);
-    cli_get_text(m, "guest", guest, sizeof guest);
-    cli_get_text(m, "from", from, sizeof from);
-    cli_get_text(m, "to", to, sizeof to);
-    cli_get_text(m, "command", command, sizeof command);
-    cli_get_text(m, "why", why, sizeof why);
+    const char *guest = cli_text(m, "guest");
+    const char *from = cli_text(m, "from");
+    const char *why = cli_text(m, "why");
     if (disk_mib > 0)
         snprintf(disks, sizeof disks, " and %.0f MiB of disks", disk_mib);
     printf(
         "  %2u. %s  %s → %s, %.0f MiB%s in about %.0f s%s, %.0f %% of a CPU: %s\n      on %s: %s\n",
-        number, guest, from, to, cli_get_number(m, "memory_mib", 0), disks,
+        number, guest, from, cli_text(m, "to"), cli_get_number(m, "memory_mib", 0), disks,
         cli_get_number(m, "seconds", 0), cli_is_true(m, "measured") ? " (as measured)" : "",
         cli_get_number(m, "cpu_pct", 0), why[0] && strcmp(why, "-") ? why : "makes room", from,
-        command);
+        cli_text(m, "command"));
     if (cli_pause_text(m, pause, sizeof pause))
         printf("      %s %s\n", guest, pause);
     else if (cli_get(m, "last_pause_s"))
@@ -52,11 +50,9 @@ static void print_moves(const msgpack_object *r)
         if (!cli_is_true(item, "makes_room"))
             print_move(item, ++first);
     for (const msgpack_object *s = NULL; cli_each(cli_get(r, "stuck"), &s);) {
-        char guest[80], host[80], why[512], line[800];
-        cli_get_text(s, "guest", guest, sizeof guest);
-        cli_get_text(s, "host", host, sizeof host);
-        cli_get_text(s, "why", why, sizeof why);
-        snprintf(line, sizeof line, "  finds no room: %s on %s: %s", guest, host, why);
+        char line[800];
+        snprintf(line, sizeof line, "  finds no room: %s on %s: %s", cli_text(s, "guest"),
+                 cli_text(s, "host"), cli_text(s, "why"));
         cli_line(line, 6);
     }
     if (n < cli_length(list))
@@ -69,22 +65,20 @@ static void print_moves(const msgpack_object *r)
 static void print_elsewhere(const msgpack_object *r)
 {
     const msgpack_object *e = cli_get(r, "elsewhere");
-    char env[80], domain[80], text[256];
     if (!e)
         return;
-    cli_get_text(e, "environment", env, sizeof env);
-    cli_get_text(e, "domain", domain, sizeof domain);
+    const char *domain = cli_text(e, "domain");
     printf(
         "%s to %s: %.0f guest(s) with %.0f MiB and %.0f %% of a CPU would leave, %.0f would stay\n",
-        env, domain, cli_get_number(e, "guests", 0), cli_get_number(e, "memory_mib", 0),
-        cli_get_number(e, "cpu_pct", 0), cli_get_number(e, "stay", 0));
+        cli_text(e, "environment"), domain, cli_get_number(e, "guests", 0),
+        cli_get_number(e, "memory_mib", 0), cli_get_number(e, "cpu_pct", 0),
+        cli_get_number(e, "stay", 0));
     if (cli_is_true(e, "fits"))
         printf("  as far as is known here, they fit; %s chooses the hosts when it is asked:\n "
                " %s\n",
-               domain, cli_format_value(cli_get(e, "command"), CLI_TEXT, text, sizeof text));
+               domain, cli_text(e, "command"));
     else
-        printf("  %s would not take them: %s\n", domain,
-               cli_format_value(cli_get(e, "why"), CLI_TEXT, text, sizeof text));
+        printf("  %s would not take them: %s\n", domain, cli_text(e, "why"));
 }
 
 static void print_hosts(const msgpack_object *r)
@@ -103,19 +97,16 @@ static void print_hosts(const msgpack_object *r)
 static void print_notes(const msgpack_object *r)
 {
     const msgpack_object *silent = cli_get(r, "silent");
-    char text[256];
     for (const msgpack_object *note = NULL; cli_each(cli_get(r, "notes"), &note);)
-        printf("note: %s\n", cli_format_value(note, CLI_TEXT, text, sizeof text));
+        printf("note: %s\n", cli_text_of(note));
     if (cli_length(silent))
-        printf("these hosts did not answer: %s\n",
-               cli_format_value(silent, CLI_TEXT, text, sizeof text));
+        printf("these hosts did not answer: %s\n", cli_text_of(silent));
     if (cli_get_number(r, "unasked", 0) > 0)
         printf("%.0f more hosts were not asked\n", cli_get_number(r, "unasked", 0));
     printf("nothing was changed");
     if (cli_length(cli_get(r, "without")) == 1)
         printf("; `violin drain %s` migrates those that find room",
-               cli_format_value(&cli_get(r, "without")->via.array.ptr[0], CLI_TEXT, text,
-                                sizeof text));
+               cli_text_of(&cli_get(r, "without")->via.array.ptr[0]));
     printf("\n");
 }
 

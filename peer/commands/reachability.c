@@ -13,10 +13,8 @@ static const struct cli_field fields[] = {
 /* Is the peer still looking for a way to the one that was asked for? */
 static bool undecided(const msgpack_object *r)
 {
-    const msgpack_object *one =
-        r->type == MSGPACK_OBJECT_ARRAY && r->via.array.size == 1 ? r->via.array.ptr : NULL;
-    char path[16];
-    return one && cli_get_text(one, "path", path, sizeof path) && path[0] == 'n' &&
+    const msgpack_object *one = cli_length(r) == 1 ? r->via.array.ptr : NULL;
+    return cli_text_is(one, "path", "none") &&
            (cli_get(one, "handshaking") || !cli_get(one, "since_s"));
 }
 

@@ -10,10 +10,8 @@
 
 static bool is_meant(const msgpack_object *o, const char *name_key, const char *who)
 {
-    char id[64] = "";
-    (void)cli_get_text(o, "id", id, sizeof id);
     return cli_text_is(o, name_key, who) ||
-           (strlen(who) >= ID_LEAST && !strncasecmp(id, who, strlen(who)));
+           (strlen(who) >= ID_LEAST && !strncasecmp(cli_text(o, "id"), who, strlen(who)));
 }
 
 static bool find_living(struct cli_client *c, const char *who, char *id, size_t cap)
@@ -34,12 +32,9 @@ static unsigned name_all(const msgpack_object *r, const char *list, const char *
 {
     const msgpack_object *all = cli_get(r, list);
     unsigned n = (unsigned)cli_get_number(r, count, 0);
-    for (const msgpack_object *item = NULL; cli_each(all, &item);) {
-        char name[80] = "", why[256] = "";
-        (void)cli_get_text(item, "name", name, sizeof name);
-        (void)cli_get_text(item, "why_here", why, sizeof why);
-        fprintf(stderr, "  %s: %s\n", name, what ? what : why);
-    }
+    for (const msgpack_object *item = NULL; cli_each(all, &item);)
+        fprintf(stderr, "  %s: %s\n", cli_text(item, "name"),
+                what ? what : cli_text(item, "why_here"));
     if (n > cli_length(all))
         fprintf(stderr, "  and %u more\n", n - cli_length(all));
     return n;
@@ -75,14 +70,12 @@ static bool absent_has_some(struct cli_client *c, const char *who)
     if (cli_call_quietly(c, "absent", NULL, &r))
         return false;
     for (const msgpack_object *item = NULL; cli_each(&r, &item);) {
-        char name[80] = "";
         if (!is_meant(item, "host", who))
             continue;
         if (n++ == 0)
             fprintf(stderr, "violin: %s is absent, and may have guests and their only disks:\n",
                     who);
-        (void)cli_get_text(item, "environment", name, sizeof name);
-        fprintf(stderr, "  of the environment %s\n", name);
+        fprintf(stderr, "  of the environment %s\n", cli_text(item, "environment"));
     }
     return n > 0;
 }
@@ -90,13 +83,11 @@ static bool absent_has_some(struct cli_client *c, const char *who)
 /* Then the peer says why, and nobody needs to be warned. */
 static bool will_be_refused(struct cli_client *c, const char *id)
 {
-    char caps[64] = "";
     msgpack_object r;
     if (cli_call_quietly(c, "cert", NULL, &r))
         return false;
-    (void)cli_get_text(&r, "capabilities", caps, sizeof caps);
     return (id && cli_text_is(&r, "peer", id)) ||
-           (!cli_is_true(&r, "authority_here") && !strstr(caps, "revoke"));
+           (!cli_is_true(&r, "authority_here") && !strstr(cli_text(&r, "capabilities"), "revoke"));
 }
 
 int cli_before_revoke(struct cli_client *c, const struct args *a)

@@ -60,15 +60,13 @@ static const struct cli_field protection_fields[] = {
 /* They come first: an operator who types `violin status` mostly wants to know what is wrong. */
 static void print_warnings(const msgpack_object *status)
 {
-    char text[512];
     for (const msgpack_object *warning = NULL; cli_each(cli_get(status, "warnings"), &warning);)
-        cli_warn(cli_format_value(warning, CLI_TEXT, text, sizeof text));
+        cli_warn(cli_text_of(warning));
 }
 
 static int do_status(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    char kind[16];
     int err;
     if (a->check)
         return watch_check(c);
@@ -86,7 +84,7 @@ static int do_status(struct cli_client *c, struct args *a)
     if (cli_is_true(&r, "standing.aside") || cli_is_true(&r, "standing.guarded"))
         printf("this host can't tell just now whether others are dead: `violin members --why` "
                "says why\n");
-    if (cli_get_text(&r, "hypervisor.kind", kind, sizeof kind) && !strcmp(kind, "none"))
+    if (cli_text_is(&r, "hypervisor.kind", "none"))
         printf("this host is only a witness, and runs no guests\n");
     for (const struct cli_field *f = env_moves_fields; f->key; f++)
         if (cli_get_number(&r, f->key, 0) > 0) { /* most hosts never have anything to show here */
@@ -122,9 +120,8 @@ static const struct cli_field guest_fields[] = {
 bool cli_guests_unknown(struct cli_client *c)
 {
     msgpack_object r;
-    char state[32] = "";
-    return !cli_call(c, "status", NULL, &r) &&
-           cli_get_text(&r, "hypervisor.state", state, sizeof state) && strcmp(state, "there");
+    return !cli_call(c, "status", NULL, &r) && cli_get(&r, "hypervisor.state") &&
+           !cli_text_is(&r, "hypervisor.state", "there");
 }
 
 int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result)

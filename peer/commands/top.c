@@ -155,18 +155,16 @@ static struct key *sorted(const msgpack_object *rows, const struct top_picture *
 
 static void head(struct top_picture *p, const msgpack_object *s)
 {
-    char host[64], domain[64], mode[16], when[32] = "", line[TOP_LINE], text[TOP_LINE - 10];
+    char when[32] = "", line[TOP_LINE];
     time_t now = time(NULL);
     struct tm tm;
     double alive = cli_get_number(s, "members.alive", 0);
-    cli_get_text(s, "host", host, sizeof host);
+    const char *host = cli_text(s, "host");
     snprintf(p->host, sizeof p->host, "%s", host);
-    cli_get_text(s, "domain", domain, sizeof domain);
-    cli_get_text(s, "mode", mode, sizeof mode);
     if (localtime_r(&now, &tm))
         (void)!strftime(when, sizeof when, "%H:%M:%S", &tm);
     snprintf(line, sizeof line, "%s  %s of %s, mode %s, %.0f of %.0f hosts alive", when, host,
-             domain, mode, alive,
+             cli_text(s, "domain"), cli_text(s, "mode"), alive,
              alive + cli_get_number(s, "members.suspect", 0) +
                  cli_get_number(s, "members.dead", 0));
     if (cli_get_number(s, "handovers.active", 0) > 0)
@@ -174,8 +172,7 @@ static void head(struct top_picture *p, const msgpack_object *s)
                     cli_get_number(s, "handovers.active", 0));
     add(&p->head, CLI_PLAIN, line);
     for (const msgpack_object *warning = NULL; cli_each(cli_get(s, "warnings"), &warning);) {
-        snprintf(line, sizeof line, "warning: %s",
-                 cli_format_value(warning, CLI_TEXT, text, sizeof text));
+        snprintf(line, sizeof line, "warning: %s", cli_text_of(warning));
         add(&p->head, CLI_YELLOW, line);
     }
     if (cli_get_number(s, "suggestions", 0) > 0) {
@@ -250,27 +247,24 @@ static void add_plain(struct top_picture *p, enum cli_colour colour, const char 
 /* Those of other hosts, and those that are off. */
 static void other_guests(struct top_picture *p, const msgpack_object *roster)
 {
-    char name[80], state[32], host[80], text[200], line[TOP_LINE];
+    char line[TOP_LINE];
     bool any = false;
 
     for (const msgpack_object *absent = NULL; cli_each(cli_get(roster, "missing"), &absent);) {
-        cli_get_text(absent, "host", host, sizeof host);
-        cli_get_text(absent, "why", text, sizeof text);
-        snprintf(line, sizeof line, "%s %s: its guests aren't shown", host, text);
+        snprintf(line, sizeof line, "%s %s: its guests aren't shown", cli_text(absent, "host"),
+                 cli_text(absent, "why"));
         add(&p->guests, CLI_YELLOW, line);
     }
     for (const msgpack_object *o = NULL; cli_each(cli_get(roster, "guests"), &o);) {
-        cli_get_text(o, "name", name, sizeof name);
-        cli_get_text(o, "state", state, sizeof state);
-        cli_get_text(o, "host", host, sizeof host);
+        const char *host = cli_text(o, "host");
         if (!strcmp(host, p->host) && cli_get(o, "vcpus"))
             continue;
 
         if (!any)
             add_plain(p, CLI_BOLD, "OTHER GUEST", "STATE", "HOST", "ADDRESSES");
         any = true;
-        add_plain(p, CLI_PLAIN, name, state, host,
-                  cli_format_value(cli_get(o, "addresses"), CLI_TEXT, text, sizeof text));
+        add_plain(p, CLI_PLAIN, cli_text(o, "name"), cli_text(o, "state"), host,
+                  cli_text(o, "addresses"));
     }
 }
 

@@ -9,7 +9,6 @@ static const struct cli_option options[] = {
 
 static int do_wake(struct cli_client *c, struct args *a)
 {
-    char host[80];
     struct cli_params p;
     msgpack_object r;
     int err;
@@ -21,7 +20,7 @@ static int do_wake(struct cli_client *c, struct args *a)
     }
     if (err)
         return err;
-    cli_format_value(cli_get(&r, "host"), CLI_TEXT, host, sizeof host);
+    const char *host = cli_text(&r, "host");
     if (a->json)
         cli_json(&r, true);
     else if (cli_is_true(&r, "awake"))

@@ -33,7 +33,6 @@ static enum check warnings(const msgpack_object *status, char *line)
 {
     const msgpack_object *found = cli_get(status, "findings"), *old = cli_get(status, "warnings");
     enum check worst = CHECK_OK;
-    char text[512];
     for (unsigned critical = 2; critical-- > 0;)
         for (uint32_t i = 0; i < cli_length(found); i++) {
             const msgpack_object *f = &found->via.array.ptr[i];
@@ -41,11 +40,11 @@ static enum check warnings(const msgpack_object *status, char *line)
                 continue;
             if (worst < (critical ? CHECK_CRITICAL : CHECK_WARNING))
                 worst = critical ? CHECK_CRITICAL : CHECK_WARNING;
-            add(line, cli_format_value(cli_get(f, "what"), CLI_TEXT, text, sizeof text));
+            add(line, cli_text(f, "what"));
         }
     for (uint32_t i = 0; !found && i < cli_length(old); i++) { /* a peer of an earlier version */
         worst = CHECK_WARNING;
-        add(line, cli_format_value(&old->via.array.ptr[i], CLI_TEXT, text, sizeof text));
+        add(line, cli_text_of(&old->via.array.ptr[i]));
     }
     return worst;
 }
@@ -105,7 +104,7 @@ static int no_answer(const struct cli_client *c, int err)
 
 int watch_check(struct cli_client *c)
 {
-    char line[LINE] = "", text[400], host[100], domain[100];
+    char line[LINE] = "", text[400];
     enum check state;
     msgpack_object s;
     double dead;
@@ -124,8 +123,7 @@ int watch_check(struct cli_client *c)
     }
     if (state == CHECK_OK) {
         snprintf(text, sizeof text, "%.90s in %.90s: %.0f members alive, %.0f guests here",
-                 cli_format_value(cli_get(&s, "host"), CLI_TEXT, host, sizeof host),
-                 cli_format_value(cli_get(&s, "domain"), CLI_TEXT, domain, sizeof domain),
+                 cli_text(&s, "host"), cli_text(&s, "domain"),
                  cli_get_number(&s, "members.alive", 0), cli_get_number(&s, "guests", 0));
         add(line, text);
     }

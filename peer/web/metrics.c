@@ -124,15 +124,13 @@ static void write_figures(FILE *out, const msgpack_object *rows, const struct fi
 
 static void write_members(FILE *out, const msgpack_object *members)
 {
-    char state[16];
     head(out, "violin_host_up", "gauge",
          "Whether the host is alive: 1, or 0 if it is suspected or dead.");
     for (const msgpack_object *m = NULL; cli_each(members, &m);) {
-        cli_get_text(m, "state", state, sizeof state);
-        if (!strcmp(state, "left") || !strcmp(state, "asleep"))
+        if (cli_text_is(m, "state", "left") || cli_text_is(m, "state", "asleep"))
             continue; /* it said good-bye */
         host_labels(out, "violin_host_up", m, "name");
-        sample(out, !strcmp(state, "alive"));
+        sample(out, cli_text_is(m, "state", "alive"));
     }
     write_figures(out, members, of_members, ARRAY_SIZE(of_members), member_labels);
 }
@@ -268,11 +266,9 @@ static struct metrics_counter *counter_of(struct metrics_counts *c, const msgpac
 
 static void count_one(struct metrics_counter *x, const msgpack_object *migration)
 {
-    char kind[16];
-    cli_get_text(migration, "kind", kind, sizeof kind);
-    x->failed += !strcmp(kind, "failed");
-    x->arrived += !strcmp(kind, "arrived");
-    if (strcmp(kind, "moved") != 0)
+    x->failed += cli_text_is(migration, "kind", "failed");
+    x->arrived += cli_text_is(migration, "kind", "arrived");
+    if (!cli_text_is(migration, "kind", "moved"))
         return;
     x->left++;
     x->bytes += cli_get_number(migration, "bytes", 0);

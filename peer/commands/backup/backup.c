@@ -319,10 +319,9 @@ static int receive_disks(struct saving *s)
         }
         if (r.kind == BACKUP_FAILED) {
             const msgpack_object why = {MSGPACK_OBJECT_STR, .via.str = {r.length, (char *)s->data}};
-            char text[BACKUP_TEXT_MAX + 1];
             cli_bar_end(&s->bar);
             return backup_fails("the backup of %s has failed: %s", s->m.guest.name,
-                                cli_format_value(&why, CLI_TEXT, text, sizeof text));
+                                cli_text_of(&why));
         }
         err = take_record(s, &r);
     }

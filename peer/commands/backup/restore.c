@@ -251,15 +251,14 @@ static int only_check(struct restoring *s)
 
 static void report(const struct restoring *s, const msgpack_object *r)
 {
-    char name[HV_NAME_MAX], host[80];
     if (s->a->json) {
         cli_json(r, true);
         return;
     }
 
-    cli_format_value(cli_get(r, "name"), CLI_TEXT, name, sizeof name);
+    const char *name = cli_text(r, "name");
     printf("%s is restored on %s, and is off: `violin guest start %s` starts it\n", name,
-           cli_format_value(cli_get(r, "host"), CLI_TEXT, host, sizeof host), name);
+           cli_text(r, "host"), name);
     if (cli_is_true(r, "new"))
         printf("It has a UUID and MAC addresses of its own, but may take the IP addresses of %s.\n",
                s->m.guest.name);

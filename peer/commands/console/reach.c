@@ -122,7 +122,6 @@ static enum reach_outcome open_at(struct reach *r, const struct place *at, struc
 {
     struct cli_params p;
     msgpack_object answer;
-    char ticket[REACH_TEXT] = "";
     int err;
 
     if (!strcmp(at->state, "off"))
@@ -144,8 +143,7 @@ static enum reach_outcome open_at(struct reach *r, const struct place *at, struc
         return failed(r, err);
 
     uint64_t position = (uint64_t)cli_get_number(&answer, "position", 0);
-    (void)cli_get_text(&answer, "ticket", ticket, sizeof ticket);
-    enum reach_outcome outcome = join(r, at, ticket, output);
+    enum reach_outcome outcome = join(r, at, cli_text(&answer, "ticket"), output);
     if (outcome == REACH_OPEN) {
         r->anew = position != r->position;
         r->position = position;

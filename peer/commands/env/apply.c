@@ -25,9 +25,8 @@ struct plan {
 
 static bool is_running(const msgpack_object *guest)
 {
-    char state[32] = "";
-    (void)cli_get_text(guest, "state", state, sizeof state);
-    return strcmp(state, "stopped") && strcmp(state, "made") && strcmp(state, "being made");
+    return !cli_text_is(guest, "state", "stopped") && !cli_text_is(guest, "state", "made") &&
+           !cli_text_is(guest, "state", "being made");
 }
 
 static void add_name(char *list, size_t cap, const char *name)
@@ -38,8 +37,7 @@ static void add_name(char *list, size_t cap, const char *name)
 static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned number,
                           const struct envfile *f)
 {
-    char name[64] = "";
-    (void)cli_get_text(g, "name", name, sizeof name);
+    const char *name = cli_text(g, "name");
     n->there[number] = true;
     n->extra += number > f->guests;
     if (cli_is_true(g, "differs") && number <= f->guests) {
@@ -106,12 +104,9 @@ static bool exists(struct cli_client *c, const char *name, int *err)
 {
     msgpack_object r;
     *err = cli_call(c, "env.list", NULL, &r);
-    for (uint32_t i = 0; !*err && i < cli_length(&r); i++) {
-        char have[64] = "";
-        (void)cli_get_text(&r.via.array.ptr[i], "name", have, sizeof have);
-        if (!strcmp(have, name))
+    for (const msgpack_object *env = NULL; !*err && cli_each(&r, &env);)
+        if (cli_text_is(env, "name", name))
             return true;
-    }
     return false;
 }
 

@@ -16,13 +16,11 @@ static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
 /* Only the other domain starts and stops the guests that run there. */
 static int left_elsewhere(const msgpack_object *job)
 {
-    char name[64] = "", where[160] = "";
-    (void)cli_get_text(job, "environment", name, sizeof name);
-    (void)cli_get_text(job, "where", where, sizeof where);
+    const char *name = cli_text(job, "environment");
     fprintf(stderr,
             "violin: %.0f guest(s) of %s are in another domain (%s) and stay as they are: to bring "
             "them back, use `violin env move %s DOMAIN` on a host there\n",
-            cli_get_number(job, "elsewhere", 0), name, where, name);
+            cli_get_number(job, "elsewhere", 0), name, cli_text(job, "where"), name);
     return CLI_FAILED;
 }
 
@@ -243,14 +241,11 @@ static void name_absent(struct cli_client *c, const char *env)
     msgpack_object r;
     if (cli_call_quietly(c, "absent", NULL, &r))
         return;
-    for (const msgpack_object *h = NULL; cli_each(&r, &h);) {
-        char host[80];
-        if (cli_text_is(h, "environment", env) && !cli_is_true(h, "made") &&
-            cli_get_text(h, "host", host, sizeof host))
+    for (const msgpack_object *h = NULL; cli_each(&r, &h);)
+        if (cli_text_is(h, "environment", env) && !cli_is_true(h, "made") && cli_get(h, "host"))
             fprintf(stderr,
                     "violin: %s is absent; guests of %s that you made there stay as they are\n",
-                    host, env);
-    }
+                    cli_text(h, "host"), env);
 }
 
 static bool is_of_bridge(struct cli_client *c, const char *env)

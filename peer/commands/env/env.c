@@ -144,8 +144,7 @@ static void show_guests_elsewhere(struct cli_client *c, const char *env)
 
     env_table(&r, "guests", fields);
     if (cli_length(cli_get(&r, "silent")))
-        printf("these hosts did not answer: %s\n",
-               cli_format_value(cli_get(&r, "silent"), CLI_TEXT, name, sizeof name));
+        printf("these hosts did not answer: %s\n", cli_text(&r, "silent"));
 }
 
 static int do_show(struct cli_client *c, struct args *a)
@@ -168,14 +167,13 @@ static int do_show(struct cli_client *c, struct args *a)
 static int attach_again(struct cli_client *c, const struct args *a)
 {
     const msgpack_object *list = NULL;
-    char iface[32];
     struct cli_params p;
     msgpack_object r;
     cli_one_param(&p, "name", a->arg[0]);
     if (!cli_call_quietly(c, "env.show", &p, &r))
         list = cli_get(&r, "attached");
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
-        if (cli_get_text(item, "interface", iface, sizeof iface) && !strcmp(iface, a->arg[1]) &&
+        if (cli_text_is(item, "interface", a->arg[1]) &&
             (!a->spare || cli_is_true(item, "spare"))) {
             if (a->json)
                 printf("{\"environment\":\"%s\",\"interface\":\"%s\"}\n", a->arg[0], a->arg[1]);
@@ -190,7 +188,6 @@ static int do_attach(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char iface[32];
     int err;
     cli_params_init(&p);
     cli_put(&p, "name", a->arg[0]);
@@ -200,7 +197,7 @@ static int do_attach(struct cli_client *c, struct args *a)
     err = cli_call_make(c, "env.attach", &p, &r);
     if (err)
         return err == CLI_EXISTS ? attach_again(c, a) : err;
-    cli_get_text(&r, "interface", iface, sizeof iface);
+    const char *iface = cli_text(&r, "interface");
     if (a->json)
         cli_json(&r, true);
     else if (cli_is_true(&r, "held"))
@@ -220,13 +217,12 @@ static int do_detach(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char iface[32];
     int err;
     cli_one_param(&p, "name", a->arg[0]);
     err = cli_call(c, "env.detach", &p, &r);
     if (err)
         return err;
-    cli_get_text(&r, "interface", iface, sizeof iface);
+    const char *iface = cli_text(&r, "interface");
     if (a->json)
         cli_json(&r, true);
     else if (cli_is_true(&r, "declared"))

@@ -13,14 +13,13 @@
 static bool add_guest(char line[LINE], const msgpack_object *g)
 {
     size_t most = PROGRESS_WIDTH - strlen(", and 64 more");
-    char name[64] = "", host[64] = "", state[32] = "", far[8] = "", one[200];
-    (void)cli_get_text(g, "name", name, sizeof name);
-    (void)cli_get_text(g, "state", state, sizeof state);
+    char host[64] = "", far[8] = "", one[200];
+    const char *state = cli_text(g, "state");
     if (!strcmp(state, "copying disks")) /* `why` says how far it is */
         (void)cli_get_text(g, "why", far, sizeof far);
 
-    snprintf(one, sizeof one, "%s%s %s%s%s", strchr(line, ';') ? ", " : "; ", name, state,
-             far[0] ? " " : "", far);
+    snprintf(one, sizeof one, "%s%s %s%s%s", strchr(line, ';') ? ", " : "; ", cli_text(g, "name"),
+             state, far[0] ? " " : "", far);
     if (strlen(line) + strlen(one) > most)
         return false;
 
@@ -34,9 +33,9 @@ static bool add_guest(char line[LINE], const msgpack_object *g)
 /* How far the job is, and what it or its guests wait for. */
 static void describe(const msgpack_object *job, char line[LINE])
 {
-    char phase[32] = "", why[256] = "";
+    char why[256] = "";
     unsigned left_out = 0;
-    (void)cli_get_text(job, "phase", phase, sizeof phase);
+    const char *phase = cli_text(job, "phase");
     if (!strcmp(phase, "looking") && cli_get_text(job, "why", why, sizeof why) && why[0]) {
         snprintf(line, LINE, "%s", why);
         return;
@@ -95,7 +94,7 @@ static void mention_sleepers(const char *path)
 static int follow(struct cli_client *c, const struct args *a, const char *id, msgpack_object *job)
 {
     struct cli_params p;
-    char last[LINE] = "", why[256] = "";
+    char last[LINE] = "";
     for (;;) {
         int err;
         cli_one_param(&p, "id", id);
@@ -112,7 +111,7 @@ static int follow(struct cli_client *c, const struct args *a, const char *id, ms
         fprintf(stderr, "\n");
     if (!cli_is_true(job, "failed"))
         return CLI_OK;
-    (void)cli_get_text(job, "why", why, sizeof why);
+    const char *why = cli_text(job, "why");
     fprintf(stderr, "violin: %s\n", why);
     if (strstr(why, "room"))
         mention_sleepers(c->path);
@@ -122,14 +121,13 @@ static int follow(struct cli_client *c, const struct args *a, const char *id, ms
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
                 const struct cli_params *p, msgpack_object *job)
 {
-    char id[64] = "";
     msgpack_object r;
     int err = cli_call_make(c, method, p, &r);
     if (err)
         return err;
-    if (!cli_get_text(&r, "job", id, sizeof id)) { /* the environment has no guests to wait for */
+    if (!cli_get(&r, "job")) { /* the environment has no guests to wait for */
         *job = r;
         return CLI_OK;
     }
-    return follow(c, a, id, job);
+    return follow(c, a, cli_text(&r, "job"), job);
 }

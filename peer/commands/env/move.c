@@ -30,10 +30,9 @@ static const struct cli_field guest_fields[] = {
 
 static void print_progress(const msgpack_object *r, bool over, char *last, size_t cap)
 {
-    char phase[48], why[200], line[320];
+    char why[200], line[320];
     unsigned of = (unsigned)cli_get_number(r, "of", 0);
-    cli_get_text(r, "phase", phase, sizeof phase);
-    snprintf(line, sizeof line, "%s", move_phase_words(phase));
+    snprintf(line, sizeof line, "%s", move_phase_words(cli_text(r, "phase")));
     if (of) /* otherwise the hosts are still being asked for them */
         vi_text_add(line, sizeof line, ", %.0f of %u guests moved", cli_get_number(r, "moved", 0),
                     of);
@@ -62,15 +61,14 @@ static void wait_for_another(const struct args *a, unsigned times)
 
 static bool is_too_early(const msgpack_object *move)
 {
-    char why[200] = "";
-    (void)cli_get_text(move, "why", why, sizeof why);
-    return cli_text_is(move, "phase", "refused") && strstr(why, "isn't known there yet");
+    return cli_text_is(move, "phase", "refused") &&
+           strstr(cli_text(move, "why"), "isn't known there yet");
 }
 
 /* Follows the move until it is over. It failed if any guest was left. */
 static int watch(struct cli_client *c, const struct args *a, const char *id, bool tries_again)
 {
-    char last[320] = "", phase[48];
+    char last[320] = "";
     unsigned in_vain = 0;
     for (;;) {
         struct cli_params p;
@@ -96,12 +94,11 @@ static int watch(struct cli_client *c, const struct args *a, const char *id, boo
         }
         if (tries_again && is_too_early(&r))
             return TOO_EARLY;
-        cli_get_text(&r, "phase", phase, sizeof phase);
         if (a->json)
             cli_json(&r, true);
         else
             printf("%s\n", last);
-        return strcmp(phase, "moved") ? CLI_FAILED : 0;
+        return cli_text_is(&r, "phase", "moved") ? CLI_OK : CLI_FAILED;
     }
 }
 
@@ -109,7 +106,6 @@ static int do_move(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
     msgpack_object r;
-    char id[64];
     cli_params_init(&p);
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "domain", a->arg[1]);
@@ -121,8 +117,7 @@ static int do_move(struct cli_client *c, struct args *a)
         if (err)
             return err;
 
-        cli_get_text(&r, "id", id, sizeof id);
-        err = watch(c, a, id, tries < NEWS_TRIES);
+        err = watch(c, a, cli_text(&r, "id"), tries < NEWS_TRIES);
         if (err != TOO_EARLY)
             return err;
         cli_pause(1000);
@@ -168,11 +163,10 @@ static bool maybe_federated(struct cli_client *c, const char *domain)
 {
     const msgpack_object *list;
     msgpack_object r;
-    char name[80];
     if (cli_call(c, "domains", NULL, &r) || !(list = cli_get(&r, "domains")))
         return true;
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
-        if (cli_get_text(item, "domain", name, sizeof name) && !strcmp(name, domain))
+        if (cli_text_is(item, "domain", domain))
             return true;
     return false;
 }

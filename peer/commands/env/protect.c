@@ -22,8 +22,7 @@ int cli_order_protection(struct cli_client *c, const char *env, bool disks, cons
 static bool is_under_way(const msgpack_object *guests)
 {
     for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
-        char why[400] = "";
-        (void)cli_get_text(guest, "missing", why, sizeof why);
+        const char *why = cli_text(guest, "missing");
         if (strstr(why, "are being copied") || strstr(why, "it migrates,") ||
             strstr(why, "after its migration"))
             return true;
@@ -35,7 +34,7 @@ static int say_in_vain(const msgpack_object *r, const msgpack_object *env, const
 {
     const msgpack_object *missing = cli_get(env, "missing");
     const msgpack_object *reason = cli_length(missing) ? missing->via.array.ptr : NULL;
-    char why[400], guest[80] = "";
+    char guest[80] = "";
     if (cli_text_is(env, "protect", "no")) {
         fprintf(stderr, "violin: `violin env unprotect` has ended the protection of %s\n", name);
         return CLI_FAILED;
@@ -47,8 +46,7 @@ static int say_in_vain(const msgpack_object *r, const msgpack_object *env, const
     fprintf(stderr,
             "violin: the protection of %s has made no progress for two minutes: %s%s%s\n"
             "It stays ordered, and `violin env protection %s` shows when it holds.\n",
-            name, guest, guest[0] ? ": " : "", cli_format_value(reason, CLI_TEXT, why, sizeof why),
-            name);
+            name, guest, guest[0] ? ": " : "", cli_text_of(reason), name);
     return CLI_FAILED;
 }
 

@@ -50,17 +50,15 @@ void cli_print_missing(const msgpack_object *env)
 static void add(char line[LINE], const char *before, const msgpack_object *map, const char *key,
                 enum cli_format f)
 {
-    char text[LINE];
     if (cli_get(map, key))
-        vi_text_add(line, LINE, "%s%s", before,
-                    cli_format_value(cli_get(map, key), f, text, sizeof text));
+        vi_text_add(line, LINE, "%s%s", before, cli_shown(map, key, f));
 }
 
 static void print_env(const msgpack_object *env, const msgpack_object *guests, unsigned most)
 {
-    char line[LINE] = "", name[160];
+    char line[LINE] = "";
     unsigned lacking = 0;
-    cli_get_text(env, "name", name, sizeof name);
+    const char *name = cli_text(env, "name");
     add(line, "", env, "name", CLI_TEXT);
     add(line, " ", env, "summary", CLI_TEXT);
     add(line, "; since ", env, "since", CLI_TIME);

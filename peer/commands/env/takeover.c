@@ -30,20 +30,16 @@ static void note_takers(struct takers *t, const msgpack_object *guests)
 static void name_late(const msgpack_object *guests)
 {
     for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
-        char name[NAME] = "", host[NAME] = "", why[256] = "";
-        (void)cli_get_text(guest, "name", name, sizeof name);
-        (void)cli_get_text(guest, "host", host, sizeof host);
-        (void)cli_get_text(guest, "missing", why, sizeof why);
-        fprintf(stderr, "violin: %s hasn't started on %s yet%s%s\n", name, host, why[0] ? ": " : "",
-                why);
+        const char *why = cli_text(guest, "missing");
+        fprintf(stderr, "violin: %s hasn't started on %s yet%s%s\n", cli_text(guest, "name"),
+                cli_text(guest, "host"), why[0] ? ": " : "", why);
     }
 }
 
 static bool has_host(const msgpack_object *hosts, const char *name)
 {
-    char text[NAME];
     for (const msgpack_object *host = NULL; cli_each(hosts, &host);)
-        if (!strcmp(name, cli_format_value(host, CLI_TEXT, text, sizeof text)))
+        if (!strcmp(name, cli_text_of(host)))
             return true;
     return false;
 }

@@ -16,18 +16,18 @@ static void print_change(const char *guest, const msgpack_object *change)
 {
     bool memory = cli_text_is(change, "setting", "memory_mib");
     bool maximum = cli_text_is(change, "setting", "max_mib");
-    char value[48], why[256] = "";
+    char value[48];
 
     cli_format_value(cli_get(change, "value"), memory || maximum ? CLI_MIB : CLI_TEXT, value,
                      sizeof value);
-    (void)cli_get_text(change, "why", why, sizeof why);
     printf("%s: %s %s, %s%s%s\n", guest,
            memory                                    ? "memory"
            : maximum                                 ? "maximum memory"
            : cli_text_is(change, "setting", "vcpus") ? "CPUs"
                                                      : "after a crash",
            value, cli_is_true(change, "at_once") ? "at once" : "from its next start",
-           cli_get(change, "why") ? ": " : "", cli_get(change, "why") ? why : "");
+           cli_get(change, "why") ? ": " : "",
+           cli_get(change, "why") ? cli_text(change, "why") : "");
 }
 
 static void print_changes(const char *guest, const msgpack_object *r)
@@ -110,9 +110,8 @@ static void read_removal(const struct args *a, const msgpack_object *r, struct r
     for (const msgpack_object *k = NULL;
          cli_each(cli_get(r, "disks"), &k) && out->n < HV_MOVABLE_MAX;) {
         bool made = cli_is_true(k, "made_with");
-        char name[80] = "";
-        (void)cli_get_text(k, "name", name, sizeof name);
-        vi_text_item(made || a->disks ? out->gone : out->left, sizeof out->gone, ", ", "%s", name);
+        vi_text_item(made || a->disks ? out->gone : out->left, sizeof out->gone, ", ", "%s",
+                     cli_text(k, "name"));
         if (!made && a->disks && cli_get_text(k, "id", out->others[out->n], VI_ID_TEXT))
             out->n++;
     }

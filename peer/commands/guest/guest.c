@@ -73,19 +73,16 @@ int cli_order_guest(struct cli_client *c, const char *method, const struct cli_p
 static int follow_to_host(struct cli_client *c, const struct args *a, msgpack_object *r)
 {
     struct cli_params p;
-    char id[64], uuid[48] = "";
     int err;
 
-    cli_get_text(r, "handover", id, sizeof id);
     if (!a->json)
         fprintf(stderr, "%s can't run on its host, so it migrates first\n", a->arg[0]);
-    if ((err = cli_follow_handover(c, a, id, r)))
+    if ((err = cli_follow_handover(c, a, cli_text(r, "handover"), r)))
         return err;
 
-    cli_get_text(r, "uuid", uuid, sizeof uuid);
     cli_get_text(r, "to", c->other, sizeof c->other);
     c->uses_other = false;
-    cli_one_param(&p, "guest", uuid);
+    cli_one_param(&p, "guest", cli_text(r, "uuid"));
     return cli_call(c, "guest.show", &p, r);
 }
 
@@ -102,7 +99,6 @@ static void say_what_it_waits_for(const msgpack_object *guest, const char *name,
 
 static int do_start(struct cli_client *c, struct args *a)
 {
-    char name[80], state[32], why[256];
     struct cli_params p;
     msgpack_object r;
     char said[WHY_MAX] = "";
@@ -126,8 +122,8 @@ static int do_start(struct cli_client *c, struct args *a)
     if (err)
         return err;
 
-    cli_format_value(cli_get(&r, "name"), CLI_TEXT, name, sizeof name);
-    cli_format_value(cli_get(&r, "state"), CLI_TEXT, state, sizeof state);
+    const char *name = cli_text(&r, "name");
+    const char *state = cli_text(&r, "state");
     if (a->json)
         cli_json(&r, true);
     else if (!strcmp(state, "running"))
@@ -135,11 +131,10 @@ static int do_start(struct cli_client *c, struct args *a)
     if (!strcmp(state, "running"))
         return CLI_OK;
 
-    fprintf(
-        stderr, "violin: %s is %s%s%s\n", name,
-        cli_is_true(&r, "starting") ? "still starting" : state, cli_get(&r, "why_off") ? ": " : "",
-        cli_get(&r, "why_off") ? cli_format_value(cli_get(&r, "why_off"), CLI_TEXT, why, sizeof why)
-                               : "");
+    fprintf(stderr, "violin: %s is %s%s%s\n", name,
+            cli_is_true(&r, "starting") ? "still starting" : state,
+            cli_get(&r, "why_off") ? ": " : "",
+            cli_get(&r, "why_off") ? cli_text(&r, "why_off") : "");
     return CLI_FAILED;
 }
 
@@ -154,16 +149,15 @@ static bool has_left(struct cli_client *c, const char *name, const char *uuid)
 {
     struct cli_params p;
     msgpack_object r;
-    char host[80];
 
     cli_one_param(&p, "guest", uuid);
     if (cli_call_quietly(c, "locate", &p, &r))
         return false;
 
     for (const msgpack_object *g = NULL; cli_each(cli_get(&r, "found"), &g);) {
-        if ((is_there(g) || cli_text_is(g, "state", "arriving")) &&
-            cli_get_text(g, "host", host, sizeof host)) {
-            fprintf(stderr, "violin: %s has migrated to %s meanwhile: stop it again\n", name, host);
+        if ((is_there(g) || cli_text_is(g, "state", "arriving")) && cli_get(g, "host")) {
+            fprintf(stderr, "violin: %s has migrated to %s meanwhile: stop it again\n", name,
+                    cli_text(g, "host"));
             return true;
         }
     }

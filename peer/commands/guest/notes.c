@@ -17,29 +17,21 @@ static const struct note {
              {"why_no_growth", "Can't grow"},
              {"why_off", "Not started"}};
 
-/* "": it has none. */
-static const char *text_of(const msgpack_object *guests, uint32_t i, const char *key,
-                           char out[WHY_SIZE])
-{
-    const msgpack_object *v = cli_get(&guests->via.array.ptr[i], key);
-    return v ? cli_format_value(v, CLI_TEXT, out, WHY_SIZE) : "";
-}
-
 /* The reason of the guest `first`, unless an earlier one has it, too. */
-static void print_once(const msgpack_object *guests, uint32_t first, const struct note *note,
-                       bool *any)
+static void print_once(const msgpack_object *guests, const msgpack_object *first,
+                       const struct note *note, bool *any)
 {
-    char own[WHY_SIZE], other[WHY_SIZE], names[NAMES_SIZE] = "", line[NAMES_SIZE + 2 * WHY_SIZE];
-    const char *why = text_of(guests, first, note->key, own);
-    if (!why[0])
+    char names[NAMES_SIZE] = "", line[NAMES_SIZE + 2 * WHY_SIZE];
+    const char *why = cli_text(first, note->key);
+    if (!cli_get(first, note->key) || !why[0])
         return;
 
-    for (uint32_t i = 0; i < cli_length(guests); i++) {
-        if (strcmp(why, text_of(guests, i, note->key, other)) != 0)
+    for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
+        if (!cli_text_is(guest, note->key, why))
             continue;
-        if (i < first)
+        if (guest < first)
             return;
-        vi_text_item(names, sizeof names, ", ", "%s", text_of(guests, i, "name", other));
+        vi_text_item(names, sizeof names, ", ", "%s", cli_text(guest, "name"));
     }
 
     if (!*any)
@@ -53,6 +45,6 @@ void cli_print_guest_notes(const msgpack_object *guests)
 {
     bool any = false;
     for (size_t k = 0; k < ARRAY_SIZE(notes); k++)
-        for (uint32_t i = 0; i < cli_length(guests); i++)
-            print_once(guests, i, &notes[k], &any);
+        for (const msgpack_object *guest = NULL; cli_each(guests, &guest);)
+            print_once(guests, guest, &notes[k], &any);
 }
