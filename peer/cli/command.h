@@ -145,9 +145,10 @@ void cli_put_number(struct cli_params *p, const char *key, uint64_t value);
  * table. */
 int cli_ask(struct cli_client *c, const struct args *a, const char *method,
             const struct cli_params *p, const struct cli_field *fields, const char *none);
-/* Calls a method whose answer only --json shows. */
+/* As cli_call(), and with --json it prints the answer. Without, the caller says it in words. result
+ * may be NULL. */
 int cli_order(struct cli_client *c, const struct args *a, const char *method,
-              const struct cli_params *p);
+              const struct cli_params *p, msgpack_object *result);
 
 bool cli_is_true(const msgpack_object *map, const char *key);
 bool cli_text_is(const msgpack_object *map, const char *key, const char *text);

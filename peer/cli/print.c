@@ -371,6 +371,16 @@ void cli_table(const msgpack_object *rows, const struct cli_field *fields, const
         print_row(&t, &rows->via.array.ptr[i]);
 }
 
+void cli_table_below(const msgpack_object *map, const char *key, const struct cli_field *fields)
+{
+    const msgpack_object *rows = cli_get(map, key);
+    if (!rows || rows->type != MSGPACK_OBJECT_ARRAY || rows->via.array.size == 0)
+        return;
+
+    printf("\n");
+    cli_table(rows, fields, "");
+}
+
 static void print_coloured(const char *s, enum cli_colour colour)
 {
     if (colour == CLI_PLAIN)

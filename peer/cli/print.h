@@ -54,6 +54,8 @@ void cli_line(const char *s, int indent);
  * value and spare ones are left out, the last text goes on in further lines, and then the longest
  * texts are cut. */
 void cli_table(const msgpack_object *rows, const struct cli_field *fields, const char *none);
+/* The same for the list in a map, after an empty line; nothing if it has no rows. */
+void cli_table_below(const msgpack_object *map, const char *key, const struct cli_field *fields);
 /* Prints a map as lines "heading: value", without the fields that it doesn't have. A heading that
  * begins with blanks belongs to the last one without, which is then printed even if it has no
  * value. */

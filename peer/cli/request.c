@@ -110,30 +110,30 @@ void cli_one_param(struct cli_params *p, const char *key, const char *value)
 
 /* ---- answers ---- */
 
-int cli_ask(struct cli_client *c, const struct args *a, const char *method,
-            const struct cli_params *p, const struct cli_field *fields, const char *none)
-{
-    msgpack_object r;
-    int err = cli_call(c, method, p, &r);
-    if (err)
-        return err;
-    if (a->json)
-        cli_json(&r, true);
-    else if (r.type == MSGPACK_OBJECT_ARRAY)
-        cli_table(&r, fields, none);
-    else
-        cli_list(&r, fields);
-    return CLI_OK;
-}
-
 int cli_order(struct cli_client *c, const struct args *a, const char *method,
-              const struct cli_params *p)
+              const struct cli_params *p, msgpack_object *result)
 {
     msgpack_object r;
     int err = cli_call(c, method, p, &r);
     if (!err && a->json)
         cli_json(&r, true);
+    if (!err && result)
+        *result = r;
     return err;
+}
+
+int cli_ask(struct cli_client *c, const struct args *a, const char *method,
+            const struct cli_params *p, const struct cli_field *fields, const char *none)
+{
+    msgpack_object r;
+    int err = cli_order(c, a, method, p, &r);
+    if (err || a->json)
+        return err;
+    if (r.type == MSGPACK_OBJECT_ARRAY)
+        cli_table(&r, fields, none);
+    else
+        cli_list(&r, fields);
+    return CLI_OK;
 }
 
 bool cli_is_true(const msgpack_object *map, const char *key)

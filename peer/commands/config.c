@@ -39,13 +39,9 @@ static void print_names(const msgpack_object *answer, const char *key, const cha
 static int do_reload(struct cli_client *c, struct args *a)
 {
     msgpack_object answer;
-    int err = cli_call(c, "config.reload", NULL, &answer);
-    if (err)
+    int err = cli_order(c, a, "config.reload", NULL, &answer);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&answer, true);
-        return CLI_OK;
-    }
     print_names(&answer, "applied", "in force now: ");
     print_names(&answer, "needs_restart", "after `systemctl restart violin`: ");
     print_names(&answer, "needs_web_restart", "after `systemctl restart violin-web`: ");

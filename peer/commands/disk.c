@@ -213,10 +213,8 @@ static int do_grow(struct cli_client *c, struct args *a)
     cli_params_init(&p);
     cli_put(&p, "disk", a->arg[0]);
     cli_put_number(&p, "size", mib << 20);
-    int err = cli_call(c, "disk.grow", &p, &r);
-    if (!err && a->json)
-        cli_json(&r, true);
-    else if (!err)
+    int err = cli_order(c, a, "disk.grow", &p, &r);
+    if (!err && !a->json)
         say_grown(&r);
     return err;
 }
@@ -227,13 +225,9 @@ static int do_list(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     const msgpack_object *disks;
-    int err = cli_call(c, "disk.list", NULL, &r);
-    if (err)
+    int err = cli_order(c, a, "disk.list", NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     disks = cli_get(&r, "disks");
     if (disks)
         cli_table(disks, list_fields,
@@ -258,13 +252,9 @@ static int do_show(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
     cli_one_param(&p, "disk", a->arg[0]);
-    err = cli_call(c, "disk.show", &p, &r);
-    if (err)
+    err = cli_order(c, a, "disk.show", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     cli_list(&r, show_fields);
     if (cli_get(&r, "copies"))
         cli_table(cli_get(&r, "copies"), copy_fields, no_copies(&r));
@@ -296,13 +286,9 @@ static int do_attach(struct cli_client *c, struct args *a)
     c->finds = "guest";
     c->name = a->arg[1];
     c->disk = a->arg[0];
-    err = cli_call(c, "disk.attach", &p, &r);
-    if (err)
+    err = cli_order(c, a, "disk.attach", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     printf("%s has %s as %s\n", cli_text(&r, "guest"), cli_text(&r, "disk"), cli_text(&r, "vdev"));
     say_but(&r);
     return CLI_OK;
@@ -315,7 +301,7 @@ static int remove_it(struct cli_client *c, const struct args *a)
     cli_put(&p, "disk", a->arg[0]);
     if (a->force)
         cli_put_number(&p, "force", 1);
-    return cli_order(c, a, "disk.remove", &p);
+    return cli_order(c, a, "disk.remove", &p, NULL);
 }
 
 static int do_detach(struct cli_client *c, struct args *a)
@@ -324,13 +310,9 @@ static int do_detach(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
     cli_one_param(&p, "disk", a->arg[0]);
-    err = cli_call(c, "disk.detach", &p, &r);
-    if (err)
+    err = cli_order(c, a, "disk.detach", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     printf("%s is taken from %s; it stays here, even if the guest is removed (violin disk remove "
            "%s)\n",
            cli_text(&r, "disk"), cli_text(&r, "guest"), cli_text(&r, "disk"));

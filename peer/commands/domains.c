@@ -17,13 +17,9 @@ static int do_domains(struct cli_client *c, struct args *a)
 {
     const msgpack_object *list;
     msgpack_object r;
-    int err = cli_call(c, "domains", NULL, &r);
-    if (err)
+    int err = cli_order(c, a, "domains", NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     if (cli_get(&r, "representative"))
         printf("%s is represented by %s\n", cli_text(&r, "domain"), cli_text(&r, "representative"));
     list = cli_get(&r, "domains");
@@ -40,12 +36,10 @@ static int print_card(struct cli_client *c, const struct args *a)
     cli_params_init(&p);
     if (a->by_name)
         cli_put_number(&p, "by_name", 1);
-    err = cli_call(c, "federation.card", &p, &r);
-    if (err)
+    err = cli_order(c, a, "federation.card", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json)
-        cli_json(&r, true);
-    else if (cli_get(&r, "card") && cli_get(&r, "authority")) {
+    if (cli_get(&r, "card") && cli_get(&r, "authority")) {
         printf("%s\n", cli_text(&r, "card"));
         fprintf(
             stderr,
@@ -80,12 +74,10 @@ static int do_federate(struct cli_client *c, struct args *a)
     cli_put_number(&p, "guests", guests);
     cli_put_number(&p, "memory_mib", guests ? memory : 0);
     cli_put_number(&p, "cpu_pct", guests ? cpu : 0);
-    err = cli_call(c, "federate", &p, &r);
-    if (err)
+    err = cli_order(c, a, "federate", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json)
-        cli_json(&r, true);
-    else if (cli_get(&r, "domain") && cli_get(&r, "authority"))
+    if (cli_get(&r, "domain") && cli_get(&r, "authority"))
         printf(
             "This domain trusts %s (authority %s). Nothing crosses until %s trusts this one, too; "
             "`violin domains` shows it.\n",
@@ -96,20 +88,15 @@ static int do_federate(struct cli_client *c, struct args *a)
 static int do_unfederate(struct cli_client *c, struct args *a)
 {
     struct cli_params p;
-    msgpack_object r;
     int err;
     cli_one_param(&p, "domain", a->arg[0]);
-    err = cli_call(c, "unfederate", &p, &r);
-    if (err)
-        return err;
-    if (a->json)
-        cli_json(&r, true);
-    else
+    err = cli_order(c, a, "unfederate", &p, NULL);
+    if (!err && !a->json)
         printf(
             "%s is no longer trusted; its hosts lose their sessions with every member that hears "
             "of it\n",
             a->arg[0]);
-    return 0;
+    return err;
 }
 
 static const struct cli_option federate_options[] = {

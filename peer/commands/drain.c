@@ -231,13 +231,10 @@ static int do_undrain(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
     host_param(&p, a);
-    err = cli_call(c, "undrain", &p, &r);
-    if (err)
+    err = cli_order(c, a, "undrain", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json)
-        cli_json(&r, true);
-    else
-        show(&r);
+    show(&r);
     return 0;
 }
 

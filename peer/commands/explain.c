@@ -296,7 +296,7 @@ static void print_env(const msgpack_object *r)
                                               {"movable", "MOVABLE", CLI_YESNO},
                                               {"why_not", "WHY NOT", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
-    const msgpack_object *o = cli_get(r, "decisions"), *guests = cli_get(r, "guests");
+    const msgpack_object *o = cli_get(r, "decisions");
     printf("%s, at home in %s", cli_text(r, "environment"), cli_text(r, "home"));
     if (cli_length(cli_get(r, "allowed")))
         names(r, "allowed", ", may also be in ");
@@ -311,21 +311,14 @@ static void print_env(const msgpack_object *r)
         printf(", at most %.0f MiB a second", cli_get_number(r, "bandwidth_mib_s", 0));
     printf("\n");
     print_domains(r);
-    if (cli_length(guests)) {
-        printf("\n");
-        cli_table(guests, fields, "");
-    }
+    cli_table_below(r, "guests", fields);
     if (cli_length(cli_get(r, "silent")))
         names(r, "silent", "these hosts did not answer: ");
     printf("%s",
            cli_length(o) ? "\nLatest decisions here\n" : "\nNothing was decided about it here.\n");
     for (const msgpack_object *d = NULL; cli_each(o, &d);)
         printf("  %s  %s\n", cli_shown(d, "at", CLI_TIME), cli_text(d, "text"));
-    o = cli_get(r, "moves");
-    if (cli_length(o)) {
-        printf("\n");
-        cli_table(o, cli_move_fields, "");
-    }
+    cli_table_below(r, "moves", cli_move_fields);
 }
 
 /* ---- the commands ---- */
@@ -416,13 +409,9 @@ static int do_todo(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     const msgpack_object *list;
-    int err = cli_call(c, "todo", NULL, &r);
-    if (err)
+    int err = cli_order(c, a, "todo", NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     list = cli_get(&r, "suggestions");
     if (!cli_length(list)) {
         printf("%s\n", cli_guests_unknown(c) ? CLI_NO_HYPERVISOR

@@ -31,7 +31,7 @@ static int do_resolve(struct cli_client *c, struct args *a)
     cli_params_init(&p);
     cli_put(&p, "id", a->arg[0]);
     cli_put(&p, "action", a->arg[1]);
-    return cli_order(c, a, "handover.resolve", &p);
+    return cli_order(c, a, "handover.resolve", &p, NULL);
 }
 
 const struct cli_command cli_handover_commands[] = {

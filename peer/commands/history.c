@@ -136,13 +136,9 @@ static int do_history(struct cli_client *c, struct args *a)
         cli_put(&p, "subject", a->arg[0]);
     if (a->kind)
         cli_put(&p, "kind", a->kind);
-    err = cli_call(c, "history", &p, &r);
-    if (err)
+    err = cli_order(c, a, "history", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     list = cli_get(&r, "records");
     if (!cli_length(list))
         printf("this host's history has no such records\n");

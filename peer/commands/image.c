@@ -263,13 +263,9 @@ static int do_show(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
     cli_one_param(&p, "image", a->arg[0]);
-    err = cli_call(c, "image.show", &p, &r);
-    if (err)
+    err = cli_order(c, a, "image.show", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     cli_list(&r, show_fields);
     if (cli_get(&r, "sources"))
         cli_table(cli_get(&r, "sources"), source_fields, "");
@@ -280,7 +276,8 @@ static int order(struct cli_client *c, const struct args *a, const char *method)
 {
     struct cli_params p;
     cli_one_param(&p, "image", a->arg[0]);
-    return a->all ? cli_image_everywhere(c, a, method, &p, NULL) : cli_order(c, a, method, &p);
+    return a->all ? cli_image_everywhere(c, a, method, &p, NULL)
+                  : cli_order(c, a, method, &p, NULL);
 }
 
 static int do_cancel(struct cli_client *c, struct args *a)

@@ -64,8 +64,7 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
 bool cli_migration_differs(const msgpack_object *env, const struct envfile *f);
 /* Calls env.migration with those that it says. */
 int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r);
-/* env/rules.c: prints the field `rules` of an environment. */
-void cli_print_rules(const msgpack_object *env);
+extern const struct cli_field cli_rule_fields[]; /* env/rules.c */
 /* history.c: prints the latest migrations of a guest that this host remembers, with their reasons;
  * nothing if there are none. */
 void cli_print_moves(struct cli_client *c, const char *guest, const char *heading);

@@ -40,13 +40,9 @@ static int do_invite(struct cli_client *c, struct args *a)
     cli_put_number(&p, "ttl_s", ttl);
     if (a->operate)
         cli_put_number(&p, "operate", 1);
-    err = cli_call(c, "invite", &p, &r);
-    if (err)
+    err = cli_order(c, a, "invite", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     const char *when = cli_shown(&r, "expires_at", CLI_TIME);
     if (uses == 1)
         fprintf(stderr, "On one new host (`--uses N` allows more), until %s:\n\n", when);
@@ -62,13 +58,9 @@ static int do_cert(struct cli_client *c, struct args *a)
 {
     const msgpack_object *list;
     msgpack_object r;
-    int err = cli_call(c, "cert", NULL, &r);
-    if (err)
+    int err = cli_order(c, a, "cert", NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     cli_list(&r, cert_fields);
     list = cli_get(&r, "authorities");
     if (cli_length(list) > 1) {
@@ -81,13 +73,10 @@ static int do_cert(struct cli_client *c, struct args *a)
 static int do_renew(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err = cli_call(c, "cert.renew", NULL, &r);
-    if (err)
+    int err = cli_order(c, a, "cert.renew", NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json)
-        cli_json(&r, true);
-    else
-        printf("the certificate is renewed until %s\n", cli_shown(&r, "not_after", CLI_TIME));
+    printf("the certificate is renewed until %s\n", cli_shown(&r, "not_after", CLI_TIME));
     return CLI_OK;
 }
 
@@ -103,12 +92,10 @@ static int do_revoke(struct cli_client *c, struct args *a)
     cli_put(&p, "host", a->arg[0]);
     if (a->why)
         cli_put(&p, "why", a->why);
-    err = cli_call(c, "revoke", &p, &r);
-    if (err)
+    err = cli_order(c, a, "revoke", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json)
-        cli_json(&r, true);
-    else if (cli_get(&r, "peer"))
+    if (cli_get(&r, "peer"))
         printf("%s (%.8s) is revoked; every peer that hears of it ends its sessions with it\n",
                a->arg[0], cli_text(&r, "peer"));
     return CLI_OK;
@@ -133,7 +120,7 @@ static int do_delegate(struct cli_client *c, struct args *a)
     cli_put(&p, "host", a->arg[0]);
     cli_put(&p, "capabilities", a->arg[1]);
     cli_put_number(&p, "ttl_s", ttl);
-    err = cli_order(c, a, "delegate", &p);
+    err = cli_order(c, a, "delegate", &p, NULL);
     if (err || a->json)
         return err;
     if (strcmp(a->arg[1], "none"))
@@ -149,13 +136,9 @@ static int show_authorities(struct cli_client *c, const struct args *a, const ch
                             const struct cli_params *p, const char *done)
 {
     msgpack_object r;
-    int err = cli_call(c, method, p, &r);
-    if (err)
+    int err = cli_order(c, a, method, p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     printf("%s", done);
     if (cli_get(&r, "authorities"))
         cli_table(cli_get(&r, "authorities"), authority_fields, "");

@@ -113,13 +113,9 @@ static int do_why(struct cli_client *c, const struct args *a, const struct cli_p
 {
     const msgpack_object *list;
     msgpack_object r;
-    int err = cli_call(c, "members.why", p, &r);
-    if (err)
+    int err = cli_order(c, a, "members.why", p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     list = cli_get(&r, "members");
     if (!cli_length(list))
         printf("no host%s%s was suspected, dead or gone since this peer started\n",

@@ -126,13 +126,9 @@ static int do_plan(struct cli_client *c, struct args *a)
     for (unsigned i = 0; i < 6; i++)
         if (given[i].value)
             cli_put(&p, given[i].key, given[i].value);
-    err = cli_call(c, "plan", &p, &r);
-    if (err)
+    err = cli_order(c, a, "plan", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     print_moves(&r);
     print_elsewhere(&r);
     print_hosts(&r);

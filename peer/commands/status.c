@@ -70,13 +70,9 @@ static int do_status(struct cli_client *c, struct args *a)
     int err;
     if (a->check)
         return watch_check(c);
-    err = cli_call(c, "status", NULL, &r);
-    if (err)
+    err = cli_order(c, a, "status", NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     print_warnings(&r);
     if (cli_length(cli_get(&r, "warnings")))
         printf("`violin doctor` says what to do about them\n");
@@ -139,16 +135,6 @@ static void print_guests(const msgpack_object *guests)
     cli_print_obstacles(guests->via.array.ptr, cli_length(guests), "name");
 }
 
-/* Scripts get guests in no environment, and those that are off, only if they ask for them. */
-static int ask_all_guests(struct cli_client *c, const struct args *a, msgpack_object *result)
-{
-    struct cli_params p;
-    cli_params_init(&p);
-    cli_put_number(&p, "unmanaged", !a->json || a->unmanaged);
-    cli_put_number(&p, "off", !a->json || a->off);
-    return cli_call(c, "guests", a->json && !a->unmanaged && !a->off ? NULL : &p, result);
-}
-
 static int do_domain_guests(struct cli_client *c, const struct args *a)
 {
     static const struct cli_field fields[] = {{"name", "NAME", CLI_TEXT},
@@ -160,14 +146,9 @@ static int do_domain_guests(struct cli_client *c, const struct args *a)
                                               {"addresses", "ADDRESSES", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
     msgpack_object r;
-    int err = cli_call(c, "guests.all", NULL, &r);
-    if (err)
+    int err = cli_order(c, a, "guests.all", NULL, &r);
+    if (err || a->json)
         return err;
-
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
     cli_table(cli_get(&r, "guests"), fields, "no guests on the hosts that answer");
     cli_print_lacking(&r, "its guests aren't shown");
     return CLI_OK;
@@ -179,12 +160,15 @@ static int do_guests(struct cli_client *c, struct args *a)
     if (a->all)
         return do_domain_guests(c, a);
 
-    int err = ask_all_guests(c, a, &r);
-    if (err)
+    /* Scripts get guests in no environment, and those that are off, only if they ask for them. */
+    struct cli_params p;
+    cli_params_init(&p);
+    cli_put_number(&p, "unmanaged", !a->json || a->unmanaged);
+    cli_put_number(&p, "off", !a->json || a->off);
+    int err = cli_order(c, a, "guests", a->json && !a->unmanaged && !a->off ? NULL : &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json)
-        cli_json(&r, true);
-    else if (cli_length(&r))
+    if (cli_length(&r))
         print_guests(&r);
     else
         printf("%s\n", cli_guests_unknown(c) ? CLI_NO_HYPERVISOR : "no guests on this host");

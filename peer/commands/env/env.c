@@ -72,15 +72,6 @@ static const struct cli_field path_fields[] = {{"host", "PATH TO", CLI_TEXT},
                                                {"gso", "GSO", CLI_YESNO},
                                                {NULL, NULL, CLI_TEXT}};
 
-static void env_table(const msgpack_object *r, const char *name, const struct cli_field *fields)
-{
-    const msgpack_object *o = cli_get(r, name);
-    if (!cli_length(o))
-        return;
-    printf("\n");
-    cli_table(o, fields, "");
-}
-
 int cli_env_show(struct cli_client *c, const struct args *a, const char *method,
                  const struct cli_params *p)
 {
@@ -107,13 +98,13 @@ void cli_env_print(const struct args *a, const msgpack_object *env)
         printf("\n");
         cli_print_protection(cli_get(env, "protection"), CLI_PROTECTED_GUESTS);
     }
-    cli_print_rules(env);
-    env_table(env, "conflicts", conflict_fields);
-    env_table(env, "macs", mac_fields);
-    env_table(env, "kept", kept_fields);
-    env_table(env, "attached", attached_fields);
-    env_table(env, "traffic", traffic_fields);
-    env_table(env, "paths", path_fields);
+    cli_table_below(env, "rules", cli_rule_fields);
+    cli_table_below(env, "conflicts", conflict_fields);
+    cli_table_below(env, "macs", mac_fields);
+    cli_table_below(env, "kept", kept_fields);
+    cli_table_below(env, "attached", attached_fields);
+    cli_table_below(env, "traffic", traffic_fields);
+    cli_table_below(env, "paths", path_fields);
     cli_print_numbers(cli_get(env, "counters"), "\nframes here: ");
 }
 
@@ -142,7 +133,7 @@ static void show_guests_elsewhere(struct cli_client *c, const char *env)
     if (cli_call_quietly(c, "explain", &p, &r))
         return;
 
-    env_table(&r, "guests", fields);
+    cli_table_below(&r, "guests", fields);
     if (cli_length(cli_get(&r, "silent")))
         printf("these hosts did not answer: %s\n", cli_text(&r, "silent"));
 }
@@ -219,13 +210,11 @@ static int do_detach(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
     cli_one_param(&p, "name", a->arg[0]);
-    err = cli_call(c, "env.detach", &p, &r);
-    if (err)
+    err = cli_order(c, a, "env.detach", &p, &r);
+    if (err || a->json)
         return err;
     const char *iface = cli_text(&r, "interface");
-    if (a->json)
-        cli_json(&r, true);
-    else if (cli_is_true(&r, "declared"))
+    if (cli_is_true(&r, "declared"))
         printf("%s is no longer this host's bridge for %s\n", iface, a->arg[0]);
     else
         printf("%s is no longer in the bridge of %s\n", iface, a->arg[0]);

@@ -127,21 +127,12 @@ static int do_move(struct cli_client *c, struct args *a)
 static int do_moves(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err = cli_call(c, "env.moves", NULL, &r);
-    if (err)
+    int err = cli_order(c, a, "env.moves", NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     cli_table(&r, cli_move_fields, "this host takes part in no move of an environment");
-    for (const msgpack_object *item = NULL; cli_each(&r, &item);) {
-        const msgpack_object *guests = cli_get(item, "guests");
-        if (!cli_length(guests))
-            continue;
-        printf("\n");
-        cli_table(guests, guest_fields, "");
-    }
+    for (const msgpack_object *item = NULL; cli_each(&r, &item);)
+        cli_table_below(item, "guests", guest_fields);
     return 0;
 }
 
@@ -150,7 +141,7 @@ static int do_cancel(struct cli_client *c, struct args *a)
     struct cli_params p;
     int err;
     cli_one_param(&p, "id", a->arg[0]);
-    err = cli_order(c, a, "env.move.cancel", &p);
+    err = cli_order(c, a, "env.move.cancel", &p, NULL);
     if (!err && !a->json)
         printf("the move is cancelled, and the room that was reserved for it is free again\n");
     return err;
@@ -178,7 +169,7 @@ static int set_allowed(struct cli_client *c, const struct args *a, bool allow)
     cli_put(&p, "name", a->arg[0]);
     cli_put(&p, "domain", a->arg[1]);
     cli_put_number(&p, "allow", allow);
-    return cli_order(c, a, "env.allow", &p);
+    return cli_order(c, a, "env.allow", &p, NULL);
 }
 
 static int do_allow(struct cli_client *c, struct args *a)

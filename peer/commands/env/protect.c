@@ -138,9 +138,7 @@ static int do_unprotect(struct cli_client *c, struct args *a)
     cli_params_init(&p);
     cli_put(&p, "name", a->arg[0]);
     cli_put_number(&p, "force", a->force);
-    err = cli_call(c, "env.unprotect", &p, &r);
-    if (!err && a->json)
-        cli_json(&r, true);
+    err = cli_order(c, a, "env.unprotect", &p, &r);
     if (err || a->json)
         return err;
     if (cli_text_is(&r, "protect", "no"))

@@ -82,14 +82,10 @@ void cli_print_protection(const msgpack_object *r, unsigned parts)
     const msgpack_object *guests = cli_get(r, "guests");
     for (const msgpack_object *env = NULL; cli_each(cli_get(r, "environments"), &env);)
         print_env(env, guests, parts & CLI_PROTECTED_GUESTS ? UINT32_MAX : 3);
-    if ((parts & CLI_PROTECTED_GUESTS) && cli_length(guests)) {
-        printf("\n");
-        cli_table(guests, guest_columns, "");
-    }
-    if ((parts & CLI_PROTECTED_HOSTS) && cli_length(cli_get(r, "hosts"))) {
-        printf("\n");
-        cli_table(cli_get(r, "hosts"), host_columns, "");
-    }
+    if (parts & CLI_PROTECTED_GUESTS)
+        cli_table_below(r, "guests", guest_columns);
+    if (parts & CLI_PROTECTED_HOSTS)
+        cli_table_below(r, "hosts", host_columns);
 }
 
 /* A peer of the previous release doesn't have the method. */
@@ -154,12 +150,10 @@ static int do_protection(struct cli_client *c, struct args *a)
     int err;
     if (a->n)
         cli_one_param(&p, "name", a->arg[0]);
-    err = cli_call(c, "protection", a->n ? &p : NULL, &r);
-    if (err)
+    err = cli_order(c, a, "protection", a->n ? &p : NULL, &r);
+    if (err || a->json)
         return err;
-    if (a->json)
-        cli_json(&r, true);
-    else if (cli_length(cli_get(&r, "environments")))
+    if (cli_length(cli_get(&r, "environments")))
         cli_print_protection(&r, CLI_PROTECTED_GUESTS | CLI_PROTECTED_HOSTS);
     else
         printf("no environment is protected: `violin env protect NAME` protects one\n");

@@ -4,38 +4,25 @@
 
 #include "peer/commands/internal.h"
 
-static const struct cli_field rule_fields[] = {{"number", "RULE", CLI_COUNT},
-                                               {"kind", "KIND", CLI_TEXT},
-                                               {"guests", "GUESTS", CLI_TEXT},
-                                               {"host", "HOST", CLI_TEXT},
-                                               {"broken_here", "BROKEN HERE", CLI_YESNO},
-                                               {NULL, NULL, CLI_TEXT}};
-
-void cli_print_rules(const msgpack_object *env)
-{
-    const msgpack_object *o = cli_get(env, "rules");
-    if (!cli_length(o))
-        return;
-    printf("\n");
-    cli_table(o, rule_fields, "");
-}
+const struct cli_field cli_rule_fields[] = {{"number", "RULE", CLI_COUNT},
+                                            {"kind", "KIND", CLI_TEXT},
+                                            {"guests", "GUESTS", CLI_TEXT},
+                                            {"host", "HOST", CLI_TEXT},
+                                            {"broken_here", "BROKEN HERE", CLI_YESNO},
+                                            {NULL, NULL, CLI_TEXT}};
 
 static int show(struct cli_client *c, const struct args *a, const char *method,
                 const struct cli_params *p)
 {
     msgpack_object r;
     const msgpack_object *rules;
-    int err = cli_call(c, method, p, &r);
-    if (err)
+    int err = cli_order(c, a, method, p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return 0;
-    }
     rules = cli_get(&r, "rules");
     printf("%s has priority %.0f\n", a->arg[0], cli_get_number(&r, "priority", 50));
     if (rules && rules->type == MSGPACK_OBJECT_ARRAY)
-        cli_table(rules, rule_fields, "no rules: its guests may run anywhere");
+        cli_table(rules, cli_rule_fields, "no rules: its guests may run anywhere");
     return 0;
 }
 

@@ -176,10 +176,8 @@ int cli_guest_remove(struct cli_client *c, struct args *a)
     }
 
     cli_one_param(&p, "guest", what.uuid);
-    if ((err = cli_call(c, "guest.remove", &p, &r)))
+    if ((err = cli_order(c, a, "guest.remove", &p, NULL)))
         return err;
-    if (a->json)
-        cli_json(&r, true);
     err = wait_until_gone(c, a, what.uuid);
     for (unsigned i = 0; !err && i < what.n; i++)
         err = remove_disk(c, what.others[i]);

@@ -31,12 +31,9 @@ static int do_file(struct cli_client *c, struct args *a)
 
     cli_one_param(&p, "guest", a->arg[0]);
     cli_put_number(&p, "here", a->here);
-    if ((err = cli_call(c, "guest.file", &p, &r)))
+    err = cli_order(c, a, "guest.file", &p, &r);
+    if (err || a->json)
         return err;
-    if (a->json) {
-        cli_json(&r, true);
-        return CLI_OK;
-    }
 
     if ((text = cli_get(&r, "text")) && text->type == MSGPACK_OBJECT_STR)
         fwrite(text->via.str.ptr, 1, text->via.str.size, stdout);
@@ -253,12 +250,10 @@ static int do_show(struct cli_client *c, struct args *a)
     int err;
 
     cli_one_param(&p, "guest", a->arg[0]);
-    if ((err = cli_call(c, "locate", &p, &r)))
+    if ((err = cli_order(c, a, "locate", &p, &r)))
         return err;
 
     const msgpack_object *found = cli_get(&r, "found");
-    if (a->json)
-        cli_json(&r, true);
     for (uint32_t i = 0; !a->json && i < cli_length(found); i++) {
         printf("%s", i ? "\n" : "");
         cli_list(&found->via.array.ptr[i], show_fields);
