@@ -18,7 +18,8 @@
 #include "peer/setup/setup.h"
 
 #define WAIT_EVERY_MS 100
-#define WAIT_MOST_MS  10000 /* for a peer that is starting */
+#define WAIT_MOST_MS  10000      /* for a peer that is starting */
+#define PARAMS_MAX    (56 << 10) /* bytes; a cloud image's keys and user data are the most */
 
 void cli_client_init(struct cli_client *c, const char *path)
 {
@@ -110,12 +111,6 @@ void cli_disconnect(struct cli_client *c)
     c->fd = -1;
 }
 
-void cli_params_init(struct cli_params *p)
-{
-    vi_writer_init(&p->w, p->bytes, sizeof p->bytes);
-    vi_open_map(&p->w);
-}
-
 static int lost(const struct cli_client *c, const char *what)
 {
     if (!c->silent)
@@ -197,27 +192,36 @@ static int keep_error(struct cli_client *c, const msgpack_object *e)
     return c->quiet || c->silent ? CLI_FAILED : cli_print_error(c);
 }
 
-/* A copy is closed, so that the caller can send the same parameters again. */
-static void close_params(struct cli_params *closed, const struct cli_params *open)
+static void write_params(struct vi_writer *w, const struct cli_param *p)
 {
-    if (open) {
-        *closed = *open;
-        closed->w.data = closed->bytes;
-    } else {
-        cli_params_init(closed);
+    vi_open_map(w);
+    for (; p && p->key; p++) {
+        if (!p->given || (p->type == PARAM_TEXT && !p->text))
+            continue;
+
+        vi_write_str(w, p->key);
+        if (p->type == PARAM_TEXT) {
+            vi_write_str(w, p->text);
+        } else if (p->type == PARAM_NUMBER) {
+            vi_write_uint(w, p->number);
+        } else {
+            vi_write_array(w, (uint32_t)p->number);
+            for (uint64_t i = 0; i < p->number; i++)
+                vi_write_str(w, p->texts[i]);
+        }
     }
-    vi_close(&closed->w);
+    vi_close(w);
 }
 
-int cli_call_plain(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call_plain(struct cli_client *c, const char *method, const struct cli_param *params,
                    msgpack_object *result)
 {
-    struct cli_params closed;
-    uint8_t head[128];
-    struct vi_writer w;
+    uint8_t head[128], bytes[PARAMS_MAX];
+    struct vi_writer w, body;
     uint32_t id = ++c->next_id;
-    close_params(&closed, params);
-    if (closed.w.err) {
+    vi_writer_init(&body, bytes, sizeof bytes);
+    write_params(&body, params);
+    if (body.err) {
         fprintf(stderr, "violin: the arguments are too long\n");
         return CLI_USAGE;
     }
@@ -231,7 +235,7 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
     vi_write_uint(&w, 0);
     vi_write_uint(&w, id);
     vi_write_str(&w, method);
-    if (!file_send_all(c->fd, head, w.len) || !file_send_all(c->fd, closed.bytes, closed.w.len)) {
+    if (!file_send_all(c->fd, head, w.len) || !file_send_all(c->fd, bytes, body.len)) {
         /* The peer may have sent a reason before it closed the connection. */
         if (next_message(c))
             return CLI_NO_PEER;
@@ -261,7 +265,7 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
     }
 }
 
-int cli_call_make(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call_make(struct cli_client *c, const char *method, const struct cli_param *params,
                   msgpack_object *result)
 {
     int err;
@@ -274,7 +278,7 @@ int cli_call_make(struct cli_client *c, const char *method, const struct cli_par
     return c->code == VI_EEXIST ? CLI_EXISTS : cli_print_error(c);
 }
 
-int cli_call_quietly(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call_quietly(struct cli_client *c, const char *method, const struct cli_param *params,
                      msgpack_object *result)
 {
     char error[sizeof c->error];

@@ -48,20 +48,35 @@ struct cli_client {
 void cli_client_init(struct cli_client *c, const char *path);
 void cli_disconnect(struct cli_client *c);
 
-/* The parameters of a call. After cli_params_init() the caller writes keys and values into w. */
-struct cli_params {
-    uint8_t bytes[56 << 10]; /* a cloud image's keys and user data are the most */
-    struct vi_writer w;
+/* A parameter of a call. They come as a list that CLI_PARAMS() makes; NULL is an empty one. The
+ * list lasts until the end of its block, and points to its texts. */
+struct cli_param {
+    const char *key; /* NULL ends the list */
+    bool given;      /* false: it is left out */
+    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_NUMBER } type;
+    const char *text;
+    const char *const *texts; /* `number` of them */
+    uint64_t number;
 };
-void cli_params_init(struct cli_params *p);
+
+/* clang-format off */
+#define CLI_PARAMS(...)            ((const struct cli_param[]){__VA_ARGS__, {.key = NULL}})
+#define CLI_PARAM(key, text)       CLI_PARAMS(P_TEXT(key, text))
+#define P_TEXT(key, s)             P_TEXT_IF(true, key, s) /* left out if s is NULL */
+#define P_TEXT_IF(given, key, s)   {key, given, PARAM_TEXT, .text = (s)}
+#define P_TEXTS(key, s, n)         {key, (n) > 0, PARAM_TEXTS, .texts = (s), .number = (n)}
+#define P_NUMBER(key, n)           P_NUMBER_IF(true, key, n)
+#define P_NUMBER_IF(given, key, n) {key, given, PARAM_NUMBER, .number = (n)}
+#define P_FLAG(key, on)            P_NUMBER_IF(on, key, 1)
+/* clang-format on */
 
 /* Calls a method and waits for its answer. *result is valid until the next call. Returns 0, or an
  * exit status with the error printed (unless `quiet`). Notifications that come meanwhile are
  * dropped. */
-int cli_call(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result);
 /* The same, but at this connection's host in any case. */
-int cli_call_plain(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call_plain(struct cli_client *c, const char *method, const struct cli_param *params,
                    msgpack_object *result);
 /* Says on standard error which hosts lack in an answer of `guests.all` or `locate`. */
 void cli_print_lacking(const msgpack_object *roster, const char *consequence);
@@ -69,11 +84,11 @@ void cli_print_lacking(const msgpack_object *roster, const char *consequence);
 int cli_print_error(const struct cli_client *c);
 /* The same call, for something that may exist already: that error is not printed, and returned as
  * CLI_EXISTS. */
-int cli_call_make(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call_make(struct cli_client *c, const char *method, const struct cli_param *params,
                   msgpack_object *result);
 /* The same call, for something that the command does without if need be: an error in the answer is
  * not printed, and the latest error before it stays. */
-int cli_call_quietly(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call_quietly(struct cli_client *c, const char *method, const struct cli_param *params,
                      msgpack_object *result);
 /* Waits for the next notification of this method. 0, an exit status, or CLI_STOPPED. */
 int cli_notification(struct cli_client *c, const char *method, msgpack_object *params);

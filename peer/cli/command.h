@@ -137,18 +137,14 @@ bool cli_until(const char *what, const char *text, unsigned days, uint64_t *seco
 #define CLI_CODE_MAX 8192
 const char *cli_code(const char *what, const char *arg, char room[CLI_CODE_MAX]);
 
-/* Parameters of a call: one text, or the next entry of a map that was begun. */
-void cli_one_param(struct cli_params *p, const char *key, const char *value);
-void cli_put(struct cli_params *p, const char *key, const char *value);
-void cli_put_number(struct cli_params *p, const char *key, uint64_t value);
 /* Calls a method and shows its answer as JSON, a table or a list; `none` stands for an empty
  * table. */
 int cli_ask(struct cli_client *c, const struct args *a, const char *method,
-            const struct cli_params *p, const struct cli_field *fields, const char *none);
+            const struct cli_param *p, const struct cli_field *fields, const char *none);
 /* As cli_call(), and with --json it prints the answer. Without, the caller says it in words. result
  * may be NULL. */
 int cli_order(struct cli_client *c, const struct args *a, const char *method,
-              const struct cli_params *p, msgpack_object *result);
+              const struct cli_param *p, msgpack_object *result);
 
 bool cli_is_true(const msgpack_object *map, const char *key);
 bool cli_text_is(const msgpack_object *map, const char *key, const char *text);

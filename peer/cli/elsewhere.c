@@ -10,14 +10,12 @@
 
 static int use_other(struct cli_client *c)
 {
-    struct cli_params p;
     msgpack_object r;
     int err;
     if (!c->other[0] || c->uses_other)
         return 0;
 
-    cli_one_param(&p, "host", c->other);
-    err = cli_call_plain(c, "host.use", &p, &r);
+    err = cli_call_plain(c, "host.use", CLI_PARAM("host", c->other), &r);
     c->uses_other = !err;
     return err;
 }
@@ -101,14 +99,12 @@ static bool own_copy(struct cli_client *c, char *id, size_t cap)
 /* Another host's disk of the name may be another disk, so a copy here leads only to its own. */
 static bool locate(struct cli_client *c, const char *kind, msgpack_object *roster)
 {
-    struct cli_params p;
     char id[80];
     bool has_copy = own_copy(c, id, sizeof id);
     if (has_copy && strcmp(kind, "disk") != 0)
         return false;
 
-    cli_one_param(&p, kind, has_copy ? id : c->name);
-    if (cli_call_quietly(c, "locate", &p, roster))
+    if (cli_call_quietly(c, "locate", CLI_PARAM(kind, has_copy ? id : c->name), roster))
         return false;
 
     const msgpack_object *found = cli_get(roster, "found");
@@ -137,7 +133,7 @@ static bool go_where_it_is(struct cli_client *c, const char *kind)
     return true;
 }
 
-int cli_call(struct cli_client *c, const char *method, const struct cli_params *params,
+int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result)
 {
     const char *finds = c->other[0] ? NULL : c->finds;

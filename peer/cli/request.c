@@ -88,30 +88,10 @@ bool cli_number(const char *what, const char *text, uint64_t least, uint64_t mos
     return cli_amount(what, text, "", least, most, out);
 }
 
-/* ---- parameters ---- */
-
-void cli_put(struct cli_params *p, const char *key, const char *value)
-{
-    vi_write_str(&p->w, key);
-    vi_write_str(&p->w, value);
-}
-
-void cli_put_number(struct cli_params *p, const char *key, uint64_t value)
-{
-    vi_write_str(&p->w, key);
-    vi_write_uint(&p->w, value);
-}
-
-void cli_one_param(struct cli_params *p, const char *key, const char *value)
-{
-    cli_params_init(p);
-    cli_put(p, key, value);
-}
-
 /* ---- answers ---- */
 
 int cli_order(struct cli_client *c, const struct args *a, const char *method,
-              const struct cli_params *p, msgpack_object *result)
+              const struct cli_param *p, msgpack_object *result)
 {
     msgpack_object r;
     int err = cli_call(c, method, p, &r);
@@ -123,7 +103,7 @@ int cli_order(struct cli_client *c, const struct args *a, const char *method,
 }
 
 int cli_ask(struct cli_client *c, const struct args *a, const char *method,
-            const struct cli_params *p, const struct cli_field *fields, const char *none)
+            const struct cli_param *p, const struct cli_field *fields, const char *none)
 {
     msgpack_object r;
     int err = cli_order(c, a, method, p, &r);

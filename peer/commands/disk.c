@@ -40,12 +40,10 @@ static void say_how(const char *name, const char *device)
  * any size. from: the path of an adopted one, or NULL. */
 static int exists(struct cli_client *c, const struct args *a, uint64_t mib, const char *from)
 {
-    struct cli_params p;
     msgpack_object r;
     bool same;
-    cli_one_param(&p, "disk", a->arg[0]);
-    same = !cli_call_quietly(c, "disk.show", &p, &r) && cli_text_is(&r, "name", a->arg[0]) &&
-           cli_text_is(&r, "kind", "true");
+    same = !cli_call_quietly(c, "disk.show", CLI_PARAM("disk", a->arg[0]), &r) &&
+           cli_text_is(&r, "name", a->arg[0]) && cli_text_is(&r, "kind", "true");
     if (same && from)
         same = cli_text_is(&r, "adopted", from);
     else if (same)
@@ -85,12 +83,9 @@ static int made(const struct args *a, const msgpack_object *r, const char *name)
 static int follow(struct cli_client *c, const struct args *a, const char *id, const char *name)
 {
     struct cli_bar b = cli_bar_new(a, "copying");
-    struct cli_params p;
     msgpack_object r;
     for (;;) {
-        int err;
-        cli_one_param(&p, "id", id);
-        err = cli_call(c, "disk.making", &p, &r);
+        int err = cli_call(c, "disk.making", CLI_PARAM("id", id), &r);
         if (err)
             return err;
         if (cli_get_number(&r, "of_bytes", 0) > 0)
@@ -108,7 +103,6 @@ static int do_create(struct cli_client *c, struct args *a)
 {
     const char *name = a->arg[0], *size = a->n == 2 ? a->arg[1] : NULL;
     struct envfile_disk d = {.kind = ENVFILE_EMPTY};
-    struct cli_params p;
     msgpack_object r;
     int err;
     if (a->n_disks > 1 || (a->n_disks == 1) == (size != NULL))
@@ -122,13 +116,10 @@ static int do_create(struct cli_client *c, struct args *a)
         return cli_usage("`%s` is not an image to copy: use an image, or an image and a size like "
                          "root.img:4G",
                          a->disk[0].text);
-    cli_params_init(&p);
-    cli_put(&p, "name", name);
-    if (d.mib)
-        cli_put_number(&p, "size", d.mib << 20);
-    if (!size)
-        cli_put(&p, "image", d.image);
-    err = cli_call_make(c, "disk.create", &p, &r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("name", name), P_NUMBER_IF(d.mib, "size", d.mib << 20),
+                   P_TEXT_IF(!size, "image", d.image));
+    err = cli_call_make(c, "disk.create", p, &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, d.mib, NULL) : err;
     return follow(c, a, cli_text(&r, "id"), name);
@@ -154,15 +145,12 @@ static bool absolute_path(const char *path, char out[PATH_MAX])
 static int do_adopt(struct cli_client *c, struct args *a)
 {
     char path[PATH_MAX];
-    struct cli_params p;
     msgpack_object r;
     int err;
     if (!absolute_path(a->arg[1], path) || strlen(path) > 1000)
         return cli_usage("the path `%.60s...` is too long: use at most 1000 characters", a->arg[1]);
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put(&p, "path", path);
-    err = cli_call_make(c, "disk.adopt", &p, &r);
+    err = cli_call_make(c, "disk.adopt",
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("path", path)), &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, 0, path) : err;
     if (a->json) {
@@ -202,7 +190,6 @@ static void say_grown(const msgpack_object *r)
 
 static int do_grow(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     uint64_t mib;
 
@@ -210,10 +197,8 @@ static int do_grow(struct cli_client *c, struct args *a)
         return cli_usage("`%s` is not a disk's size: give the whole new size, like 512M or 10G, at "
                          "most 2T",
                          a->arg[1]);
-    cli_params_init(&p);
-    cli_put(&p, "disk", a->arg[0]);
-    cli_put_number(&p, "size", mib << 20);
-    int err = cli_order(c, a, "disk.grow", &p, &r);
+    int err = cli_order(c, a, "disk.grow",
+                        CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_NUMBER("size", mib << 20)), &r);
     if (!err && !a->json)
         say_grown(&r);
     return err;
@@ -248,11 +233,8 @@ static const char *no_copies(const msgpack_object *r)
 static int do_show(struct cli_client *c, struct args *a)
 {
     const msgpack_object *silent;
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "disk", a->arg[0]);
-    err = cli_order(c, a, "disk.show", &p, &r);
+    int err = cli_order(c, a, "disk.show", CLI_PARAM("disk", a->arg[0]), &r);
     if (err || a->json)
         return err;
     cli_list(&r, show_fields);
@@ -275,18 +257,14 @@ static void say_but(const msgpack_object *r)
 
 static int do_attach(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     int err;
-    cli_params_init(&p);
-    cli_put(&p, "disk", a->arg[0]);
-    cli_put(&p, "guest", a->arg[1]);
-    if (a->n == 3)
-        cli_put(&p, "vdev", a->arg[2]);
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_TEXT("guest", a->arg[1]),
+                                           P_TEXT("vdev", a->arg[2]));
     c->finds = "guest";
     c->name = a->arg[1];
     c->disk = a->arg[0];
-    err = cli_order(c, a, "disk.attach", &p, &r);
+    err = cli_order(c, a, "disk.attach", p, &r);
     if (err || a->json)
         return err;
     printf("%s has %s as %s\n", cli_text(&r, "guest"), cli_text(&r, "disk"), cli_text(&r, "vdev"));
@@ -296,21 +274,14 @@ static int do_attach(struct cli_client *c, struct args *a)
 
 static int remove_it(struct cli_client *c, const struct args *a)
 {
-    struct cli_params p;
-    cli_params_init(&p);
-    cli_put(&p, "disk", a->arg[0]);
-    if (a->force)
-        cli_put_number(&p, "force", 1);
-    return cli_order(c, a, "disk.remove", &p, NULL);
+    return cli_order(c, a, "disk.remove",
+                     CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_FLAG("force", a->force)), NULL);
 }
 
 static int do_detach(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "disk", a->arg[0]);
-    err = cli_order(c, a, "disk.detach", &p, &r);
+    int err = cli_order(c, a, "disk.detach", CLI_PARAM("disk", a->arg[0]), &r);
     if (err || a->json)
         return err;
     printf("%s is taken from %s; it stays here, even if the guest is removed (violin disk remove "
@@ -341,10 +312,8 @@ static int do_remove(struct cli_client *c, struct args *a)
     char hosts[400] = "", id[64] = "";
     int err;
     if (a->force && !a->json) {
-        struct cli_params p;
         msgpack_object r;
-        cli_one_param(&p, "disk", a->arg[0]);
-        err = cli_call(c, "disk.show", &p, &r);
+        err = cli_call(c, "disk.show", CLI_PARAM("disk", a->arg[0]), &r);
         if (err)
             return err;
         cli_get_text(&r, "id", id, sizeof id);

@@ -31,12 +31,7 @@ static int do_domains(struct cli_client *c, struct args *a)
 static int print_card(struct cli_client *c, const struct args *a)
 {
     msgpack_object r;
-    struct cli_params p;
-    int err;
-    cli_params_init(&p);
-    if (a->by_name)
-        cli_put_number(&p, "by_name", 1);
-    err = cli_order(c, a, "federation.card", &p, &r);
+    int err = cli_order(c, a, "federation.card", CLI_PARAMS(P_FLAG("by_name", a->by_name)), &r);
     if (err || a->json)
         return err;
     if (cli_get(&r, "card") && cli_get(&r, "authority")) {
@@ -53,7 +48,6 @@ static int print_card(struct cli_client *c, const struct args *a)
 static int do_federate(struct cli_client *c, struct args *a)
 {
     uint64_t guests = 0, memory = UINT32_MAX, cpu = UINT32_MAX;
-    struct cli_params p;
     msgpack_object r;
     char room[CLI_CODE_MAX];
     const char *card;
@@ -69,12 +63,10 @@ static int do_federate(struct cli_client *c, struct args *a)
         !cli_amount("`--memory`", a->memory, "MiB", 0, UINT32_MAX, &memory) ||
         !cli_number("`--cpu`", a->cpu, 0, UINT32_MAX, &cpu))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put(&p, "card", card);
-    cli_put_number(&p, "guests", guests);
-    cli_put_number(&p, "memory_mib", guests ? memory : 0);
-    cli_put_number(&p, "cpu_pct", guests ? cpu : 0);
-    err = cli_order(c, a, "federate", &p, &r);
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("card", card), P_NUMBER("guests", guests),
+                                           P_NUMBER("memory_mib", guests ? memory : 0),
+                                           P_NUMBER("cpu_pct", guests ? cpu : 0));
+    err = cli_order(c, a, "federate", p, &r);
     if (err || a->json)
         return err;
     if (cli_get(&r, "domain") && cli_get(&r, "authority"))
@@ -87,10 +79,7 @@ static int do_federate(struct cli_client *c, struct args *a)
 
 static int do_unfederate(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
-    int err;
-    cli_one_param(&p, "domain", a->arg[0]);
-    err = cli_order(c, a, "unfederate", &p, NULL);
+    int err = cli_order(c, a, "unfederate", CLI_PARAM("domain", a->arg[0]), NULL);
     if (!err && !a->json)
         printf(
             "%s is no longer trusted; its hosts lose their sessions with every member that hears "

@@ -92,24 +92,16 @@ static void show(const msgpack_object *r)
                host);
 }
 
-static void host_param(struct cli_params *p, const struct args *a)
-{
-    cli_params_init(p);
-    if (a->n > 0) {
-        cli_put(p, "host", a->arg[0]);
-    }
-}
-
 /* Asks for a plan, and prints the commands that make room. Those of the host itself aren't needed:
  * its guests leave as soon as there is room. They are only printed if there are no others. */
 static void print_commands(struct cli_client *c, const char *host)
 {
-    struct cli_params p;
     msgpack_object plan;
     const msgpack_object *moves;
     uint32_t others = 0;
-    cli_one_param(&p, "without", host);
-    moves = cli_call_quietly(c, "plan", &p, &plan) ? NULL : cli_get(&plan, "moves");
+    moves = cli_call_quietly(c, "plan", CLI_PARAM("without", host), &plan)
+                ? NULL
+                : cli_get(&plan, "moves");
     for (const msgpack_object *move = NULL; cli_each(moves, &move);)
         others += !cli_text_is(move, "from", host);
     if (cli_length(moves))
@@ -157,12 +149,9 @@ static int wait_for_it(struct cli_client *c, const struct args *a)
     uint32_t before = UINT32_MAX;
     unsigned in_vain = 0, stuck = 0;
     for (;;) {
-        struct cli_params p;
         msgpack_object r;
         bool over;
-        int err;
-        host_param(&p, a);
-        err = cli_call(c, "drain.show", &p, &r);
+        int err = cli_call(c, "drain.show", CLI_PARAM("host", a->arg[0]), &r);
         if (err && a->n > 0 &&
             ++in_vain < LONG_GONE) { /* its peer may restart, or the network may be slow */
             sleep(WAIT_EVERY_S);
@@ -197,23 +186,15 @@ static int wait_for_it(struct cli_client *c, const struct args *a)
 
 static int do_drain(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     uint64_t s = 0;
     int err;
     if (!cli_until("`--deadline`", a->deadline, 366, &s))
         return CLI_USAGE;
-    cli_params_init(&p);
-    if (a->n > 0) {
-        cli_put(&p, "host", a->arg[0]);
-    }
-    if (a->deadline) {
-        cli_put_number(&p, "deadline_s", s);
-    }
-    if (a->within_domain) {
-        cli_put_number(&p, "within", 1);
-    }
-    err = cli_call(c, "drain", &p, &r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("host", a->arg[0]), P_NUMBER_IF(a->deadline, "deadline_s", s),
+                   P_FLAG("within", a->within_domain));
+    err = cli_call(c, "drain", p, &r);
     if (err)
         return err;
     if (a->wait || a->empty)
@@ -227,11 +208,8 @@ static int do_drain(struct cli_client *c, struct args *a)
 
 static int do_undrain(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    host_param(&p, a);
-    err = cli_order(c, a, "undrain", &p, &r);
+    int err = cli_order(c, a, "undrain", CLI_PARAM("host", a->arg[0]), &r);
     if (err || a->json)
         return err;
     show(&r);
@@ -258,13 +236,9 @@ static int do_leave(struct cli_client *c, struct args *a)
     if (!cli_duration("`--within`", a->deadline, 1, &s))
         return CLI_USAGE;
     for (;;) {
-        struct cli_params p;
         msgpack_object r;
         bool clear, over;
-        int err;
-        cli_params_init(&p);
-        cli_put_number(&p, "within_s", s);
-        err = cli_call(c, "clear", &p, &r);
+        int err = cli_call(c, "clear", CLI_PARAMS(P_NUMBER("within_s", s)), &r);
         if (err)
             return err;
         clear = cli_is_true(&r, "clear");
@@ -286,13 +260,10 @@ static const struct cli_field mode_fields[] = {{"mode", "mode", CLI_TEXT},
 
 static int do_pause(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     uint64_t s = 3600;
     if (!cli_until("`--for`", a->duration, 366, &s))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put_number(&p, "for_s", s);
-    return cli_ask(c, a, "pause", &p, mode_fields, "");
+    return cli_ask(c, a, "pause", CLI_PARAMS(P_NUMBER("for_s", s)), mode_fields, "");
 }
 
 static int do_resume(struct cli_client *c, struct args *a)
@@ -305,14 +276,13 @@ static int do_mode(struct cli_client *c, struct args *a)
     static const struct cli_field fields[] = {{"mode", "mode", CLI_TEXT},
                                               {"domain_mode", "of the domain", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
-    struct cli_params p;
     if (a->n == 0)
         return cli_ask(c, a, "mode.get", NULL, fields, "");
     if (strcmp(a->arg[0], "observe") && strcmp(a->arg[0], "auto") &&
         (!a->whole_domain || strcmp(a->arg[0], "own")))
         return cli_usage("`%s` is not a mode: use `observe` or `auto`", a->arg[0]);
-    cli_one_param(&p, "mode", a->arg[0]);
-    return cli_ask(c, a, a->whole_domain ? "mode.domain" : "mode.set", &p, fields, "");
+    return cli_ask(c, a, a->whole_domain ? "mode.domain" : "mode.set", CLI_PARAM("mode", a->arg[0]),
+                   fields, "");
 }
 
 static const struct cli_option mode_options[] = {

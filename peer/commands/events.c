@@ -152,13 +152,9 @@ static void skip_older(msgpack_object *list, double oldest)
 static int print_events(struct cli_client *c, const struct args *a, uint64_t after, uint64_t limit,
                         double oldest, uint64_t *last)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_params_init(&p);
-    cli_put_number(&p, "after", after);
-    cli_put_number(&p, "limit", limit);
-    err = cli_call(c, "events", &p, &r);
+    int err =
+        cli_call(c, "events", CLI_PARAMS(P_NUMBER("after", after), P_NUMBER("limit", limit)), &r);
     if (err)
         return err;
     skip_older(&r, oldest);
@@ -235,13 +231,11 @@ static int do_trace(struct cli_client *c, struct args *a)
                                               {"area", "AREA", CLI_TEXT},
                                               {"text", "TEXT", CLI_TEXT},
                                               {NULL, NULL, CLI_TEXT}};
-    struct cli_params p;
     uint64_t limit = 200;
     if (!cli_number("`--limit`", a->limit, 1, 512, &limit))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put_number(&p, "limit", limit);
-    return cli_ask(c, a, "trace", &p, fields, "the peer has traced nothing yet");
+    return cli_ask(c, a, "trace", CLI_PARAMS(P_NUMBER("limit", limit)), fields,
+                   "the peer has traced nothing yet");
 }
 
 const struct cli_command cli_events_commands[] = {

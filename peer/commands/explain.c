@@ -336,7 +336,6 @@ static void print_why_it_left(struct cli_client *c, const char *guest)
 
 static int do_explain(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     char host[160];
     int err;
@@ -348,11 +347,9 @@ static int do_explain(struct cli_client *c, struct args *a)
     if (a->host && a->on)
         return cli_usage("`--on` needs a guest: use `violin explain GUEST --on %s`", a->on);
     snprintf(host, sizeof host, "host:%s", a->host ? a->host : "");
-    cli_params_init(&p);
-    cli_put(&p, "guest", a->host ? host : a->arg[0]);
-    if (a->on)
-        cli_put(&p, "on", a->on);
-    err = cli_call(c, "explain", &p, &r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", a->host ? host : a->arg[0]), P_TEXT("on", a->on));
+    err = cli_call(c, "explain", p, &r);
     if (err == CLI_FAILED && !a->json && !a->host && !a->on) {
         cli_explain_protection(c, a->arg[0]);
         cli_print_moves(

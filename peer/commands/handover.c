@@ -23,15 +23,12 @@ static int do_list(struct cli_client *c, struct args *a)
 
 static int do_resolve(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     if (strcmp(a->arg[1], "keep-here") && strcmp(a->arg[1], "give-up"))
         return cli_usage("`%s` does not say what to do with the copy on this host: use `keep-here` "
                          "or `give-up`",
                          a->arg[1]);
-    cli_params_init(&p);
-    cli_put(&p, "id", a->arg[0]);
-    cli_put(&p, "action", a->arg[1]);
-    return cli_order(c, a, "handover.resolve", &p, NULL);
+    return cli_order(c, a, "handover.resolve",
+                     CLI_PARAMS(P_TEXT("id", a->arg[0]), P_TEXT("action", a->arg[1])), NULL);
 }
 
 const struct cli_command cli_handover_commands[] = {

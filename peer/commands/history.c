@@ -70,17 +70,14 @@ static void print_record(const msgpack_object *r)
 
 void cli_print_moves(struct cli_client *c, const char *guest, const char *heading)
 {
-    struct cli_params p;
     msgpack_object r;
     const msgpack_object *list;
     char subject[300], from[80];
     int err;
     snprintf(subject, sizeof subject, "%s%s", strncmp(guest, "guest:", 6) ? "guest:" : "", guest);
-    cli_params_init(&p);
-    cli_put(&p, "subject", subject);
-    cli_put(&p, "kind", "move,protect");
-    cli_put_number(&p, "limit", 5);
-    err = cli_call_quietly(c, "history", &p, &r);
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("subject", subject),
+                                           P_TEXT("kind", "move,protect"), P_NUMBER("limit", 5));
+    err = cli_call_quietly(c, "history", p, &r);
     list = err ? NULL : cli_get(&r, "records");
     if (!cli_length(list))
         return;
@@ -121,7 +118,6 @@ static void print_summary(const msgpack_object *r)
 
 static int do_history(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     const msgpack_object *list;
     uint64_t since = 0, limit = 100;
@@ -129,14 +125,9 @@ static int do_history(struct cli_client *c, struct args *a)
     if (!cli_since("`--since`", a->since, &since) ||
         !cli_number("`--limit`", a->limit, 1, 1000, &limit))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put_number(&p, "since_s", since);
-    cli_put_number(&p, "limit", limit);
-    if (a->n > 0)
-        cli_put(&p, "subject", a->arg[0]);
-    if (a->kind)
-        cli_put(&p, "kind", a->kind);
-    err = cli_order(c, a, "history", &p, &r);
+    const struct cli_param *p = CLI_PARAMS(P_NUMBER("since_s", since), P_NUMBER("limit", limit),
+                                           P_TEXT("subject", a->arg[0]), P_TEXT("kind", a->kind));
+    err = cli_order(c, a, "history", p, &r);
     if (err || a->json)
         return err;
     list = cli_get(&r, "records");

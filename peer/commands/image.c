@@ -149,11 +149,9 @@ static bool hash_file(int fd, char hex[65])
 static int exists(struct cli_client *c, const struct args *a, const char *name, int fd,
                   uint64_t size)
 {
-    struct cli_params p;
     msgpack_object r;
     char hex[65];
-    cli_one_param(&p, "image", name);
-    if (cli_call_quietly(c, "image.show", &p, &r) ||
+    if (cli_call_quietly(c, "image.show", CLI_PARAM("image", name), &r) ||
         cli_get_number(&r, "size", 0) != (double)size || !hash_file(fd, hex) ||
         !cli_text_is(&r, "hash", hex))
         return cli_print_error(c);
@@ -169,14 +167,10 @@ static int exists(struct cli_client *c, const struct args *a, const char *name, 
 static int take_in(struct cli_client *c, const struct args *a, const char *name, int from,
                    uint64_t size)
 {
-    struct cli_params p;
     msgpack_object r;
     char path[600];
-    int err;
-    cli_params_init(&p);
-    cli_put_number(&p, "size", size);
-    cli_put(&p, "name", name);
-    err = cli_call_make(c, "image.begin", &p, &r);
+    int err = cli_call_make(c, "image.begin",
+                            CLI_PARAMS(P_NUMBER("size", size), P_TEXT("name", name)), &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, name, from, size) : err;
     const char *file = cli_text(&r, "file");
@@ -184,10 +178,7 @@ static int take_in(struct cli_client *c, const struct args *a, const char *name,
     err = copy_to(c, a, from, size, path);
     if (err)
         return err;
-    cli_params_init(&p);
-    cli_put(&p, "file", file);
-    cli_put(&p, "name", name);
-    err = cli_call(c, "image.add", &p, &r);
+    err = cli_call(c, "image.add", CLI_PARAMS(P_TEXT("file", file), P_TEXT("name", name)), &r);
     if (err)
         unlink(path);
     return err ? err : wait_added(c, a);
@@ -231,18 +222,14 @@ static int fetched(const struct args *a, const msgpack_object *r)
 static int do_fetch(struct cli_client *c, struct args *a)
 {
     struct cli_bar b = cli_bar_new(a, "fetching");
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "image", a->arg[0]);
-    err = cli_call(c, "image.fetch", &p, &r);
+    int err = cli_call(c, "image.fetch", CLI_PARAM("image", a->arg[0]), &r);
     if (err)
         return err;
     const char *hash = cli_text(&r, "hash");
     for (;;) {
         double size;
-        cli_one_param(&p, "image", hash);
-        err = cli_call(c, "image.show", &p, &r);
+        err = cli_call(c, "image.show", CLI_PARAM("image", hash), &r);
         if (err)
             return err;
         size = cli_get_number(&r, "size", 0);
@@ -259,11 +246,8 @@ static int do_fetch(struct cli_client *c, struct args *a)
 
 static int do_show(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "image", a->arg[0]);
-    err = cli_order(c, a, "image.show", &p, &r);
+    int err = cli_order(c, a, "image.show", CLI_PARAM("image", a->arg[0]), &r);
     if (err || a->json)
         return err;
     cli_list(&r, show_fields);
@@ -274,10 +258,8 @@ static int do_show(struct cli_client *c, struct args *a)
 
 static int order(struct cli_client *c, const struct args *a, const char *method)
 {
-    struct cli_params p;
-    cli_one_param(&p, "image", a->arg[0]);
-    return a->all ? cli_image_everywhere(c, a, method, &p, NULL)
-                  : cli_order(c, a, method, &p, NULL);
+    const struct cli_param *p = CLI_PARAM("image", a->arg[0]);
+    return a->all ? cli_image_everywhere(c, a, method, p, NULL) : cli_order(c, a, method, p, NULL);
 }
 
 static int do_cancel(struct cli_client *c, struct args *a)

@@ -34,7 +34,7 @@ static struct member *ask_members(struct cli_client *c, uint32_t *n)
 
 /* Returns 0, or the code of the error, which is in c->error. */
 static int call_at(struct cli_client *c, const struct member *m, const char *method,
-                   const struct cli_params *p, msgpack_object *r)
+                   const struct cli_param *p, msgpack_object *r)
 {
     if (strcmp(m->state, "alive") != 0 && strcmp(m->state, "suspect") != 0) {
         snprintf(c->error, sizeof c->error, "it is %s", m->state);
@@ -69,7 +69,7 @@ static void show(const struct args *a, const char *host, const msgpack_object *r
 }
 
 int cli_image_everywhere(struct cli_client *c, const struct args *a, const char *method,
-                         const struct cli_params *p, const struct cli_field *fields)
+                         const struct cli_param *p, const struct cli_field *fields)
 {
     uint32_t n, done = 0, failed = 0;
     struct member *all = ask_members(c, &n);

@@ -3,6 +3,7 @@
 #define PEER_COMMANDS_INTERNAL_H
 
 #include "peer/cli/command.h"
+#include "peer/commands/env/file.h"
 #include "peer/watch/watch.h"
 
 /* Each file has the rows of its commands, in the order of the list. */
@@ -30,8 +31,6 @@ bool cli_config_starts(const struct config *c);
 /* status.c: asks whether the hypervisor is gone, so that this host may have guests which the peer
  * doesn't know. */
 bool cli_guests_unknown(struct cli_client *c);
-/* unmanaged: also those that are in no environment. */
-int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result);
 #define CLI_NO_HYPERVISOR "the hypervisor cannot be reached, so this host's guests aren't known"
 
 /* migrate.c: shows a handover's progress until it is over. *h is its last state, valid until the
@@ -40,7 +39,7 @@ int cli_follow_handover(struct cli_client *c, const struct args *a, const char *
                         msgpack_object *h);
 
 /* guest/guest.c: as cli_call(), but it waits for a guest that has only just ended or appeared. */
-int cli_order_guest(struct cli_client *c, const char *method, const struct cli_params *p,
+int cli_order_guest(struct cli_client *c, const char *method, const struct cli_param *p,
                     msgpack_object *r);
 /* guest/change.c */
 extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];
@@ -52,12 +51,11 @@ void cli_print_guest_notes(const msgpack_object *guests);
 
 /* env/env.c: calls a method that answers with an environment, and shows that. */
 int cli_env_show(struct cli_client *c, const struct args *a, const char *method,
-                 const struct cli_params *p);
+                 const struct cli_param *p);
 /* The same for an answer that is here. */
 void cli_env_print(const struct args *a, const msgpack_object *env);
 /* env/apply.c: the peer said that the environment to create exists. If it is as described, says so
  * and returns 0: a script may be repeated. Otherwise prints the error. f NULL: without guests. */
-struct envfile;
 int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f);
 /* env/migration.c: does the file say other settings for migration than the environment has? A NULL
  * environment has the defaults. */
@@ -71,10 +69,14 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
 /* env/job.c: calls a method that begins a job, and shows its progress until it is over. *job is its
  * last state, valid until the next call. Returns 0, or an exit status with the reason printed. */
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
-                const struct cli_params *p, msgpack_object *job);
+                const struct cli_param *p, msgpack_object *job);
 /* env/create.c: writes the parameters of env.make. add: to an environment that exists. first,
  * guests: the numbers of the guests to make. check: only ask whether it could be done. */
-void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool head,
+struct cli_env_params {
+    struct cli_param param[32];
+    char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
+};
+void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add, bool head,
                    unsigned first, unsigned guests, bool check);
 /* Reads the files that f names for a cloud image. A relative path begins in the folder of the file
  * `beside`, which may be NULL. Returns 0, or CLI_USAGE with the reason printed. */
@@ -123,6 +125,6 @@ void cli_env_take_over(struct cli_client *c, const char *env);
 /* image_all.c. fields: of the list that each host answers with; NULL: the method removes an image.
  */
 int cli_image_everywhere(struct cli_client *c, const struct args *a, const char *method,
-                         const struct cli_params *p, const struct cli_field *fields);
+                         const struct cli_param *p, const struct cli_field *fields);
 
 #endif

@@ -28,19 +28,15 @@ static const struct cli_field authority_fields[] = {{"id", "AUTHORITY", CLI_TEXT
 
 static int do_invite(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     uint64_t uses = 1, ttl = 3600;
     int err;
     if (!cli_number("`--uses`", a->uses, 1, 1000, &uses) ||
         !cli_duration("`--ttl`", a->ttl, 366, &ttl))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put_number(&p, "uses", uses);
-    cli_put_number(&p, "ttl_s", ttl);
-    if (a->operate)
-        cli_put_number(&p, "operate", 1);
-    err = cli_order(c, a, "invite", &p, &r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_NUMBER("uses", uses), P_NUMBER("ttl_s", ttl), P_FLAG("operate", a->operate));
+    err = cli_order(c, a, "invite", p, &r);
     if (err || a->json)
         return err;
     const char *when = cli_shown(&r, "expires_at", CLI_TIME);
@@ -82,17 +78,13 @@ static int do_renew(struct cli_client *c, struct args *a)
 
 static int do_revoke(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     int err = cli_before_revoke(c, a);
     if (err)
         return err;
 
-    cli_params_init(&p);
-    cli_put(&p, "host", a->arg[0]);
-    if (a->why)
-        cli_put(&p, "why", a->why);
-    err = cli_order(c, a, "revoke", &p, &r);
+    err =
+        cli_order(c, a, "revoke", CLI_PARAMS(P_TEXT("host", a->arg[0]), P_TEXT("why", a->why)), &r);
     if (err || a->json)
         return err;
     if (cli_get(&r, "peer"))
@@ -111,16 +103,13 @@ static int do_revocations(struct cli_client *c, struct args *a)
 
 static int do_delegate(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     uint64_t ttl = 365 * 86400;
     int err;
     if (!cli_duration("`--ttl`", a->ttl, 3660, &ttl))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put(&p, "host", a->arg[0]);
-    cli_put(&p, "capabilities", a->arg[1]);
-    cli_put_number(&p, "ttl_s", ttl);
-    err = cli_order(c, a, "delegate", &p, NULL);
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("host", a->arg[0]), P_TEXT("capabilities", a->arg[1]), P_NUMBER("ttl_s", ttl));
+    err = cli_order(c, a, "delegate", p, NULL);
     if (err || a->json)
         return err;
     if (strcmp(a->arg[1], "none"))
@@ -133,7 +122,7 @@ static int do_delegate(struct cli_client *c, struct args *a)
 /* ---- the authority ---- */
 
 static int show_authorities(struct cli_client *c, const struct args *a, const char *method,
-                            const struct cli_params *p, const char *done)
+                            const struct cli_param *p, const char *done)
 {
     msgpack_object r;
     int err = cli_order(c, a, method, p, &r);
@@ -147,16 +136,13 @@ static int show_authorities(struct cli_client *c, const struct args *a, const ch
 
 static int do_rollover(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     uint64_t overlap = 30 * 86400;
     if (!cli_duration("`--overlap`", a->overlap, 3660, &overlap))
         return CLI_USAGE;
     if (overlap < 60)
         return cli_usage("`%s` is too short for `--overlap`: use at least 1m", a->overlap);
-    cli_params_init(&p);
-    cli_put_number(&p, "overlap_s", overlap);
     return show_authorities(
-        c, a, "authority.rollover", &p,
+        c, a, "authority.rollover", CLI_PARAMS(P_NUMBER("overlap_s", overlap)),
         "There is a new authority, and the members get certificates of it by themselves. Keep a "
         "copy of its key (`violin authority export FILE`). When all members have one, use `violin "
         "authority retire`.\n\n");
@@ -164,10 +150,7 @@ static int do_rollover(struct cli_client *c, struct args *a)
 
 static int do_retire(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
-    cli_params_init(&p);
-    cli_put_number(&p, "force", a->force);
-    return show_authorities(c, a, "authority.retire", &p, "");
+    return show_authorities(c, a, "authority.retire", CLI_PARAMS(P_NUMBER("force", a->force)), "");
 }
 
 /* ---- the commands ---- */

@@ -109,7 +109,7 @@ static void print_standing(const msgpack_object *r)
         printf("This host suspects nobody just now, because it stood still or hears nobody.\n");
 }
 
-static int do_why(struct cli_client *c, const struct args *a, const struct cli_params *p)
+static int do_why(struct cli_client *c, const struct args *a, const struct cli_param *p)
 {
     const msgpack_object *list;
     msgpack_object r;
@@ -129,7 +129,6 @@ static int do_why(struct cli_client *c, const struct args *a, const struct cli_p
 
 static int do_members(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     int err;
     if (a->state && strcmp(a->state, "alive") != 0 && strcmp(a->state, "suspect") != 0 &&
         strcmp(a->state, "dead") != 0 && strcmp(a->state, "left") != 0 &&
@@ -137,18 +136,11 @@ static int do_members(struct cli_client *c, struct args *a)
         return cli_usage("`%s` is not a state: use alive, suspect, dead, left or asleep", a->state);
     if (a->n > NAMES_MAX)
         return cli_usage("that are too many hosts: name at most %d", NAMES_MAX);
-    cli_params_init(&p);
-    if (a->state)
-        cli_put(&p, "state", a->state);
-    if (a->n) {
-        vi_write_str(&p.w, "names");
-        vi_write_array(&p.w, a->n);
-        for (unsigned i = 0; i < a->n; i++)
-            vi_write_str(&p.w, a->arg[i]);
-    }
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("state", a->state), P_TEXTS("names", a->arg, a->n));
     if (a->why_doubted)
-        return do_why(c, a, &p);
-    err = cli_ask(c, a, "members", &p, member_fields,
+        return do_why(c, a, p);
+    err = cli_ask(c, a, "members", p, member_fields,
                   a->state ? "no members in this state" : "no members");
     if (!err && !a->json && !a->state && !a->n)
         cli_add_protection(c, CLI_PROTECTED_HOSTS);

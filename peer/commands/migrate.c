@@ -33,11 +33,10 @@ static void print_lost(const msgpack_object *h)
 static void say_if_displaced(struct cli_client *c, const char *disk)
 {
     const msgpack_object *copies;
-    struct cli_params p;
     msgpack_object r;
 
-    cli_one_param(&p, "disk", disk);
-    copies = cli_call_quietly(c, "disk.show", &p, &r) ? NULL : cli_get(&r, "copies");
+    copies = cli_call_quietly(c, "disk.show", CLI_PARAM("disk", disk), &r) ? NULL
+                                                                           : cli_get(&r, "copies");
     for (const msgpack_object *copy = NULL; cli_each(copies, &copy);)
         if (cli_is_true(copy, "displaced") && cli_get(copy, "host") && cli_get(&r, "name"))
             fprintf(stderr,
@@ -93,11 +92,9 @@ static bool has_ended(const msgpack_object *h)
 int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
                         msgpack_object *h)
 {
-    struct cli_params p;
     struct cli_migration shown = cli_migration_new();
-    cli_one_param(&p, "id", id);
     for (;; cli_pause(LOOK_MS)) {
-        int err = cli_call(c, "handover.show", &p, h);
+        int err = cli_call(c, "handover.show", CLI_PARAM("id", id), h);
         if (err)
             return err;
         if (!a->json)
@@ -122,7 +119,6 @@ int cli_follow_handover(struct cli_client *c, const struct args *a, const char *
 
 static int do_migrate(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     char pause[128], why[200];
     struct envfile f;
@@ -130,17 +126,10 @@ static int do_migrate(struct cli_client *c, struct args *a)
     if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
         return cli_usage("%s", why);
 
-    cli_params_init(&p);
-    cli_put(&p, "guest", a->arg[0]);
-    if (a->force)
-        cli_put_number(&p, "force", 1);
-    if (a->salvage)
-        cli_put_number(&p, "salvage", 1);
-    if (a->max_pause)
-        cli_put_number(&p, "max_pause_ms", f.max_pause_ms);
-    if (a->n > 1)
-        cli_put(&p, "host", a->arg[1]);
-    err = cli_call(c, "migrate", &p, &r);
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("guest", a->arg[0]), P_FLAG("force", a->force), P_FLAG("salvage", a->salvage),
+        P_NUMBER_IF(a->max_pause, "max_pause_ms", f.max_pause_ms), P_TEXT("host", a->arg[1]));
+    err = cli_call(c, "migrate", p, &r);
     if (err)
         return err;
     const char *id = cli_text(&r, "handover");

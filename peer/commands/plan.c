@@ -112,21 +112,15 @@ static void print_notes(const msgpack_object *r)
 
 static int do_plan(struct cli_client *c, struct args *a)
 {
-    const struct {
-        const char *key, *value;
-    } given[] = {{"guest", a->guest},     {"memory", a->memory}, {"cpu", a->cpu},
-                 {"without", a->without}, {"env", a->env},       {"to", a->to}};
-    struct cli_params p;
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", a->guest), P_TEXT("memory", a->memory), P_TEXT("cpu", a->cpu),
+                   P_TEXT("without", a->without), P_TEXT("env", a->env), P_TEXT("to", a->to));
     msgpack_object r;
     int err;
     if (!a->guest && !a->without && !a->env)
         return cli_usage("what should be planned? Use `--guest` with `--memory` or `--cpu`, "
                          "`--without HOST`, or `--env ENV --to DOMAIN`");
-    cli_params_init(&p);
-    for (unsigned i = 0; i < 6; i++)
-        if (given[i].value)
-            cli_put(&p, given[i].key, given[i].value);
-    err = cli_order(c, a, "plan", &p, &r);
+    err = cli_order(c, a, "plan", p, &r);
     if (err || a->json)
         return err;
     print_moves(&r);

@@ -20,13 +20,10 @@ static bool undecided(const msgpack_object *r)
 
 static int do_reachability(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     int err;
-    if (a->n)
-        cli_one_param(&p, "peer", a->arg[0]);
     for (unsigned i = 0;; i++) {
-        err = cli_call(c, "reachability", a->n ? &p : NULL, &r);
+        err = cli_call(c, "reachability", CLI_PARAM("peer", a->arg[0]), &r);
         if (err)
             return err;
         if (!a->n || i == TRIES || !undecided(&r))

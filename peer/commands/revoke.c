@@ -42,12 +42,10 @@ static unsigned name_all(const msgpack_object *r, const char *list, const char *
 
 static bool living_has_some(struct cli_client *c, const char *who, const char *id)
 {
-    struct cli_params p;
     msgpack_object r;
     bool tells;
-    cli_one_param(&p, "host", id);
-    cli_put_number(&p, "left", 1);
-    if (cli_call_quietly(c, "drain.show", &p, &r)) {
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("host", id), P_NUMBER("left", 1));
+    if (cli_call_quietly(c, "drain.show", p, &r)) {
         fprintf(stderr, "violin: %s doesn't tell which guests and disks it has\n", who);
         return true;
     }

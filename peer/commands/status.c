@@ -120,14 +120,6 @@ bool cli_guests_unknown(struct cli_client *c)
            !cli_text_is(&r, "hypervisor.state", "there");
 }
 
-int cli_ask_guests(struct cli_client *c, bool unmanaged, msgpack_object *result)
-{
-    struct cli_params p;
-    cli_params_init(&p);
-    cli_put_number(&p, "unmanaged", 1);
-    return cli_call(c, "guests", unmanaged ? &p : NULL, result);
-}
-
 static void print_guests(const msgpack_object *guests)
 {
     cli_table(guests, guest_fields, "");
@@ -161,11 +153,9 @@ static int do_guests(struct cli_client *c, struct args *a)
         return do_domain_guests(c, a);
 
     /* Scripts get guests in no environment, and those that are off, only if they ask for them. */
-    struct cli_params p;
-    cli_params_init(&p);
-    cli_put_number(&p, "unmanaged", !a->json || a->unmanaged);
-    cli_put_number(&p, "off", !a->json || a->off);
-    int err = cli_order(c, a, "guests", a->json && !a->unmanaged && !a->off ? NULL : &p, &r);
+    const struct cli_param *p = CLI_PARAMS(P_NUMBER("unmanaged", !a->json || a->unmanaged),
+                                           P_NUMBER("off", !a->json || a->off));
+    int err = cli_order(c, a, "guests", a->json && !a->unmanaged && !a->off ? NULL : p, &r);
     if (err || a->json)
         return err;
     if (cli_length(&r))

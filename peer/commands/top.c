@@ -288,7 +288,7 @@ static int top_ask(struct cli_client *c, struct top_picture *p)
     }
     if (!err) {
         hosts(&new, &r);
-        err = cli_ask_guests(c, true, &r);
+        err = cli_call(c, "guests", CLI_PARAMS(P_NUMBER("unmanaged", 1)), &r);
     }
     if (!err)
         guests(c, &new, &r);

@@ -9,14 +9,12 @@ static const struct cli_option options[] = {
 
 static int do_wake(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "host", a->arg[0]);
-    err = cli_call(c, "wake", &p, &r);
+    const struct cli_param *p = CLI_PARAM("host", a->arg[0]);
+    int err = cli_call(c, "wake", p, &r);
     while (!err && a->wait && cli_is_true(&r, "waking")) {
         cli_pause(500);
-        err = cli_call(c, "wake.show", &p, &r);
+        err = cli_call(c, "wake.show", p, &r);
     }
     if (err)
         return err;

@@ -144,13 +144,11 @@ static void hand_out(struct runner *r, const msgpack_object *event)
 /* Hands out what has happened since the last time. Returns false if the peer is gone. */
 static bool catch_up(struct runner *r, struct cli_client *c)
 {
-    struct cli_params p;
     msgpack_object events;
     do {
-        cli_params_init(&p);
-        cli_put_number(&p, "after", r->last);
-        cli_put_number(&p, "limit", BATCH);
-        if (cli_call(c, "events", &p, &events))
+        const struct cli_param *p =
+            CLI_PARAMS(P_NUMBER("after", r->last), P_NUMBER("limit", BATCH));
+        if (cli_call(c, "events", p, &events))
             return false;
         for (uint32_t i = 0; i < cli_length(&events); i++) {
             const msgpack_object *e = &events.via.array.ptr[i];
@@ -171,7 +169,6 @@ static bool catch_up(struct runner *r, struct cli_client *c)
  * the next one. */
 static bool begin(struct runner *r, struct cli_client *c)
 {
-    struct cli_params p;
     msgpack_object s;
     vi_time started;
     if (cli_call(c, "events.follow", NULL, &s) || cli_call(c, "status", NULL, &s))
@@ -181,9 +178,7 @@ static bool begin(struct runner *r, struct cli_client *c)
     if (started > (r->begun ? r->peer_started : r->since) + (r->begun ? SLIP : -SLIP))
         r->last = 0;
     else if (!r->begun) {
-        cli_params_init(&p);
-        cli_put_number(&p, "limit", 1);
-        if (cli_call(c, "events", &p, &s))
+        if (cli_call(c, "events", CLI_PARAMS(P_NUMBER("limit", 1)), &s))
             return false;
         if (cli_length(&s))
             r->last = (uint64_t)cli_get_number(&s.via.array.ptr[0], "seq", 0);

@@ -77,13 +77,11 @@ static const char *reason(const struct cli_client *c)
 static void ask_all(struct snapshot *s, struct round *r)
 {
     double now = seconds(CLOCK_MONOTONIC);
-    struct cli_params since, every;
-    struct cli_params *params[QUESTIONS] = {[GUESTS] = &every, [NEWS] = &since};
     r->whole_day = s->day_at == 0 || now - s->day_at > WHOLE_DAY;
-    cli_params_init(&since);
-    cli_put_number(&since, "since_s", r->whole_day ? DAY : LATELY);
-    cli_params_init(&every);
-    cli_put_number(&every, "unmanaged", 1);
+    const struct cli_param *params[QUESTIONS] = {
+        [GUESTS] = CLI_PARAMS(P_NUMBER("unmanaged", 1)),
+        [NEWS] = CLI_PARAMS(P_NUMBER("since_s", r->whole_day ? DAY : LATELY))};
+
     for (unsigned i = 0; i < QUESTIONS; i++) {
         struct cli_client *c = &r->client[i];
         int err;

@@ -121,7 +121,7 @@ static void find_again(struct saving *s)
 }
 
 /* A guest that migrates is waited for, and followed. */
-static int order(struct saving *s, const struct cli_params *p, struct manifest *m)
+static int order(struct saving *s, const struct cli_param *p, struct manifest *m)
 {
     double until = cli_seconds_now() + MIGRATION_S;
     struct cli_client *c = s->c;
@@ -157,7 +157,7 @@ static int order(struct saving *s, const struct cli_params *p, struct manifest *
     return 0;
 }
 
-static int put_own_file(struct saving *s, const struct cli_params *guest)
+static int put_own_file(struct saving *s, const struct cli_param *guest)
 {
     const msgpack_object *text;
     msgpack_object r;
@@ -338,7 +338,7 @@ static bool has_same_disks(const struct manifest *a, const struct manifest *b)
 }
 
 /* The instant is only now, so that images don't make the snapshots last longer. */
-static int put_disks(struct saving *s, struct cli_params *p, uint64_t room)
+static int put_disks(struct saving *s, uint64_t room)
 {
     const struct timeval patience = {.tv_sec = SILENCE_S};
     char stream[VI_ID_TEXT], own[VI_ID_TEXT] = "";
@@ -351,9 +351,8 @@ static int put_disks(struct saving *s, struct cli_params *p, uint64_t room)
         setsockopt(s->line.fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience))
         return backup_fails("the stream can't be used: %s", strerror(errno));
 
-    cli_put(p, "stream", stream);
-    cli_put(p, "to", own);
-    cli_put_number(p, "room", room);
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", s->a->arg[0]), P_TEXT("stream", stream),
+                                           P_TEXT("to", own), P_NUMBER("room", room));
     if ((err = order(s, p, &s->again)))
         return err;
     if (!has_same_disks(&s->m, &s->again))
@@ -379,20 +378,19 @@ static int put_end(struct saving *s)
 
 static int save(struct saving *s, uint64_t room)
 {
-    struct cli_params p;
-    cli_one_param(&p, "guest", s->a->arg[0]);
-    int err = order(s, &p, &s->m);
+    const struct cli_param *p = CLI_PARAM("guest", s->a->arg[0]);
+    int err = order(s, p, &s->m);
 
     if (!err)
         err = open_archive(s);
     if (!err)
         err = put_file(s, MEMBER_MANIFEST, s->text, strlen(s->text));
     if (!err)
-        err = put_own_file(s, &p);
+        err = put_own_file(s, p);
     for (unsigned i = 0; !err && i < s->m.n_images; i++)
         err = put_image(s, &s->m.image[i]);
     if (!err)
-        err = put_disks(s, &p, room);
+        err = put_disks(s, room);
     return err ? err : put_end(s);
 }
 

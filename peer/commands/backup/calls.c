@@ -27,15 +27,12 @@ void backup_new_stream(char id[VI_ID_TEXT])
 int backup_open_stream(const struct cli_client *c, struct cli_client *line, const char *stream,
                        const char *to, char own[VI_ID_TEXT])
 {
-    struct cli_params p;
     msgpack_object r;
 
     cli_client_init(line, c->path);
     line->host = c->host;
-    cli_one_param(&p, "stream", stream);
-    if (to)
-        cli_put(&p, "to", to);
-    int err = cli_call_plain(line, "backup.stream", &p, &r);
+    int err = cli_call_plain(line, "backup.stream",
+                             CLI_PARAMS(P_TEXT("stream", stream), P_TEXT("to", to)), &r);
     if (!err)
         (void)cli_get_text(&r, "host_id", own, VI_ID_TEXT);
     return err;
@@ -45,13 +42,12 @@ bool backup_fetch_image(struct cli_client *c, const struct args *a, const char *
                         char path[PATH_MAX])
 {
     struct cli_bar bar = cli_bar_new(a, "image");
-    struct cli_params p;
     msgpack_object r;
 
     c->quiet = true;
-    cli_one_param(&p, "image", hash);
-    int err = cli_call(c, "image.fetch", &p, &r);
-    while (!err && !(err = cli_call(c, "image.show", &p, &r)) &&
+    const struct cli_param *p = CLI_PARAM("image", hash);
+    int err = cli_call(c, "image.fetch", p, &r);
+    while (!err && !(err = cli_call(c, "image.show", p, &r)) &&
            !cli_get_text(&r, "path", path, PATH_MAX)) {
         double size = cli_get_number(&r, "size", 0);
         if (cli_text_is(&r, "state", "failed")) {

@@ -79,20 +79,16 @@ static int read_manifest(struct restoring *s, int fd)
 
 static int ask(struct restoring *s, const char *method, msgpack_object *r)
 {
-    struct cli_params p;
     bool plans = !strcmp(method, "guest.restore");
 
-    cli_one_param(&p, "stream", s->stream);
-    if (plans && s->a->name)
-        cli_put(&p, "name", s->a->name);
-    if (plans && s->a->env)
-        cli_put(&p, "env", s->a->env);
-    return cli_call(s->c, method, &p, r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT_IF(plans, "name", s->a->name),
+                   P_TEXT_IF(plans, "env", s->a->env));
+    return cli_call(s->c, method, p, r);
 }
 
 static int offer(struct restoring *s)
 {
-    struct cli_params p;
     msgpack_object r;
     int err = 0;
 
@@ -101,9 +97,8 @@ static int offer(struct restoring *s)
         char piece[MANIFEST_PIECE + 1];
         snprintf(piece, sizeof piece, "%.*s", MANIFEST_PIECE, rest);
         rest += strlen(piece);
-        cli_one_param(&p, "stream", s->stream);
-        cli_put(&p, "text", piece);
-        err = cli_call(s->c, "guest.restore.part", &p, &r);
+        err = cli_call(s->c, "guest.restore.part",
+                       CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT("text", piece)), &r);
     }
     if (!err && !(err = ask(s, "guest.restore", &r)))
         (void)cli_get_text(&r, "host_id", s->host_id, sizeof s->host_id);

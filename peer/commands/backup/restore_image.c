@@ -16,12 +16,11 @@
 static bool has_image(const struct cli_client *c, const char *name_or_hash)
 {
     struct cli_client here;
-    struct cli_params p;
     msgpack_object r;
 
     cli_client_init(&here, c->path);
-    cli_one_param(&p, "image", name_or_hash);
-    bool has = !cli_call_quietly(&here, "image.show", &p, &r) && cli_get(&r, "path");
+    bool has = !cli_call_quietly(&here, "image.show", CLI_PARAM("image", name_or_hash), &r) &&
+               cli_get(&r, "path");
     cli_disconnect(&here);
     return has;
 }

@@ -98,14 +98,12 @@ static enum reach_outcome join(struct reach *r, const struct place *at, const ch
                                struct flow *output)
 {
     struct cli_client *c = r->c;
-    struct cli_params p;
     msgpack_object answer;
 
     cli_disconnect(c);
-    cli_one_param(&p, "host", at->id);
-    cli_put(&p, "ticket", ticket);
     c->read_most = sizeof output->bytes;
-    int err = cli_call_plain(c, "console.join", &p, &answer);
+    int err = cli_call_plain(c, "console.join",
+                             CLI_PARAMS(P_TEXT("host", at->id), P_TEXT("ticket", ticket)), &answer);
     c->read_most = 0;
     if (err)
         return failed(r, err);
@@ -120,7 +118,6 @@ static enum reach_outcome join(struct reach *r, const struct place *at, const ch
 
 static enum reach_outcome open_at(struct reach *r, const struct place *at, struct flow *output)
 {
-    struct cli_params p;
     msgpack_object answer;
     int err;
 
@@ -130,13 +127,11 @@ static enum reach_outcome open_at(struct reach *r, const struct place *at, struc
     if (!strcmp(at->state, "starting") || !strcmp(at->state, "arriving"))
         return because(r, REACH_SOON, "%s is %s on %s", r->name, at->state, at->host);
 
-    cli_one_param(&p, "host", at->id);
-    if ((err = cli_call_plain(r->c, "host.use", &p, &answer)))
+    if ((err = cli_call_plain(r->c, "host.use", CLI_PARAM("host", at->id), &answer)))
         return failed(r, err);
-    cli_one_param(&p, "guest", at->uuid);
-    if (r->position)
-        cli_put_number(&p, "position", r->position);
-    err = cli_call_plain(r->c, r->method, &p, &answer);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", at->uuid), P_NUMBER_IF(r->position, "position", r->position));
+    err = cli_call_plain(r->c, r->method, p, &answer);
     if (err == CLI_FAILED && r->c->code == VI_ETIMEDOUT)
         return because(r, REACH_AWAY, "%s is on %s, which doesn't answer", r->name, at->host);
     if (err)
@@ -156,11 +151,10 @@ static enum reach_outcome find_and_open(struct reach *r, struct flow *output)
 {
     enum reach_outcome outcome = REACH_OFF;
     struct place places[PLACES_MOST];
-    struct cli_params p;
     msgpack_object answer;
 
-    cli_one_param(&p, "guest", r->uuid[0] ? r->uuid : r->name);
-    int err = cli_call_plain(r->c, "locate", &p, &answer);
+    int err =
+        cli_call_plain(r->c, "locate", CLI_PARAM("guest", r->uuid[0] ? r->uuid : r->name), &answer);
     if (err)
         return failed(r, err);
     unsigned n = read_places(r, cli_get(&answer, "found"), places);

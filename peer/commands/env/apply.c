@@ -83,11 +83,8 @@ static bool protection_differs(const msgpack_object *env, const struct envfile *
 /* Compares what belongs to the environment itself. */
 static int look_at_env(struct cli_client *c, struct plan *n, const struct envfile *f)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "name", f->name);
-    err = cli_call(c, "env.show", &p, &r);
+    int err = cli_call(c, "env.show", CLI_PARAM("name", f->name), &r);
     if (err)
         return err;
     n->has_shares = cli_get_number(&r, "shares", 0);
@@ -172,7 +169,7 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
 static int fill_up(struct cli_client *c, const struct args *a, const struct envfile *f,
                    const struct plan *n)
 {
-    struct cli_params p;
+    struct cli_env_params p;
     msgpack_object job;
     bool head = n->head;
     int err = 0;
@@ -185,7 +182,7 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
         if (!run && !head)
             continue;
         cli_write_env(&p, f, !n->create, head, first, run, false);
-        err = cli_run_job(c, a, "env.make", &p, &job);
+        err = cli_run_job(c, a, "env.make", p.param, &job);
         if (err == CLI_EXISTS) /* somebody else has made it meanwhile */
             err = cli_print_error(c);
         head = false;
@@ -195,33 +192,26 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
 
 static int remove_extra(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
-    struct cli_params p;
     msgpack_object job;
-    cli_params_init(&p);
-    cli_put(&p, "name", f->name);
-    cli_put_number(&p, "from", f->guests + 1);
-    cli_put_number(&p, "force", a->force);
-    return cli_run_job(c, a, "env.shrink", &p, &job);
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("name", f->name), P_NUMBER("from", f->guests + 1),
+                                           P_NUMBER("force", a->force));
+    return cli_run_job(c, a, "env.shrink", p, &job);
 }
 
 static int set_priority(struct cli_client *c, const struct envfile *f)
 {
-    struct cli_params p;
     msgpack_object r;
-    cli_params_init(&p);
-    cli_put(&p, "name", f->name);
-    cli_put_number(&p, "priority", f->priority);
-    return cli_call(c, "env.priority", &p, &r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("name", f->name), P_NUMBER("priority", f->priority));
+    return cli_call(c, "env.priority", p, &r);
 }
 
 static int set_protection(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
-    struct cli_params p;
     msgpack_object r;
     int err;
-    cli_one_param(&p, "name", f->name);
     if (!wants_protection(f))
-        return cli_call(c, "env.unprotect", &p, &r);
+        return cli_call(c, "env.unprotect", CLI_PARAM("name", f->name), &r);
     err = cli_order_protection(c, f->name, !strcmp(f->protect, "disks"),
                                f->witnesses[0] ? f->witnesses : NULL, &r);
     if (!err && !a->json)
@@ -232,10 +222,10 @@ static int set_protection(struct cli_client *c, const struct args *a, const stru
 /* Asks whether the images are known and a head could be made. Nothing is changed. */
 static int ask_check(struct cli_client *c, const struct envfile *f, const struct plan *n)
 {
-    struct cli_params p;
+    struct cli_env_params p;
     msgpack_object r;
     cli_write_env(&p, f, !n->create, n->head, 1, n->missing, true);
-    return cli_call(c, "env.make", &p, &r);
+    return cli_call(c, "env.make", p.param, &r);
 }
 
 /* Guests that seem to be missing may be on a host that can't be asked. */
@@ -250,7 +240,7 @@ static bool too_unsure(const struct plan *n, const struct envfile *f)
 
 static int apply_file(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
-    struct cli_params p;
+    struct cli_env_params p;
     struct plan n = {.create = false};
     msgpack_object job;
     int err;
@@ -263,7 +253,7 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
     n.missing = n.create ? (unsigned)f->guests : 0;
     if (!n.create) {
         cli_write_env(&p, f, true, false, 1, 0, false);
-        err = cli_run_job(c, a, "env.look", &p, &job);
+        err = cli_run_job(c, a, "env.look", p.param, &job);
         if (err)
             return err;
         look_at(&n, &job, f);
@@ -299,11 +289,11 @@ static int compare(struct cli_client *c, const struct args *a, const struct envf
                    msgpack_object *job)
 {
     struct plan n = {.create = false};
-    struct cli_params p;
+    struct cli_env_params p;
     int err = look_at_env(c, &n, f);
     cli_write_env(&p, f, true, false, 1, 0, false);
     if (!err)
-        err = cli_run_job(c, a, "env.look", &p, job);
+        err = cli_run_job(c, a, "env.look", p.param, job);
     if (!err)
         look_at(&n, job, f);
     if (!err && too_unsure(&n, f))
@@ -338,12 +328,10 @@ static int with_guests(struct cli_client *c, const struct args *a, const struct 
 int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
     double shares = a->shares ? strtod(a->shares, NULL) : 100;
-    struct cli_params p;
     msgpack_object r;
     if (f)
         return with_guests(c, a, f);
-    cli_one_param(&p, "name", a->arg[0]);
-    if (cli_call_quietly(c, "env.show", &p, &r))
+    if (cli_call_quietly(c, "env.show", CLI_PARAM("name", a->arg[0]), &r))
         return cli_print_error(c);
     if (a->bridge && !cli_text_is(&r, "declared", a->bridge)) {
         fprintf(stderr, "violin: %s%s\n", c->error,

@@ -25,7 +25,7 @@ static int left_elsewhere(const msgpack_object *job)
 }
 
 static int run_and_show(struct cli_client *c, const struct args *a, const char *method,
-                        const struct cli_params *p, const char *done)
+                        const struct cli_param *p, const char *done)
 {
     msgpack_object job = {.type = MSGPACK_OBJECT_NIL};
     const msgpack_object *guests;
@@ -113,85 +113,66 @@ static bool write_disks(const struct envfile *f, char *out, size_t cap)
     return writable;
 }
 
-/* A peer of an earlier release knows none of these. */
-static void write_given(struct cli_params *p, const struct envfile *f)
-{
-    const struct {
-        const char *key, *text;
-    } all[] = {{"firmware", f->firmware},
-               {"ssh_keys", f->keys_text},
-               {"user_data", f->user_data_text},
-               {"gateway", f->gateway},
-               {"dns", f->dns}};
-
-    for (unsigned i = 0; i < ARRAY_SIZE(all); i++)
-        if (all[i].text[0])
-            cli_put(p, all[i].key, all[i].text);
-}
-
-void cli_write_env(struct cli_params *p, const struct envfile *f, bool add, bool head,
+void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add, bool head,
                    unsigned first, unsigned guests, bool check)
 {
-    char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
-    bool writable = write_disks(f, disks, sizeof disks);
-    cli_params_init(p);
-    if (f->type[0]) /* a peer of the previous release only makes PVH guests */
-        cli_put(p, "type", f->type);
-    if (f->priority != ENVFILE_UNSAID)
-        cli_put_number(p, "priority", f->priority);
-    if (f->spread)
-        cli_put_number(p, "spread", 1);
-    if (check)
-        cli_put_number(p, "check", 1);
-    cli_put(p, "name", f->name);
-    cli_put_number(p, "guests", guests);
-    cli_put_number(p, "first", first);
-    cli_put_number(p, "head", head);
-    cli_put(p, "head_host", f->head_host);
-    cli_put_number(p, "add", add);
-    cli_put_number(p, "shares", f->shares);
-    cli_put_number(p, "strict", f->strict);
-    cli_put_number(p, "memory_mib", envfile_memory(f));
-    cli_put_number(p, "max_mib", f->max_memory);
-    cli_put_number(p, "vcpus", f->vcpus);
-    cli_put_number(p, "weight", f->weight);
-    cli_put(p, "kernel", f->kernel);
-    cli_put(p, "ramdisk", f->ramdisk);
-    cli_put(p, writable ? "disks" : "images", disks);
-    cli_put(p, "cmdline", f->cmdline);
-    cli_put(p, "network", f->network);
-    cli_put(p, "on_poweroff", f->on_poweroff);
-    cli_put(p, "on_reboot", f->on_reboot);
-    cli_put(p, "on_crash", f->on_crash);
-    write_given(p, f);
+    bool writable = write_disks(f, out->disks, sizeof out->disks);
+    const struct cli_param all[ARRAY_SIZE(out->param)] = {
+        /* a peer of the previous release only makes PVH guests */
+        P_TEXT_IF(f->type[0], "type", f->type),
+        P_NUMBER_IF(f->priority != ENVFILE_UNSAID, "priority", f->priority),
+        P_FLAG("spread", f->spread),
+        P_FLAG("check", check),
+        P_TEXT("name", f->name),
+        P_NUMBER("guests", guests),
+        P_NUMBER("first", first),
+        P_NUMBER("head", head),
+        P_TEXT("head_host", f->head_host),
+        P_NUMBER("add", add),
+        P_NUMBER("shares", f->shares),
+        P_NUMBER("strict", f->strict),
+        P_NUMBER("memory_mib", envfile_memory(f)),
+        P_NUMBER("max_mib", f->max_memory),
+        P_NUMBER("vcpus", f->vcpus),
+        P_NUMBER("weight", f->weight),
+        P_TEXT("kernel", f->kernel),
+        P_TEXT("ramdisk", f->ramdisk),
+        P_TEXT(writable ? "disks" : "images", out->disks),
+        P_TEXT("cmdline", f->cmdline),
+        P_TEXT("network", f->network),
+        P_TEXT("on_poweroff", f->on_poweroff),
+        P_TEXT("on_reboot", f->on_reboot),
+        P_TEXT("on_crash", f->on_crash),
+        /* A peer of an earlier release knows none of these. */
+        P_TEXT_IF(f->firmware[0], "firmware", f->firmware),
+        P_TEXT_IF(f->keys_text[0], "ssh_keys", f->keys_text),
+        P_TEXT_IF(f->user_data_text[0], "user_data", f->user_data_text),
+        P_TEXT_IF(f->gateway[0], "gateway", f->gateway),
+        P_TEXT_IF(f->dns[0], "dns", f->dns),
+        {.key = NULL}};
+
+    memcpy(out->param, all, sizeof all);
 }
 
 /* An environment without guests, for those that `xl create` makes. */
 static int create_empty(struct cli_client *c, const struct args *a)
 {
-    struct cli_params p;
     uint64_t shares = 100, priority = 50;
     int err;
     if (!cli_number("`--shares`", a->shares, 1, 10000, &shares) ||
         !cli_number("`--priority`", a->priority, 0, 100, &priority))
         return CLI_USAGE;
-    cli_params_init(&p);
-    if (a->priority)
-        cli_put_number(&p, "priority", priority);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put_number(&p, "shares", shares);
-    if (a->strict)
-        cli_put_number(&p, "strict", 1);
-    if (a->bridge)
-        cli_put(&p, "bridge", a->bridge);
-    err = cli_env_show(c, a, "env.create", &p);
+    const struct cli_param *p = CLI_PARAMS(
+        P_NUMBER_IF(a->priority, "priority", priority), P_TEXT("name", a->arg[0]),
+        P_NUMBER("shares", shares), P_FLAG("strict", a->strict), P_TEXT("bridge", a->bridge));
+    err = cli_env_show(c, a, "env.create", p);
     return err == CLI_EXISTS ? cli_env_again(c, a, NULL) : err;
 }
 
 static int do_create(struct cli_client *c, struct args *a)
 {
     struct envfile f;
-    struct cli_params p;
+    struct cli_env_params p;
     int err;
     if (a->bridge && !a->bridge[0])
         return cli_usage("`--bridge` needs the name of a bridge, like xenbr0");
@@ -206,7 +187,7 @@ static int do_create(struct cli_client *c, struct args *a)
     if (err)
         return err;
     cli_write_env(&p, &f, false, f.head, 1, (unsigned)f.guests, false);
-    err = run_and_show(c, a, "env.make", &p, NULL);
+    err = run_and_show(c, a, "env.make", p.param, NULL);
     return err == CLI_EXISTS ? cli_env_again(c, a, &f) : err;
 }
 
@@ -214,14 +195,10 @@ static int do_create(struct cli_client *c, struct args *a)
 
 static int by_name(struct cli_client *c, const struct args *a, const char *method, const char *done)
 {
-    struct cli_params p;
     char text[160];
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    if (a->force)
-        cli_put_number(&p, "force", 1);
     snprintf(text, sizeof text, "%.100s is %s", a->arg[0], done);
-    return run_and_show(c, a, method, &p, text);
+    return run_and_show(c, a, method,
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_FLAG("force", a->force)), text);
 }
 
 static int do_start(struct cli_client *c, struct args *a)
@@ -250,10 +227,8 @@ static void name_absent(struct cli_client *c, const char *env)
 
 static bool is_of_bridge(struct cli_client *c, const char *env)
 {
-    struct cli_params p;
     msgpack_object r;
-    cli_one_param(&p, "name", env);
-    return !cli_call_quietly(c, "env.show", &p, &r) && cli_get(&r, "lan");
+    return !cli_call_quietly(c, "env.show", CLI_PARAM("name", env), &r) && cli_get(&r, "lan");
 }
 
 static int do_remove(struct cli_client *c, struct args *a)

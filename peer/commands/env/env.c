@@ -73,7 +73,7 @@ static const struct cli_field path_fields[] = {{"host", "PATH TO", CLI_TEXT},
                                                {NULL, NULL, CLI_TEXT}};
 
 int cli_env_show(struct cli_client *c, const struct args *a, const char *method,
-                 const struct cli_params *p)
+                 const struct cli_param *p)
 {
     msgpack_object r;
     int err = cli_call_make(c, method, p, &r);
@@ -124,13 +124,11 @@ static void show_guests_elsewhere(struct cli_client *c, const char *env)
                                               {"host", "HOST", CLI_TEXT},
                                               {"memory_mib", "MEMORY", CLI_MIB},
                                               {NULL, NULL, CLI_TEXT}};
-    struct cli_params p;
     msgpack_object r;
     char name[160];
     snprintf(name, sizeof name, "env:%s", env);
-    cli_one_param(&p, "guest", name);
     fflush(stdout); /* a silent host takes seconds */
-    if (cli_call_quietly(c, "explain", &p, &r))
+    if (cli_call_quietly(c, "explain", CLI_PARAM("guest", name), &r))
         return;
 
     cli_table_below(&r, "guests", fields);
@@ -140,11 +138,8 @@ static void show_guests_elsewhere(struct cli_client *c, const char *env)
 
 static int do_show(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "name", a->arg[0]);
-    err = cli_call(c, "env.show", &p, &r);
+    int err = cli_call(c, "env.show", CLI_PARAM("name", a->arg[0]), &r);
     if (err)
         return err;
 
@@ -158,10 +153,8 @@ static int do_show(struct cli_client *c, struct args *a)
 static int attach_again(struct cli_client *c, const struct args *a)
 {
     const msgpack_object *list = NULL;
-    struct cli_params p;
     msgpack_object r;
-    cli_one_param(&p, "name", a->arg[0]);
-    if (!cli_call_quietly(c, "env.show", &p, &r))
+    if (!cli_call_quietly(c, "env.show", CLI_PARAM("name", a->arg[0]), &r))
         list = cli_get(&r, "attached");
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
         if (cli_text_is(item, "interface", a->arg[1]) &&
@@ -177,15 +170,10 @@ static int attach_again(struct cli_client *c, const struct args *a)
 
 static int do_attach(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put(&p, "interface", a->arg[1]);
-    if (a->spare)
-        cli_put_number(&p, "spare", 1);
-    err = cli_call_make(c, "env.attach", &p, &r);
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("name", a->arg[0]), P_TEXT("interface", a->arg[1]), P_FLAG("spare", a->spare));
+    int err = cli_call_make(c, "env.attach", p, &r);
     if (err)
         return err == CLI_EXISTS ? attach_again(c, a) : err;
     const char *iface = cli_text(&r, "interface");
@@ -206,11 +194,8 @@ static int do_attach(struct cli_client *c, struct args *a)
 
 static int do_detach(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_one_param(&p, "name", a->arg[0]);
-    err = cli_order(c, a, "env.detach", &p, &r);
+    int err = cli_order(c, a, "env.detach", CLI_PARAM("name", a->arg[0]), &r);
     if (err || a->json)
         return err;
     const char *iface = cli_text(&r, "interface");
@@ -223,14 +208,12 @@ static int do_detach(struct cli_client *c, struct args *a)
 
 static int do_limit(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     uint64_t bandwidth = 0;
     if (!cli_amount("a limit", a->arg[1], "MiB/s", 0, 100000, &bandwidth))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put_number(&p, "bandwidth_mib_s", bandwidth);
-    return cli_env_show(c, a, "env.limit", &p);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("bandwidth_mib_s", bandwidth));
+    return cli_env_show(c, a, "env.limit", p);
 }
 
 static const struct cli_option attach_options[] = {

@@ -93,12 +93,9 @@ static void mention_sleepers(const char *path)
  * with the reason printed. */
 static int follow(struct cli_client *c, const struct args *a, const char *id, msgpack_object *job)
 {
-    struct cli_params p;
     char last[LINE] = "";
     for (;;) {
-        int err;
-        cli_one_param(&p, "id", id);
-        err = cli_call(c, "env.job", &p, job);
+        int err = cli_call(c, "env.job", CLI_PARAM("id", id), job);
         if (err)
             return err;
         if (!a->json && !cli_is_true(job, "failed")) /* its reason follows, whole */
@@ -119,7 +116,7 @@ static int follow(struct cli_client *c, const struct args *a, const char *id, ms
 }
 
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
-                const struct cli_params *p, msgpack_object *job)
+                const struct cli_param *p, msgpack_object *job)
 {
     msgpack_object r;
     int err = cli_call_make(c, method, p, &r);

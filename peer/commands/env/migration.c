@@ -19,20 +19,14 @@ bool cli_migration_differs(const msgpack_object *env, const struct envfile *f)
            switch_differs(env, "packing", f->packing) || switch_differs(env, "sharing", f->sharing);
 }
 
-static void put_if_said(struct cli_params *p, const char *key, uint64_t value)
-{
-    if (value != ENVFILE_UNSAID)
-        cli_put_number(p, key, value);
-}
-
 int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r)
 {
-    struct cli_params p;
-    cli_one_param(&p, "name", f->name);
-    put_if_said(&p, "max_pause_ms", f->max_pause_ms);
-    put_if_said(&p, "packing", f->packing);
-    put_if_said(&p, "sharing", f->sharing);
-    return cli_call(c, "env.migration", &p, r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("name", f->name),
+                   P_NUMBER_IF(f->max_pause_ms != ENVFILE_UNSAID, "max_pause_ms", f->max_pause_ms),
+                   P_NUMBER_IF(f->packing != ENVFILE_UNSAID, "packing", f->packing),
+                   P_NUMBER_IF(f->sharing != ENVFILE_UNSAID, "sharing", f->sharing));
+    return cli_call(c, "env.migration", p, r);
 }
 
 static void print_settings(const msgpack_object *env)
@@ -52,7 +46,6 @@ static int do_migration(struct cli_client *c, struct args *a)
                                     {"max-pause", a->max_pause},
                                     {"packing", a->packing},
                                     {"sharing", a->sharing}};
-    struct cli_params p;
     struct envfile f;
     msgpack_object r;
     char why[200];
@@ -63,9 +56,9 @@ static int do_migration(struct cli_client *c, struct args *a)
         if (given[i][1] && envfile_set(&f, given[i][0], given[i][1], why, sizeof why))
             return cli_usage("%s", why);
 
-    cli_one_param(&p, "name", f.name);
-    err = a->max_pause || a->packing || a->sharing ? cli_set_migration(c, &f, &r)
-                                                   : cli_call(c, "env.show", &p, &r);
+    err = a->max_pause || a->packing || a->sharing
+              ? cli_set_migration(c, &f, &r)
+              : cli_call(c, "env.show", CLI_PARAM("name", f.name), &r);
     if (!err && a->json)
         cli_json(&r, true);
     else if (!err)

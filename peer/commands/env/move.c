@@ -71,13 +71,11 @@ static int watch(struct cli_client *c, const struct args *a, const char *id, boo
     char last[320] = "";
     unsigned in_vain = 0;
     for (;;) {
-        struct cli_params p;
         msgpack_object r;
         bool over;
         int err;
-        cli_one_param(&p, "id", id);
         c->quiet = in_vain + 1 < LONG_GONE;
-        err = cli_call(c, "env.move.show", &p, &r);
+        err = cli_call(c, "env.move.show", CLI_PARAM("id", id), &r);
         if (err == CLI_FAILED)
             wait_for_another(a, ++in_vain);
         if (err == CLI_FAILED && in_vain < LONG_GONE)
@@ -104,16 +102,13 @@ static int watch(struct cli_client *c, const struct args *a, const char *id, boo
 
 static int do_move(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put(&p, "domain", a->arg[1]);
 
     for (unsigned tries = 1;; tries++) {
         int err;
         c->quiet = false;
-        err = cli_call(c, "env.move", &p, &r);
+        err = cli_call(c, "env.move",
+                       CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1])), &r);
         if (err)
             return err;
 
@@ -138,10 +133,7 @@ static int do_moves(struct cli_client *c, struct args *a)
 
 static int do_cancel(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
-    int err;
-    cli_one_param(&p, "id", a->arg[0]);
-    err = cli_order(c, a, "env.move.cancel", &p, NULL);
+    int err = cli_order(c, a, "env.move.cancel", CLI_PARAM("id", a->arg[0]), NULL);
     if (!err && !a->json)
         printf("the move is cancelled, and the room that was reserved for it is free again\n");
     return err;
@@ -164,12 +156,9 @@ static bool maybe_federated(struct cli_client *c, const char *domain)
 
 static int set_allowed(struct cli_client *c, const struct args *a, bool allow)
 {
-    struct cli_params p;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put(&p, "domain", a->arg[1]);
-    cli_put_number(&p, "allow", allow);
-    return cli_order(c, a, "env.allow", &p, NULL);
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1]),
+                                           P_NUMBER("allow", allow));
+    return cli_order(c, a, "env.allow", p, NULL);
 }
 
 static int do_allow(struct cli_client *c, struct args *a)

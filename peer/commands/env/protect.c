@@ -9,13 +9,10 @@
 int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
                          msgpack_object *r)
 {
-    struct cli_params p;
-    cli_params_init(&p);
-    cli_put(&p, "name", env);
-    cli_put_number(&p, "disks", disks);
-    if (witnesses)
-        cli_put_number(&p, "witnesses", strcmp(witnesses, "5") ? 3 : 5);
-    return cli_call(c, "env.protect", &p, r);
+    bool five = witnesses && !strcmp(witnesses, "5");
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("name", env), P_NUMBER("disks", disks),
+                                           P_NUMBER_IF(witnesses, "witnesses", five ? 5 : 3));
+    return cli_call(c, "env.protect", p, r);
 }
 
 /* Copies and migrations may take hours, and end by themselves. */
@@ -132,13 +129,9 @@ static int do_protect(struct cli_client *c, struct args *a)
 
 static int do_unprotect(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put_number(&p, "force", a->force);
-    err = cli_order(c, a, "env.unprotect", &p, &r);
+    int err = cli_order(c, a, "env.unprotect",
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("force", a->force)), &r);
     if (err || a->json)
         return err;
     if (cli_text_is(&r, "protect", "no"))

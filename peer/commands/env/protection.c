@@ -130,14 +130,12 @@ void cli_print_guest_protection(const msgpack_object *guest)
 
 int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r)
 {
-    struct cli_params p;
     int err;
-    cli_one_param(&p, "name", env);
     c->quiet = true;
     do {
         cli_pause(300);
         c->code = 0;
-        err = cli_call(c, "protection", &p, r);
+        err = cli_call(c, "protection", CLI_PARAM("name", env), r);
     } while (err == CLI_FAILED && c->code == VI_EFULL);
     c->quiet = false;
     return err == CLI_FAILED && c->code ? cli_print_error(c) : err;
@@ -145,12 +143,8 @@ int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r
 
 static int do_protection(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
-    int err;
-    if (a->n)
-        cli_one_param(&p, "name", a->arg[0]);
-    err = cli_order(c, a, "protection", a->n ? &p : NULL, &r);
+    int err = cli_order(c, a, "protection", CLI_PARAM("name", a->arg[0]), &r);
     if (err || a->json)
         return err;
     if (cli_length(cli_get(&r, "environments")))

@@ -47,15 +47,11 @@ static int confirm(const struct args *a)
 static int begin(struct cli_client *c, const struct args *a, struct rehearsal *x)
 {
     const msgpack_object *guests;
-    struct cli_params p;
     msgpack_object r;
     int err;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    if (a->n > 1)
-        cli_put(&p, "host", a->arg[1]);
     x->began = cli_seconds_now();
-    err = cli_call(c, "env.rehearse", &p, &r);
+    err = cli_call(c, "env.rehearse",
+                   CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("host", a->arg[1])), &r);
     if (err)
         return err;
     guests = cli_get(&r, "guests");

@@ -12,7 +12,7 @@ const struct cli_field cli_rule_fields[] = {{"number", "RULE", CLI_COUNT},
                                             {NULL, NULL, CLI_TEXT}};
 
 static int show(struct cli_client *c, const struct args *a, const char *method,
-                const struct cli_params *p)
+                const struct cli_param *p)
 {
     msgpack_object r;
     const msgpack_object *rules;
@@ -28,7 +28,6 @@ static int show(struct cli_client *c, const struct args *a, const char *method,
 
 static int remove_rule(struct cli_client *c, const struct args *a)
 {
-    struct cli_params p;
     uint64_t number = 0;
     if (a->n != 1)
         return cli_usage("`--remove` and a new rule are two steps: use `violin env rule %s "
@@ -36,10 +35,8 @@ static int remove_rule(struct cli_client *c, const struct args *a)
                          a->arg[0], a->remove);
     if (!cli_number("`--remove`", a->remove, 1, 32, &number))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put_number(&p, "number", number);
-    return show(c, a, "env.rule.remove", &p);
+    return show(c, a, "env.rule.remove",
+                CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("number", number)));
 }
 
 static int add_rule(struct cli_client *c, const struct args *a)
@@ -48,7 +45,6 @@ static int add_rule(struct cli_client *c, const struct args *a)
     bool many = !strcmp(kind, "spread") || !strcmp(kind, "together");
     bool one = !strcmp(kind, "pin") || !strcmp(kind, "never");
     unsigned guests = many ? a->n - 2 : 1;
-    struct cli_params p;
     if (!many && !one)
         return cli_usage("`%s` is not a rule: use spread, together, pin or never", kind);
     if (many && (guests < 2 || guests > 16))
@@ -58,39 +54,29 @@ static int add_rule(struct cli_client *c, const struct args *a)
     if (one && a->n != 4)
         return cli_usage("which guest and host? Use `violin env rule %s %s GUEST HOST`", a->arg[0],
                          kind);
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put(&p, "kind", kind);
-    vi_write_str(&p.w, "guests");
-    vi_write_array(&p.w, guests);
-    for (unsigned i = 0; i < guests; i++)
-        vi_write_str(&p.w, a->arg[2 + i]);
-    if (one)
-        cli_put(&p, "host", a->arg[3]);
-    return show(c, a, "env.rule", &p);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("kind", kind),
+                   P_TEXTS("guests", a->arg + 2, guests), P_TEXT_IF(one, "host", a->arg[3]));
+    return show(c, a, "env.rule", p);
 }
 
 static int do_rule(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     if (a->remove)
         return remove_rule(c, a);
     if (a->n > 1)
         return add_rule(c, a);
-    cli_one_param(&p, "name", a->arg[0]);
-    return show(c, a, "env.rules", &p);
+    return show(c, a, "env.rules", CLI_PARAM("name", a->arg[0]));
 }
 
 static int do_priority(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     uint64_t priority = 0;
     if (!cli_number("a priority", a->arg[1], 0, 100, &priority))
         return CLI_USAGE;
-    cli_params_init(&p);
-    cli_put(&p, "name", a->arg[0]);
-    cli_put_number(&p, "priority", priority);
-    return show(c, a, "env.priority", &p);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("priority", priority));
+    return show(c, a, "env.priority", p);
 }
 
 static const struct cli_option options[] = {

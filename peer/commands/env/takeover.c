@@ -45,8 +45,7 @@ static bool has_host(const msgpack_object *hosts, const char *name)
 }
 
 /* An order goes to the hosts that are known to take part, and gossip takes a moment. */
-static bool all_take_part(struct cli_client *c, const struct cli_params *env,
-                          const struct takers *t)
+static bool all_take_part(struct cli_client *c, const struct cli_param *env, const struct takers *t)
 {
     msgpack_object r;
     if (!t->n || cli_call_quietly(c, "env.show", env, &r))
@@ -62,18 +61,17 @@ void cli_env_take_over(struct cli_client *c, const char *env)
 {
     const msgpack_object *left = NULL;
     struct takers takers = {0};
-    struct cli_params p;
     msgpack_object r;
 
-    cli_one_param(&p, "name", env);
+    const struct cli_param *p = CLI_PARAM("name", env);
     for (unsigned i = 0; i < START_POLLS && (!i || cli_length(left)); i++) {
         if (i)
             cli_pause(POLL_MS);
-        left = cli_call_quietly(c, "env.takeover", &p, &r) ? NULL : cli_get(&r, "guests");
+        left = cli_call_quietly(c, "env.takeover", p, &r) ? NULL : cli_get(&r, "guests");
         note_takers(&takers, left);
     }
     name_late(left);
 
-    for (unsigned i = 0; i < KNOWN_POLLS && !all_take_part(c, &p, &takers); i++)
+    for (unsigned i = 0; i < KNOWN_POLLS && !all_take_part(c, p, &takers); i++)
         cli_pause(POLL_MS);
 }

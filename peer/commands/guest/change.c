@@ -50,7 +50,6 @@ static void print_changes(const char *guest, const msgpack_object *r)
 int cli_guest_set(struct cli_client *c, struct args *a)
 {
     uint64_t mib = 0, max_mib = 0, vcpus = 0;
-    struct cli_params p;
     msgpack_object r;
     int err;
 
@@ -62,16 +61,11 @@ int cli_guest_set(struct cli_client *c, struct args *a)
     if (!mib && !max_mib && !vcpus && !a->on_crash)
         return cli_usage("set what? Use `--memory`, `--max-memory`, `--vcpus` or `--on-crash`");
 
-    cli_one_param(&p, "guest", a->arg[0]);
-    if (mib)
-        cli_put_number(&p, "memory_mib", mib);
-    if (max_mib)
-        cli_put_number(&p, "max_mib", max_mib);
-    if (vcpus)
-        cli_put_number(&p, "vcpus", vcpus);
-    if (a->on_crash)
-        cli_put(&p, "on_crash", a->on_crash);
-    if ((err = cli_order_guest(c, "guest.set", &p, &r)))
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER_IF(mib, "memory_mib", mib),
+                   P_NUMBER_IF(max_mib, "max_mib", max_mib), P_NUMBER_IF(vcpus, "vcpus", vcpus),
+                   P_TEXT("on_crash", a->on_crash));
+    if ((err = cli_order_guest(c, "guest.set", p, &r)))
         return err;
 
     if (a->json)
@@ -119,14 +113,12 @@ static void read_removal(const struct args *a, const msgpack_object *r, struct r
 
 static int wait_until_gone(struct cli_client *c, const struct args *a, const char *uuid)
 {
-    struct cli_params p;
     msgpack_object r;
     char why[256] = "";
 
-    cli_one_param(&p, "guest", uuid);
     for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
         c->code = 0;
-        int err = cli_call_quietly(c, "guest.show", &p, &r);
+        int err = cli_call_quietly(c, "guest.show", CLI_PARAM("guest", uuid), &r);
         if (err)
             return c->code == VI_ENOTFOUND ? CLI_OK : c->code ? cli_print_error(c) : err;
         (void)cli_get_text(&r, "why_off", why, sizeof why);
@@ -139,17 +131,15 @@ static int wait_until_gone(struct cli_client *c, const struct args *a, const cha
 /* The disk of a protected guest is mirrored for some seconds more. */
 static int remove_disk(struct cli_client *c, const char *id)
 {
-    struct cli_params p;
     msgpack_object r;
     int err = 0;
 
-    cli_one_param(&p, "disk", id);
-    cli_put_number(&p, "force", 1);
-    cli_put_number(&p, "unused", 1);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("disk", id), P_NUMBER("force", 1), P_NUMBER("unused", 1));
     for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
         c->code = 0;
         c->quiet = true;
-        err = cli_call(c, "disk.remove", &p, &r);
+        err = cli_call(c, "disk.remove", p, &r);
         c->quiet = false;
         if (c->code != VI_ESTATE || strstr(c->error, " has it"))
             break;
@@ -160,13 +150,11 @@ static int remove_disk(struct cli_client *c, const char *id)
 int cli_guest_remove(struct cli_client *c, struct args *a)
 {
     struct removal what;
-    struct cli_params p;
     msgpack_object r;
     int err;
 
-    cli_one_param(&p, "guest", a->arg[0]);
-    cli_put_number(&p, "check", 1);
-    if ((err = cli_order_guest(c, "guest.remove", &p, &r)))
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("check", 1));
+    if ((err = cli_order_guest(c, "guest.remove", p, &r)))
         return err;
     read_removal(a, &r, &what);
     if (what.gone[0] && !a->yes) {
@@ -175,8 +163,7 @@ int cli_guest_remove(struct cli_client *c, struct args *a)
         return CLI_FAILED;
     }
 
-    cli_one_param(&p, "guest", what.uuid);
-    if ((err = cli_order(c, a, "guest.remove", &p, NULL)))
+    if ((err = cli_order(c, a, "guest.remove", CLI_PARAM("guest", what.uuid), NULL)))
         return err;
     err = wait_until_gone(c, a, what.uuid);
     for (unsigned i = 0; !err && i < what.n; i++)

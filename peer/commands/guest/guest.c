@@ -25,13 +25,10 @@ static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
 static int do_file(struct cli_client *c, struct args *a)
 {
     const msgpack_object *text;
-    struct cli_params p;
     msgpack_object r;
-    int err;
 
-    cli_one_param(&p, "guest", a->arg[0]);
-    cli_put_number(&p, "here", a->here);
-    err = cli_order(c, a, "guest.file", &p, &r);
+    int err = cli_order(c, a, "guest.file",
+                        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("here", a->here)), &r);
     if (err || a->json)
         return err;
 
@@ -48,7 +45,7 @@ static int do_file(struct cli_client *c, struct args *a)
     return CLI_OK;
 }
 
-int cli_order_guest(struct cli_client *c, const char *method, const struct cli_params *p,
+int cli_order_guest(struct cli_client *c, const char *method, const struct cli_param *p,
                     msgpack_object *r)
 {
     for (unsigned i = 0; i < ENDED_POLLS; i++) {
@@ -69,7 +66,6 @@ int cli_order_guest(struct cli_client *c, const char *method, const struct cli_p
 /* Its host has no room, and gives it to one that starts it. The command goes on there. */
 static int follow_to_host(struct cli_client *c, const struct args *a, msgpack_object *r)
 {
-    struct cli_params p;
     int err;
 
     if (!a->json)
@@ -79,8 +75,7 @@ static int follow_to_host(struct cli_client *c, const struct args *a, msgpack_ob
 
     cli_get_text(r, "to", c->other, sizeof c->other);
     c->uses_other = false;
-    cli_one_param(&p, "guest", cli_text(r, "uuid"));
-    return cli_call(c, "guest.show", &p, r);
+    return cli_call(c, "guest.show", CLI_PARAM("guest", cli_text(r, "uuid")), r);
 }
 
 /* said: the last reason, which isn't repeated. */
@@ -96,25 +91,19 @@ static void say_what_it_waits_for(const msgpack_object *guest, const char *name,
 
 static int do_start(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     char said[WHY_MAX] = "";
-    int err;
 
-    cli_one_param(&p, "guest", a->arg[0]);
-    if (a->yes)
-        cli_put_number(&p, "yes", 1);
-    if (!a->here)
-        cli_put_number(&p, "anywhere", 1);
-    err = cli_order_guest(c, "guest.start", &p, &r);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_FLAG("yes", a->yes), P_FLAG("anywhere", !a->here));
+    int err = cli_order_guest(c, "guest.start", p, &r);
     if (!err && cli_get(&r, "handover"))
         err = follow_to_host(c, a, &r);
-    cli_one_param(&p, "guest", a->arg[0]);
     for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
         if (!a->json)
             say_what_it_waits_for(&r, a->arg[0], said);
         cli_pause(POLL_MS);
-        err = cli_call(c, "guest.show", &p, &r);
+        err = cli_call(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
     }
     if (err)
         return err;
@@ -144,11 +133,9 @@ static bool is_there(const msgpack_object *guest)
 /* A guest may migrate before it has powered off. Says so if it has. */
 static bool has_left(struct cli_client *c, const char *name, const char *uuid)
 {
-    struct cli_params p;
     msgpack_object r;
 
-    cli_one_param(&p, "guest", uuid);
-    if (cli_call_quietly(c, "locate", &p, &r))
+    if (cli_call_quietly(c, "locate", CLI_PARAM("guest", uuid), &r))
         return false;
 
     for (const msgpack_object *g = NULL; cli_each(cli_get(&r, "found"), &g);) {
@@ -163,16 +150,13 @@ static bool has_left(struct cli_client *c, const char *name, const char *uuid)
 
 static int do_stop(struct cli_client *c, struct args *a)
 {
-    struct cli_params p, name;
     msgpack_object r;
     bool forgotten, there = true;
     char uuid[48] = "";
     int err;
 
-    cli_one_param(&name, "guest", a->arg[0]);
-    cli_one_param(&p, "guest", a->arg[0]);
-    cli_put_number(&p, "force", a->force);
-    if ((err = cli_call(c, "guest.stop", &p, &r)))
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("force", a->force));
+    if ((err = cli_call(c, "guest.stop", p, &r)))
         return err;
     forgotten = cli_is_true(&r, "forgotten");
 
@@ -180,7 +164,7 @@ static int do_stop(struct cli_client *c, struct args *a)
         cli_pause(POLL_MS);
         c->quiet = true;
         c->code = 0;
-        err = cli_call(c, "guest.show", &name, &r);
+        err = cli_call(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
         if (err && c->code != VI_ENOTFOUND)
             return c->code ? cli_print_error(c) : err;
         there = !err && is_there(&r);
@@ -204,13 +188,12 @@ static int do_stop(struct cli_client *c, struct args *a)
 
 static int do_reboot(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     unsigned gone = 0;
     int err;
 
-    cli_one_param(&p, "guest", a->arg[0]);
-    if ((err = cli_call(c, "guest.reboot", &p, &r)))
+    const struct cli_param *p = CLI_PARAM("guest", a->arg[0]);
+    if ((err = cli_call(c, "guest.reboot", p, &r)))
         return err;
     double old = cli_get_number(&r, "domid", 0);
 
@@ -218,7 +201,7 @@ static int do_reboot(struct cli_client *c, struct args *a)
         cli_pause(POLL_MS);
         c->quiet = true;
         c->code = 0;
-        err = cli_call(c, "guest.show", &p, &r);
+        err = cli_call(c, "guest.show", p, &r);
         if (err && c->code != VI_ENOTFOUND)
             return c->code ? cli_print_error(c) : err;
         gone = err || !is_there(&r) ? gone + 1 : 0;
@@ -245,12 +228,10 @@ static int do_reboot(struct cli_client *c, struct args *a)
 
 static int do_show(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     int err;
 
-    cli_one_param(&p, "guest", a->arg[0]);
-    if ((err = cli_order(c, a, "locate", &p, &r)))
+    if ((err = cli_order(c, a, "locate", CLI_PARAM("guest", a->arg[0]), &r)))
         return err;
 
     const msgpack_object *found = cli_get(&r, "found");
@@ -270,12 +251,10 @@ static int do_show(struct cli_client *c, struct args *a)
 
 static int do_forget(struct cli_client *c, struct args *a)
 {
-    struct cli_params p;
     msgpack_object r;
     int err;
 
-    cli_one_param(&p, "guest", a->arg[0]);
-    if ((err = cli_order_guest(c, "guest.forget", &p, &r)))
+    if ((err = cli_order_guest(c, "guest.forget", CLI_PARAM("guest", a->arg[0]), &r)))
         return err;
     if (a->json)
         cli_json(&r, true);
