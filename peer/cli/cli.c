@@ -324,8 +324,7 @@ int cli_load_config(const struct cli_context *x, struct config *c)
         config_print_doubts(c, stderr);
         return 0;
     }
-    fprintf(stderr, "violin: %s\n", why);
-    return CLI_CONFIGURATION;
+    return cli_error(CLI_CONFIGURATION, "%s", why);
 }
 
 /* The peer runs with the file as it was when it started. So a command that only needs the socket

@@ -13,6 +13,11 @@ enum cli_exit {
     CLI_CONFIGURATION = 78 /* the configuration can't work; systemd does not start the peer again */
 };
 
+/* Prints "violin: " and the sentence on standard error, and returns the status. */
+int cli_error(int status, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+#define cli_fail(...)  cli_error(CLI_FAILED, __VA_ARGS__)
+#define cli_usage(...) cli_error(CLI_USAGE, __VA_ARGS__)
+
 /* What was said before the command. */
 struct cli_context {
     const char *config_file;

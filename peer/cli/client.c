@@ -180,8 +180,7 @@ static int next_message(struct cli_client *c)
 
 int cli_print_error(const struct cli_client *c)
 {
-    fprintf(stderr, "violin: %s\n", c->error);
-    return CLI_FAILED;
+    return cli_fail("%s", c->error);
 }
 
 static int keep_error(struct cli_client *c, const msgpack_object *e)
@@ -221,10 +220,8 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
     uint32_t id = ++c->next_id;
     vi_writer_init(&body, bytes, sizeof bytes);
     write_params(&body, params);
-    if (body.err) {
-        fprintf(stderr, "violin: the arguments are too long\n");
-        return CLI_USAGE;
-    }
+    if (body.err)
+        return cli_usage("the arguments are too long");
     if (c->fd < 0) {
         int err = open_connection(c);
         if (err)

@@ -116,8 +116,6 @@ int cli_load_config(const struct cli_context *x, struct config *c);
 
 /* ---- for the commands ---- */
 
-/* Prints "violin: " and the sentence, and returns CLI_USAGE. */
-int cli_usage(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* A number from least to most. text NULL: *out keeps its value. Otherwise prints what `what` must
  * be, and returns false. */
 bool cli_number(const char *what, const char *text, uint64_t least, uint64_t most, uint64_t *out);
@@ -131,6 +129,10 @@ bool cli_duration(const char *what, const char *text, unsigned days, uint64_t *s
  * the text has another. */
 bool cli_since(const char *what, const char *text, uint64_t *seconds);
 bool cli_until(const char *what, const char *text, unsigned days, uint64_t *seconds);
+
+/* Ends the question that was just printed with "[y/N]", and reads the answer. Returns CLI_OK for
+ * yes; otherwise it says that nothing was done. */
+int cli_confirm(void);
 
 /* A token or a card: the argument itself, what the file of that name holds, or standard input for
  * `-`. Returns it, perhaps in `room`; NULL with the reason printed. */

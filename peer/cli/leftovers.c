@@ -40,10 +40,8 @@ static int count_kept(const struct config *c, unsigned *n)
     char why[900];
     struct store *s;
     int err;
-    if (store_open_whole(&s, c->state_dir, why, sizeof why)) {
-        fprintf(stderr, "violin: %s\n", why);
-        return CLI_FAILED;
-    }
+    if (store_open_whole(&s, c->state_dir, why, sizeof why))
+        return cli_fail("%s", why);
     *n = store_count(s, STORE_KEPT);
     err = store_unread(s);
     if (err)

@@ -10,7 +10,7 @@
 #include "peer/base/text.h"
 #include "peer/cli/command.h"
 
-int cli_usage(const char *fmt, ...)
+int cli_error(int status, const char *fmt, ...)
 {
     va_list ap;
     fprintf(stderr, "violin: ");
@@ -18,7 +18,17 @@ int cli_usage(const char *fmt, ...)
     vfprintf(stderr, fmt, ap);
     va_end(ap);
     fprintf(stderr, "\n");
-    return CLI_USAGE;
+    return status;
+}
+
+int cli_confirm(void)
+{
+    char answer[16] = "";
+    fprintf(stderr, " [y/N] ");
+    if (fgets(answer, sizeof answer, stdin) &&
+        (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n")))
+        return CLI_OK;
+    return cli_fail("nothing was done");
 }
 
 const char *cli_code(const char *what, const char *arg, char room[CLI_CODE_MAX])

@@ -69,9 +69,7 @@ static int made(const struct args *a, const msgpack_object *r, const char *name)
         size_t len = strlen(name);
         bool named = !strncmp(why, "disk ", 5) && !strncmp(why + 5, name, len) &&
                      !strncmp(why + 5 + len, ": ", 2);
-        fprintf(stderr, "violin: disk %s was not made: %s\n", name,
-                named ? why + 5 + len + 2 : why);
-        return CLI_FAILED;
+        return cli_fail("disk %s was not made: %s", name, named ? why + 5 + len + 2 : why);
     }
     if (!a->json) {
         printf("disk %s of %s is made\n", name, cli_shown(r, "size", CLI_BYTES));

@@ -139,9 +139,8 @@ static int is_empty(const msgpack_object *r)
     if (cli_get(r, "left_here") && cli_get_number(r, "left_here", 0) < 1)
         return CLI_OK;
 
-    fprintf(stderr, "violin: the host is drained, but %s\n",
-            cli_get(r, "left_here") ? "not empty" : "doesn't tell whether it is empty");
-    return CLI_FAILED;
+    return cli_fail("the host is drained, but %s",
+                    cli_get(r, "left_here") ? "not empty" : "doesn't tell whether it is empty");
 }
 
 static int wait_for_it(struct cli_client *c, const struct args *a)
@@ -172,10 +171,8 @@ static int wait_for_it(struct cli_client *c, const struct args *a)
         }
         if (cli_is_true(&r, "drained"))
             return a->empty ? is_empty(&r) : CLI_OK;
-        if (!cli_is_true(&r, "draining")) {
-            fprintf(stderr, "violin: `violin undrain` ended the draining\n");
-            return 1;
-        }
+        if (!cli_is_true(&r, "draining"))
+            return cli_fail("`violin undrain` ended the draining");
         if (over) {
             say_stuck(c, &r);
             return CLI_FAILED;

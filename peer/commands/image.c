@@ -51,10 +51,8 @@ static int become_peer(const struct cli_client *c)
     if (geteuid() != 0)
         return 0;
     if (getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) || setgroups(0, NULL) ||
-        setegid(peer.gid) || seteuid(peer.uid)) {
-        fprintf(stderr, "violin: can't write as the peer's user: %s\n", strerror(errno));
-        return CLI_FAILED;
-    }
+        setegid(peer.gid) || seteuid(peer.uid))
+        return cli_fail("can't write as the peer's user: %s", strerror(errno));
     return 0;
 }
 
@@ -76,8 +74,7 @@ static int copy(int from, int to, uint64_t size, struct cli_bar *b)
     cli_bar_end(b);
     if (n == 0)
         return 0;
-    fprintf(stderr, "violin: the image can't be copied: %s\n", strerror(errno));
-    return CLI_FAILED;
+    return cli_fail("the image can't be copied: %s", strerror(errno));
 }
 
 static int copy_to(struct cli_client *c, const struct args *a, int from, uint64_t size,
@@ -88,17 +85,13 @@ static int copy_to(struct cli_client *c, const struct args *a, int from, uint64_
     if (err)
         return err;
     to = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (to < 0) {
-        fprintf(stderr, "violin: %s%s%s\n", path, errno == EEXIST ? "" : ": ",
-                errno == EEXIST ? " exists, and is not overwritten: choose another name"
-                                : strerror(errno));
-        return CLI_FAILED;
-    }
+    if (to < 0)
+        return cli_fail("%s%s%s", path, errno == EEXIST ? "" : ": ",
+                        errno == EEXIST ? " exists, and is not overwritten: choose another name"
+                                        : strerror(errno));
     err = copy(from, to, size, &b);
-    if (close(to) && !err) { /* some file systems tell only now that they are full */
-        fprintf(stderr, "violin: the image can't be copied: %s\n", strerror(errno));
-        err = CLI_FAILED;
-    }
+    if (close(to) && !err) /* some file systems tell only now that they are full */
+        err = cli_fail("the image can't be copied: %s", strerror(errno));
     if (err)
         unlink(path);
     return err;
@@ -118,10 +111,8 @@ static int wait_added(struct cli_client *c, const struct args *a)
         cli_pause(200);
     }
     cli_bar_end(&b);
-    if (!cli_get(&r, "hash")) {
-        fprintf(stderr, "violin: %s\n", cli_text(&r, "why"));
-        return CLI_FAILED;
-    }
+    if (!cli_get(&r, "hash"))
+        return cli_fail("%s", cli_text(&r, "why"));
     if (a->json)
         cli_json(&r, true);
     else
@@ -189,10 +180,8 @@ static int do_add(struct cli_client *c, struct args *a)
     const char *file = a->arg[0], *base = strrchr(file, '/');
     struct stat st;
     int fd = open(file, O_RDONLY | O_CLOEXEC), err;
-    if (fd < 0 || fstat(fd, &st)) {
-        fprintf(stderr, "violin: %s: %s\n", file, strerror(errno));
-        return CLI_FAILED;
-    }
+    if (fd < 0 || fstat(fd, &st))
+        return cli_fail("%s: %s", file, strerror(errno));
     if (!S_ISREG(st.st_mode) || st.st_size == 0) {
         fprintf(stderr, "violin: %s: this is not an image: name a file that is not empty\n", file);
         close(fd);
@@ -210,10 +199,8 @@ static int fetched(const struct args *a, const msgpack_object *r)
 {
     if (a->json)
         cli_json(r, true);
-    if (cli_text_is(r, "state", "failed")) {
-        fprintf(stderr, "violin: the image can't be fetched: %s\n", cli_text(r, "why"));
-        return CLI_FAILED;
-    }
+    if (cli_text_is(r, "state", "failed"))
+        return cli_fail("the image can't be fetched: %s", cli_text(r, "why"));
     if (!a->json && cli_get(r, "sources"))
         cli_table(cli_get(r, "sources"), source_fields, "");
     return 0;

@@ -90,7 +90,7 @@ static bool will_be_refused(struct cli_client *c, const char *id)
 
 int cli_before_revoke(struct cli_client *c, const struct args *a)
 {
-    char id[64], answer[16] = "";
+    char id[64];
     const char *who = a->arg[0];
     bool lives = find_living(c, who, id, sizeof id);
     bool some = !will_be_refused(c, lives ? id : NULL) &&
@@ -98,10 +98,6 @@ int cli_before_revoke(struct cli_client *c, const struct args *a)
     if (!some || a->yes || a->json || !isatty(0) || !isatty(2))
         return CLI_OK;
 
-    fprintf(stderr, "Revoke %s for good? [y/N] ", who);
-    if (fgets(answer, sizeof answer, stdin) &&
-        (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n")))
-        return CLI_OK;
-    fprintf(stderr, "violin: nothing was done\n");
-    return CLI_FAILED;
+    fprintf(stderr, "Revoke %s for good?", who);
+    return cli_confirm();
 }

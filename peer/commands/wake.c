@@ -27,9 +27,7 @@ static int do_wake(struct cli_client *c, struct args *a)
         printf("%s is being woken; `violin members %s` shows when it is back\n", host, host);
     if (cli_is_true(&r, "awake") || cli_is_true(&r, "waking"))
         return CLI_OK;
-    fprintf(stderr, "violin: %s did not wake: switch it on by hand, and see `man violin-sleep`\n",
-            host);
-    return CLI_FAILED;
+    return cli_fail("%s did not wake: switch it on by hand, and see `man violin-sleep`", host);
 }
 
 const struct cli_command cli_wake_commands[] = {

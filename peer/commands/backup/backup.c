@@ -49,22 +49,21 @@ static la_ssize_t write_out(struct archive *archive, void *arg, const void *data
     struct saving *s = arg;
     (void)archive;
     if (!s->failed && !file_write_all(s->out.fd, data, len))
-        s->failed = backup_fails("%s: %s", s->out.path, strerror(errno));
+        s->failed = cli_fail("%s: %s", s->out.path, strerror(errno));
     s->written += len;
     return s->failed ? -1 : (la_ssize_t)len;
 }
 
 static int tar_fails(const struct saving *s)
 {
-    return s->failed
-               ? CLI_FAILED
-               : backup_fails("the archive can't be written: %s", tar.error_string(s->archive));
+    return s->failed ? CLI_FAILED
+                     : cli_fail("the archive can't be written: %s", tar.error_string(s->archive));
 }
 
 static int open_archive(struct saving *s)
 {
     if (!(s->archive = tar.write_new()))
-        return backup_fails("out of memory");
+        return cli_fail("out of memory");
     return tar.write_set_format_pax_restricted(s->archive) ||
                    tar.write_set_bytes_per_block(s->archive, BACKUP_DATA_MAX) ||
                    tar.write_set_bytes_in_last_block(s->archive, TAR_BLOCK) ||
@@ -77,7 +76,7 @@ static int new_entry(struct saving *s, const char *name, const char *rest, uint6
 {
     char path[HV_NAME_MAX + MEMBER_NAME];
     if (!(s->entry = tar.entry_new()))
-        return backup_fails("out of memory");
+        return cli_fail("out of memory");
 
     snprintf(path, sizeof path, "%s/%s%s", s->m.guest.name, name, rest);
     tar.entry_set_pathname(s->entry, path);
@@ -151,7 +150,7 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
     (void)cli_get_text(&r, "host", s->host, sizeof s->host);
     if (!text || text->type != MSGPACK_OBJECT_STR ||
         manifest_decode(m, text->via.str.ptr, text->via.str.size))
-        return backup_fails("the answer of %s can't be read: upgrade Violin here", s->host);
+        return cli_fail("the answer of %s can't be read: upgrade Violin here", s->host);
     memcpy(s->text, text->via.str.ptr, text->via.str.size);
     s->text[text->via.str.size] = '\0';
     return 0;
@@ -185,7 +184,7 @@ static int copy_image(struct saving *s, int fd, uint64_t size, const struct mani
     }
     crypto_generichash_final(&state, hash, sizeof hash);
     if (!err && memcmp(hash, image->hash, sizeof hash) != 0)
-        err = backup_fails("the image `%s` can't be read, or has changed", image->name);
+        err = cli_fail("the image `%s` can't be read, or has changed", image->name);
     return err;
 }
 
@@ -206,7 +205,7 @@ static int put_image(struct saving *s, const struct manifest_image *image)
     }
 
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    int err = fd < 0 || fstat(fd, &st) ? backup_fails("%s: %s", path, strerror(errno))
+    int err = fd < 0 || fstat(fd, &st) ? cli_fail("%s: %s", path, strerror(errno))
                                        : new_entry(s, MEMBER_IMAGE, hash, (uint64_t)st.st_size);
     if (!err)
         err = copy_image(s, fd, (uint64_t)st.st_size, image);
@@ -270,7 +269,7 @@ static int end_disk(struct saving *s)
 
 static int out_of_order(const struct saving *s)
 {
-    return backup_fails("%s has sent something that isn't valid", s->host);
+    return cli_fail("%s has sent something that isn't valid", s->host);
 }
 
 static int take_record(struct saving *s, const struct backup_record *r)
@@ -313,15 +312,14 @@ static int receive_disks(struct saving *s)
             return out_of_order(s);
         if (!has_head || !file_read_all(s->line.fd, s->data, backup_record_bytes(&r))) {
             cli_bar_end(&s->bar);
-            return backup_fails("the backup of %s has broken off: `violin -H %s history %s` may "
-                                "say why",
-                                s->m.guest.name, s->host, s->m.guest.name);
+            return cli_fail("the backup of %s has broken off: `violin -H %s history %s` may "
+                            "say why",
+                            s->m.guest.name, s->host, s->m.guest.name);
         }
         if (r.kind == BACKUP_FAILED) {
             const msgpack_object why = {MSGPACK_OBJECT_STR, .via.str = {r.length, (char *)s->data}};
             cli_bar_end(&s->bar);
-            return backup_fails("the backup of %s has failed: %s", s->m.guest.name,
-                                cli_text_of(&why));
+            return cli_fail("the backup of %s has failed: %s", s->m.guest.name, cli_text_of(&why));
         }
         err = take_record(s, &r);
     }
@@ -349,14 +347,14 @@ static int put_disks(struct saving *s, uint64_t room)
         return err;
     if (fcntl(s->line.fd, F_SETFL, 0) ||
         setsockopt(s->line.fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience))
-        return backup_fails("the stream can't be used: %s", strerror(errno));
+        return cli_fail("the stream can't be used: %s", strerror(errno));
 
     const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", s->a->arg[0]), P_TEXT("stream", stream),
                                            P_TEXT("to", own), P_NUMBER("room", room));
     if ((err = order(s, p, &s->again)))
         return err;
     if (!has_same_disks(&s->m, &s->again))
-        return backup_fails("the disks of %s have just changed: try again", s->m.guest.name);
+        return cli_fail("the disks of %s have just changed: try again", s->m.guest.name);
     s->taken_at = time(NULL);
     return receive_disks(s);
 }
@@ -369,8 +367,7 @@ static int put_end(struct saving *s)
 
     json_decref(end);
     s->data[len] = '\n';
-    int err =
-        len ? put_file(s, MEMBER_END, (char *)s->data, len + 1) : backup_fails("out of memory");
+    int err = len ? put_file(s, MEMBER_END, (char *)s->data, len + 1) : cli_fail("out of memory");
     return err || !tar.write_close(s->archive) ? err : tar_fails(s);
 }
 
@@ -446,7 +443,7 @@ static int do_backup(struct cli_client *c, struct args *a)
 
     struct saving s = {.c = c, .a = a, .data = calloc(2, BACKUP_DATA_MAX)};
     if (!s.data)
-        return backup_fails("out of memory");
+        return cli_fail("out of memory");
     s.zeros = s.data + BACKUP_DATA_MAX;
     int err = write_backup(&s, room_mib << 20);
     free(s.data);

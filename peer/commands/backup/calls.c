@@ -1,21 +1,9 @@
 /* The calls that both commands make. */
-#include <stdarg.h>
 #include <string.h>
 
 #include "peer/commands/backup/internal.h"
 
 #define POLL_MS 200
-
-int backup_fails(const char *fmt, ...)
-{
-    va_list words;
-    va_start(words, fmt);
-    fputs("violin: ", stderr);
-    vfprintf(stderr, fmt, words);
-    fputc('\n', stderr);
-    va_end(words);
-    return CLI_FAILED;
-}
 
 void backup_new_stream(char id[VI_ID_TEXT])
 {

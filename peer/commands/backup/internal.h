@@ -19,8 +19,6 @@
 #define MEMBER_NAME 160
 
 /* calls.c */
-/* Prints "violin: " and the sentence, and returns CLI_FAILED. */
-int backup_fails(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 void backup_new_stream(char id[VI_ID_TEXT]);
 /* Makes *line a connection to this host's peer that carries the stream: from a guest's host, or to
  * the host `to`. own gets this host's id. After any result, use cli_disconnect(). */

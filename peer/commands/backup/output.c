@@ -50,19 +50,19 @@ int output_open(struct output *o, const char *path, bool replace)
     if (standard)
         return isatty(o->fd) ? cli_usage("a backup isn't written to a terminal: name a file") : 0;
     if (exists && S_ISREG(st.st_mode) && !lstat(path, &link) && S_ISLNK(link.st_mode))
-        return backup_fails("%s is a link: name the file itself, or `-` for standard output", path);
+        return cli_fail("%s is a link: name the file itself, or `-` for standard output", path);
     if (exists && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) && !replace)
-        return backup_fails("%s exists: choose another name, or replace it with `--force`", path);
+        return cli_fail("%s exists: choose another name, or replace it with `--force`", path);
 
     if (exists && !S_ISREG(st.st_mode)) {
         o->fd = open(path, O_WRONLY | O_CLOEXEC | O_NOCTTY);
     } else if ((size_t)snprintf(o->unfinished, sizeof o->unfinished, "%s.%08x" FILE_UNFINISHED,
                                 path, randombytes_random()) >= sizeof o->unfinished) {
-        return backup_fails("%s: %s", path, strerror(ENAMETOOLONG));
+        return cli_fail("%s: %s", path, strerror(ENAMETOOLONG));
     } else if ((o->fd = open_folder(path, O_TMPFILE | O_WRONLY)) < 0) {
         o->fd = open_named(o);
     }
-    return o->fd < 0 ? backup_fails("%s: %s", path, strerror(errno)) : 0;
+    return o->fd < 0 ? cli_fail("%s: %s", path, strerror(errno)) : 0;
 }
 
 static bool give_name(const struct output *o)
@@ -85,7 +85,7 @@ static bool give_name(const struct output *o)
 int output_close(struct output *o, int status)
 {
     if (!status && (o->unfinished[0] ? !give_name(o) : fsync(o->fd) && errno != EINVAL))
-        status = backup_fails("%s: %s", o->path, strerror(errno));
+        status = cli_fail("%s: %s", o->path, strerror(errno));
     if (status && o->unfinished[0])
         unlink(o->unfinished);
     if (o->fd != STDOUT_FILENO)

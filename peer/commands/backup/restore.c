@@ -30,8 +30,8 @@ struct restoring {
 static int damaged(const struct restoring *s)
 {
     const char *why = tar.error_string(s->archive);
-    return backup_fails("%s is no whole backup of a guest: %s", s->a->arg[0],
-                        why ? why : "a part of it is missing or damaged");
+    return cli_fail("%s is no whole backup of a guest: %s", s->a->arg[0],
+                    why ? why : "a part of it is missing or damaged");
 }
 
 static int next_member(struct restoring *s)
@@ -57,7 +57,7 @@ static int read_text(struct restoring *s, const char *name)
 static int read_manifest(struct restoring *s, int fd)
 {
     if (!(s->archive = tar.read_new()))
-        return backup_fails("out of memory");
+        return cli_fail("out of memory");
     (void)tar.read_support_format_tar(s->archive);
     (void)tar.read_support_filter_gzip(s->archive);
     (void)tar.read_support_filter_xz(s->archive);
@@ -71,7 +71,7 @@ static int read_manifest(struct restoring *s, int fd)
 
     err = manifest_decode(&s->m, s->text, strlen(s->text));
     if (err == VI_EVERSION)
-        return backup_fails("a later release has made %s: upgrade Violin", s->a->arg[0]);
+        return cli_fail("a later release has made %s: upgrade Violin", s->a->arg[0]);
     return err ? damaged(s) : next_member(s);
 }
 
@@ -117,8 +117,7 @@ static int send_record(struct restoring *s, struct backup_record record, const v
                         file_send_all(s->line.fd, bytes, backup_record_bytes(&record))))
         return 0;
     cli_disconnect(&s->line);
-    return ask(s, "guest.restore.end", &r) ? CLI_FAILED
-                                           : backup_fails("the restore has broken off");
+    return ask(s, "guest.restore.end", &r) ? CLI_FAILED : cli_fail("the restore has broken off");
 }
 
 /* ---- images ---- */
@@ -211,8 +210,8 @@ static int check_disks(struct restoring *s)
         uint64_t sectors = s->m.disks.disk[i].sectors;
 
         if (!sum || strcmp(sum, s->sum[i]) != 0 || !disk_sector_size_ok(size, sectors))
-            err = backup_fails("%s is damaged: its disk %s isn't as it was backed up", s->a->arg[0],
-                               manifest_vdev(&s->m, i));
+            err = cli_fail("%s is damaged: its disk %s isn't as it was backed up", s->a->arg[0],
+                           manifest_vdev(&s->m, i));
         else
             err = send_record(
                 s, (struct backup_record){BACKUP_DISK, i, (uint32_t)size, sectors * DISK_SECTOR},
@@ -306,7 +305,7 @@ static int do_restore(struct cli_client *c, struct args *a)
         return CLI_FAILED;
     int fd = standard ? STDIN_FILENO : open(a->arg[0], O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (fd < 0)
-        return backup_fails("%s: %s", a->arg[0], strerror(errno));
+        return cli_fail("%s: %s", a->arg[0], strerror(errno));
 
     if (a->n > 1)
         snprintf(c->other, sizeof c->other, "%s", a->arg[1]);

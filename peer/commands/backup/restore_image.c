@@ -36,12 +36,12 @@ static int copy_out(struct archive *from, int fd, const struct manifest_image *m
     while ((n = tar.read_data(from, data, sizeof data)) > 0) {
         crypto_generichash_update(&state, data, (size_t)n);
         if (fd >= 0 && !file_write_all(fd, data, (size_t)n))
-            return backup_fails("an image can't be unpacked: %s; set TMPDIR", strerror(errno));
+            return cli_fail("an image can't be unpacked: %s; set TMPDIR", strerror(errno));
     }
     crypto_generichash_final(&state, hash, sizeof hash);
     return n == 0 && !memcmp(hash, m->hash, sizeof hash)
                ? 0
-               : backup_fails("the backup is damaged: its image `%s` isn't as it was", m->name);
+               : cli_fail("the backup is damaged: its image `%s` isn't as it was", m->name);
 }
 
 /* `image add` gives up root's rights and prints the hash, so it gets a process of its own. */
@@ -62,7 +62,7 @@ static int add(const struct cli_client *c, int fd, const char *name)
 
     while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
         ;
-    return status ? backup_fails("the backup's image `%s` can't be added", name) : 0;
+    return status ? cli_fail("the backup's image `%s` can't be added", name) : 0;
 }
 
 int restore_image(const struct cli_client *c, struct archive *from, const struct manifest_image *m,
@@ -78,7 +78,7 @@ int restore_image(const struct cli_client *c, struct archive *from, const struct
     snprintf(path, sizeof path, "%s/violin-XXXXXX", folder);
     int fd = mkostemp(path, O_CLOEXEC);
     if (fd < 0)
-        return backup_fails("%s: %s; set TMPDIR", folder, strerror(errno));
+        return cli_fail("%s: %s; set TMPDIR", folder, strerror(errno));
     unlink(path);
 
     snprintf(name, sizeof name, "restored-%.*s", HASH_IN_NAME, hash);

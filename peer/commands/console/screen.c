@@ -59,10 +59,8 @@ static int serve_viewers(struct reach *r, int listener)
         int viewer = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (viewer < 0 && (errno == EINTR || errno == ECONNABORTED))
             continue;
-        if (viewer < 0) {
-            fprintf(stderr, "violin: no viewer can be accepted: %s\n", strerror(errno));
-            return CLI_FAILED;
-        }
+        if (viewer < 0)
+            return cli_fail("no viewer can be accepted: %s", strerror(errno));
 
         while (viewers && waitpid(-1, NULL, WNOHANG) != 0)
             viewers--;

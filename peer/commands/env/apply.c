@@ -309,14 +309,11 @@ static int with_guests(struct cli_client *c, const struct args *a, const struct 
     int err = compare(c, a, f, &same, &job);
     if (err)
         return err;
-    if (!same) {
-        fprintf(
-            stderr,
-            "violin: there is an environment `%s` already, and it is not as described here: use "
-            "another name, or `violin env apply` to change it\n",
+    if (!same)
+        return cli_fail(
+            "there is an environment `%s` already, and it is not as described here: use "
+            "another name, or `violin env apply` to change it",
             f->name);
-        return CLI_FAILED;
-    }
     if (a->json)
         cli_json(&job, true);
     else
@@ -333,20 +330,17 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
         return with_guests(c, a, f);
     if (cli_call_quietly(c, "env.show", CLI_PARAM("name", a->arg[0]), &r))
         return cli_print_error(c);
-    if (a->bridge && !cli_text_is(&r, "declared", a->bridge)) {
-        fprintf(stderr, "violin: %s%s\n", c->error,
-                cli_get(&r, "lan") ? ". If only this host's bridge has another name, use `violin "
-                                     "env attach`"
-                                   : "");
-        return CLI_FAILED;
-    }
+    if (a->bridge && !cli_text_is(&r, "declared", a->bridge))
+        return cli_fail("%s%s", c->error,
+                        cli_get(&r, "lan")
+                            ? ". If only this host's bridge has another name, use `violin "
+                              "env attach`"
+                            : "");
     if (cli_get_number(&r, "shares", 0) != shares || cli_is_true(&r, "strict") != a->strict ||
-        (a->priority && cli_get_number(&r, "priority", 0) != strtod(a->priority, NULL))) {
-        fprintf(stderr, "violin: %s. It has %.0f shares and priority %.0f, and is %sstrict\n",
-                c->error, cli_get_number(&r, "shares", 0), cli_get_number(&r, "priority", 0),
-                cli_is_true(&r, "strict") ? "" : "not ");
-        return CLI_FAILED;
-    }
+        (a->priority && cli_get_number(&r, "priority", 0) != strtod(a->priority, NULL)))
+        return cli_fail("%s. It has %.0f shares and priority %.0f, and is %sstrict", c->error,
+                        cli_get_number(&r, "shares", 0), cli_get_number(&r, "priority", 0),
+                        cli_is_true(&r, "strict") ? "" : "not ");
     if (!a->json)
         printf("%s exists already:\n", a->arg[0]);
     cli_env_print(a, &r);

@@ -17,11 +17,9 @@ static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
 static int left_elsewhere(const msgpack_object *job)
 {
     const char *name = cli_text(job, "environment");
-    fprintf(stderr,
-            "violin: %.0f guest(s) of %s are in another domain (%s) and stay as they are: to bring "
-            "them back, use `violin env move %s DOMAIN` on a host there\n",
-            cli_get_number(job, "elsewhere", 0), name, cli_text(job, "where"), name);
-    return CLI_FAILED;
+    return cli_fail("%.0f guest(s) of %s are in another domain (%s) and stay as they are: to bring "
+                    "them back, use `violin env move %s DOMAIN` on a host there",
+                    cli_get_number(job, "elsewhere", 0), name, cli_text(job, "where"), name);
 }
 
 static int run_and_show(struct cli_client *c, const struct args *a, const char *method,

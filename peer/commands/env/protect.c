@@ -32,19 +32,15 @@ static int say_in_vain(const msgpack_object *r, const msgpack_object *env, const
     const msgpack_object *missing = cli_get(env, "missing");
     const msgpack_object *reason = cli_length(missing) ? missing->via.array.ptr : NULL;
     char guest[80] = "";
-    if (cli_text_is(env, "protect", "no")) {
-        fprintf(stderr, "violin: `violin env unprotect` has ended the protection of %s\n", name);
-        return CLI_FAILED;
-    }
+    if (cli_text_is(env, "protect", "no"))
+        return cli_fail("`violin env unprotect` has ended the protection of %s", name);
 
     for (const msgpack_object *g = NULL; !reason && cli_each(cli_get(r, "guests"), &g);)
         if ((reason = cli_get(g, "missing")))
             (void)cli_get_text(g, "name", guest, sizeof guest);
-    fprintf(stderr,
-            "violin: the protection of %s has made no progress for two minutes: %s%s%s\n"
-            "It stays ordered, and `violin env protection %s` shows when it holds.\n",
-            name, guest, guest[0] ? ": " : "", cli_text_of(reason), name);
-    return CLI_FAILED;
+    return cli_fail("the protection of %s has made no progress for two minutes: %s%s%s\n"
+                    "It stays ordered, and `violin env protection %s` shows when it holds.",
+                    name, guest, guest[0] ? ": " : "", cli_text_of(reason), name);
 }
 
 static int wait_until_it_holds(struct cli_client *c, const struct args *a)
@@ -57,10 +53,8 @@ static int wait_until_it_holds(struct cli_client *c, const struct args *a)
         int err = cli_poll_protection(c, a->arg[0], &r);
         if (err)
             return err;
-        if (!cli_length(cli_get(&r, "environments"))) {
-            fprintf(stderr, "violin: the environment %s was removed meanwhile\n", a->arg[0]);
-            return CLI_FAILED;
-        }
+        if (!cli_length(cli_get(&r, "environments")))
+            return cli_fail("the environment %s was removed meanwhile", a->arg[0]);
 
         env = cli_get(&r, "environments")->via.array.ptr;
         more = cli_get_number(env, "holding", 0) > most;

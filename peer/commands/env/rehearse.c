@@ -27,21 +27,15 @@ struct rehearsal {
 static int confirm(const struct args *a)
 {
     const char *host = a->n > 1 ? a->arg[1] : "this host";
-    char answer[16] = "";
     if (a->yes)
         return CLI_OK;
     if (!isatty(0))
         return cli_usage("the guests of `%s` on %s would lose their memory, as in a power cut: add "
                          "`--yes` to go on",
                          a->arg[0], host);
-    fprintf(stderr,
-            "The guests of %s on %s will lose their memory, as in a power cut. Go on? [y/N] ",
+    fprintf(stderr, "The guests of %s on %s will lose their memory, as in a power cut. Go on?",
             a->arg[0], host);
-    if (fgets(answer, sizeof answer, stdin) &&
-        (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n")))
-        return CLI_OK;
-    fprintf(stderr, "violin: nothing was done\n");
-    return CLI_FAILED;
+    return cli_confirm();
 }
 
 static int begin(struct cli_client *c, const struct args *a, struct rehearsal *x)
@@ -58,10 +52,8 @@ static int begin(struct cli_client *c, const struct args *a, struct rehearsal *x
     cli_get_text(&r, "host", x->host, sizeof x->host);
     x->n = x->left = cli_length(guests);
     x->guest = calloc(x->n + 1, sizeof *x->guest);
-    if (!x->guest) {
-        fprintf(stderr, "violin: out of memory; the rehearsal goes on\n");
-        return CLI_FAILED;
-    }
+    if (!x->guest)
+        return cli_fail("out of memory; the rehearsal goes on");
     for (unsigned i = 0; i < x->n; i++) {
         const msgpack_object *g = &guests->via.array.ptr[i];
         cli_get_text(g, "uuid", x->guest[i].uuid, sizeof x->guest[i].uuid);

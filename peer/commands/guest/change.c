@@ -123,9 +123,7 @@ static int wait_until_gone(struct cli_client *c, const struct args *a, const cha
             return c->code == VI_ENOTFOUND ? CLI_OK : c->code ? cli_print_error(c) : err;
         (void)cli_get_text(&r, "why_off", why, sizeof why);
     }
-    fprintf(stderr, "violin: %s isn't removed yet, and its host goes on trying: %s\n", a->arg[0],
-            why);
-    return CLI_FAILED;
+    return cli_fail("%s isn't removed yet, and its host goes on trying: %s", a->arg[0], why);
 }
 
 /* The disk of a protected guest is mirrored for some seconds more. */
@@ -157,11 +155,8 @@ int cli_guest_remove(struct cli_client *c, struct args *a)
     if ((err = cli_order_guest(c, "guest.remove", p, &r)))
         return err;
     read_removal(a, &r, &what);
-    if (what.gone[0] && !a->yes) {
-        fprintf(stderr, "violin: this removes %s and all data of %s: add `--yes`\n", a->arg[0],
-                what.gone);
-        return CLI_FAILED;
-    }
+    if (what.gone[0] && !a->yes)
+        return cli_fail("this removes %s and all data of %s: add `--yes`", a->arg[0], what.gone);
 
     if ((err = cli_order(c, a, "guest.remove", CLI_PARAM("guest", what.uuid), NULL)))
         return err;

@@ -117,11 +117,9 @@ static int do_start(struct cli_client *c, struct args *a)
     if (!strcmp(state, "running"))
         return CLI_OK;
 
-    fprintf(stderr, "violin: %s is %s%s%s\n", name,
-            cli_is_true(&r, "starting") ? "still starting" : state,
-            cli_get(&r, "why_off") ? ": " : "",
-            cli_get(&r, "why_off") ? cli_text(&r, "why_off") : "");
-    return CLI_FAILED;
+    return cli_fail("%s is %s%s%s", name, cli_is_true(&r, "starting") ? "still starting" : state,
+                    cli_get(&r, "why_off") ? ": " : "",
+                    cli_get(&r, "why_off") ? cli_text(&r, "why_off") : "");
 }
 
 static bool is_there(const msgpack_object *guest)
