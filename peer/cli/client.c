@@ -262,14 +262,20 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
     }
 }
 
+int cli_try(struct cli_client *c, const char *method, const struct cli_param *params,
+            msgpack_object *result)
+{
+    c->quiet = true;
+    c->code = 0;
+    int err = cli_call(c, method, params, result);
+    c->quiet = false;
+    return err;
+}
+
 int cli_call_make(struct cli_client *c, const char *method, const struct cli_param *params,
                   msgpack_object *result)
 {
-    int err;
-    c->quiet = true;
-    c->code = 0;
-    err = cli_call(c, method, params, result);
-    c->quiet = false;
+    int err = cli_try(c, method, params, result);
     if (err != CLI_FAILED)
         return err;
     return c->code == VI_EEXIST ? CLI_EXISTS : cli_print_error(c);

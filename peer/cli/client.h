@@ -82,6 +82,10 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
 void cli_print_lacking(const msgpack_object *roster, const char *consequence);
 /* Prints the latest error. Returns CLI_FAILED. */
 int cli_print_error(const struct cli_client *c);
+/* As cli_call(), for a caller that looks at the error first: it isn't printed, and c->code has it,
+ * or 0 if there was no error in an answer. */
+int cli_try(struct cli_client *c, const char *method, const struct cli_param *params,
+            msgpack_object *result);
 /* The same call, for something that may exist already: that error is not printed, and returned as
  * CLI_EXISTS. */
 int cli_call_make(struct cli_client *c, const char *method, const struct cli_param *params,

@@ -168,5 +168,8 @@ struct cli_bar {
 struct cli_bar cli_bar_new(const struct args *a, const char *what);
 void cli_bar_show(struct cli_bar *b, double done, double of); /* bytes */
 void cli_bar_end(struct cli_bar *b);
+/* Calls the method until its answer is `over`, with a bar for its `done_bytes` and `of_bytes`. */
+int cli_await(struct cli_client *c, const struct args *a, const char *what, const char *method,
+              const struct cli_param *p, msgpack_object *r);
 
 #endif

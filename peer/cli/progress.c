@@ -3,7 +3,8 @@
 
 #include "peer/cli/command.h"
 
-#define BAR 30
+#define BAR     30
+#define POLL_MS 200
 
 struct cli_bar cli_bar_new(const struct args *a, const char *what)
 {
@@ -34,4 +35,21 @@ void cli_bar_end(struct cli_bar *b)
 {
     if (b->drawn)
         fprintf(stderr, "\n");
+}
+
+int cli_await(struct cli_client *c, const struct args *a, const char *what, const char *method,
+              const struct cli_param *p, msgpack_object *r)
+{
+    struct cli_bar b = cli_bar_new(a, what);
+    for (;; cli_pause(POLL_MS)) {
+        int err = cli_call(c, method, p, r);
+        if (err)
+            return err;
+        if (cli_get_number(r, "of_bytes", 0) > 0)
+            cli_bar_show(&b, cli_get_number(r, "done_bytes", 0), cli_get_number(r, "of_bytes", 0));
+        if (cli_is_true(r, "over"))
+            break;
+    }
+    cli_bar_end(&b);
+    return CLI_OK;
 }

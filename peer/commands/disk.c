@@ -78,25 +78,6 @@ static int made(const struct args *a, const msgpack_object *r, const char *name)
     return CLI_OK;
 }
 
-static int follow(struct cli_client *c, const struct args *a, const char *id, const char *name)
-{
-    struct cli_bar b = cli_bar_new(a, "copying");
-    msgpack_object r;
-    for (;;) {
-        int err = cli_call(c, "disk.making", CLI_PARAM("id", id), &r);
-        if (err)
-            return err;
-        if (cli_get_number(&r, "of_bytes", 0) > 0)
-            cli_bar_show(&b, cli_get_number(&r, "done_bytes", 0),
-                         cli_get_number(&r, "of_bytes", 0));
-        if (cli_is_true(&r, "over"))
-            break;
-        cli_pause(200);
-    }
-    cli_bar_end(&b);
-    return made(a, &r, name);
-}
-
 static int do_create(struct cli_client *c, struct args *a)
 {
     const char *name = a->arg[0], *size = a->n == 2 ? a->arg[1] : NULL;
@@ -120,7 +101,8 @@ static int do_create(struct cli_client *c, struct args *a)
     err = cli_call_make(c, "disk.create", p, &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, d.mib, NULL) : err;
-    return follow(c, a, cli_text(&r, "id"), name);
+    err = cli_await(c, a, "copying", "disk.making", CLI_PARAM("id", cli_text(&r, "id")), &r);
+    return err ? err : made(a, &r, name);
 }
 
 /* ---- adopt ---- */

@@ -99,18 +99,10 @@ static int copy_to(struct cli_client *c, const struct args *a, int from, uint64_
 
 static int wait_added(struct cli_client *c, const struct args *a)
 {
-    struct cli_bar b = cli_bar_new(a, "hashing");
     msgpack_object r;
-    for (;;) {
-        int err = cli_call(c, "image.adding", NULL, &r);
-        if (err)
-            return err;
-        cli_bar_show(&b, cli_get_number(&r, "done_bytes", 0), cli_get_number(&r, "of_bytes", 0));
-        if (cli_is_true(&r, "over"))
-            break;
-        cli_pause(200);
-    }
-    cli_bar_end(&b);
+    int err = cli_await(c, a, "hashing", "image.adding", NULL, &r);
+    if (err)
+        return err;
     if (!cli_get(&r, "hash"))
         return cli_fail("%s", cli_text(&r, "why"));
     if (a->json)

@@ -44,10 +44,7 @@ static int call_at(struct cli_client *c, const struct member *m, const char *met
     snprintf(c->other, sizeof c->other, "%s", m->id);
     snprintf(c->error, sizeof c->error, "it doesn't answer");
     c->uses_other = false;
-    c->code = 0;
-    c->quiet = true;
-    int err = cli_call(c, method, p, r);
-    c->quiet = false;
+    int err = cli_try(c, method, p, r);
     return !err ? 0 : c->code && c->uses_other ? c->code : VI_EIO;
 }
 

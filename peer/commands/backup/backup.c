@@ -128,10 +128,7 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
     int err;
 
     for (unsigned waits = 0, searches = 0;;) {
-        c->quiet = true;
-        c->code = 0;
-        err = cli_call(c, "guest.backup", p, &r);
-        c->quiet = false;
+        err = cli_try(c, "guest.backup", p, &r);
         if (err && c->code == VI_EAGAIN && cli_seconds_now() < until) {
             if (!waits++)
                 fprintf(stderr, "%s is migrating: the backup waits for that\n", s->a->arg[0]);

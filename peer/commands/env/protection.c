@@ -131,13 +131,10 @@ void cli_print_guest_protection(const msgpack_object *guest)
 int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r)
 {
     int err;
-    c->quiet = true;
     do {
         cli_pause(300);
-        c->code = 0;
-        err = cli_call(c, "protection", CLI_PARAM("name", env), r);
+        err = cli_try(c, "protection", CLI_PARAM("name", env), r);
     } while (err == CLI_FAILED && c->code == VI_EFULL);
-    c->quiet = false;
     return err == CLI_FAILED && c->code ? cli_print_error(c) : err;
 }
 

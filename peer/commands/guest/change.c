@@ -135,10 +135,7 @@ static int remove_disk(struct cli_client *c, const char *id)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("disk", id), P_NUMBER("force", 1), P_NUMBER("unused", 1));
     for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
-        c->code = 0;
-        c->quiet = true;
-        err = cli_call(c, "disk.remove", p, &r);
-        c->quiet = false;
+        err = cli_try(c, "disk.remove", p, &r);
         if (c->code != VI_ESTATE || strstr(c->error, " has it"))
             break;
     }

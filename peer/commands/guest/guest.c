@@ -49,11 +49,7 @@ int cli_order_guest(struct cli_client *c, const char *method, const struct cli_p
                     msgpack_object *r)
 {
     for (unsigned i = 0; i < ENDED_POLLS; i++) {
-        int err;
-        c->quiet = true;
-        c->code = 0;
-        err = cli_call(c, method, p, r);
-        c->quiet = false;
+        int err = cli_try(c, method, p, r);
         if (!err || !c->code)
             return err;
         if (c->code != VI_EAGAIN)
@@ -160,9 +156,7 @@ static int do_stop(struct cli_client *c, struct args *a)
 
     for (unsigned i = 0; there && i < STOP_POLLS; i++) {
         cli_pause(POLL_MS);
-        c->quiet = true;
-        c->code = 0;
-        err = cli_call(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
+        err = cli_try(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
         if (err && c->code != VI_ENOTFOUND)
             return c->code ? cli_print_error(c) : err;
         there = !err && is_there(&r);
@@ -197,9 +191,7 @@ static int do_reboot(struct cli_client *c, struct args *a)
 
     for (unsigned i = 0; i < STOP_POLLS && gone < GONE_POLLS; i++) {
         cli_pause(POLL_MS);
-        c->quiet = true;
-        c->code = 0;
-        err = cli_call(c, "guest.show", p, &r);
+        err = cli_try(c, "guest.show", p, &r);
         if (err && c->code != VI_ENOTFOUND)
             return c->code ? cli_print_error(c) : err;
         gone = err || !is_there(&r) ? gone + 1 : 0;
