@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -215,13 +216,19 @@ static void print_wrapped(const char *s, int width, int indent, int next_width)
     printf("%s\n", s);
 }
 
-void cli_line(const char *s, int indent)
+void cli_line(int indent, const char *fmt, ...)
 {
     int width = cli_columns();
+    char line[VALUE];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(line, sizeof line, fmt, ap);
+    va_end(ap);
+
     if (width > indent + WORD_LEAST)
-        print_wrapped(s, width, indent, width - indent);
+        print_wrapped(line, width, indent, width - indent);
     else
-        printf("%s\n", s);
+        printf("%s\n", line);
 }
 
 /* An empty text becomes "-", because it would look like a missing column. */

@@ -48,7 +48,7 @@ int cli_width(const char *s);
 void cli_cut(char *s, int width);
 /* Prints a line. What is too long for the terminal goes on in further lines, after `indent` blanks.
  */
-void cli_line(const char *s, int indent);
+void cli_line(int indent, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Prints an array of maps as a table, or `none` if it is empty. fields ends with a NULL key. In a
  * file or a pipe every line is whole. On a terminal the table fits its width: columns without any
  * value and spare ones are left out, the last text goes on in further lines, and then the longest

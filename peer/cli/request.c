@@ -165,7 +165,7 @@ void cli_print_numbers(const msgpack_object *map, const char *lead)
                     kv->key.via.str.ptr, cli_format_value(&kv->val, CLI_TEXT, text, sizeof text));
     }
     printf("%s", lead[0] == '\n' ? "\n" : "");
-    cli_line(line, (int)strspn(line, " ") + 4);
+    cli_line((int)strspn(line, " ") + 4, "%s", line);
 }
 
 /* ---- time ---- */

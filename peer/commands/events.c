@@ -65,7 +65,7 @@ static void print_event(const msgpack_object *e, bool json)
         vi_text_add(line, sizeof line, "  [%s]", cli_text(e, "words.command"));
     else if (cli_get(e, "words") && !cli_get(e, "words.environment"))
         add_details(line, sizeof line, e);
-    cli_line(line, 21);
+    cli_line(21, "%s", line);
     fflush(stdout);
 }
 

@@ -78,7 +78,7 @@ static void print_figures(const msgpack_object *numbers)
     for (uint32_t i = 0; i < numbers->via.map.size; i++)
         add_figure(line + indent, sizeof line - indent, numbers,
                    cli_format_value(&numbers->via.map.ptr[i].key, CLI_TEXT, key, sizeof key));
-    cli_line(line, (int)indent + 4);
+    cli_line((int)indent + 4, "%s", line);
 }
 
 /* The policy repeats a suggestion or a refusal each minute for as long as it holds. */
@@ -155,7 +155,7 @@ static void print_pace(const msgpack_object *m)
                     cli_get_number(m, "last_pause_s", 0));
     if (cli_is_true(m, "too_busy"))
         vi_text_add(line, sizeof line, " One was given up within the last hour, for its pause.");
-    cli_line(line, 0);
+    cli_line(0, "%s", line);
 }
 
 static void print_guest(const msgpack_object *r)
@@ -397,9 +397,9 @@ static void print_weights(const msgpack_object *list)
         n++;
     }
     if (n)
-        cli_line("    CPU weights follow what each guest needs. They count only while all CPUs are "
-                 "busy: a guest with a low weight can still use all idle CPU time.",
-                 4);
+        cli_line(4,
+                 "    CPU weights follow what each guest needs. They count only while all CPUs are "
+                 "busy: a guest with a low weight can still use all idle CPU time.");
 }
 
 static int do_todo(struct cli_client *c, struct args *a)

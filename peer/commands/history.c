@@ -65,7 +65,7 @@ static void print_record(const msgpack_object *r)
         vi_text_add(line, sizeof line, "%s", cli_text(r, "text"));
     if (ways && cli_get(r, "words.why"))
         vi_text_add(line, sizeof line, "  (%s)", cli_text(r, "words.why"));
-    cli_line(line, 19);
+    cli_line(19, "%s", line);
 }
 
 void cli_print_moves(struct cli_client *c, const char *guest, const char *heading)
@@ -113,7 +113,7 @@ static void print_summary(const msgpack_object *r)
         vi_text_add(line, sizeof line, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
                     cli_shown(r, "kept.since", CLI_TIME));
     printf("\n");
-    cli_line(line, 2);
+    cli_line(2, "%s", line);
 }
 
 static int do_history(struct cli_client *c, struct args *a)

@@ -24,14 +24,9 @@ bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap)
 
 static void print_obstacle(const msgpack_object *o)
 {
-    char line[TEXT + 16];
-
-    snprintf(line, sizeof line, "  - %s", cli_text(o, "what"));
-    cli_line(line, 4);
-    if (!cli_get(o, "remedy"))
-        return;
-    snprintf(line, sizeof line, "    remedy: %s", cli_text(o, "remedy"));
-    cli_line(line, 6);
+    cli_line(4, "  - %s", cli_text(o, "what"));
+    if (cli_get(o, "remedy"))
+        cli_line(6, "    remedy: %s", cli_text(o, "remedy"));
 }
 
 static bool stays(const msgpack_object *obstacles)
@@ -45,7 +40,7 @@ static bool stays(const msgpack_object *obstacles)
 static void print_guest(const msgpack_object *guest, const char *name_key)
 {
     const msgpack_object *list = cli_get(guest, "obstacles");
-    char text[TEXT], line[2 * TEXT];
+    char text[TEXT];
 
     const char *name = cli_text(guest, name_key);
     if (cli_length(list))
@@ -58,13 +53,12 @@ static void print_guest(const msgpack_object *guest, const char *name_key)
 
     if (!cli_pause_text(guest, text, sizeof text))
         return;
-    snprintf(line, sizeof line, "%s %s.%s", name, text,
+    if (!cli_length(list))
+        printf("\n");
+    cli_line(2, "%s %s.%s", name, text,
              cli_is_true(guest, "only_by_order")
                  ? " That is more than `max-pause`, so only an order or a drain migrates it."
                  : "");
-    if (!cli_length(list))
-        printf("\n");
-    cli_line(line, 2);
 }
 
 static int by_setting(const void *a, const void *b)
@@ -100,9 +94,8 @@ static void print_wishes(struct wish *all, unsigned n)
     qsort(all, n, sizeof *all, by_setting);
 
     printf("\n");
-    cli_line("Root must allow that. Add these lines at the end of " CONFIG_FILE
-             ", here and on the hosts that are to take the guests:",
-             0);
+    cli_line(0, "Root must allow that. Add these lines at the end of " CONFIG_FILE
+                ", here and on the hosts that are to take the guests:");
     for (unsigned i = 0; i < n; i++) {
         if (i == 0 || strcmp(all[i].setting, all[i - 1].setting) != 0)
             printf("%s%s += {\"%s\"", i ? "}\n" : "\n", all[i].setting, all[i].value);

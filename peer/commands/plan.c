@@ -49,12 +49,9 @@ static void print_moves(const msgpack_object *r)
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
         if (!cli_is_true(item, "makes_room"))
             print_move(item, ++first);
-    for (const msgpack_object *s = NULL; cli_each(cli_get(r, "stuck"), &s);) {
-        char line[800];
-        snprintf(line, sizeof line, "  finds no room: %s on %s: %s", cli_text(s, "guest"),
-                 cli_text(s, "host"), cli_text(s, "why"));
-        cli_line(line, 6);
-    }
+    for (const msgpack_object *s = NULL; cli_each(cli_get(r, "stuck"), &s);)
+        cli_line(6, "  finds no room: %s on %s: %s", cli_text(s, "guest"), cli_text(s, "host"),
+                 cli_text(s, "why"));
     if (n < cli_length(list))
         printf("these would make room for them, in this order; Violin leaves them to you:\n");
     for (uint32_t i = 0, k = 0; n < cli_length(list) && i < cli_length(list); i++)

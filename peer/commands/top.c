@@ -1,6 +1,7 @@
 /* `violin top`: the domain's hosts and guests, drawn again and again. The first
  * half makes lines of text from the peer's answers; the second half shows them. */
 #include <math.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -37,8 +38,10 @@ struct top_picture {
 
 /* ---- lines ---- */
 
-static void add(struct top_lines *l, enum cli_colour colour, const char *text)
+__attribute__((format(printf, 3, 4))) static void add(struct top_lines *l, enum cli_colour colour,
+                                                      const char *fmt, ...)
 {
+    va_list ap;
     if (l->n == l->room) {
         unsigned room = l->room ? 2 * l->room : 64;
         struct top_line *more = realloc(l->line, room * sizeof *more);
@@ -48,7 +51,9 @@ static void add(struct top_lines *l, enum cli_colour colour, const char *text)
         l->room = room;
     }
     l->line[l->n].colour = colour;
-    snprintf(l->line[l->n++].text, TOP_LINE, "%s", text);
+    va_start(ap, fmt);
+    vsnprintf(l->line[l->n++].text, TOP_LINE, fmt, ap);
+    va_end(ap);
 }
 
 /* ---- a row: a name, a state, two bars with their numbers, and one number more ---- */
@@ -88,28 +93,24 @@ static void of_memory(double part, double all, char *out, size_t cap)
 
 static void add_row(struct top_lines *l, const struct top_picture *p, struct row *r)
 {
-    char cpu[BAR_MOST + 3], memory[BAR_MOST + 3], line[TOP_LINE];
+    char cpu[BAR_MOST + 3], memory[BAR_MOST + 3];
     enum cli_colour colour = cli_colour_of(r->state);
     int name = p->columns ? NAME : 16;
     if (p->columns && cli_width(r->name) > name)
         cli_cut(r->name, name);
     bar(r->cpu_part, r->cpu_mark, bar_width(p), cpu);
     bar(r->memory_part, 0, bar_width(p), memory);
-    snprintf(line, sizeof line, "%s%*s %-8.8s %s %12s  %s %12s %6s", r->name,
-             cli_width(r->name) < name ? name - cli_width(r->name) : 0, "", r->state, cpu, r->cpu,
-             memory, r->memory, r->last);
-    add(l, colour == CLI_GREEN ? CLI_PLAIN : colour, line);
+    add(l, colour == CLI_GREEN ? CLI_PLAIN : colour, "%s%*s %-8.8s %s %12s  %s %12s %6s", r->name,
+        cli_width(r->name) < name ? name - cli_width(r->name) : 0, "", r->state, cpu, r->cpu,
+        memory, r->memory, r->last);
 }
 
 static void add_heading(struct top_lines *l, const struct top_picture *p, const char *name,
                         const char *cpu, const char *number, const char *memory, const char *last)
 {
-    char line[TOP_LINE];
     int width = bar_width(p) + 2, both = width + 13;
-    snprintf(line, sizeof line, "%-*s %-8s %-*s%*s  %-*s %6s", p->columns ? NAME : 16, name,
-             "STATE", both - (int)strlen(number), cpu, (int)strlen(number), number, both, memory,
-             last);
-    add(l, CLI_BOLD, line);
+    add(l, CLI_BOLD, "%-*s %-8s %-*s%*s  %-*s %6s", p->columns ? NAME : 16, name, "STATE",
+        both - (int)strlen(number), cpu, (int)strlen(number), number, both, memory, last);
 }
 
 /* ---- order ---- */
@@ -170,16 +171,12 @@ static void head(struct top_picture *p, const msgpack_object *s)
     if (cli_get_number(s, "handovers.active", 0) > 0)
         vi_text_add(line, sizeof line, ", %.0f guest(s) migrating",
                     cli_get_number(s, "handovers.active", 0));
-    add(&p->head, CLI_PLAIN, line);
-    for (const msgpack_object *warning = NULL; cli_each(cli_get(s, "warnings"), &warning);) {
-        snprintf(line, sizeof line, "warning: %s", cli_text_of(warning));
-        add(&p->head, CLI_YELLOW, line);
-    }
-    if (cli_get_number(s, "suggestions", 0) > 0) {
-        snprintf(line, sizeof line, "the policy suggests %.0f change(s): `violin todo` shows them",
-                 cli_get_number(s, "suggestions", 0));
-        add(&p->head, CLI_PLAIN, line);
-    }
+    add(&p->head, CLI_PLAIN, "%s", line);
+    for (const msgpack_object *warning = NULL; cli_each(cli_get(s, "warnings"), &warning);)
+        add(&p->head, CLI_YELLOW, "warning: %s", cli_text_of(warning));
+    if (cli_get_number(s, "suggestions", 0) > 0)
+        add(&p->head, CLI_PLAIN, "the policy suggests %.0f change(s): `violin todo` shows them",
+            cli_get_number(s, "suggestions", 0));
 }
 
 static void hosts(struct top_picture *p, const msgpack_object *rows)
@@ -213,7 +210,7 @@ static void guests(struct cli_client *c, struct top_picture *p, const msgpack_ob
 {
     struct key *k = sorted(rows, p, "demand_pct", "memory_mib");
     if (!k) {
-        add(&p->guests, CLI_PLAIN,
+        add(&p->guests, CLI_PLAIN, "%s",
             cli_guests_unknown(c) ? CLI_NO_HYPERVISOR : "no guests on this host");
         return;
     }
@@ -238,23 +235,18 @@ static void guests(struct cli_client *c, struct top_picture *p, const msgpack_ob
 static void add_plain(struct top_picture *p, enum cli_colour colour, const char *name,
                       const char *state, const char *host, const char *addresses)
 {
-    char line[TOP_LINE];
-    snprintf(line, sizeof line, "%-*.63s %-9.15s %-*.63s %.180s", p->columns ? NAME : 16, name,
-             state, NAME, host, addresses);
-    add(&p->guests, colour, line);
+    add(&p->guests, colour, "%-*.63s %-9.15s %-*.63s %.180s", p->columns ? NAME : 16, name, state,
+        NAME, host, addresses);
 }
 
 /* Those of other hosts, and those that are off. */
 static void other_guests(struct top_picture *p, const msgpack_object *roster)
 {
-    char line[TOP_LINE];
     bool any = false;
 
-    for (const msgpack_object *absent = NULL; cli_each(cli_get(roster, "missing"), &absent);) {
-        snprintf(line, sizeof line, "%s %s: its guests aren't shown", cli_text(absent, "host"),
-                 cli_text(absent, "why"));
-        add(&p->guests, CLI_YELLOW, line);
-    }
+    for (const msgpack_object *absent = NULL; cli_each(cli_get(roster, "missing"), &absent);)
+        add(&p->guests, CLI_YELLOW, "%s %s: its guests aren't shown", cli_text(absent, "host"),
+            cli_text(absent, "why"));
     for (const msgpack_object *o = NULL; cli_each(cli_get(roster, "guests"), &o);) {
         const char *host = cli_text(o, "host");
         if (!strcmp(host, p->host) && cli_get(o, "vcpus"))

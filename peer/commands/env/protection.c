@@ -39,11 +39,8 @@ static const struct cli_field host_columns[] = {
 
 void cli_print_missing(const msgpack_object *env)
 {
-    char line[LINE] = "  ";
-    for (const msgpack_object *item = NULL; cli_each(cli_get(env, "missing"), &item);) {
-        cli_format_value(item, CLI_TEXT, line + 2, sizeof line - 2);
-        cli_line(line, 4);
-    }
+    for (const msgpack_object *item = NULL; cli_each(cli_get(env, "missing"), &item);)
+        cli_line(4, "  %s", cli_text_of(item));
 }
 
 /* Adds `before` and a field to the line, if the map has that field. */
@@ -62,7 +59,7 @@ static void print_env(const msgpack_object *env, const msgpack_object *guests, u
     add(line, "", env, "name", CLI_TEXT);
     add(line, " ", env, "summary", CLI_TEXT);
     add(line, "; since ", env, "since", CLI_TIME);
-    cli_line(line, 4);
+    cli_line(4, "%s", line);
     cli_print_missing(env);
     for (const msgpack_object *g = NULL; cli_each(guests, &g);) {
         if (!cli_get(g, "missing") || !cli_text_is(g, "environment", name) || ++lacking > most)
@@ -71,7 +68,7 @@ static void print_env(const msgpack_object *env, const msgpack_object *guests, u
         add(line, "  ", g, "name", CLI_TEXT);
         add(line, " on ", g, "host", CLI_TEXT);
         add(line, ": ", g, "missing", CLI_TEXT);
-        cli_line(line, 4);
+        cli_line(4, "%s", line);
     }
     if (lacking > most)
         printf("  `violin env protection %s` shows %u more\n", name, lacking - most);

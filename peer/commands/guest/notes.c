@@ -7,7 +7,6 @@
 #include "peer/base/text.h"
 #include "peer/commands/internal.h"
 
-#define WHY_SIZE   256
 #define NAMES_SIZE 4096
 
 static const struct note {
@@ -21,7 +20,7 @@ static const struct note {
 static void print_once(const msgpack_object *guests, const msgpack_object *first,
                        const struct note *note, bool *any)
 {
-    char names[NAMES_SIZE] = "", line[NAMES_SIZE + 2 * WHY_SIZE];
+    char names[NAMES_SIZE] = "";
     const char *why = cli_text(first, note->key);
     if (!cli_get(first, note->key) || !why[0])
         return;
@@ -37,8 +36,7 @@ static void print_once(const msgpack_object *guests, const msgpack_object *first
     if (!*any)
         printf("\n");
     *any = true;
-    snprintf(line, sizeof line, "%s (%s): %s", note->title, names, why);
-    cli_line(line, 4);
+    cli_line(4, "%s (%s): %s", note->title, names, why);
 }
 
 void cli_print_guest_notes(const msgpack_object *guests)
