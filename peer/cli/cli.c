@@ -59,6 +59,12 @@ const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i)
     return c->ask && i == n ? &json_option : NULL;
 }
 
+const char *cli_option_text(const struct args *a, const struct cli_option *o)
+{
+    bool is_text = o->value && o->at != offsetof(struct args, disk);
+    return is_text ? *(const char *const *)(const void *)((const char *)a + o->at) : NULL;
+}
+
 /* `second` may be NULL. The command of both words, or else that of the first; *used: how many. */
 static const struct cli_command *find(const char *first, const char *second, unsigned *used)
 {

@@ -97,6 +97,8 @@ bool cli_in_family(const struct cli_command *c, const char *word);
 bool cli_is_head(const struct cli_command *c);
 /* The i-th option of a command, --json included; NULL behind the last. */
 const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i);
+/* Its value; NULL if it wasn't given, has none, or is one of `disk`. */
+const char *cli_option_text(const struct args *a, const struct cli_option *o);
 
 /* help.c */
 void cli_print_help(const struct cli_command *c, FILE *out);

@@ -70,7 +70,10 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
  * last state, valid until the next call. Returns 0, or an exit status with the reason printed. */
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
                 const struct cli_param *p, msgpack_object *job);
-/* env/create.c: writes the parameters of env.make. add: to an environment that exists. first,
+/* env/create.c: the environment that the command names, with its options that have a text as keys.
+ * Returns 0, or CLI_USAGE with the reason printed. */
+int cli_env_options(struct envfile *f, const struct args *a);
+/* Writes the parameters of env.make. add: to an environment that exists. first,
  * guests: the numbers of the guests to make. check: only ask whether it could be done. */
 struct cli_env_params {
     struct cli_param param[32];

@@ -382,12 +382,8 @@ void config_allowed(const struct key *k, char *out, size_t cap)
     if (k->kind == WHOLE || k->kind == REAL)
         snprintf(out, cap, "%.10g to %.10g%s%s", k->least, k->most, k->unit ? " " : "",
                  k->unit ? k->unit : "");
-    for (const char *w = k->words; k->kind == WORD && *w;) {
-        size_t n = strcspn(w, "|");
-        const char *between = !out[0] ? "" : strchr(w, '|') ? ", " : " or ";
-        vi_text_add(out, cap, "%s`%.*s`", between, (int)n, w);
-        w += n + (w[n] == '|');
-    }
+    if (k->kind == WORD)
+        config_words_text(k->words, "`", out, cap);
 }
 
 /* ---- printing ---- */

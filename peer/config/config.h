@@ -211,6 +211,11 @@ enum config_number {
 enum config_number config_number(const char *text, const char *unit, bool *has_unit, double *out);
 /* 1: yes, true, on, 1 or enabled; 0: no, false, off, 0 or disabled; -1: another word. */
 int config_yes(const char *text);
+/* Writes the word among "observe|auto" that is meant: also in capitals, and `true` for yes or on.
+ * False: none is. */
+bool config_word(const char *words, const char *text, char *out, size_t cap);
+/* Writes "a, b or c", each word between two `quote`. */
+void config_words_text(const char *words, const char *quote, char *out, size_t cap);
 
 /* ---- what was probably meant ----
  *

@@ -4,26 +4,10 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/config/internal.h"
-
-/* The word among "observe|auto" that is meant: also in capitals, and `true` for yes or on. Writes
- * it to out. */
-static bool word_of(const char *words, const char *text, char out[CONFIG_TEXT])
-{
-    int yes = config_yes(text);
-    for (const char *p = words; *p; p += *p == '|') {
-        size_t n = strcspn(p, "|");
-        snprintf(out, CONFIG_TEXT, "%.*s", (int)n, p);
-        p += n;
-        if (!strcasecmp(out, text) || (yes >= 0 && config_yes(out) == yes))
-            return true;
-    }
-    return false;
-}
 
 static bool is_command(const char *name)
 {
@@ -265,7 +249,7 @@ static int take_one(struct reading *r, const struct key *k, const struct config_
     }
     if (k->kind == WHOLE || k->kind == REAL)
         return take_number(r, k, &plain, why, cap);
-    if (!word_of(k->words, plain.text, word))
+    if (!config_word(k->words, plain.text, word, sizeof word))
         return refuse(k, v->text, why, cap);
     snprintf(config_text_of(r->c, k), CONFIG_TEXT, "%s", word);
     return 0;

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/config/characters.h"
 #include "peer/config/config.h"
 
@@ -190,4 +191,27 @@ int config_yes(const char *text)
             if (!strcasecmp(text, words[yes][i]))
                 return yes;
     return -1;
+}
+
+bool config_word(const char *words, const char *text, char *out, size_t cap)
+{
+    int yes = config_yes(text);
+    for (const char *p = words; *p; p += *p == '|') {
+        size_t n = strcspn(p, "|");
+        snprintf(out, cap, "%.*s", (int)n, p);
+        p += n;
+        if (!strcasecmp(out, text) || (yes >= 0 && config_yes(out) == yes))
+            return true;
+    }
+    return false;
+}
+
+void config_words_text(const char *words, const char *quote, char *out, size_t cap)
+{
+    out[0] = '\0';
+    for (const char *w = words; *w; w += *w == '|') {
+        size_t n = strcspn(w, "|");
+        vi_text_item(out, cap, w[n] ? ", " : " or ", "%s%.*s%s", quote, (int)n, w, quote);
+        w += n;
+    }
 }

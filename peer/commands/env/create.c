@@ -42,45 +42,33 @@ static int run_and_show(struct cli_client *c, const struct args *a, const char *
 
 /* ---- create ---- */
 
+int cli_env_options(struct envfile *f, const struct args *a)
+{
+    const struct cli_option *o;
+    char why[200];
+
+    envfile_defaults(f);
+    for (unsigned i = 0; (o = cli_option_at(a->command, i)); i++) {
+        const char *key = strcmp(o->name, "append") ? o->name : "command-line";
+        const char *value = cli_option_text(a, o);
+        if (value && envfile_set(f, key, value, why, sizeof why))
+            return cli_usage("%s", why);
+    }
+    return envfile_set(f, "name", a->arg[0], why, sizeof why) ? cli_usage("%s", why) : CLI_OK;
+}
+
 static int from_options(struct envfile *f, const struct args *a)
 {
-    const struct {
-        const char *key, *value;
-    } given[] = {{"guests", a->guests},
-                 {"memory", a->memory},
-                 {"max-memory", a->max_memory},
-                 {"vcpus", a->vcpus},
-                 {"weight", a->weight},
-                 {"type", a->type},
-                 {"kernel", a->kernel},
-                 {"ramdisk", a->ramdisk},
-                 {"command-line", a->append},
-                 {"network", a->network},
-                 {"on-poweroff", a->on_poweroff},
-                 {"on-reboot", a->on_reboot},
-                 {"on-crash", a->on_crash},
-                 {"shares", a->shares},
-                 {"priority", a->priority},
-                 {"cloud", a->cloud},
-                 {"ssh-key", a->ssh_key},
-                 {"user-data", a->user_data},
-                 {"gateway", a->gateway},
-                 {"dns", a->dns},
-                 {"cdrom", a->cdrom},
-                 {"firmware", a->firmware},
-                 {"name", a->arg[0]}};
     char why[200];
-    envfile_defaults(f);
-    for (unsigned i = 0; i < ARRAY_SIZE(given); i++)
-        if (given[i].value && envfile_set(f, given[i].key, given[i].value, why, sizeof why))
-            return cli_usage("%s", why);
+    int err = cli_env_options(f, a);
+    if (err)
+        return err;
+
     for (unsigned i = 0; i < a->n_disks; i++)
         if (envfile_set(f, a->disk[i].key, a->disk[i].text, why, sizeof why))
             return cli_usage("%s", why);
     f->strict = a->strict;
     f->spread = a->spread;
-    if (a->head && envfile_set(f, "head", a->head, why, sizeof why))
-        return cli_usage("%s", why);
     return envfile_check(f, why, sizeof why) ? cli_usage("%s", why) : cli_env_read_seed(f, NULL);
 }
 

@@ -4,31 +4,16 @@
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/config/config.h"
 
-enum kind {
-    TEXT,
-    WHOLE,
-    MEMORY,
-    YESNO,
-    SWITCH,
-    PAUSE,
-    HEAD,
-    DISK,
-    ACTION,
-    TYPE,
-    PROTECT,
-    WITNESSES,
-    CLOUD,
-    FIRMWARE
-};
+enum kind { TEXT, WHOLE, MEMORY, YESNO, SWITCH, PAUSE, HEAD, DISK, WORD, CLOUD };
 
 #define SYSTEM_MEMORY 1024 /* MiB */
+#define ACTIONS       "destroy|restart|preserve"
 
 /* `at` is where the value is in struct envfile; for a DISK it is its enum envfile_kind. */
 
@@ -37,42 +22,43 @@ static const struct key {
     enum kind kind;
     size_t at;
     uint64_t least, most;
+    const char *words; /* of a WORD: "pvh|hvm" */
 } keys[] = {
 #define AT(f) offsetof(struct envfile, f)
-    {"name", TEXT, AT(name), 0, 0},
-    {"guests", WHOLE, AT(guests), 0, 64},
-    {"head", HEAD, 0, 0, 0},
-    {"type", TYPE, AT(type), 0, 0},
-    {"kernel", TEXT, AT(kernel), 0, 0},
-    {"ramdisk", TEXT, AT(ramdisk), 0, 0},
-    {"image", DISK, ENVFILE_IMAGE, 0, 0},
-    {"copy", DISK, ENVFILE_COPY, 0, 0},
-    {"disk", DISK, ENVFILE_EMPTY, 0, 0},
-    {"cloud", CLOUD, 0, 0, 0},
-    {"ssh-key", TEXT, AT(ssh_key), 0, 0},
-    {"user-data", TEXT, AT(user_data), 0, 0},
-    {"gateway", TEXT, AT(gateway), 0, 0},
-    {"dns", TEXT, AT(dns), 0, 0},
-    {"cdrom", TEXT, AT(cdrom), 0, 0},
-    {"firmware", FIRMWARE, AT(firmware), 0, 0},
-    {"memory", MEMORY, AT(memory), 16, 1048576},
-    {"max-memory", MEMORY, AT(max_memory), 16, 1048576},
-    {"vcpus", WHOLE, AT(vcpus), 1, 128},
-    {"weight", WHOLE, AT(weight), 1, 65535},
-    {"command-line", TEXT, AT(cmdline), 0, 0},
-    {"network", TEXT, AT(network), 0, 0},
-    {"on-poweroff", ACTION, AT(on_poweroff), 0, 0},
-    {"on-reboot", ACTION, AT(on_reboot), 0, 0},
-    {"on-crash", ACTION, AT(on_crash), 0, 0},
-    {"shares", WHOLE, AT(shares), 1, 10000},
-    {"priority", WHOLE, AT(priority), 0, 100},
-    {"strict", YESNO, AT(strict), 0, 0},
-    {"spread", YESNO, AT(spread), 0, 0},
-    {"protect", PROTECT, AT(protect), 0, 0},
-    {"witnesses", WITNESSES, AT(witnesses), 0, 0},
-    {"max-pause", PAUSE, AT(max_pause_ms), 0, 86400},
-    {"packing", SWITCH, AT(packing), 0, 0},
-    {"sharing", SWITCH, AT(sharing), 0, 0},
+    {"name", TEXT, .at = AT(name)},
+    {"guests", WHOLE, AT(guests), .least = 0, .most = 64},
+    {"head", HEAD, .at = 0},
+    {"type", WORD, AT(type), .words = "pvh|hvm"},
+    {"kernel", TEXT, .at = AT(kernel)},
+    {"ramdisk", TEXT, .at = AT(ramdisk)},
+    {"image", DISK, .at = ENVFILE_IMAGE},
+    {"copy", DISK, .at = ENVFILE_COPY},
+    {"disk", DISK, .at = ENVFILE_EMPTY},
+    {"cloud", CLOUD, .at = 0},
+    {"ssh-key", TEXT, .at = AT(ssh_key)},
+    {"user-data", TEXT, .at = AT(user_data)},
+    {"gateway", TEXT, .at = AT(gateway)},
+    {"dns", TEXT, .at = AT(dns)},
+    {"cdrom", TEXT, .at = AT(cdrom)},
+    {"firmware", WORD, AT(firmware), .words = "bios|uefi"},
+    {"memory", MEMORY, AT(memory), .least = 16, .most = 1048576},
+    {"max-memory", MEMORY, AT(max_memory), .least = 16, .most = 1048576},
+    {"vcpus", WHOLE, AT(vcpus), .least = 1, .most = 128},
+    {"weight", WHOLE, AT(weight), .least = 1, .most = 65535},
+    {"command-line", TEXT, .at = AT(cmdline)},
+    {"network", TEXT, .at = AT(network)},
+    {"on-poweroff", WORD, AT(on_poweroff), .words = ACTIONS},
+    {"on-reboot", WORD, AT(on_reboot), .words = ACTIONS},
+    {"on-crash", WORD, AT(on_crash), .words = ACTIONS},
+    {"shares", WHOLE, AT(shares), .least = 1, .most = 10000},
+    {"priority", WHOLE, AT(priority), .least = 0, .most = 100},
+    {"strict", YESNO, .at = AT(strict)},
+    {"spread", YESNO, .at = AT(spread)},
+    {"protect", WORD, AT(protect), .words = "no|yes|disks"},
+    {"witnesses", WORD, AT(witnesses), .words = "3|5"},
+    {"max-pause", PAUSE, AT(max_pause_ms), .least = 0, .most = 86400},
+    {"packing", SWITCH, .at = AT(packing)},
+    {"sharing", SWITCH, .at = AT(sharing)},
 };
 #define KEYS ARRAY_SIZE(keys)
 
@@ -181,17 +167,6 @@ static int set_pause(const struct key *k, const char *value, uint64_t *ms)
     return 0;
 }
 
-/* words ends with NULL. */
-static int choice(const char *value, const char *const *words, char out[ENVFILE_TEXT])
-{
-    for (; *words; words++)
-        if (!strcasecmp(value, *words)) {
-            snprintf(out, ENVFILE_TEXT, "%s", *words);
-            return 0;
-        }
-    return VI_EINVAL;
-}
-
 static const struct key *find_key(const char *name, char *why, size_t cap)
 {
     struct nearest n = nearest_to(name);
@@ -208,11 +183,6 @@ static const struct key *find_key(const char *name, char *why, size_t cap)
 
 static int set_value(struct envfile *f, const struct key *k, const char *value)
 {
-    static const char *const actions[] = {"destroy", "restart", "preserve", NULL};
-    static const char *const types[] = {"pvh", "hvm", NULL};
-    static const char *const protections[] = {"no", "yes", "disks", NULL};
-    static const char *const witnesses[] = {"3", "5", NULL};
-    static const char *const firmwares[] = {"bios", "uefi", NULL};
     char *at = (char *)f + k->at;
     f->memory_said |= k->at == AT(memory);
     switch (k->kind) {
@@ -231,13 +201,7 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
         return 0;
     case PAUSE: return set_pause(k, value, (uint64_t *)(void *)at);
     case HEAD: return set_head(f, value);
-    case ACTION: return choice(value, actions, at);
-    case TYPE: return choice(value, types, at);
-    case PROTECT:
-        return choice(config_yes(value) < 0 ? value : protections[config_yes(value)], protections,
-                      at);
-    case WITNESSES: return choice(value, witnesses, at);
-    case FIRMWARE: return choice(value, firmwares, at);
+    case WORD: return config_word(k->words, value, at, ENVFILE_TEXT) ? 0 : VI_EINVAL;
     case CLOUD: return envfile_copy(&f->cloud, value) ? 0 : VI_EINVAL;
     case DISK: return VI_EINVAL;
     }
@@ -251,13 +215,8 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
                                           [SWITCH] = "yes or no",
                                           [PAUSE] = "a time like 0.5 or 300ms, at most a day",
                                           [HEAD] = "yes, no or the name of a host",
-                                          [ACTION] = "destroy, restart or preserve",
-                                          [TYPE] = "pvh or hvm",
-                                          [PROTECT] = "no, yes or disks",
-                                          [WITNESSES] = "3 or 5",
                                           [CLOUD] =
-                                              "an image, or an image and a size like debian:20G",
-                                          [FIRMWARE] = "bios or uefi"};
+                                              "an image, or an image and a size like debian:20G"};
     const struct key *k = find_key(key, why, cap);
     char range[80];
     if (!k)
@@ -280,7 +239,9 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
         snprintf(range, sizeof range, "%llu to %llu%s", (unsigned long long)k->least,
                  (unsigned long long)k->most,
                  k->kind == MEMORY ? " MiB, or a size like 512M or 2G" : "");
-    } else
+    } else if (k->kind == WORD)
+        config_words_text(k->words, "", range, sizeof range);
+    else
         snprintf(range, sizeof range, "%s", allowed[k->kind]);
     snprintf(why, cap, "`%.40s` is not allowed for `%s`: use %s", value, key, range);
     return VI_EINVAL;

@@ -1,7 +1,6 @@
 /* `violin env migration`: shows and sets how an environment's guests migrate. */
 #include <math.h>
 
-#include "peer/base/array.h"
 #include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
 
@@ -42,19 +41,11 @@ static void print_settings(const msgpack_object *env)
 
 static int do_migration(struct cli_client *c, struct args *a)
 {
-    const char *const given[][2] = {{"name", a->arg[0]},
-                                    {"max-pause", a->max_pause},
-                                    {"packing", a->packing},
-                                    {"sharing", a->sharing}};
     struct envfile f;
     msgpack_object r;
-    char why[200];
-    int err;
-
-    envfile_defaults(&f);
-    for (unsigned i = 0; i < ARRAY_SIZE(given); i++)
-        if (given[i][1] && envfile_set(&f, given[i][0], given[i][1], why, sizeof why))
-            return cli_usage("%s", why);
+    int err = cli_env_options(&f, a);
+    if (err)
+        return err;
 
     err = a->max_pause || a->packing || a->sharing
               ? cli_set_migration(c, &f, &r)
