@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 void gossip_out_init(struct gossip_out *o, uint8_t *p, size_t cap)
 {
     *o = (struct gossip_out){.p = p, .cap = cap};
@@ -24,28 +26,27 @@ void gossip_put_u8(struct gossip_out *o, uint8_t v)
     gossip_put(o, &v, 1);
 }
 
-static void put_le(struct gossip_out *o, uint64_t v, size_t n)
+static void put_number(struct gossip_out *o, uint64_t v, unsigned n)
 {
     uint8_t b[8];
 
-    for (size_t i = 0; i < n; i++)
-        b[i] = (uint8_t)(v >> (8 * i));
+    put_le(b, n, v);
     gossip_put(o, b, n);
 }
 
 void gossip_put_u16(struct gossip_out *o, uint16_t v)
 {
-    put_le(o, v, 2);
+    put_number(o, v, 2);
 }
 
 void gossip_put_u32(struct gossip_out *o, uint32_t v)
 {
-    put_le(o, v, 4);
+    put_number(o, v, 4);
 }
 
 void gossip_put_u64(struct gossip_out *o, uint64_t v)
 {
-    put_le(o, v, 8);
+    put_number(o, v, 8);
 }
 
 void gossip_cur_init(struct gossip_cur *c, const void *p, size_t len)
@@ -73,34 +74,31 @@ const uint8_t *gossip_get(struct gossip_cur *c, size_t len)
     return p;
 }
 
-static uint64_t get_le(struct gossip_cur *c, size_t n)
+static uint64_t get_number(struct gossip_cur *c, unsigned n)
 {
     const uint8_t *p = gossip_get(c, n);
-    uint64_t v = 0;
 
-    for (size_t i = 0; p && i < n; i++)
-        v |= (uint64_t)p[i] << (8 * i);
-    return v;
+    return p ? get_le(p, n) : 0;
 }
 
 uint8_t gossip_get_u8(struct gossip_cur *c)
 {
-    return (uint8_t)get_le(c, 1);
+    return (uint8_t)get_number(c, 1);
 }
 
 uint16_t gossip_get_u16(struct gossip_cur *c)
 {
-    return (uint16_t)get_le(c, 2);
+    return (uint16_t)get_number(c, 2);
 }
 
 uint32_t gossip_get_u32(struct gossip_cur *c)
 {
-    return (uint32_t)get_le(c, 4);
+    return (uint32_t)get_number(c, 4);
 }
 
 uint64_t gossip_get_u64(struct gossip_cur *c)
 {
-    return get_le(c, 8);
+    return get_number(c, 8);
 }
 
 static void gossip_put_leb(struct gossip_out *o, uint64_t v)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/bytes.h"
 
 #define SMALL 8 /* up to this many members are checked in every call */
 
@@ -77,7 +78,7 @@ static bool is_found(const struct gossip *g, uint32_t i)
 {
     const uint8_t *id = gossip_id(&g->m[i])->b;
 
-    return gossip_find_prefix(g, id) == i && g->m[i].part == (id[0] << 8 | id[1]);
+    return gossip_find_prefix(g, id) == i && g->m[i].part == get_be16(id);
 }
 
 static bool is_probed_while_up(const struct gossip *g, uint32_t i)
@@ -157,15 +158,12 @@ static bool digests_are_of_who_is_up(const struct gossip *g)
 
     for (uint32_t i = 0; i < g->n; i++) {
         const struct gossip_word *w = g->m[i].word;
-        uint32_t part = 0;
 
         if (!w || !gossip_is_up(&g->m[i]))
             continue;
         for (unsigned k = 0; k < VI_ID_SIZE; k++)
             all[k] ^= w->hash.b[k];
-        for (unsigned k = 0; k < sizeof part; k++)
-            part |= (uint32_t)w->hash.b[k] << (8 * k);
-        bucket[w->st.id.b[0]] ^= part;
+        bucket[w->st.id.b[0]] ^= get_le32(w->hash.b);
     }
     return !memcmp(all, g->digest, sizeof all) && !memcmp(bucket, g->bucket, sizeof bucket);
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 static const void *member_key(const void *arg, uint32_t i)
 {
     const struct gossip *g = arg;
@@ -33,12 +35,10 @@ bool gossip_is_up(const struct gossip_slot *m)
 static void toggle(struct gossip *g, const struct gossip_slot *m)
 {
     const uint8_t *h = m->word->hash.b;
-    uint32_t part =
-        (uint32_t)h[0] | (uint32_t)h[1] << 8 | (uint32_t)h[2] << 16 | (uint32_t)h[3] << 24;
 
     for (int i = 0; i < VI_ID_SIZE; i++)
         g->digest[i] ^= h[i];
-    g->bucket[gossip_id(m)->b[0]] ^= part;
+    g->bucket[gossip_id(m)->b[0]] ^= get_le32(h);
 }
 
 /* ---- the order in which members are probed (SWIM §4.3: random places, a round reaches all) --- */
@@ -327,7 +327,7 @@ uint32_t gossip_member_add(struct gossip *g, struct gossip_word *word, enum goss
                               .since = (uint32_t)(g->now / GOSSIP_SINCE),
                               .order = GOSSIP_NONE,
                               .rumour = GOSSIP_NONE,
-                              .part = (uint16_t)(word->st.id.b[0] << 8 | word->st.id.b[1]),
+                              .part = get_be16(word->st.id.b),
                               .state = (uint8_t)state};
     if (gossip_idmap_add(&g->map, i)) {
         g->count.no_memory++;

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 #define META_VERSION 1
 #define ACTING       1
 #define DEGRADED     2
@@ -12,8 +14,7 @@ void representative_meta_encode(const struct representative_meta *m,
 {
     out[0] = META_VERSION;
     out[1] = (uint8_t)((m->acting ? ACTING : 0) | (m->degraded ? DEGRADED : 0));
-    for (int i = 0; i < 4; i++)
-        out[2 + i] = (uint8_t)(m->started >> (8 * i));
+    put_le(out + 2, 4, m->started);
 }
 
 void representative_meta_decode(struct representative_meta *m, const uint8_t *data, size_t len)
@@ -23,8 +24,7 @@ void representative_meta_decode(struct representative_meta *m, const uint8_t *da
         return;
     m->acting = data[1] & ACTING;
     m->degraded = data[1] & DEGRADED;
-    for (int i = 0; i < 4; i++)
-        m->started |= (uint32_t)data[2 + i] << (8 * i);
+    m->started = get_le32(data + 2);
 }
 
 int representative_compare(const struct representative_rank *a, const struct representative_rank *b)

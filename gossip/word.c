@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 #define POOL_FIRST 256
 
 struct gossip_pool {
@@ -91,16 +93,14 @@ uint32_t gossip_cert_tag(const uint8_t *cert, size_t len)
     struct vi_id h;
 
     vi_id_hash(&h, "violin member certificate", cert, len, NULL, 0);
-    return (uint32_t)h.b[0] | (uint32_t)h.b[1] << 8 | (uint32_t)h.b[2] << 16 |
-           (uint32_t)h.b[3] << 24;
+    return get_le32(h.b);
 }
 
 static void hash_of(struct gossip_word *w)
 {
     uint8_t inc[8];
 
-    for (int i = 0; i < 8; i++)
-        inc[i] = (uint8_t)(w->st.incarnation >> (8 * i));
+    put_le(inc, sizeof inc, w->st.incarnation);
     vi_id_hash(&w->hash, "violin member digest", w->st.id.b, VI_ID_SIZE, inc, sizeof inc);
 }
 

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/bytes.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/base/wire.h"
@@ -273,8 +274,6 @@ void hv_offer_hash(const uint8_t *data, size_t len, uint8_t out[HV_OFFER_HASH])
 
 uint64_t hv_offer_digest(const uint8_t hash[HV_OFFER_HASH])
 {
-    uint64_t d = 0;
-    for (unsigned i = 0; i < 8; i++)
-        d = d << 8 | hash[i];
+    uint64_t d = get_be(hash, 8);
     return d ? d : 1;
 }

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 #define TCP 6
 #define UDP 17
 #define FIN 0x01
@@ -12,40 +14,18 @@
 #define URG 0x20
 #define CWR 0x80
 
-static uint16_t get16(const uint8_t *p)
-{
-    return (uint16_t)(p[0] << 8 | p[1]);
-}
-
-static uint32_t get32(const uint8_t *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
-}
-
-static void put16(uint8_t *p, size_t v)
-{
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
-}
-
-static void put32(uint8_t *p, uint32_t v)
-{
-    put16(p, v >> 16);
-    put16(p + 2, v & 0xffff);
-}
-
 /* Sets lengths, identification and header checksum of the IP header for a frame of `len` bytes. */
 static void set_ip(const struct vnet_frame *f, uint8_t *frame, size_t len, uint16_t id)
 {
     uint8_t *ip = frame + f->l3;
     if (f->v6) {
-        put16(ip + 4, len - f->l3 - 40);
+        put_be(ip + 4, 2, len - f->l3 - 40);
         return;
     }
-    put16(ip + 2, len - f->l3);
-    put16(ip + 4, id);
-    put16(ip + 10, 0);
-    put16(ip + 10, (uint16_t)~vnet_fold(vnet_sum(0, ip, (size_t)(ip[0] & 15) * 4)));
+    put_be(ip + 2, 2, len - f->l3);
+    put_be(ip + 4, 2, id);
+    put_be(ip + 10, 2, 0);
+    put_be(ip + 10, 2, (uint16_t)~vnet_fold(vnet_sum(0, ip, (size_t)(ip[0] & 15) * 4)));
 }
 
 /* ---- splitting ---- */
@@ -78,16 +58,16 @@ void gso_split_next(struct gso_split *s, uint8_t *out)
     bool last = s->at + n == s->len - f->payload;
     memcpy(out, s->frame, f->payload);
     memcpy(out + f->payload, s->frame + f->payload + s->at, n);
-    set_ip(f, out, len, f->v6 ? 0 : (uint16_t)(get16(s->frame + f->l3 + 4) + s->index));
+    set_ip(f, out, len, f->v6 ? 0 : (uint16_t)(get_be16(s->frame + f->l3 + 4) + s->index));
     if (f->proto == TCP) {
-        put32(l4 + 4, get32(l4 + 4) + (uint32_t)s->at);
+        put_be(l4 + 4, 4, get_be32(l4 + 4) + (uint32_t)s->at);
         if (!last)
             l4[13] &= (uint8_t) ~(FIN | PSH);
         if (s->index)
             l4[13] &= (uint8_t)~CWR;
     } else
-        put16(l4 + 4, l4_len);
-    put16(out + vnet_csum_at(f), vnet_fold((uint32_t)s->pseudo + (uint32_t)l4_len));
+        put_be(l4 + 4, 2, l4_len);
+    put_be(out + vnet_csum_at(f), 2, vnet_fold((uint32_t)s->pseudo + (uint32_t)l4_len));
     s->at += n;
     s->index++;
 }
@@ -101,12 +81,12 @@ static bool joinable(const struct vnet_frame *f, const uint8_t *frame, size_t le
     size_t l3_len;
     if (!partial || !f->proto || f->payload == len || f->payload > VNET_HEADERS)
         return false;
-    l3_len = f->v6 ? 40u + get16(frame + f->l3 + 4) : get16(frame + f->l3 + 2);
+    l3_len = f->v6 ? 40u + get_be16(frame + f->l3 + 4) : get_be16(frame + f->l3 + 2);
     if (l3_len != len - f->l3) /* the frame is padded, or its IP length is wrong */
         return false;
     if (f->proto == TCP)
         return len - f->payload >= VNET_TCP_MIN && !(frame[f->l4 + 13] & (SYN | RST | URG | CWR));
-    return udp && get16(frame + f->l4 + 4) == len - f->l4;
+    return udp && get_be16(frame + f->l4 + 4) == len - f->l4;
 }
 
 /* Are the headers equal, except for what differs between the frames of one superframe? */
@@ -142,9 +122,9 @@ static void begin(struct gso_run *r, uint8_t *frame, size_t len, bool partial, b
     if (r->closed)
         return;
     r->f.gso_size = (uint16_t)(len - r->f.payload);
-    r->next_id = r->f.v6 ? 0 : (uint16_t)(get16(frame + r->f.l3 + 4) + 1);
+    r->next_id = r->f.v6 ? 0 : (uint16_t)(get_be16(frame + r->f.l3 + 4) + 1);
     if (r->f.proto == TCP) {
-        r->next_seq = get32(frame + r->f.l4 + 4) + r->f.gso_size;
+        r->next_seq = get_be32(frame + r->f.l4 + 4) + r->f.gso_size;
         r->closed = frame[r->f.l4 + 13] & (FIN | PSH);
     }
 }
@@ -167,9 +147,9 @@ bool gso_run_add(struct gso_run *r, uint8_t *frame, size_t len, bool partial, bo
         other.payload != f->payload || payload > f->gso_size || r->len + payload - f->l3 > 65535 ||
         !same_headers(f, r->frame[0].p, frame))
         return false;
-    if (!f->v6 && get16(frame + f->l3 + 4) != r->next_id)
+    if (!f->v6 && get_be16(frame + f->l3 + 4) != r->next_id)
         return false;
-    if (f->proto == TCP && get32(frame + f->l4 + 4) != r->next_seq)
+    if (f->proto == TCP && get_be32(frame + f->l4 + 4) != r->next_seq)
         return false;
     r->frame[r->n++] = (struct gso_part){frame, len};
     r->len += payload;
@@ -201,12 +181,12 @@ unsigned gso_run_finish(struct gso_run *r)
     h.hdr_len = f->payload;
     vnet_write(r->head, &h);
     memcpy(head, r->frame[0].p, f->payload);
-    set_ip(f, head, r->len, f->v6 ? 0 : get16(head + f->l3 + 4));
+    set_ip(f, head, r->len, f->v6 ? 0 : get_be16(head + f->l3 + 4));
     if (f->proto == TCP)
         head[f->l4 + 13] |= last->p[f->l4 + 13] & (FIN | PSH);
     else
-        put16(head + f->l4 + 4, r->len - f->l4);
-    put16(head + vnet_csum_at(f), vnet_pseudo(f, head, r->len - f->l4));
+        put_be(head + f->l4 + 4, 2, r->len - f->l4);
+    put_be(head + vnet_csum_at(f), 2, vnet_pseudo(f, head, r->len - f->l4));
     r->out[0] = (struct gso_part){r->head, VNET_HDR + (size_t)f->payload};
     for (unsigned i = 0; i < r->n; i++)
         r->out[i + 1] = (struct gso_part){r->frame[i].p + f->payload, r->frame[i].len - f->payload};

@@ -4,31 +4,10 @@
 #include <string.h>
 
 #include "overlay/datapath/internal.h"
+#include "peer/base/bytes.h"
 
 /* many at once, since sizes that the system itself refuses cost nothing */
 #define PROBES_AT_ONCE 24
-
-static void put32(uint8_t *p, uint32_t v)
-{
-    for (unsigned i = 0; i < 4; i++)
-        p[i] = (uint8_t)(v >> (24 - 8 * i));
-}
-
-static uint32_t get32(const uint8_t *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
-}
-
-static void put64(uint8_t *p, uint64_t v)
-{
-    put32(p, (uint32_t)(v >> 32));
-    put32(p + 4, (uint32_t)v);
-}
-
-static uint64_t get64(const uint8_t *p)
-{
-    return (uint64_t)get32(p) << 32 | get32(p + 4);
-}
 
 unsigned path_start_bytes(const struct datapath *d, const struct mesh_addr *addr)
 {
@@ -91,7 +70,7 @@ static int send_probe(struct worker *w, const struct route *r, unsigned size, ui
     uint8_t *plain = w->probe + MESH_HEADER;
     memset(plain, 0, size - MESH_OVERHEAD);
     plain[2] = KIND_PROBE;
-    put32(plain + 3, id);
+    put_be(plain + 3, 4, id);
     count(&w->n.probes, 1);
     return tx_own(w, r, w->probe, size - MESH_OVERHEAD);
 }
@@ -110,10 +89,10 @@ static void answer(struct worker *w, const struct route *asked, uint32_t id)
         bad += x ? atomic_load(&x->failed) : 0;
     }
     plain[2] = KIND_ANSWER;
-    put32(plain + 3, id);
-    put32(plain + 7, s->keys.local);
-    put64(plain + 11, good);
-    put64(plain + 19, bad);
+    put_be(plain + 3, 4, id);
+    put_be(plain + 7, 4, s->keys.local);
+    put_be(plain + 11, 8, good);
+    put_be(plain + 19, 8, bad);
     (void)tx_own(w, r, datagram, ANSWER); /* if the answer is lost, the probe counts as lost */
 }
 
@@ -136,7 +115,7 @@ void path_packet(struct worker *w, const struct route *r, const uint8_t *plain, 
     struct path *p = r->s->path;
     uint64_t holes;
     if (plain[2] == KIND_PROBE && len >= 7) {
-        answer(w, r, get32(plain + 3));
+        answer(w, r, get_be32(plain + 3));
         return;
     }
     if (plain[2] != KIND_ANSWER || len < ANSWER) {
@@ -145,9 +124,9 @@ void path_packet(struct worker *w, const struct route *r, const uint8_t *plain, 
     }
     pthread_mutex_lock(&p->lock);
     holes = p->pmtu.holes;
-    pmtu_acked(&p->pmtu, w->now, get32(plain + 3));
+    pmtu_acked(&p->pmtu, w->now, get_be32(plain + 3));
     take_size(w, p, holes);
-    judge(w, p, get32(plain + 7), get64(plain + 11), get64(plain + 19));
+    judge(w, p, get_be32(plain + 7), get_be(plain + 11, 8), get_be(plain + 19, 8));
     pthread_mutex_unlock(&p->lock);
     datapath_poke(w->d->worker[0]); /* it may send the next probe now */
 }

@@ -8,11 +8,7 @@
 #include <string.h>
 
 #include "overlay/datapath/internal.h"
-
-static unsigned get16(const uint8_t *p)
-{
-    return (unsigned)(p[0] << 8 | p[1]);
-}
+#include "peer/base/bytes.h"
 
 static void from_sockaddr(struct mesh_addr *a, const struct origin *o)
 {
@@ -145,13 +141,13 @@ static void part_in(struct worker *w, const struct session *s, uint16_t queue, c
     count(&w->n.rx_fragments, 1);
     if (len < INNER + FRAGMENT)
         return;
-    key.id = (uint16_t)get16(plain + 3);
-    frame = reassembly_add(&w->parts, w->now, &key, get16(plain + 5), get16(plain + 7),
+    key.id = (uint16_t)get_be16(plain + 3);
+    frame = reassembly_add(&w->parts, w->now, &key, get_be16(plain + 5), get_be16(plain + 7),
                            plain + INNER + FRAGMENT, len - INNER - FRAGMENT, &whole);
     count(&w->n.rx_incomplete, w->parts.incomplete - before);
     if (!frame)
         return;
-    frame_in(w, s, get16(plain), plain[2], frame, whole);
+    frame_in(w, s, get_be16(plain), plain[2], frame, whole);
     tap_flush(w); /* the next frame is joined in the same memory */
 }
 
@@ -204,12 +200,12 @@ static void packet_in(struct worker *w, uint8_t *p, size_t len, const struct ori
     count(&q->received, 1);
     count(&w->n.rx_packets, 1);
     len -= MESH_OVERHEAD;
-    if (get16(plain) == 0)
+    if (get_be16(plain) == 0)
         path_packet(w, r, plain, len);
     else if (plain[2] & FLAG_FRAGMENT)
         part_in(w, s, h.queue, plain, len);
     else
-        frame_in(w, s, get16(plain), plain[2], plain + INNER, len - INNER);
+        frame_in(w, s, get_be16(plain), plain[2], plain + INNER, len - INNER);
 }
 
 void rx_packet(struct worker *w, uint8_t *p, size_t len)

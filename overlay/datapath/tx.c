@@ -6,15 +6,10 @@
 #include <string.h>
 
 #include "overlay/datapath/internal.h"
+#include "peer/base/bytes.h"
 
 #define BUSY_WAIT    2 /* ms to wait for room in the socket's buffer */
 #define AES_MESSAGES (UINT64_C(1) << 32)
-
-static void put16(uint8_t *p, size_t v)
-{
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
-}
 
 /* ---- a batch ---- */
 
@@ -273,11 +268,11 @@ static void fragments(struct worker *w, const struct route *r, uint16_t number, 
     for (size_t at = 0; at < len; at += each) {
         size_t n = len - at < each ? len - at : each;
         uint8_t *p = room(w, r, INNER + FRAGMENT + n);
-        put16(p, number);
+        put_be(p, 2, number);
         p[2] = flags | FLAG_FRAGMENT;
-        put16(p + 3, w->fragment);
-        put16(p + 5, at);
-        put16(p + 7, len);
+        put_be(p + 3, 2, w->fragment);
+        put_be(p + 5, 2, at);
+        put_be(p + 7, 2, len);
         memcpy(p + INNER + FRAGMENT, frame + at, n);
         add(w, r, INNER + FRAGMENT + n);
     }
@@ -292,7 +287,7 @@ static void whole_frame(struct worker *w, const struct route *r, uint16_t number
         return;
     }
     p = room(w, r, INNER + len);
-    put16(p, number);
+    put_be(p, 2, number);
     p[2] = flags;
     memcpy(p + INNER, frame, len);
     add(w, r, INNER + len);
@@ -314,7 +309,7 @@ static void superframe(struct worker *w, const struct route *r, uint16_t number,
             continue;
         }
         p = room(w, r, INNER + n);
-        put16(p, number);
+        put_be(p, 2, number);
         p[2] = flags;
         gso_split_next(&s, p + INNER);
         add(w, r, INNER + n);

@@ -3,16 +3,12 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/err.h"
 
 #define TCP        6
 #define UDP        17
 #define EXTENSIONS 8 /* most IPv6 extension headers that are read */
-
-static unsigned get16(const uint8_t *p)
-{
-    return (unsigned)(p[0] << 8 | p[1]);
-}
 
 void vnet_read(struct vnet_header *h, const uint8_t in[VNET_HDR])
 {
@@ -59,13 +55,13 @@ void vnet_layers(struct vnet_frame *f, const uint8_t *frame, size_t len)
     memset(f, 0, sizeof *f);
     if (len < 14)
         return;
-    type = get16(frame + 12);
+    type = get_be16(frame + 12);
     for (unsigned i = 0; i < 2 && (type == 0x8100 || type == 0x88a8) && len >= l3 + 4; i++) {
-        type = get16(frame + l3 + 2);
+        type = get_be16(frame + l3 + 2);
         l3 += 4;
     }
     if (type == 0x0800 && len >= l3 + 20 && frame[l3] >> 4 == 4 && (frame[l3] & 15) >= 5) {
-        if (get16(frame + l3 + 6) & 0x3fff)
+        if (get_be16(frame + l3 + 6) & 0x3fff)
             return; /* a fragment */
         l4 = l3 + (size_t)(frame[l3] & 15) * 4;
         proto = frame[l3 + 9];
@@ -94,7 +90,7 @@ size_t vnet_csum_at(const struct vnet_frame *f)
 static bool whole_superframe(const struct vnet_frame *f, unsigned type, const uint8_t *frame,
                              size_t len)
 {
-    size_t l3_len = f->v6 ? 40 + get16(frame + f->l3 + 4) : get16(frame + f->l3 + 2);
+    size_t l3_len = f->v6 ? 40 + get_be16(frame + f->l3 + 4) : get_be16(frame + f->l3 + 2);
     size_t payload = len - f->payload;
     if (!f->partial || l3_len != len - f->l3 || payload == 0)
         return false;
@@ -135,7 +131,7 @@ uint32_t vnet_sum(uint32_t sum, const uint8_t *p, size_t len)
 {
     uint64_t s = sum;
     for (; len >= 2; p += 2, len -= 2)
-        s += get16(p);
+        s += get_be16(p);
     if (len)
         s += (uint64_t)p[0] << 8;
     while (s >> 32)
@@ -164,6 +160,5 @@ void vnet_complete(uint8_t *frame, size_t len, size_t start, size_t at)
     /* With UDP 0 would mean "no checksum". For the other protocols both values are the same. */
     if (c == 0)
         c = 0xffff;
-    frame[at] = (uint8_t)(c >> 8);
-    frame[at + 1] = (uint8_t)c;
+    put_be(frame + at, 2, c);
 }

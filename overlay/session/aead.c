@@ -38,21 +38,12 @@ void aead_clear(struct aead_key *k)
 #endif
 }
 
-/* Noise §12.3, §12.4: four zero bytes, then the counter. It is little-endian for ChaChaPoly and
- * big-endian for AESGCM. */
-void aead_nonce(enum noise_cipher c, uint64_t n, uint8_t out[AEAD_NONCE])
-{
-    memset(out, 0, 4);
-    for (unsigned i = 0; i < 8; i++)
-        out[4 + i] = (uint8_t)(n >> (c == NOISE_AESGCM ? 56 - 8 * i : 8 * i));
-}
-
 int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len)
 {
     uint8_t nonce[AEAD_NONCE];
     int out;
-    aead_nonce(k->cipher, n, nonce);
+    noise_nonce(k->cipher, n, nonce);
     if (EVP_EncryptInit_ex(k->ctx, NULL, NULL, NULL, nonce) != 1 ||
         EVP_EncryptUpdate(k->ctx, NULL, &out, ad, (int)ad_len) != 1 ||
         EVP_EncryptUpdate(k->ctx, data, &out, data, (int)len) != 1 ||
@@ -70,7 +61,7 @@ int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_le
     if (len < NOISE_TAG)
         return VI_EAUTH;
     len -= NOISE_TAG;
-    aead_nonce(k->cipher, n, nonce);
+    noise_nonce(k->cipher, n, nonce);
     if (EVP_DecryptInit_ex(k->ctx, NULL, NULL, NULL, nonce) != 1 ||
         EVP_CIPHER_CTX_ctrl(k->ctx, EVP_CTRL_AEAD_SET_TAG, NOISE_TAG, data + len) != 1 ||
         EVP_DecryptUpdate(k->ctx, NULL, &out, ad, (int)ad_len) != 1 ||

@@ -33,6 +33,5 @@ int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_le
 int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len);
 /* The nonce of the message with the number n. */
-void aead_nonce(enum noise_cipher c, uint64_t n, uint8_t out[AEAD_NONCE]);
 
 #endif

@@ -124,7 +124,7 @@ void keystream_make(struct keystream *k, uint64_t n, size_t len)
 
     size_t end = blocks_for(len);
     uint8_t nonce[AEAD_NONCE];
-    aead_nonce(NOISE_AESGCM, n, nonce);
+    noise_nonce(NOISE_AESGCM, n, nonce);
     for (size_t i = FOR_TAG; i < end; i++) {
         uint32_t counter = htobe32((uint32_t)i);
         memcpy(k->table[i], nonce, AEAD_NONCE);

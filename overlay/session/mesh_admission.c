@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/err.h"
 
 #define QUIET (2 * VI_SEC) /* several times MESH_RETRY_FIRST */
@@ -209,7 +210,7 @@ void mesh_admission_init(struct mesh *m, vi_time now, const struct mesh_addr *fr
     if (noise_init(&hs, &su) ||
         noise_read(&hs, data + MESH_INIT_HEAD, len - 2 * MESH_MAC - MESH_INIT_HEAD, plain,
                    sizeof plain, &n) ||
-        mesh_hello_read(&hello, plain, n) || hello.index != mesh_get32(data + 4) || !hello.index) {
+        mesh_hello_read(&hello, plain, n) || hello.index != get_le32(data + 4) || !hello.index) {
         m->n.rx_handshake_bad++;
         goto out;
     }

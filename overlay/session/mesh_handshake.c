@@ -16,6 +16,7 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/err.h"
 
 static const char PROLOGUE[] = "violin mesh";
@@ -58,7 +59,7 @@ int mesh_init_build(struct mesh *m, struct mesh_half *h, int kind, enum noise_ci
     out[1] = MESH_WIRE;
     out[2] = (uint8_t)kind;
     out[3] = (uint8_t)c;
-    mesh_put32(out + 4, h->local);
+    put_le(out + 4, 4, h->local);
     if (token)
         memcpy(out + 8, token->b, VI_ID_SIZE);
     su.prologue_len = mesh_prologue(out, pro);
@@ -143,8 +144,7 @@ static void source_cookie(struct mesh *m, vi_time now, const struct mesh_addr *f
         m->cookie_born = now;
     }
     text[0] = from->family;
-    text[1] = (uint8_t)from->port;
-    text[2] = (uint8_t)(from->port >> 8);
+    put_le(text + 1, 2, from->port);
     memcpy(text + 3, from->ip, 16);
     memcpy(text + 19, from->to.b, 16);
     mesh_mac(text, sizeof text, m->cookie_secret, sizeof m->cookie_secret, out);
@@ -241,8 +241,8 @@ int mesh_response_build(struct mesh *m, struct noise_handshake *hs, int kind, ui
     out[0] = MESH_RESPONSE;
     out[1] = MESH_WIRE;
     out[2] = (uint8_t)kind;
-    mesh_put32(out + 4, local);
-    mesh_put32(out + 8, remote);
+    put_le(out + 4, 4, local);
+    put_le(out + 8, 4, remote);
     bad = mesh_hello_write(&say, false, hello, sizeof hello, &n);
     if (!bad)
         bad = noise_write(hs, hello, n, out + MESH_RESPONSE_HEAD,
@@ -361,8 +361,7 @@ static void member_init(struct mesh *m, vi_time now, const struct mesh_addr *fro
     if (noise_init(&hs, &su) ||
         noise_read(&hs, data + MESH_INIT_HEAD, MESH_INIT_SIZE - 2 * MESH_MAC - MESH_INIT_HEAD,
                    plain, sizeof plain, &len) ||
-        mesh_hello_read(&hello, plain, len) || hello.index != mesh_get32(data + 4) ||
-        !hello.index) {
+        mesh_hello_read(&hello, plain, len) || hello.index != get_le32(data + 4) || !hello.index) {
         m->n.rx_handshake_bad++;
         goto out;
     }
@@ -419,7 +418,7 @@ int mesh_response_read(struct mesh_half *h, const uint8_t *data, size_t len,
     if (h->bad >= 16 ||
         noise_read(hs, data + MESH_RESPONSE_HEAD, len - MESH_RESPONSE_HEAD - MESH_MAC, buf,
                    MESH_INIT_SIZE, &n) ||
-        mesh_hello_read(hello, buf, n) || hello->index != mesh_get32(data + 4)) {
+        mesh_hello_read(hello, buf, n) || hello->index != get_le32(data + 4)) {
         h->bad++;
         return VI_EAUTH;
     }
@@ -488,7 +487,7 @@ void mesh_on_response(struct mesh *m, vi_time now, const struct mesh_addr *from,
         m->n.rx_mac1++;
         return;
     }
-    slot = mesh_index_find(m, mesh_get32(data + 8));
+    slot = mesh_index_find(m, get_le32(data + 8));
     if (slot && slot->adm && slot->adm->joiner && !slot->adm->s) {
         mesh_join_response(m, now, from, data, len);
         return;
@@ -525,7 +524,7 @@ out:
 void mesh_on_cookie(struct mesh *m, vi_time now, const uint8_t *data, size_t len)
 {
     struct mesh_slot *slot =
-        len == MESH_COOKIE_SIZE ? mesh_index_find(m, mesh_get32(data + 4)) : NULL;
+        len == MESH_COOKIE_SIZE ? mesh_index_find(m, get_le32(data + 4)) : NULL;
     struct mesh_half *h = NULL;
     const uint8_t *x = NULL;
     uint8_t key[32];

@@ -237,10 +237,6 @@ struct mesh {
 
 /* ---- mesh_wire.c: packets and what is in a handshake ----------------------------------------- */
 
-void mesh_put32(uint8_t *p, uint32_t v);
-void mesh_put64(uint8_t *p, uint64_t v);
-uint32_t mesh_get32(const uint8_t *p);
-uint64_t mesh_get64(const uint8_t *p);
 void mesh_label_key(const char *label, const uint8_t x[32], uint8_t key[32]);
 void mesh_mac(const void *data, size_t len, const uint8_t *key, size_t key_len,
               uint8_t out[MESH_MAC]);

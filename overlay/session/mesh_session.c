@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/err.h"
 
 struct mesh_session *mesh_session_new(struct mesh *m, const struct noise_handshake *hs,
@@ -301,8 +302,8 @@ static void say_unknown(struct mesh *m, vi_time now, const struct mesh_addr *fro
     if (!known_address(m, from))
         return;
     m->n.hints_sent++;
-    mesh_put32(out + 4, h->receiver);
-    mesh_put64(out + 8, h->counter);
+    put_le(out + 4, 4, h->receiver);
+    put_le(out + 8, 8, h->counter);
     mesh_datagram(m, from, out, sizeof out);
 }
 
@@ -417,9 +418,9 @@ void mesh_on_unknown(struct mesh *m, vi_time now, const struct mesh_addr *from, 
     }
     for (size_t i = 0; i < m->npeers; i++) {
         struct mesh_peer *p = m->peers[i];
-        uint64_t counter = mesh_get64(data + 8);
+        uint64_t counter = get_le(data + 8, 8);
 
-        if (!p->cur || p->cur->remote != mesh_get32(data + 4) || !mesh_addr_equal(&p->addr, from))
+        if (!p->cur || p->cur->remote != get_le32(data + 4) || !mesh_addr_equal(&p->addr, from))
             continue;
         if (p->half.on || now < p->hint_after ||
             (data[1] == MESH_CONTROL &&

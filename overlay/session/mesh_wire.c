@@ -4,39 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
-
-void mesh_put32(uint8_t *p, uint32_t v)
-{
-    for (unsigned i = 0; i < 4; i++)
-        p[i] = (uint8_t)(v >> 8 * i);
-}
-
-void mesh_put64(uint8_t *p, uint64_t v)
-{
-    for (unsigned i = 0; i < 8; i++)
-        p[i] = (uint8_t)(v >> 8 * i);
-}
-
-uint32_t mesh_get32(const uint8_t *p)
-{
-    return (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
-}
-
-uint64_t mesh_get64(const uint8_t *p)
-{
-    return mesh_get32(p) | (uint64_t)mesh_get32(p + 4) << 32;
-}
 
 void mesh_header_write(uint8_t out[MESH_HEADER], const struct mesh_header *h)
 {
     out[0] = h->type;
     out[1] = 0;
-    out[2] = (uint8_t)h->queue;
-    out[3] = (uint8_t)(h->queue >> 8);
-    mesh_put32(out + 4, h->receiver);
-    mesh_put64(out + 8, h->counter);
+    put_le(out + 2, 2, h->queue);
+    put_le(out + 4, 4, h->receiver);
+    put_le(out + 8, 8, h->counter);
 }
 
 int mesh_header_read(struct mesh_header *h, const uint8_t *data, size_t len)
@@ -45,9 +23,9 @@ int mesh_header_read(struct mesh_header *h, const uint8_t *data, size_t len)
         (data[0] != MESH_CONTROL && data[0] != MESH_DATA && data[0] != MESH_RELAY))
         return VI_EPROTO;
     h->type = data[0];
-    h->queue = (uint16_t)(data[2] | data[3] << 8);
-    h->receiver = mesh_get32(data + 4);
-    h->counter = mesh_get64(data + 8);
+    h->queue = get_le16(data + 2);
+    h->receiver = get_le32(data + 4);
+    h->counter = get_le(data + 8, 8);
     return 0;
 }
 
@@ -87,8 +65,7 @@ void mesh_queue_key(const uint8_t base[NOISE_HASH], enum noise_cipher c, uint16_
     uint8_t label[15] = "violin queue", one[NOISE_HASH], two[NOISE_HASH];
 
     label[12] = (uint8_t)c;
-    label[13] = (uint8_t)queue;
-    label[14] = (uint8_t)(queue >> 8);
+    put_le(label + 13, 2, queue);
     noise_hkdf(base, label, sizeof label, 2, one, two, NULL);
     memcpy(key, one, NOISE_KEY);
     sodium_memzero(one, sizeof one);
@@ -146,8 +123,7 @@ int mesh_hello_write(const struct mesh_hello *h, bool pad, uint8_t *out, size_t 
     if (codec_encode_len(&hello_codec, &m, out + 2, cap - 2, &n))
         return VI_EFULL;
 
-    out[0] = (uint8_t)n;
-    out[1] = (uint8_t)(n >> 8);
+    put_le(out, 2, n);
     *len = n + 2;
     if (pad) {
         memset(out + *len, 0, cap - *len);
@@ -163,7 +139,7 @@ int mesh_hello_read(struct mesh_hello *h, const uint8_t *data, size_t len)
     memset(h, 0, sizeof *h);
     if (len < 2)
         return VI_EPROTO;
-    n = (size_t)(data[0] | data[1] << 8);
+    n = get_le16(data);
     if (n > len - 2 || codec_decode(&hello_codec, h, data + 2, n))
         return VI_EPROTO;
     if (h->newest < MESH_WIRE_OLDEST || h->oldest > MESH_WIRE)
@@ -229,7 +205,7 @@ static int v6_text(const uint8_t ip[16], char *out, size_t cap)
     int len = 0;
 
     for (unsigned i = 0; i < 8; i++)
-        g[i] = (unsigned)(ip[2 * i] << 8 | ip[2 * i + 1]);
+        g[i] = get_be16(ip + 2 * i);
     for (unsigned i = 0; i < 8; i++) {
         for (n = 0; i + n < 8 && !g[i + n]; n++)
             ;
@@ -321,8 +297,7 @@ static int parse_v6(uint8_t ip[16], const char **s)
 
         if (v < 0)
             return VI_EINVAL;
-        to[0] = (uint8_t)(v >> 8);
-        to[1] = (uint8_t)v;
+        put_be(to, 2, (uint64_t)v);
         if ((*s)[0] == ':' && (*s)[1] == ':' && !gap) {
             gap = true;
             *s += 2;
@@ -372,16 +347,13 @@ int mesh_addr_parse(struct mesh_addr *a, const char *text)
 
 static uint8_t *put_addr(uint8_t *p, const struct mesh_addr *a)
 {
-    bool direct = mesh_direct(a);
-
-    *p++ = direct ? a->family : 0;
-    *p++ = direct ? (uint8_t)(a->port >> 8) : 0;
-    *p++ = direct ? (uint8_t)a->port : 0;
-    if (direct)
-        memcpy(p, a->ip, 16);
-    else
-        memset(p, 0, 16);
-    return p + 16;
+    memset(p, 0, ADDR);
+    if (mesh_direct(a)) {
+        p[0] = a->family;
+        put_be(p + 1, 2, a->port);
+        memcpy(p + 3, a->ip, 16);
+    }
+    return p + ADDR;
 }
 
 size_t mesh_path_write(const struct mesh_path_msg *msg, uint8_t out[MESH_PATH_MAX])
@@ -394,7 +366,7 @@ size_t mesh_path_write(const struct mesh_path_msg *msg, uint8_t out[MESH_PATH_MA
     case MESH_PROBE:
     case MESH_ACK:
         *p++ = msg->flags;
-        mesh_put64(p, msg->nonce);
+        put_le(p, 8, msg->nonce);
         p += 8;
         if (msg->kind == MESH_ACK)
             p = put_addr(p, &msg->addr);
@@ -422,7 +394,7 @@ static bool take_addr(struct mesh_addr *a, const uint8_t *p)
     static const uint8_t zero[12];
 
     a->family = p[0];
-    a->port = (uint16_t)(p[1] << 8 | p[2]);
+    a->port = get_be16(p + 1);
     memcpy(a->ip, p + 3, 16);
     if (a->family == 4)
         return a->port && !memcmp(p + 7, zero, 12);
@@ -442,7 +414,7 @@ int mesh_path_read(struct mesh_path_msg *msg, const uint8_t *data, size_t len)
     msg->kind = data[0];
     if (msg->kind == MESH_PROBE || msg->kind == MESH_ACK) {
         msg->flags = data[1];
-        msg->nonce = mesh_get64(data + 2);
+        msg->nonce = get_le(data + 2, 8);
         if (!msg->nonce || (msg->kind == MESH_ACK && !take_addr(&msg->addr, data + 10)))
             return VI_EPROTO;
         return 0;

@@ -17,21 +17,12 @@ unsigned noise_ciphers(void)
     return mask;
 }
 
-/* §12.3 and §12.4: the counter is in the last eight of twelve bytes, little-endian for ChaChaPoly
- * and big-endian for AESGCM. */
-static void nonce_of(enum noise_cipher c, uint64_t n, uint8_t out[12])
-{
-    memset(out, 0, 12);
-    for (unsigned i = 0; i < 8; i++)
-        out[4 + i] = (uint8_t)(n >> (c == NOISE_AESGCM ? 56 - 8 * i : 8 * i));
-}
-
 int noise_seal(enum noise_cipher c, const uint8_t key[NOISE_KEY], uint64_t n, const void *ad,
                size_t ad_len, const void *in, size_t len, uint8_t *out)
 {
     uint8_t nonce[12];
 
-    nonce_of(c, n, nonce);
+    noise_nonce(c, n, nonce);
     if (c == NOISE_CHACHAPOLY) {
         crypto_aead_chacha20poly1305_ietf_encrypt(out, NULL, in, len, ad, ad_len, NULL, nonce, key);
         return 0;
@@ -51,7 +42,7 @@ int noise_open(enum noise_cipher c, const uint8_t key[NOISE_KEY], uint64_t n, co
 
     if (len < NOISE_TAG)
         return VI_EAUTH;
-    nonce_of(c, n, nonce);
+    noise_nonce(c, n, nonce);
     if (c == NOISE_CHACHAPOLY)
         bad = crypto_aead_chacha20poly1305_ietf_decrypt(out, NULL, NULL, in, len, ad, ad_len, nonce,
                                                         key);

@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "peer/base/bytes.h"
+
 #define NOISE_KEY  32 /* X25519 keys, cipher keys, pre-shared keys */
 #define NOISE_HASH 64 /* output of BLAKE2b */
 #define NOISE_TAG  16
@@ -83,5 +85,16 @@ int noise_split(const struct noise_handshake *hs, uint8_t tx[NOISE_KEY], uint8_t
 int noise_export(const struct noise_handshake *hs, const char *label, uint8_t out[NOISE_HASH]);
 /* Wipes all keys. It may be called again. */
 void noise_clear(struct noise_handshake *hs);
+
+/* §12.3 and §12.4: the counter is in the last eight of twelve bytes, little-endian for ChaChaPoly
+ * and big-endian for AESGCM. */
+static inline void noise_nonce(enum noise_cipher c, uint64_t n, uint8_t out[12])
+{
+    put_le(out, 4, 0);
+    if (c == NOISE_AESGCM)
+        put_be(out + 4, 8, n);
+    else
+        put_le(out + 4, 8, n);
+}
 
 #endif

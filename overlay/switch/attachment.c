@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "overlay/switch/switch.h"
+#include "peer/base/bytes.h"
 
 #define VERSION 1
 #define SIG     64
@@ -14,20 +15,6 @@ _Static_assert(ATTACH_TYPE == FORWARD_BEACON_TYPE, "the switch knows beacons");
 _Static_assert(BODY == 14 + FORWARD_BEACON_MAGIC + 1 + 16 + 16 + 8 + 8, "a beacon's fields");
 
 static const char label[] = "violin attached";
-
-static void put64(uint8_t *p, uint64_t v)
-{
-    for (unsigned i = 0; i < 8; i++)
-        p[i] = (uint8_t)(v >> (56 - 8 * i));
-}
-
-static uint64_t get64(const uint8_t *p)
-{
-    uint64_t v = 0;
-    for (unsigned i = 0; i < 8; i++)
-        v = v << 8 | p[i];
-    return v;
-}
 
 static void input(crypto_sign_state *st, const uint8_t *frame)
 {
@@ -56,15 +43,14 @@ void attach_beacon_encode(const struct attach_beacon *b, const uint8_t sk[64],
     crypto_sign_state st;
     uint8_t *p = out;
     put_addresses(p, b);
-    p[12] = ATTACH_TYPE >> 8;
-    p[13] = ATTACH_TYPE & 255;
+    put_be(p + 12, 2, ATTACH_TYPE);
     memcpy(p + 14, FORWARD_BEACON_TEXT, FORWARD_BEACON_MAGIC);
     p += 14 + FORWARD_BEACON_MAGIC;
     *p++ = (uint8_t)(VERSION + b->kind);
     memcpy(p, b->env.b, 16);
     memcpy(p + 16, b->host.b, 16);
-    put64(p + 32, b->rank);
-    put64(p + 40, b->count);
+    put_be(p + 32, 8, b->rank);
+    put_be(p + 40, 8, b->count);
     input(&st, out);
     crypto_sign_final_create(&st, out + BODY, NULL, sk);
 }
@@ -72,15 +58,15 @@ void attach_beacon_encode(const struct attach_beacon *b, const uint8_t sk[64],
 bool attach_beacon_decode(struct attach_beacon *b, const uint8_t *frame, size_t len)
 {
     const uint8_t *p = frame + 14 + FORWARD_BEACON_MAGIC;
-    if (len != ATTACH_FRAME || frame[12] != ATTACH_TYPE >> 8 || frame[13] != (ATTACH_TYPE & 255) ||
+    if (len != ATTACH_FRAME || get_be16(frame + 12) != ATTACH_TYPE ||
         memcmp(frame + 14, FORWARD_BEACON_TEXT, FORWARD_BEACON_MAGIC) != 0 || p[0] < VERSION ||
         p[0] > VERSION + ATTACH_ANSWER)
         return false;
     b->kind = (enum attach_kind)(p[0] - VERSION);
     memcpy(b->env.b, p + 1, 16);
     memcpy(b->host.b, p + 17, 16);
-    b->rank = get64(p + 33);
-    b->count = get64(p + 41);
+    b->rank = get_be(p + 33, 8);
+    b->count = get_be(p + 41, 8);
     return true;
 }
 

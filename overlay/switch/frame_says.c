@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 #define ETHER         14
 #define ARP_LEN       (ETHER + 28)
 #define IP4_LEN       (ETHER + 20)
@@ -12,17 +14,13 @@
 #define SOLICITATION  135
 #define ADVERTISEMENT 136
 
-static bool is_type(const uint8_t *frame, unsigned type)
-{
-    return (unsigned)(frame[12] << 8 | frame[13]) == type;
-}
-
 /* Returns how many bytes of VLAN tags the frame has before its contents. A tag with VLAN 0 only
  * gives a priority, so the receiver treats the frame as untagged. */
 static size_t tags(const uint8_t *f, size_t len)
 {
     size_t n = 0;
-    while (len >= n + ETHER + 4 && (is_type(f + n, 0x8100) || is_type(f + n, 0x88a8)) &&
+    while (len >= n + ETHER + 4 &&
+           (get_be16(f + n + 12) == 0x8100 || get_be16(f + n + 12) == 0x88a8) &&
            !(f[n + ETHER] & 15) && !f[n + ETHER + 1])
         n += 4;
     return n;
@@ -32,8 +30,9 @@ static size_t tags(const uint8_t *f, size_t len)
 static bool is_arp(const uint8_t *f, size_t len)
 {
     static const uint8_t ip4[4] = {8, 0, 6, 4};
-    return len >= ARP_LEN && is_type(f, 0x0806) && f[14] == 0 && (f[15] == 1 || f[15] == 6) &&
-           !memcmp(f + 16, ip4, 4) && f[20] == 0 && (f[21] == 1 || f[21] == 2);
+    return len >= ARP_LEN && get_be16(f + 12) == 0x0806 && f[14] == 0 &&
+           (f[15] == 1 || f[15] == 6) && !memcmp(f + 16, ip4, 4) && f[20] == 0 &&
+           (f[21] == 1 || f[21] == 2);
 }
 
 /* Finds the beginning of a neighbour solicitation or advertisement, also behind options and routing
@@ -42,7 +41,7 @@ static size_t nd_at(const uint8_t *f, size_t len)
 {
     size_t at = IP6_LEN;
     uint8_t next;
-    if (len < IP6_LEN || !is_type(f, 0x86dd))
+    if (len < IP6_LEN || get_be16(f + 12) != 0x86dd)
         return 0;
     next = f[20];
     while ((next == 0 || next == 43 || next == 60) && len >= at + 8) {
@@ -106,10 +105,10 @@ void frame_says(struct frame_says *out, const uint8_t *frame, size_t len)
         arp(out, frame + 6, f);
     } else if ((at = nd_at(f, len))) {
         nd(out, f, at);
-    } else if (len >= IP4_LEN && is_type(f, 0x0800)) {
+    } else if (len >= IP4_LEN && get_be16(f + 12) == 0x0800) {
         set4(out->ip, f + 26);
         out->source = any_set(f + 26, 4);
-    } else if (len >= IP6_LEN && is_type(f, 0x86dd)) {
+    } else if (len >= IP6_LEN && get_be16(f + 12) == 0x86dd) {
         memcpy(out->ip, f + 22, IP_BYTES);
         out->source = any_set(out->ip, IP_BYTES);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/agent/probe.h"
+#include "peer/base/bytes.h"
 
 #define DISCARD 9 /* the UDP port whose service ignores what comes (RFC 863) */
 #define HDR     ((size_t)10)
@@ -15,12 +16,6 @@ static const uint8_t source[6] = {2, 'v', 'i', 'p', 0, 1};
 static const uint8_t mark[MARK - 1] = "violin";
 static const uint8_t mapped[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
-static void put16(uint8_t *p, size_t v)
-{
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
-}
-
 static size_t put_ip4(uint8_t *p, const uint8_t *from, const uint8_t *to)
 {
     static const uint8_t start[12] = {0x45, 0, 0, 20 + UDP + MARK, 0, 0, 0x40, 0, 64, 17, 0, 0};
@@ -31,7 +26,7 @@ static size_t put_ip4(uint8_t *p, const uint8_t *from, const uint8_t *to)
     for (unsigned i = 0; i < 20; i += 2)
         sum += (uint32_t)(p[i] << 8 | p[i + 1]);
     sum = (sum & 0xffff) + (sum >> 16);
-    put16(p + 10, ~(sum + (sum >> 16)) & 0xffff);
+    put_be(p + 10, 2, ~(sum + (sum >> 16)) & 0xffff);
     return 20;
 }
 
@@ -54,11 +49,11 @@ size_t agent_probe_packet(uint8_t out[AGENT_PROBE_MAX], const struct agent_probe
     memset(out, 0, AGENT_PROBE_MAX);
     memcpy(f, agent_probe_mac, 6);
     memcpy(f + 6, source, 6);
-    put16(f + 12, ip4 ? 0x0800 : 0x86dd);
+    put_be(f + 12, 2, ip4 ? 0x0800 : 0x86dd);
     udp = f + ETHER + (ip4 ? put_ip4(f + ETHER, from, to) : put_ip6(f + ETHER, from, to));
-    put16(udp, DISCARD);
-    put16(udp + 2, DISCARD);
-    put16(udp + 4, UDP + MARK);
+    put_be(udp, 2, DISCARD);
+    put_be(udp + 2, 2, DISCARD);
+    put_be(udp + 4, 2, UDP + MARK);
     memcpy(udp + UDP, mark, sizeof mark);
     udp[UDP + MARK - 1] = (uint8_t)pair;
     h.csum_start = (uint16_t)(udp - f);

@@ -17,6 +17,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/bytes.h"
+
 #define HDR     ((int)sizeof(struct virtio_net_hdr))
 #define HEADERS (14 + 20 + 20)
 #define SEGMENT 500
@@ -44,12 +46,6 @@ static uint32_t sum(const uint8_t *p, size_t n)
     return s;
 }
 
-static void put16(uint8_t *p, unsigned v)
-{
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
-}
-
 /* The frame goes from one documentation address to another, and to a MAC that isn't the TAP's, so
  * that no IP stack accepts it. */
 static void make_frame(uint8_t *b)
@@ -69,9 +65,9 @@ static void make_frame(uint8_t *b)
     uint8_t *f = b + HDR;
     memcpy(b, &h, sizeof h);
     memcpy(f, start, HEADERS);
-    put16(f + 16, LENGTH - 14);
-    put16(f + 24, (uint16_t)~fold(sum(f + 14, 20)));
-    put16(f + 50, fold(sum(f + 26, 8) + 6 + LENGTH - 34));
+    put_be(f + 16, 2, LENGTH - 14);
+    put_be(f + 24, 2, (uint16_t)~fold(sum(f + 14, 20)));
+    put_be(f + 50, 2, fold(sum(f + 26, 8) + 6 + LENGTH - 34));
     for (size_t i = HEADERS; i < LENGTH; i++)
         f[i] = (uint8_t)(i * 13 + i / 256);
 }

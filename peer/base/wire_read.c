@@ -8,6 +8,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/err.h"
 
 struct head {
@@ -18,14 +19,6 @@ struct head {
     size_t head_bytes; /* bytes before the body */
     size_t body_bytes; /* bytes of a str, bin or ext; otherwise 0 */
 };
-
-static uint64_t be(const uint8_t *p, unsigned n)
-{
-    uint64_t v = 0;
-    while (n--)
-        v = v << 8 | *p++;
-    return v;
-}
 
 static int64_t sign_extend(uint64_t v, unsigned bytes)
 {
@@ -62,21 +55,21 @@ static int number(struct head *h, uint8_t c, const uint8_t *p)
         n = c == 0xca ? 4 : 8;
         h->type = VI_WIRE_DOUBLE;
         if (n == 4) {
-            uint32_t raw = (uint32_t)be(p, 4);
+            uint32_t raw = (uint32_t)get_be(p, 4);
             float f;
             memcpy(&f, &raw, sizeof f);
             h->d = (double)f;
         } else {
-            uint64_t raw = be(p, 8);
+            uint64_t raw = get_be(p, 8);
             memcpy(&h->d, &raw, sizeof h->d);
         }
     } else if (c <= 0xcf) {
         n = bytes_of[c - 0xcc];
         h->type = VI_WIRE_UINT;
-        h->n = be(p, n);
+        h->n = get_be(p, n);
     } else {
         n = bytes_of[c - 0xd0];
-        h->i = sign_extend(be(p, n), n);
+        h->i = sign_extend(get_be(p, n), n);
         h->type = h->i < 0 ? VI_WIRE_INT : VI_WIRE_UINT;
         if (h->i >= 0)
             h->n = (uint64_t)h->i;
@@ -141,10 +134,10 @@ static int head(const uint8_t *p, size_t len, struct head *h)
         return 0;
     case 0xc4:
     case 0xc5:
-    case 0xc6: err = body(h, VI_WIRE_BIN, hs, be(p + 1, (unsigned)hs - 1)); break;
+    case 0xc6: err = body(h, VI_WIRE_BIN, hs, get_be(p + 1, (unsigned)hs - 1)); break;
     case 0xc7:
     case 0xc8:
-    case 0xc9: err = body(h, VI_WIRE_EXT, hs, be(p + 1, (unsigned)hs - 2)); break;
+    case 0xc9: err = body(h, VI_WIRE_EXT, hs, get_be(p + 1, (unsigned)hs - 2)); break;
     case 0xd4:
     case 0xd5:
     case 0xd6:
@@ -152,11 +145,11 @@ static int head(const uint8_t *p, size_t len, struct head *h)
     case 0xd8: err = body(h, VI_WIRE_EXT, 2, 1U << (c - 0xd4)); break;
     case 0xd9:
     case 0xda:
-    case 0xdb: err = body(h, VI_WIRE_STR, hs, be(p + 1, (unsigned)hs - 1)); break;
+    case 0xdb: err = body(h, VI_WIRE_STR, hs, get_be(p + 1, (unsigned)hs - 1)); break;
     case 0xdc:
-    case 0xdd: return container(h, VI_WIRE_ARRAY, hs, be(p + 1, (unsigned)hs - 1));
+    case 0xdd: return container(h, VI_WIRE_ARRAY, hs, get_be(p + 1, (unsigned)hs - 1));
     case 0xde:
-    case 0xdf: return container(h, VI_WIRE_MAP, hs, be(p + 1, (unsigned)hs - 1));
+    case 0xdf: return container(h, VI_WIRE_MAP, hs, get_be(p + 1, (unsigned)hs - 1));
     default: return number(h, c, p + 1);
     }
     if (!err && h->body_bytes > len - h->head_bytes)

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 
@@ -49,36 +50,27 @@ enum { AT_INCOMPATIBLE = 72, AT_COMPATIBLE = 80, AT_AUTOCLEAR = 88 };         /*
 enum { DATA_FILE = 1 << 2, COMPRESSION_TYPE = 1 << 3, EXTENDED_L2 = 1 << 4 }; /* incompatible */
 enum { LAZY_REFCOUNTS = 1 << 0 };                                             /* compatible */
 
-static uint64_t big_endian(const uint8_t *at, unsigned bytes)
-{
-    uint64_t n = 0;
-
-    while (bytes--)
-        n = n << 8 | *at++;
-    return n;
-}
-
 /* With lazy reference counts or bitmaps, QEMU writes to the file when it opens or closes it. The
  * source closes it only when the guest already runs elsewhere. */
 const char *qcow2_fault(const uint8_t header[QCOW2_HEADER])
 {
-    uint64_t version = big_endian(header + AT_VERSION, 4);
+    uint64_t version = get_be(header + AT_VERSION, 4);
 
     if (memcmp(header, "QFI\xfb", 4) != 0 || (version != 2 && version != 3))
         return "isn't a qcow2 file";
-    if (big_endian(header + AT_BACKING, 8))
+    if (get_be(header + AT_BACKING, 8))
         return "has a backing file: make it whole with `qemu-img convert`";
-    if (big_endian(header + AT_CRYPT, 4))
+    if (get_be(header + AT_CRYPT, 4))
         return "is encrypted by QEMU";
     if (version == 2)
         return NULL;
 
-    uint64_t incompatible = big_endian(header + AT_INCOMPATIBLE, 8);
+    uint64_t incompatible = get_be(header + AT_INCOMPATIBLE, 8);
     if (incompatible & DATA_FILE)
         return "keeps its data in another file: make it whole with `qemu-img convert`";
-    if (big_endian(header + AT_COMPATIBLE, 8) & LAZY_REFCOUNTS)
+    if (get_be(header + AT_COMPATIBLE, 8) & LAZY_REFCOUNTS)
         return "has lazy_refcounts: switch that off with `qemu-img amend`";
-    if (big_endian(header + AT_AUTOCLEAR, 8))
+    if (get_be(header + AT_AUTOCLEAR, 8))
         return "has bitmaps: remove them with `qemu-img bitmap`";
     if (incompatible & ~(uint64_t)(COMPRESSION_TYPE | EXTENDED_L2))
         return "is damaged, or has a feature that Violin doesn't know: see `qemu-img check`";

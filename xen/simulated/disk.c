@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/bytes.h"
 #include "peer/base/log.h"
 
 #define MAGIC 0x76696f6c696e6469ULL
@@ -381,8 +382,7 @@ size_t sim_disk_table(struct sim *s, const struct sim_guest *g, unsigned i, uint
         if (!vi_id_equal(&d->guest, &g->cfg.uuid) || !vi_id_equal(&d->id, &g->cfg.disks[i].id))
             continue;
         for (uint32_t b = 0; b < d->blocks; b++)
-            for (unsigned k = 0; k < 4; k++)
-                out[b * 4 + k] = (uint8_t)(d->table[b].intended >> 8 * k);
+            put_le(out + (size_t)b * 4, 4, d->table[b].intended);
         return (size_t)d->blocks * 4;
     }
     return 0;
@@ -400,8 +400,7 @@ int sim_table_take(struct sim_tables *t, unsigned i, const uint8_t *data, size_t
         return VI_ENOMEM;
     t->n++;
     for (uint32_t b = 0; b < w->blocks; b++)
-        for (unsigned k = 0; k < 4; k++)
-            w->numbers[b] |= (uint32_t)data[b * 4 + k] << 8 * k;
+        w->numbers[b] = get_le32(data + (size_t)b * 4);
     return 0;
 }
 

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 #define HEAD         8  /* of a record: type and length */
 #define HEADERS      64 /* libxl's header and first record, libxc's image and domain headers */
 #define FRAME_NUMBER 0x000fffffffffffffu
@@ -27,10 +29,8 @@ static size_t padded(size_t len)
 /* Appends two little-endian numbers of 32 bits. */
 static void put_pair(struct sim_writer *w, uint32_t first, uint32_t second)
 {
-    uint64_t both = (uint64_t)second << 32 | first;
-
-    for (unsigned i = 0; i < 8; i++)
-        w->bytes[w->len++] = (uint8_t)(both >> 8 * i);
+    put_le(w->bytes + w->len, 8, (uint64_t)second << 32 | first);
+    w->len += 8;
 }
 
 size_t sim_writer_begin(struct sim_writer *w, const uint8_t *memory)
@@ -113,15 +113,6 @@ int sim_writer_parts(const struct sim_writer *w, size_t at, struct iovec *parts,
 
 enum part { PART_BODY, PART_HEAD, PART_COUNT, PART_FRAMES, PART_PAGES, PART_TOO_LONG };
 
-static uint64_t little_endian(const uint8_t *p, unsigned n)
-{
-    uint64_t value = 0;
-
-    while (n--)
-        value = value << 8 | p[n];
-    return value;
-}
-
 static void collect(struct sim_reader *r, enum part part, uint8_t *to, size_t need)
 {
     r->part = (int)part;
@@ -140,8 +131,8 @@ void sim_reader_init(struct sim_reader *r, uint8_t *memory, uint64_t pages)
 /* After libxc's end, libxl's records follow. They have the same head, and none of these types. */
 static void take_head(struct sim_reader *r)
 {
-    uint64_t type = little_endian(r->head, 4);
-    size_t len = little_endian(r->head + 4, 4);
+    uint64_t type = get_le(r->head, 4);
+    size_t len = get_le(r->head + 4, 4);
 
     if (type == RECORD_PAGES) {
         collect(r, PART_COUNT, r->head, sizeof r->head);
@@ -157,7 +148,7 @@ static void take_head(struct sim_reader *r)
 
 static uint64_t frame_at(const struct sim_reader *r, uint32_t i)
 {
-    return little_endian(r->frames + (size_t)i * 8, 8);
+    return get_le(r->frames + (size_t)i * 8, 8);
 }
 
 /* Collects the record's next pages, as many as follow each other in memory. */
@@ -185,7 +176,7 @@ static void part_complete(struct sim_reader *r)
     case PART_BODY: collect(r, PART_HEAD, r->head, sizeof r->head); break;
     case PART_HEAD: take_head(r); break;
     case PART_COUNT:
-        r->n_frames = (uint32_t)little_endian(r->head, 4);
+        r->n_frames = (uint32_t)get_le(r->head, 4);
         r->frame = 0;
         collect(r, PART_FRAMES, r->frames, (size_t)r->n_frames * 8);
         break;

@@ -28,6 +28,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/bytes.h"
 #include "xen/simulated/memory.h"
 
 #define MAGIC      "VISIM001"
@@ -127,8 +128,7 @@ static struct sim_guest *guest_of(struct sim_stream *t)
 static void put_head(uint8_t *p, enum frame type, uint32_t len)
 {
     p[0] = (uint8_t)type;
-    for (int i = 0; i < 4; i++)
-        p[1 + i] = (uint8_t)(len >> 8 * i);
+    put_le(p + 1, 4, len);
 }
 
 static void on_writable(uv_poll_t *poll, int status, int events);
@@ -327,8 +327,7 @@ static int fill_tail(struct sim_stream *t, const struct sim_guest *g)
     put_head(t->buffer, FRAME_STATE, (uint32_t)n);
     uint8_t *end = t->buffer + HEAD + n;
     put_head(end, FRAME_END, 8);
-    for (int i = 0; i < 8; i++)
-        end[HEAD + i] = (uint8_t)(t->sent >> 8 * i);
+    put_le(end + HEAD, 8, t->sent);
     t->at = 0;
     t->len = HEAD + (size_t)n + HEAD + 8;
     t->phase = TAIL;
@@ -385,11 +384,6 @@ static void on_writable(uv_poll_t *poll, int status, int events)
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
-static uint32_t get32(const uint8_t *p)
-{
-    return (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
-}
-
 static void take_state(struct sim_stream *t, size_t len)
 {
     char line[SIM_TEXT_MAX], why[SIM_DETAIL];
@@ -415,7 +409,7 @@ static void take_written(struct sim_stream *t, size_t len)
 
 static void take_end(struct sim_stream *t)
 {
-    uint64_t said = (uint64_t)get32(t->buffer + HEAD) | (uint64_t)get32(t->buffer + HEAD + 4) << 32;
+    uint64_t said = get_le(t->buffer + HEAD, 8);
     if (!t->have_state || said != t->received) {
         finish(t, VI_EPROTO, "the stream isn't complete");
         return;
@@ -458,7 +452,7 @@ static bool take_frame(struct sim_stream *t)
     }
     if (t->len < HEAD)
         return false;
-    uint32_t len = get32(t->buffer + 1);
+    uint32_t len = get_le32(t->buffer + 1);
     uint8_t type = t->buffer[0];
     if (len > CHUNK || type < FRAME_PAGES || type > FRAME_WRITTEN ||
         (type == FRAME_END && len != 8) || (type == FRAME_WRITTEN && !len) ||

@@ -10,6 +10,8 @@
 
 #include <string.h>
 
+#include "peer/base/bytes.h"
+
 enum state {
     S_HEADER,
     S_RECORD,
@@ -101,22 +103,6 @@ const char *stream_check_reason_name(enum stream_check_reason r)
     return (unsigned)r < STREAM_REASONS && reasons[r] ? reasons[r] : "unknown";
 }
 
-static uint64_t le(const uint8_t *p, unsigned n)
-{
-    uint64_t v = 0;
-    while (n--)
-        v = v << 8 | p[n];
-    return v;
-}
-
-static uint64_t be(const uint8_t *p, unsigned n)
-{
-    uint64_t v = 0;
-    for (unsigned i = 0; i < n; i++)
-        v = v << 8 | p[i];
-    return v;
-}
-
 static void expect(struct stream_check *s, enum state state, unsigned need)
 {
     s->state = state;
@@ -139,8 +125,8 @@ void stream_check_init(struct stream_check *s, uint64_t pfn_max)
 
 static void outer_header(struct stream_check *s)
 {
-    if (be(s->field, 8) != 0x4c6962786c466d74u || be(s->field + 8, 4) != 2 ||
-        be(s->field + 12, 4) != 0)
+    if (get_be(s->field, 8) != 0x4c6962786c466d74u || get_be(s->field + 8, 4) != 2 ||
+        get_be(s->field + 12, 4) != 0)
         bad(s, STREAM_NOT_LIBXL);
     else
         expect(s, S_RECORD, 8);
@@ -148,7 +134,7 @@ static void outer_header(struct stream_check *s)
 
 static void outer_record(struct stream_check *s)
 {
-    uint64_t type = le(s->field, 4), length = le(s->field + 4, 4);
+    uint64_t type = get_le(s->field, 4), length = get_le(s->field + 4, 4);
     bool context_done = s->seen & 1u << R_END;
 
     if (type == OUTER_EMULATOR && context_done && s->hvm && !s->emulator) {
@@ -171,7 +157,7 @@ static void outer_record(struct stream_check *s)
 /* QEMU's own format follows, which the new device model reads. */
 static void emulator_header(struct stream_check *s)
 {
-    if (le(s->field, 4) != EMULATOR_QEMU || le(s->field + 4, 4) != 0) {
+    if (get_le(s->field, 4) != EMULATOR_QEMU || get_le(s->field + 4, 4) != 0) {
         bad(s, STREAM_RECORD);
         return;
     }
@@ -181,8 +167,8 @@ static void emulator_header(struct stream_check *s)
 
 static void image_header(struct stream_check *s)
 {
-    if (le(s->field, 8) != UINT64_MAX || be(s->field + 8, 4) != 0x58454e46u ||
-        be(s->field + 12, 4) != 3 || le(s->field + 16, 8) != 0)
+    if (get_le(s->field, 8) != UINT64_MAX || get_be(s->field + 8, 4) != 0x58454e46u ||
+        get_be(s->field + 12, 4) != 3 || get_le(s->field + 16, 8) != 0)
         bad(s, STREAM_NOT_LIBXC);
     else
         expect(s, S_DOMAIN, 16);
@@ -190,9 +176,9 @@ static void image_header(struct stream_check *s)
 
 static void domain_header(struct stream_check *s)
 {
-    uint64_t type = le(s->field, 4);
+    uint64_t type = get_le(s->field, 4);
 
-    if ((type != 1 && type != 2) || le(s->field + 4, 2) != 12 || le(s->field + 6, 2) != 0) {
+    if ((type != 1 && type != 2) || get_le(s->field + 4, 2) != 12 || get_le(s->field + 6, 2) != 0) {
         bad(s, STREAM_DOMAIN);
         return;
     }
@@ -209,7 +195,7 @@ static bool ends_whole(const struct stream_check *s)
 
 static void inner_record(struct stream_check *s)
 {
-    uint64_t type = le(s->field, 4), length = le(s->field + 4, 4);
+    uint64_t type = get_le(s->field, 4), length = get_le(s->field + 4, 4);
     bool repeated = type < INNER_TYPES && s->seen & 1u << type;
 
     if (type >= INNER_TYPES || !(inner[type].where & (s->hvm ? HVM : PV)))
@@ -242,7 +228,7 @@ static void inner_record(struct stream_check *s)
 
 static void page_header(struct stream_check *s)
 {
-    uint64_t count = le(s->field, 4), reserved = le(s->field + 4, 4);
+    uint64_t count = get_le(s->field, 4), reserved = get_le(s->field + 4, 4);
 
     s->body -= 8;
     if (count < 1 || count > 1024 || reserved != 0 || s->body < count * 8) {
@@ -260,7 +246,7 @@ static void page_header(struct stream_check *s)
  * guests have page tables. */
 static void page_frame(struct stream_check *s)
 {
-    uint64_t v = le(s->field, 8), type = v >> 60;
+    uint64_t v = get_le(s->field, 8), type = v >> 60;
 
     if (v & 0x0ff0000000000000u || (v & 0x000fffffffffffffu) >= s->pfn_max) {
         bad(s, STREAM_FRAME);
@@ -286,7 +272,7 @@ static void page_frame(struct stream_check *s)
 
 static void parameters(struct stream_check *s)
 {
-    uint64_t count = le(s->field, 4), reserved = le(s->field + 4, 4);
+    uint64_t count = get_le(s->field, 4), reserved = get_le(s->field + 4, 4);
 
     s->body -= 8;
     if (reserved != 0 || count * 16 != s->body) {
