@@ -11,7 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/walk.h"
 
 #define UNFINISHED "/image.new"
@@ -160,10 +160,9 @@ int anchors_set(const struct anchors *a, const char *path, bool may_copy, char o
         snprintf(out, PATH_MAX, "%s", origin);
         return 0;
     }
-    if (!a->folder) {
-        snprintf(why, cap, "images of the peer's user need a folder of root's: set `agent-dir`");
-        return VI_EUNSUPPORTED;
-    }
+    if (!a->folder)
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "images of the peer's user need a folder of root's: set `agent-dir`");
 
     fd = walk_open(&w, origin, O_RDONLY | O_NONBLOCK | O_NOCTTY);
     if (fd < 0)

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "peer/base/clock.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/flow.h"
 
 #define LOOK_MS     1000 /* at the lock, and at viewers that stall */
@@ -314,14 +314,11 @@ static int add_viewer(struct console *c, uint64_t position)
 int consoles_view(struct consoles *all, uint32_t domid, uint64_t *position, char *why, size_t cap)
 {
     struct console *c;
-    if (is_taken(all, domid)) {
-        snprintf(why, cap, "`xl console` has it, and must end first");
-        return VI_EEXIST;
-    }
-    if (all->n_viewers == CONSOLE_VIEWERS_MAX) {
-        snprintf(why, cap, "the host's limit of %d open consoles is reached", CONSOLE_VIEWERS_MAX);
-        return VI_EFULL;
-    }
+    if (is_taken(all, domid))
+        return vi_fail(VI_EEXIST, why, cap, "`xl console` has it, and must end first");
+    if (all->n_viewers == CONSOLE_VIEWERS_MAX)
+        return vi_fail(VI_EFULL, why, cap, "the host's limit of %d open consoles is reached",
+                       CONSOLE_VIEWERS_MAX);
     int err = open_console(all, domid, &c, why, cap);
     if (err)
         return err;

@@ -12,7 +12,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/bytes.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/base/wire.h"
 
@@ -133,29 +133,23 @@ bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *w
     char names[80];
     if (!guest->xen || !most->xen)
         return true;
-    if (guest->xen > most->xen) {
-        snprintf(why, cap, "Xen there is %u.%u, which can't take over guests of the newer %u.%u",
-                 most->xen >> 8, most->xen & 255, guest->xen >> 8, guest->xen & 255);
-        return false;
-    }
+    if (guest->xen > most->xen)
+        return vi_fail(false, why, cap,
+                       "Xen there is %u.%u, which can't take over guests of the newer %u.%u",
+                       most->xen >> 8, most->xen & 255, guest->xen >> 8, guest->xen & 255);
     if (!has_features(guest) || !has_features(most))
         return true;
-    if (memcmp(guest->vendor, most->vendor, sizeof guest->vendor) != 0) {
-        snprintf(why, cap, "the CPU there is of another manufacturer");
-        return false;
-    }
-    if (lacks(guest, most, names, sizeof names)) {
-        snprintf(why, cap, "the CPU there lacks what the guest has: %s", names);
-        return false;
-    }
+    if (memcmp(guest->vendor, most->vendor, sizeof guest->vendor) != 0)
+        return vi_fail(false, why, cap, "the CPU there is of another manufacturer");
+    if (lacks(guest, most, names, sizeof names))
+        return vi_fail(false, why, cap, "the CPU there lacks what the guest has: %s", names);
     /* Xen checks these itself, but only after the copy has begun (x86_cpu_policies_are_compatible()
      * in its xen/lib/x86/policy.c). */
     for (unsigned i = 0; i < 3; i++)
         beyond |= guest->leaves[i] > most->leaves[i];
-    if (beyond) {
-        snprintf(why, cap, "the CPU there has fewer CPUID leaves than the guest has seen");
-        return false;
-    }
+    if (beyond)
+        return vi_fail(false, why, cap,
+                       "the CPU there has fewer CPUID leaves than the guest has seen");
     return true;
 }
 

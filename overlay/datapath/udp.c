@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 #define BUFFER       (4 << 20)
 #define BUFFER_FIRST (256 << 10)
@@ -109,14 +109,10 @@ int udp_open(struct udp_sockets *s, const char *listen, uint16_t port, unsigned 
     socklen_t len;
     s->control = s->first = -1;
     s->n = 0;
-    if (n == 0 || n > UDP_DATA_MAX) {
-        snprintf(why, cap, "the data path has 1 to %d sockets", UDP_DATA_MAX);
-        return VI_EINVAL;
-    }
-    if (address_of(listen, port, &ss, &len)) {
-        snprintf(why, cap, "listen: `%s` is no IPv4 or IPv6 address", listen);
-        return VI_EINVAL;
-    }
+    if (n == 0 || n > UDP_DATA_MAX)
+        return vi_fail(VI_EINVAL, why, cap, "the data path has 1 to %d sockets", UDP_DATA_MAX);
+    if (address_of(listen, port, &ss, &len))
+        return vi_fail(VI_EINVAL, why, cap, "listen: `%s` is no IPv4 or IPv6 address", listen);
     errno = taken(&ss, len);
     if (!errno) {
         s->control = open_one(&ss, len, BUFFER);

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 socklen_t netaddr_to_sockaddr(const struct mesh_addr *a, struct sockaddr_storage *to)
 {
@@ -80,10 +80,8 @@ int netaddr_lookup(struct mesh_addr *out, unsigned most, const char *text, char 
     int err;
     if (mesh_addr_parse(out, text) == 0)
         return 1;
-    if (!colon || colon == text || (size_t)(colon - text) >= sizeof host) {
-        snprintf(why, cap, "address `%s`: expected host:port", text);
-        return VI_EINVAL;
-    }
+    if (!colon || colon == text || (size_t)(colon - text) >= sizeof host)
+        return vi_fail(VI_EINVAL, why, cap, "address `%s`: expected host:port", text);
     memcpy(host, text, (size_t)(colon - text));
     host[colon - text] = 0;
     err = getaddrinfo(host, colon + 1, &hints, &found);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/id.h"
 #include "peer/commands/internal.h"
 
@@ -36,10 +36,8 @@ static struct member *ask_members(struct cli_client *c, uint32_t *n)
 static int call_at(struct cli_client *c, const struct member *m, const char *method,
                    const struct cli_param *p, msgpack_object *r)
 {
-    if (strcmp(m->state, "alive") != 0 && strcmp(m->state, "suspect") != 0) {
-        snprintf(c->error, sizeof c->error, "it is %s", m->state);
-        return VI_ETIMEDOUT;
-    }
+    if (strcmp(m->state, "alive") != 0 && strcmp(m->state, "suspect") != 0)
+        return vi_fail(VI_ETIMEDOUT, c->error, sizeof c->error, "it is %s", m->state);
 
     snprintf(c->other, sizeof c->other, "%s", m->id);
     snprintf(c->error, sizeof c->error, "it doesn't answer");

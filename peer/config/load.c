@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/config/internal.h"
 
@@ -41,8 +41,8 @@ static int refuse(const struct key *k, const char *text, char *why, size_t cap)
                  is_command(k->name) ? "\" and \\" : "\" \\ and ${");
     if (is_speed(k))
         vi_text_add(range, sizeof range, ", or a speed like 500 Mbit/s");
-    snprintf(why, cap, "`%.60s` is not allowed for `%s`: use %s", text, k->name, range);
-    return VI_EINVAL;
+    return vi_fail(VI_EINVAL, why, cap, "`%.60s` is not allowed for `%s`: use %s", text, k->name,
+                   range);
 }
 
 static int unknown_key(const char *name, char *why, size_t cap)
@@ -138,10 +138,9 @@ static int take_number(struct reading *r, const struct key *k, const struct conf
         kind = config_number(v->text, k->unit, NULL, &number);
     if (*end && kind == CONFIG_NUMBER && is_speed(k))
         take_bare_letter(r, k, v, &number);
-    if (kind == CONFIG_AMBIGUOUS) {
-        snprintf(why, cap, "`%.60s` for `%s` is ambiguous: " CONFIG_THOUSANDS, v->text, k->name);
-        return VI_EINVAL;
-    }
+    if (kind == CONFIG_AMBIGUOUS)
+        return vi_fail(VI_EINVAL, why, cap, "`%.60s` for `%s` is ambiguous: " CONFIG_THOUSANDS,
+                       v->text, k->name);
     if (errno || kind == CONFIG_NO_NUMBER || !(number >= k->least && number <= k->most) ||
         (k->kind == WHOLE && number != (double)(long)number))
         return refuse(k, v->text, why, cap);
@@ -165,10 +164,9 @@ static int take_text(struct reading *r, const struct key *k, const struct config
     size_t n = strlen(from), all;
     while (n && from[n - 1] == ' ')
         n--;
-    if (v->plain && memchr(from, ' ', n)) {
-        snprintf(why, cap, "`%.60s` has blanks: put it between double quotes", v->text);
-        return VI_EINVAL;
-    }
+    if (v->plain && memchr(from, ' ', n))
+        return vi_fail(VI_EINVAL, why, cap, "`%.60s` has blanks: put it between double quotes",
+                       v->text);
     all = n;
     n = without_signs(v, from, n);
     if (!printable(k, v->text) || (k->kind == LIST && !n))
@@ -208,10 +206,9 @@ static int take_entry(struct reading *r, const struct key *k, const struct confi
     int err;
     if (v->further)
         memcpy(&n, count, sizeof n);
-    if (n == CONFIG_LIST && !v->empty) {
-        snprintf(why, cap, "`%s` has too many entries: use at most %d", k->name, CONFIG_LIST);
-        return VI_EINVAL;
-    }
+    if (n == CONFIG_LIST && !v->empty)
+        return vi_fail(VI_EINVAL, why, cap, "`%s` has too many entries: use at most %d", k->name,
+                       CONFIG_LIST);
     if (!v->empty) {
         err = take_text(r, k, v, config_text_of(r->c, k) + (size_t)n * CONFIG_TEXT, why, cap);
         if (err)
@@ -236,10 +233,8 @@ static int take_one(struct reading *r, const struct key *k, const struct config_
         doubt(r, v, "`%s` is not a list, and has no value here: remove the line", k->name);
         return 0;
     }
-    if (v->list || v->further) {
-        snprintf(why, cap, "`%s` is not a list: use %s = value", k->name, k->name);
-        return VI_EINVAL;
-    }
+    if (v->list || v->further)
+        return vi_fail(VI_EINVAL, why, cap, "`%s` is not a list: use %s = value", k->name, k->name);
     if (k->kind == TEXT)
         return take_text(r, k, v, config_text_of(r->c, k), why, cap);
     if (v->text[n]) {

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 static struct envmove_lease *find(struct envmoves *s, const struct vi_id *guest)
 {
@@ -154,19 +154,14 @@ static int judge(struct envmoves *s, const struct envmove_msg *m, char *why, siz
     struct envmove_env env;
     uint64_t kb;
     double pct;
-    if (!s->cfg.hooks.env(s->cfg.hooks.arg, &m->env, &env) || !env.allowed) {
-        snprintf(why, cap, "its environment isn't known here, or may not be here");
-        return VI_ENOTFOUND;
-    }
-    if (here(s, &m->guest)) {
-        snprintf(why, cap, "a guest with its UUID is here");
-        return VI_EEXIST;
-    }
+    if (!s->cfg.hooks.env(s->cfg.hooks.arg, &m->env, &env) || !env.allowed)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "its environment isn't known here, or may not be here");
+    if (here(s, &m->guest))
+        return vi_fail(VI_EEXIST, why, cap, "a guest with its UUID is here");
     if (!env.at_home &&
-        (m->kb > env.limits.kb || m->pct > env.limits.pct || env.limits.guests == 0)) {
-        snprintf(why, cap, "the limits for its domain would be exceeded");
-        return VI_EFULL;
-    }
+        (m->kb > env.limits.kb || m->pct > env.limits.pct || env.limits.guests == 0))
+        return vi_fail(VI_EFULL, why, cap, "the limits for its domain would be exceeded");
     (void)envmove_leased(s, &kb, &pct);
     return s->cfg.hooks.can_take(s->cfg.hooks.arg, m->kb, m->pct, kb, pct, why, cap);
 }

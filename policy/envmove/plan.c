@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "policy/envmove/envmove.h"
 
 #define SLACK_PCT 0.01 /* allows for rounding in messages */
@@ -404,10 +404,9 @@ int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_
     bool evicted;
     memset(&p, 0, sizeof p);
     memset(out, 0, sizeof *out);
-    if (n == 0 || n > ENVMOVE_GUESTS || n_bins == 0 || n_bins > ENVMOVE_HOSTS) {
-        snprintf(why, cap, n_bins ? "too many guests at once" : "no host of the domain answers");
-        return VI_EFULL;
-    }
+    if (n == 0 || n > ENVMOVE_GUESTS || n_bins == 0 || n_bins > ENVMOVE_HOSTS)
+        return vi_fail(VI_EFULL, why, cap,
+                       n_bins ? "too many guests at once" : "no host of the domain answers");
     p.n_bins = n_bins;
     p.most = shifts_most < ENVMOVE_SHIFTS ? shifts_most : ENVMOVE_SHIFTS;
     p.items = items;

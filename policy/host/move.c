@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
 #include "policy/host/payoff.h"
@@ -677,17 +677,14 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest,
     double least = INFINITY;
     char forbids[POLICY_REASON] = "";
     bool drained = false; /* there is room, but only on such hosts */
-    if (!g) {
-        snprintf(why, cap, "no such guest here");
-        return VI_ENOTFOUND;
-    }
-    if (g->in.frozen || !g->in.movable) {
-        snprintf(why, cap, "%s can't move: %s", g->in.name[0] ? g->in.name : "the guest",
-                 g->in.frozen       ? "it is being moved"
-                 : g->in.why_not[0] ? g->in.why_not
-                                    : "it has only just come; try again in some seconds");
-        return VI_EUNSUPPORTED;
-    }
+    if (!g)
+        return vi_fail(VI_ENOTFOUND, why, cap, "no such guest here");
+    if (g->in.frozen || !g->in.movable)
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s can't move: %s",
+                       g->in.name[0] ? g->in.name : "the guest",
+                       g->in.frozen       ? "it is being moved"
+                       : g->in.why_not[0] ? g->in.why_not
+                                          : "it has only just come; try again in some seconds");
     policy_needs_of(g, &needs);
     for (unsigned i = 0; i < n; i++) {
         const struct policy_peer *q = &peers[i];

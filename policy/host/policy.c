@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/wire.h"
 #include "policy/host/internal.h"
 
@@ -416,32 +416,21 @@ int policy_can_take(const struct policy *p, const struct policy_needs *needs, ui
     uint64_t left = p->load.free_kb > since ? p->load.free_kb - since : 0;
     double cpu = policy_capacity(p) - p->load.demand_pct - reserved_pct;
     why[0] = 0;
-    if (p->cpus == 0) {
-        snprintf(why, cap, "this host has not measured its guests yet");
-        return VI_EAGAIN;
-    }
-    if (p->load.draining) {
-        snprintf(why, cap, "this host is being drained");
-        return VI_EAGAIN;
-    }
-    if (arrivals >= p->cfg.arrivals_max) {
-        snprintf(why, cap, "%u guests are arriving already", arrivals);
-        return VI_EAGAIN;
-    }
-    if (p->load.guests + arrivals >= POLICY_GUESTS) {
-        snprintf(why, cap, "this host has %d guests, which is the most", POLICY_GUESTS);
-        return VI_EFULL;
-    }
-    if (left < needs->kb) {
-        snprintf(why, cap, "it needs %.0f MiB, %.0f are free", (double)needs->kb / 1024,
-                 (double)left / 1024);
-        return VI_EFULL;
-    }
-    if (cpu < needs->pct && !needs->crowds) {
-        snprintf(why, cap, "it wants %.0f %% of a CPU, %.0f %% are free", needs->pct,
-                 cpu > 0 ? cpu : 0);
-        return VI_EFULL;
-    }
+    if (p->cpus == 0)
+        return vi_fail(VI_EAGAIN, why, cap, "this host has not measured its guests yet");
+    if (p->load.draining)
+        return vi_fail(VI_EAGAIN, why, cap, "this host is being drained");
+    if (arrivals >= p->cfg.arrivals_max)
+        return vi_fail(VI_EAGAIN, why, cap, "%u guests are arriving already", arrivals);
+    if (p->load.guests + arrivals >= POLICY_GUESTS)
+        return vi_fail(VI_EFULL, why, cap, "this host has %d guests, which is the most",
+                       POLICY_GUESTS);
+    if (left < needs->kb)
+        return vi_fail(VI_EFULL, why, cap, "it needs %.0f MiB, %.0f are free",
+                       (double)needs->kb / 1024, (double)left / 1024);
+    if (cpu < needs->pct && !needs->crowds)
+        return vi_fail(VI_EFULL, why, cap, "it wants %.0f %% of a CPU, %.0f %% are free",
+                       needs->pct, cpu > 0 ? cpu : 0);
     return 0;
 }
 

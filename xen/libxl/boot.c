@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/anchors.h"
@@ -254,12 +255,10 @@ int backend_image_path(struct backend *lx, const char *what, const uint8_t hash[
 {
     char path[IMAGES_PATH];
 
-    if (images_path_of(lx->images, hash, path)) {
-        snprintf(why, cap,
-                 "its %s (BLAKE2b %02x%02x%02x%02x…) is in none of this host's image-dirs", what,
-                 hash[0], hash[1], hash[2], hash[3]);
-        return VI_ENOTFOUND;
-    }
+    if (images_path_of(lx->images, hash, path))
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "its %s (BLAKE2b %02x%02x%02x%02x…) is in none of this host's image-dirs",
+                       what, hash[0], hash[1], hash[2], hash[3]);
     *out = strdup(path);
     return *out ? 0 : VI_ENOMEM;
 }
@@ -271,10 +270,8 @@ int backend_boot_build(struct backend *lx, const struct hv_description *d, libxl
     const char *lacks = why_no_boot(lx, d, c);
     int err = 0;
 
-    if (lacks) {
-        snprintf(why, cap, "%s", lacks);
-        return VI_EUNSUPPORTED;
-    }
+    if (lacks)
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s", lacks);
     if (!d->has_kernel && !has_loader(c))
         return 0; /* its firmware boots from a disk */
 

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
@@ -32,17 +33,13 @@ static int creatable(struct backend_op *op, char *why, size_t cap)
     uint32_t holder;
     int err;
 
-    if (being_created(op)) {
-        snprintf(why, cap, "it is being made already");
-        return VI_EEXIST;
-    }
+    if (being_created(op))
+        return vi_fail(VI_EEXIST, why, cap, "it is being made already");
     err = backend_receivable(op, BACKEND_CREATE, why, cap);
     if (err)
         return err;
-    if (libxl_name_to_domid(op->lx->ctx, op->d->name, &holder) == 0) {
-        snprintf(why, cap, "a guest called %s is here already", op->d->name);
-        return VI_EEXIST;
-    }
+    if (libxl_name_to_domid(op->lx->ctx, op->d->name, &holder) == 0)
+        return vi_fail(VI_EEXIST, why, cap, "a guest called %s is here already", op->d->name);
     free(op->config.c_info.name);
     op->config.c_info.name = strdup(op->d->name);
     return op->config.c_info.name ? 0 : VI_ENOMEM;

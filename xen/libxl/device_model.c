@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "xen/libxl/internal.h"
 
 /* Users that libxl looks for. The number of the first plus the domain id is the device model's
@@ -75,8 +76,8 @@ int backend_dm_serves(struct backend *lx, const libxl_domain_config *c, char *wh
 {
     if (!c->num_vfbs || is_installed(lx, c))
         return 0;
-    snprintf(why, cap, "`vfb`: this host has no QEMU to show it: install qemu-system-xen");
-    return VI_EUNSUPPORTED;
+    return vi_fail(VI_EUNSUPPORTED, why, cap,
+                   "`vfb`: this host has no QEMU to show it: install qemu-system-xen");
 }
 
 static bool has_users(void)
@@ -136,21 +137,17 @@ int backend_dm_choose(struct backend_op *op, char *why, size_t cap)
     libxl_defbool *restricted = &c->b_info.dm_restrict;
     char ovmf[sizeof op->lx->root + sizeof OVMF];
 
-    if (!is_installed(op->lx, c)) {
-        snprintf(why, cap, "this host has no device model for HVM guests: install qemu-system-xen");
-        return VI_EUNSUPPORTED;
-    }
+    if (!is_installed(op->lx, c))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "this host has no device model for HVM guests: install qemu-system-xen");
     snprintf(ovmf, sizeof ovmf, "%s" OVMF, op->lx->root);
-    if (c->b_info.u.hvm.bios == LIBXL_BIOS_TYPE_OVMF && access(ovmf, R_OK)) {
-        snprintf(why, cap, "`bios`: this host has no " OVMF ": install ovmf");
-        return VI_EUNSUPPORTED;
-    }
+    if (c->b_info.u.hvm.bios == LIBXL_BIOS_TYPE_OVMF && access(ovmf, R_OK))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "`bios`: this host has no " OVMF ": install ovmf");
     if (backend_dm_stays(c, why, cap))
         return VI_EUNSUPPORTED;
-    if (!libxl_defbool_is_default(*restricted) && libxl_defbool_val(*restricted) && !has_users()) {
-        snprintf(why, cap, "`dm_restrict`: this host has no user " USERS);
-        return VI_EUNSUPPORTED;
-    }
+    if (!libxl_defbool_is_default(*restricted) && libxl_defbool_val(*restricted) && !has_users())
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "`dm_restrict`: this host has no user " USERS);
     backend_dm_restrict(op);
     return 0;
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
@@ -187,20 +188,17 @@ int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, cons
     struct backend *lx = op->lx;
     int err;
 
-    if (!lx->disks) {
-        snprintf(why, cap, "disk %s: this host has no disks that migrate; its log says why", vdev);
-        return VI_EUNSUPPORTED;
-    }
-    if (op_has(op, disk)) {
-        snprintf(why, cap, "disk %s: the guest has the same disk twice", vdev);
-        return VI_EINVAL;
-    }
+    if (!lx->disks)
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "disk %s: this host has no disks that migrate; its log says why", vdev);
+    if (op_has(op, disk))
+        return vi_fail(VI_EINVAL, why, cap, "disk %s: the guest has the same disk twice", vdev);
     if (purpose == BACKEND_ASK_RECEIVE) {
         /* The disk will be made here later; the handover checks the room for it. */
         if (disk_host_device(lx->disks, disk, false, path, problem, sizeof problem))
             return fill(k, vdev, "");
-        snprintf(why, cap, "disk %s: this host already has the disk that is in use", vdev);
-        return VI_EEXIST;
+        return vi_fail(VI_EEXIST, why, cap,
+                       "disk %s: this host already has the disk that is in use", vdev);
     }
 
     err = taken(op, disk, problem, sizeof problem) ? VI_ESTATE : 0;
@@ -209,10 +207,8 @@ int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, cons
     if (!err)
         err = disk_host_device(lx->disks, disk, purpose == BACKEND_RECEIVE, path, problem,
                                sizeof problem);
-    if (err) {
-        snprintf(why, cap, "disk %s: %s", vdev, problem);
-        return err;
-    }
+    if (err)
+        return vi_fail(err, why, cap, "disk %s: %s", vdev, problem);
     err = fill(k, vdev, path);
     return err ? err : note(op, vdev, disk);
 }
@@ -252,10 +248,8 @@ int backend_disk_find_again(struct backend_op *op, char *why, size_t cap)
                                    sizeof problem);
         if (!err && k)
             err = fill(k, op->moving[i].vdev, path);
-        if (err) {
-            snprintf(why, cap, "disk %s: %s", op->moving[i].vdev, problem);
-            return err;
-        }
+        if (err)
+            return vi_fail(err, why, cap, "disk %s: %s", op->moving[i].vdev, problem);
     }
     return 0;
 }

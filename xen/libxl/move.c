@@ -21,6 +21,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "xen/libxl/internal.h"
 #include "xen/stream/check.h"
 
@@ -171,28 +172,22 @@ int backend_receivable(struct backend_op *op, enum backend_purpose purpose, char
             return VI_EEXIST;
         }
     for (unsigned i = 0; i < d->n_vifs; i++)
-        if (mac_in_use(lx, d->vifs[i].mac)) {
-            snprintf(why, cap, "another guest here has the same MAC address");
-            return VI_EEXIST;
-        }
+        if (mac_in_use(lx, d->vifs[i].mac))
+            return vi_fail(VI_EEXIST, why, cap, "another guest here has the same MAC address");
     for (unsigned i = 0; comes && i < d->n_vifs; i++)
-        if (vi_id_is_zero(&d->vifs[i].environment)) {
-            snprintf(
-                why, cap,
+        if (vi_id_is_zero(&d->vifs[i].environment))
+            return vi_fail(
+                VI_EUNSUPPORTED, why, cap,
                 "it has a network card outside its environment, and such a guest can't migrate");
-            return VI_EUNSUPPORTED;
-        }
-    if (comes && !backend_cpu_suits(lx, d->cpu_features)) {
-        snprintf(why, cap, "the CPUs of the two hosts offer guests different features");
-        return VI_EUNSUPPORTED;
-    }
-    if (d->type != HV_PV && !lx->hvm) {
-        snprintf(why, cap,
-                 "this host can't run %s guests: its CPU has no hardware virtualisation, or the "
-                 "firmware has switched it off",
-                 hv_type_name(d->type));
-        return VI_EUNSUPPORTED;
-    }
+    if (comes && !backend_cpu_suits(lx, d->cpu_features))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "the CPUs of the two hosts offer guests different features");
+    if (d->type != HV_PV && !lx->hvm)
+        return vi_fail(
+            VI_EUNSUPPORTED, why, cap,
+            "this host can't run %s guests: its CPU has no hardware virtualisation, or the "
+            "firmware has switched it off",
+            hv_type_name(d->type));
     libxl_domain_config_init(&op->config);
     op->config_set = true;
     return backend_build_config(op, purpose, why, cap);

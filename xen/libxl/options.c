@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/fail.h"
 #include "xen/libxl/options.h"
 
 #define PATH_MAX_HERE 160
@@ -362,8 +363,7 @@ static void add_device(const struct coming *c, const struct option *o, unsigned 
 
 static bool invalid(const struct coming *c, const char *name)
 {
-    snprintf(c->why, c->cap, "`%.60s` has a value that isn't valid", name);
-    return false;
+    return vi_fail(false, c->why, c->cap, "`%.60s` has a value that isn't valid", name);
 }
 
 static bool give_line(const struct coming *c, char *line)
@@ -380,11 +380,9 @@ static bool give_line(const struct coming *c, char *line)
     o = meant(name, &number);
     if (!o && soft)
         return true;
-    if (!o) {
-        snprintf(c->why, c->cap, "it has `%.60s`, which this host's older Violin doesn't know",
-                 name);
-        return false;
-    }
+    if (!o)
+        return vi_fail(false, c->why, c->cap,
+                       "it has `%.60s`, which this host's older Violin doesn't know", name);
     add_device(c, o, number);
     v = option_json(o, value, c->cpus);
     if (v && o->form == OPTION_STORE ? place_store(c, name, v) : v && place(c, o->path, number, v))
@@ -401,8 +399,8 @@ static bool cpus_there(const struct coming *c, const char *key, const char *name
         return invalid(c, name);
     json_array_foreach(list, i, e) if (json_integer_value(json_array_get(e, 0)) >= c->cpus)
     {
-        snprintf(c->why, c->cap, "`%s`: this host has none of the CPUs for vCPU %zu", name, i);
-        return false;
+        return vi_fail(false, c->why, c->cap, "`%s`: this host has none of the CPUs for vCPU %zu",
+                       name, i);
     }
     return true;
 }

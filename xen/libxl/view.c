@@ -10,6 +10,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "xen/consoles.h"
 #include "xen/libxl/internal.h"
 #include "xen/libxl/vnc.h"
@@ -68,10 +69,8 @@ static int open_pty(const char *path)
 static int open_tty(void *arg, uint32_t domid, char *why, size_t cap)
 {
     char *path = device_model(arg, domid) ? read_node(arg, domid, SERIAL) : NULL;
-    if (!path && !(path = read_node(arg, domid, "console/tty"))) {
-        snprintf(why, cap, "it has no console yet: does xenconsoled run?");
-        return VI_EAGAIN;
-    }
+    if (!path && !(path = read_node(arg, domid, "console/tty")))
+        return vi_fail(VI_EAGAIN, why, cap, "it has no console yet: does xenconsoled run?");
 
     int fd = open_pty(path);
     free(path);
@@ -114,8 +113,7 @@ static int open_screen(struct backend_op *op, char *why, size_t cap)
     if (pid && port)
         return vnc_connect(pid, port, why, cap);
 
-    snprintf(why, cap, HV_NO_SCREEN);
-    return VI_EUNSUPPORTED;
+    return vi_fail(VI_EUNSUPPORTED, why, cap, HV_NO_SCREEN);
 }
 
 static void step(struct backend_op *op)

@@ -13,7 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 
 union address {
     struct sockaddr any;
@@ -67,10 +67,9 @@ int vnc_connect(pid_t device_model, int port, char *why, size_t cap)
     union address at = {0};
     int on = 1;
 
-    if (!find_listener(device_model, port, &at)) {
-        snprintf(why, cap, "its device model isn't found to listen at TCP port %d", port);
-        return VI_EUNSUPPORTED;
-    }
+    if (!find_listener(device_model, port, &at))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "its device model isn't found to listen at TCP port %d", port);
 
     /* Linux takes the address that stands for all as loopback. */
     int fd = socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

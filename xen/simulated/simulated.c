@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/simulated/memory.h"
 
@@ -452,10 +453,8 @@ static int attach(struct sim *s, struct sim_guest *g, const struct vi_id *disk, 
     int err;
     sim_guest_view(g, &view);
     for (unsigned i = 0; i < view.n_disks; i++)
-        if (!strcmp(view.disks[i].vdev, vdev)) {
-            snprintf(why, cap, "the guest already has a disk called %.15s", vdev);
-            return VI_EEXIST;
-        }
+        if (!strcmp(view.disks[i].vdev, vdev))
+            return vi_fail(VI_EEXIST, why, cap, "the guest already has a disk called %.15s", vdev);
     if (sim_model_has_disk(s->model, disk) || c->n_disks == SIM_DISKS_MAX ||
         strlen(vdev) >= sizeof c->disks[0].vdev) {
         snprintf(why, cap, "another guest has this disk, or the guest can't have more disks");

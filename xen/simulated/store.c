@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/rng.h"
@@ -114,10 +115,8 @@ int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_
     out->host.dom0_kb = 256 * 1024;
     out->stream_max_kb = 8 * 1024;
     snprintf(path, sizeof path, "%s/guests", dir);
-    if ((mkdir(dir, 0700) && errno != EEXIST) || (mkdir(path, 0700) && errno != EEXIST)) {
-        snprintf(why, why_size, "can't make %s: %s", path, strerror(errno));
-        return VI_EIO;
-    }
+    if ((mkdir(dir, 0700) && errno != EEXIST) || (mkdir(path, 0700) && errno != EEXIST))
+        return vi_fail(VI_EIO, why, why_size, "can't make %s: %s", path, strerror(errno));
     snprintf(path, sizeof path, "%s/host.conf", dir);
     int err = read_host(path, out, why, why_size);
     if (err)

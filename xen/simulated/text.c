@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/fail.h"
+
 #define KB_MAX ((uint64_t)1 << 34)
 
 bool sim_name_ok(const char *s)
@@ -324,10 +326,8 @@ static int read_state(struct sim_guest *g, const char *k, const char *v)
 int sim_text_read(struct sim_guest *g, const char *line, char *why, size_t why_size)
 {
     char copy[SIM_TEXT_MAX], *save = NULL;
-    if (strlen(line) >= sizeof copy) {
-        snprintf(why, why_size, "the line is too long");
-        return VI_EINVAL;
-    }
+    if (strlen(line) >= sizeof copy)
+        return vi_fail(VI_EINVAL, why, why_size, "the line is too long");
     snprintf(copy, sizeof copy, "%s", line);
     for (char *word = strtok_r(copy, " \t\r\n", &save); word;
          word = strtok_r(NULL, " \t\r\n", &save)) {
@@ -341,10 +341,9 @@ int sim_text_read(struct sim_guest *g, const char *line, char *why, size_t why_s
             if (err == VI_ENOTFOUND)
                 err = read_state(g, word, value);
         }
-        if (err) {
-            snprintf(why, why_size, "%.32s: unknown, or its value isn't valid", word);
-            return VI_EINVAL;
-        }
+        if (err)
+            return vi_fail(VI_EINVAL, why, why_size, "%.32s: unknown, or its value isn't valid",
+                           word);
     }
     return 0;
 }

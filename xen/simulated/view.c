@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/thread.h"
 #include "xen/consoles.h"
 #include "xen/simulated/guest_side.h"
@@ -127,10 +128,8 @@ static int open_view(struct sim_job *j)
         snprintf(j->detail, sizeof j->detail, g ? HV_VIEW_SUSPENDED : "the guest is gone");
         return g ? VI_EAGAIN : VI_ENOTFOUND;
     }
-    if (j->view.screen && g->cfg.type != HV_HVM) {
-        snprintf(j->detail, sizeof j->detail, HV_NO_SCREEN);
-        return VI_EUNSUPPORTED;
-    }
+    if (j->view.screen && g->cfg.type != HV_HVM)
+        return vi_fail(VI_EUNSUPPORTED, j->detail, sizeof j->detail, HV_NO_SCREEN);
     if (j->view.screen)
         return open_port(s, g, true);
 

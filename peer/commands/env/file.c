@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/config/config.h"
 
@@ -122,10 +122,9 @@ static int set_disk(struct envfile *f, enum envfile_kind kind, const char *value
                     size_t cap)
 {
     struct envfile_disk d = {.kind = kind};
-    if (f->n_disks == ENVFILE_DISKS) {
-        snprintf(why, cap, "a guest has at most %d of `image`, `copy` and `disk`", ENVFILE_DISKS);
-        return VI_EINVAL;
-    }
+    if (f->n_disks == ENVFILE_DISKS)
+        return vi_fail(VI_EINVAL, why, cap, "a guest has at most %d of `image`, `copy` and `disk`",
+                       ENVFILE_DISKS);
     if (kind == ENVFILE_COPY    ? envfile_copy(&d, value)
         : kind == ENVFILE_EMPTY ? envfile_size(value, &d.mib)
                                 : image_ok(value)) {
@@ -175,10 +174,9 @@ static const struct key *find_key(const char *name, char *why, size_t cap)
             return k;
         nearest_try(&n, k->name);
     }
-    snprintf(why, cap, "`%.40s` is not a key of an environment%s%s%s", name,
-             n.best ? ": did you mean `" : "; violin(8) lists them", n.best ? n.best : "",
-             n.best ? "`?" : "");
-    return NULL;
+    return vi_fail(NULL, why, cap, "`%.40s` is not a key of an environment%s%s%s", name,
+                   n.best ? ": did you mean `" : "; violin(8) lists them", n.best ? n.best : "",
+                   n.best ? "`?" : "");
 }
 
 static int set_value(struct envfile *f, const struct key *k, const char *value)
@@ -221,21 +219,19 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
     char range[80];
     if (!k)
         return VI_ENOTFOUND;
-    if (strlen(value) >= ENVFILE_TEXT) {
-        snprintf(why, cap, "the value of `%s` is too long: use at most %d characters", key,
-                 ENVFILE_TEXT - 1);
-        return VI_EINVAL;
-    }
+    if (strlen(value) >= ENVFILE_TEXT)
+        return vi_fail(VI_EINVAL, why, cap,
+                       "the value of `%s` is too long: use at most %d characters", key,
+                       ENVFILE_TEXT - 1);
     if (k->kind == DISK)
         return set_disk(f, (enum envfile_kind)k->at, value, why, cap);
     if (!set_value(f, k, value))
         return 0;
     if (k->kind == WHOLE || k->kind == MEMORY) {
         uint64_t n;
-        if (quantity(k, value, &n) == CONFIG_AMBIGUOUS) {
-            snprintf(why, cap, "`%.40s` for `%s` is ambiguous: " CONFIG_THOUSANDS, value, key);
-            return VI_EINVAL;
-        }
+        if (quantity(k, value, &n) == CONFIG_AMBIGUOUS)
+            return vi_fail(VI_EINVAL, why, cap, "`%.40s` for `%s` is ambiguous: " CONFIG_THOUSANDS,
+                           value, key);
         snprintf(range, sizeof range, "%llu to %llu%s", (unsigned long long)k->least,
                  (unsigned long long)k->most,
                  k->kind == MEMORY ? " MiB, or a size like 512M or 2G" : "");
@@ -243,8 +239,8 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
         config_words_text(k->words, "", range, sizeof range);
     else
         snprintf(range, sizeof range, "%s", allowed[k->kind]);
-    snprintf(why, cap, "`%.40s` is not allowed for `%s`: use %s", value, key, range);
-    return VI_EINVAL;
+    return vi_fail(VI_EINVAL, why, cap, "`%.40s` is not allowed for `%s`: use %s", value, key,
+                   range);
 }
 
 static bool has_writable_disk(const struct envfile *f)
@@ -300,8 +296,7 @@ int envfile_check(const struct envfile *f, char *why, size_t cap)
         bad = "`witnesses` is for a protected environment: set `protect`, too";
     if (!bad)
         return 0;
-    snprintf(why, cap, "%s", bad);
-    return VI_EINVAL;
+    return vi_fail(VI_EINVAL, why, cap, "%s", bad);
 }
 
 /* ---- reading ---- */
@@ -337,11 +332,10 @@ static int take_scalar(struct reading *r, const struct config_value *v, char *wh
         return err;
     while (strcmp(keys[k].name, v->key) != 0)
         k++;
-    if (r->line[k] && memcmp(&was, r->f, sizeof was)) {
-        snprintf(why, cap, "`%s` is in line %u, too, with another value: remove one of them",
-                 v->key, r->line[k]);
-        return VI_EINVAL;
-    }
+    if (r->line[k] && memcmp(&was, r->f, sizeof was))
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`%s` is in line %u, too, with another value: remove one of them", v->key,
+                       r->line[k]);
     r->line[k] = v->line;
     return 0;
 }
@@ -362,18 +356,14 @@ static int take_value(void *arg, const struct config_value *v, char *why, size_t
         return VI_EINVAL;
     if (v->empty) /* leaves the default */
         return 0;
-    if (bad) {
-        snprintf(why, cap, "the value of `%.40s` %s", v->key, bad);
-        return VI_EINVAL;
-    }
-    if ((v->list || v->further) && !is_list(v->key)) {
-        snprintf(why, cap, "`%.40s` is not a list: only `image`, `copy` and `disk` are", v->key);
-        return VI_EINVAL;
-    }
-    if (v->plain && strchr(v->text, ' ') && needs_quotes(k)) {
-        snprintf(why, cap, "`%.60s` has blanks: put it between double quotes", v->text);
-        return VI_EINVAL;
-    }
+    if (bad)
+        return vi_fail(VI_EINVAL, why, cap, "the value of `%.40s` %s", v->key, bad);
+    if ((v->list || v->further) && !is_list(v->key))
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`%.40s` is not a list: only `image`, `copy` and `disk` are", v->key);
+    if (v->plain && strchr(v->text, ' ') && needs_quotes(k))
+        return vi_fail(VI_EINVAL, why, cap, "`%.60s` has blanks: put it between double quotes",
+                       v->text);
     return is_list(v->key) ? envfile_set(r->f, v->key, v->text, why, cap)
                            : take_scalar(r, v, why, cap);
 }
@@ -408,16 +398,13 @@ int envfile_parse(struct envfile *f, const char *text, size_t len, const char *n
     struct config_form form = {.name = name, .arg = &r, .is_list = is_list, .take = take_value};
     char what[200];
     envfile_defaults(f);
-    if (len > ENVFILE_MAX) {
-        snprintf(why, cap, "%s: this is not an environment: it is longer than %d bytes", name,
-                 ENVFILE_MAX);
-        return VI_EINVAL;
-    }
+    if (len > ENVFILE_MAX)
+        return vi_fail(VI_EINVAL, why, cap,
+                       "%s: this is not an environment: it is longer than %d bytes", name,
+                       ENVFILE_MAX);
     if (config_read(&form, text, len, why, cap))
         return VI_EINVAL;
-    if (envfile_check(f, what, sizeof what)) {
-        snprintf(why, cap, "%s: %s", name, what);
-        return VI_EINVAL;
-    }
+    if (envfile_check(f, what, sizeof what))
+        return vi_fail(VI_EINVAL, why, cap, "%s: %s", name, what);
     return 0;
 }
