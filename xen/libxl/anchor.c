@@ -127,29 +127,21 @@ void backend_anchor_copy_then(struct backend_op *op, backend_step *then)
 
 /* ---- anchors that have no file any more */
 
-static void sweep_work(uv_work_t *w)
+static void sweep_work(struct backend_op *op)
 {
-    const struct backend_op *op = w->data;
     struct anchors a = anchors_of(op->lx);
 
     anchors_sweep(&a);
 }
 
-static void sweep_done(uv_work_t *w, int status)
+static void sweep_done(struct backend_op *op)
 {
-    struct backend_op *op = w->data;
-
-    (void)status;
-    op->working = false;
     backend_finish(op, 0, "%s", "");
 }
 
 static void sweep(struct backend_op *op)
 {
-    op->work.data = op;
-    op->working = true;
-    if (uv_queue_work(op->lx->loop, &op->work, sweep_work, sweep_done))
-        sweep_done(&op->work, 0);
+    backend_work(op, sweep_work, sweep_done);
 }
 
 void backend_anchor_sweep(struct backend *lx)

@@ -321,30 +321,14 @@ static void looked_through(struct backend_op *op)
     backend_finish(op, 0, "%s", "");
 }
 
-static void look_through_work(uv_work_t *w)
+static void look_through_work(struct backend_op *op)
 {
-    struct backend_op *op = w->data;
     images_refresh(op->lx->images);
-}
-
-static void look_through_done(uv_work_t *w, int status)
-{
-    struct backend_op *op = w->data;
-    (void)status;
-    op->working = false;
-    backend_queue(op, looked_through);
 }
 
 static void look_through(struct backend_op *op)
 {
-    op->work.data = op;
-    op->working = true;
-    op->step = looked_through;
-    if (uv_queue_work(op->lx->loop, &op->work, look_through_work, look_through_done)) {
-        op->working = false;
-        op->lx->looking = false;
-        backend_finish(op, VI_ENOMEM, "%s", "");
-    }
+    backend_work(op, look_through_work, looked_through);
 }
 
 void backend_look_through(struct backend *lx)

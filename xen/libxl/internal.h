@@ -140,8 +140,10 @@ struct backend_op {
     int rc;  /* its result */
 
     uv_work_t work;
+    backend_step *in_thread;
     bool working;
-    uv_timer_t timer; /* reboot: runs until the next attempt */
+    uv_timer_t timer;
+    backend_step *after_timer;
     bool timer_open;
 
     /* restore */
@@ -250,6 +252,11 @@ void backend_look_through(struct backend *lx);
 struct backend_op *backend_op_new(struct backend *lx, backend_step *step,
                                   enum backend_callback kind, void *arg);
 void backend_queue(struct backend_op *op, backend_step *step); /* the loop soon runs step */
+void backend_queue_after(struct backend_op *op, uint64_t ms, backend_step *step);
+/* Starts the operation's one timer, whose data is op. */
+void backend_timer(struct backend_op *op, uv_timer_cb fired, uint64_t ms, uint64_t repeat_ms);
+/* Runs `work` in a worker thread, and then `then` in the loop. */
+void backend_work(struct backend_op *op, backend_step *work, backend_step *then);
 /* Ends the operation: calls its callback with err and the sentence, and frees it. */
 void backend_finish(struct backend_op *op, int err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

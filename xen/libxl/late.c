@@ -13,12 +13,6 @@
 
 static void look(struct backend_op *op);
 
-static void on_look(uv_timer_t *t)
-{
-    struct backend_op *op = t->data;
-    backend_queue(op, look);
-}
-
 static void goes_on(struct backend_op *op)
 {
     long long s = (long long)((vi_clock_boottime() - op->held_at) / VI_SEC) + LIMIT_S;
@@ -56,12 +50,7 @@ static void look(struct backend_op *op)
                        LIMIT_S);
         return;
     }
-    if (!op->timer_open) {
-        uv_timer_init(op->lx->loop, &op->timer);
-        op->timer.data = op;
-        op->timer_open = true;
-    }
-    uv_timer_start(&op->timer, on_look, LOOK_MS, 0);
+    backend_queue_after(op, LOOK_MS, look);
 }
 
 void backend_late_log(struct backend *lx, const char *text)

@@ -365,22 +365,6 @@ static int hold(struct backend *lx, struct backend_dom *dom, uint64_t target, ui
 
 static void rest_look(struct backend_op *op);
 
-static void on_look(uv_timer_t *t)
-{
-    struct backend_op *op = t->data;
-    backend_queue(op, rest_look);
-}
-
-static void look_later(struct backend_op *op)
-{
-    if (!op->timer_open) {
-        uv_timer_init(op->lx->loop, &op->timer);
-        op->timer.data = op;
-        op->timer_open = true;
-    }
-    uv_timer_start(&op->timer, on_look, LOOK_MS, 0);
-}
-
 /* Has the other end of the stream gone? */
 static bool nobody_reads(int fd)
 {
@@ -448,7 +432,7 @@ static void rest_look(struct backend_op *op)
     } else if (now - op->held_at > REST_MOST) {
         backend_finish(op, VI_ETIMEDOUT, "its memory is still changing; try again later");
     } else {
-        look_later(op);
+        backend_queue_after(op, LOOK_MS, rest_look);
     }
 }
 

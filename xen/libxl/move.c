@@ -29,31 +29,16 @@
 #define HEAD_LOOK_MS 50
 #define READS_MS     9000 /* a source waits for 10 s for the answer to its offer */
 
-static void refresh_work(uv_work_t *w)
+static void refresh_work(struct backend_op *op)
 {
-    struct backend_op *op = w->data;
     images_refresh(op->lx->images);
     if (op->d)
         backend_anchor_prepare(op->lx, op->d);
 }
 
-static void refresh_done(uv_work_t *w, int status)
-{
-    struct backend_op *op = w->data;
-    (void)status;
-    op->working = false;
-    backend_queue(op, op->step);
-}
-
 void backend_refresh_then(struct backend_op *op, backend_step *then)
 {
-    op->step = then;
-    op->work.data = op;
-    op->working = true;
-    if (uv_queue_work(op->lx->loop, &op->work, refresh_work, refresh_done)) {
-        op->working = false;
-        backend_finish(op, VI_ENOMEM, "can't start a worker thread");
-    }
+    backend_work(op, refresh_work, then);
 }
 
 /* ---- describe */
@@ -218,10 +203,7 @@ static void still_reads(uv_timer_t *t)
 
 void backend_step_can_receive(struct backend_op *op)
 {
-    uv_timer_init(op->lx->loop, &op->timer);
-    op->timer.data = op;
-    op->timer_open = true;
-    uv_timer_start(&op->timer, still_reads, READS_MS, 0);
+    backend_timer(op, still_reads, READS_MS, 0);
     backend_refresh_then(op, can_receive_now);
 }
 
@@ -484,10 +466,7 @@ static void restore_now(struct backend_op *op)
     /* the guest may have grown since it was described */
     if (op->d->wanted_kb > op->config.b_info.target_memkb)
         op->config.b_info.target_memkb = op->d->wanted_kb;
-    uv_timer_init(lx->loop, &op->timer);
-    op->timer.data = op;
-    op->timer_open = true;
-    uv_timer_start(&op->timer, look_for_head, 0, HEAD_LOOK_MS);
+    backend_timer(op, look_for_head, 0, HEAD_LOOK_MS);
 }
 
 void backend_step_restore(struct backend_op *op)

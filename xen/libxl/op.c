@@ -59,6 +59,51 @@ void backend_queue(struct backend_op *op, backend_step *step)
         uv_timer_start(&lx->queue_timer, backend_queue_run, 0, 0);
 }
 
+void backend_timer(struct backend_op *op, uv_timer_cb fired, uint64_t ms, uint64_t repeat_ms)
+{
+    if (!op->timer_open) {
+        uv_timer_init(op->lx->loop, &op->timer);
+        op->timer.data = op;
+        op->timer_open = true;
+    }
+    uv_timer_start(&op->timer, fired, ms, repeat_ms);
+}
+
+static void queue_due(uv_timer_t *t)
+{
+    struct backend_op *op = t->data;
+    backend_queue(op, op->after_timer);
+}
+
+void backend_queue_after(struct backend_op *op, uint64_t ms, backend_step *step)
+{
+    op->after_timer = step;
+    backend_timer(op, queue_due, ms, 0);
+}
+
+static void run_work(uv_work_t *w)
+{
+    struct backend_op *op = w->data;
+    op->in_thread(op);
+}
+
+static void work_done(uv_work_t *w, int status)
+{
+    struct backend_op *op = w->data;
+    (void)status;
+    op->working = false;
+    backend_queue(op, op->step);
+}
+
+void backend_work(struct backend_op *op, backend_step *work, backend_step *then)
+{
+    op->in_thread = work;
+    op->step = then;
+    op->work.data = op;
+    op->working = true;
+    (void)uv_queue_work(op->lx->loop, &op->work, run_work, work_done); /* fails only without work */
+}
+
 static void abandon(struct backend_op *op)
 {
     if (op->ao)

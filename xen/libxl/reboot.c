@@ -121,12 +121,6 @@ static void running_again(struct backend_op *op)
 
 static void later(struct backend_op *op);
 
-static void on_retry(uv_timer_t *t)
-{
-    struct backend_op *op = t->data;
-    backend_queue(op, create);
-}
-
 static void unpause(struct backend_op *op)
 {
     backend_unpause_then(op, running_again);
@@ -166,12 +160,7 @@ static void later(struct backend_op *op)
     uint64_t s = op->attempts < 5 ? (uint64_t)2 << op->attempts : LATEST_S;
 
     op->attempts++;
-    if (!op->timer_open) {
-        uv_timer_init(op->lx->loop, &op->timer);
-        op->timer.data = op;
-        op->timer_open = true;
-    }
-    uv_timer_start(&op->timer, on_retry, s * 1000, 0);
+    backend_queue_after(op, s * 1000, create);
 }
 
 /* Sets the memory that the guest starts with. False: the host has too little now, so wait. */

@@ -6,20 +6,10 @@
 
 static void try_unpause(struct backend_op *op);
 
-static void on_timer(uv_timer_t *t)
-{
-    backend_queue(t->data, try_unpause);
-}
-
 static void wait_for_fence(struct backend_op *op)
 {
     op->exclusive = false; /* so that the peer can destroy the domain */
-    if (!op->timer_open) {
-        uv_timer_init(op->lx->loop, &op->timer);
-        op->timer.data = op;
-        op->timer_open = true;
-    }
-    uv_timer_start(&op->timer, on_timer, ASK_AGAIN_MS, 0);
+    backend_queue_after(op, ASK_AGAIN_MS, try_unpause);
 }
 
 static void unpause_ended(struct backend_op *op)
