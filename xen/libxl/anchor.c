@@ -149,5 +149,5 @@ void backend_anchor_sweep(struct backend *lx)
     for (const struct backend_op *op = lx->ops; op; op = op->next)
         if (op->step == sweep)
             return;
-    (void)backend_op_new(lx, sweep, BACKEND_DONE, NULL);
+    (void)backend_op_new(lx, sweep);
 }

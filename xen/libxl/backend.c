@@ -16,58 +16,28 @@
 static struct backend_op *guest_op(struct hypervisor *h, backend_step *step, uint32_t domid,
                                    const struct vi_id *uuid, hv_done *done, void *arg)
 {
-    struct backend_op *op = backend_op_new((struct backend *)h, step, BACKEND_DONE, arg);
-    if (!op)
-        return NULL;
-    op->callback = true;
-    op->cb.done = done;
-    op->domid = domid;
-    op->uuid = *uuid;
-    return op;
+    return backend_request(h, step, domid, uuid, HV_REPLY(DONE, done, done, arg));
 }
 
 static int do_host(struct hypervisor *h, hv_host_done *done, void *arg)
 {
-    struct backend_op *op =
-        backend_op_new((struct backend *)h, backend_step_host, BACKEND_HOST, arg);
-    if (!op)
-        return VI_EFULL;
-    op->callback = true;
-    op->cb.host = done;
-    return 0;
+    return backend_request(h, backend_step_host, 0, NULL, HV_REPLY(HOST, host, done, arg))
+               ? 0
+               : VI_EFULL;
 }
 
 static int do_list(struct hypervisor *h, hv_list_done *done, void *arg)
 {
-    struct backend_op *op =
-        backend_op_new((struct backend *)h, backend_step_list, BACKEND_LIST, arg);
-    if (!op)
-        return VI_EFULL;
-    op->callback = true;
-    op->cb.list = done;
-    return 0;
+    return backend_request(h, backend_step_list, 0, NULL, HV_REPLY(LIST, list, done, arg))
+               ? 0
+               : VI_EFULL;
 }
 
 static int do_describe(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                        hv_describe_done *done, void *arg)
 {
-    struct backend_op *op =
-        backend_op_new((struct backend *)h, backend_step_describe, BACKEND_DESCRIBE, arg);
-    if (!op)
-        return VI_EFULL;
-    op->callback = true;
-    op->cb.describe = done;
-    op->domid = domid;
-    op->uuid = *uuid;
-    return 0;
-}
-
-static bool copy_description(struct backend_op *op, const struct hv_description *d)
-{
-    op->d = malloc(sizeof *op->d);
-    if (op->d)
-        *op->d = *d;
-    return op->d != NULL;
+    struct hv_reply reply = HV_REPLY(DESCRIBE, describe, done, arg);
+    return backend_request(h, backend_step_describe, domid, uuid, reply) ? 0 : VI_EFULL;
 }
 
 /* Checks a description by encoding it, because it may not have come from
@@ -78,33 +48,38 @@ static bool sound(const struct hv_description *d)
     return hv_description_encode(d, encoded, sizeof encoded) > 0;
 }
 
-static int judge(struct hypervisor *h, backend_step *step, const struct hv_description *d,
-                 hv_done *done, void *arg)
+/* An operation on a description. It owns fd, unless that is -1. full: what too many give. */
+static int described_op(struct hypervisor *h, backend_step *step, const struct hv_description *d,
+                        int fd, int full, struct hv_reply reply)
 {
-    struct backend_op *op;
-    if (!sound(d))
-        return VI_EINVAL;
-    op = backend_op_new((struct backend *)h, step, BACKEND_DONE, arg);
-    if (!op || !copy_description(op, d)) {
-        if (op)
-            backend_finish(op, VI_ENOMEM, "%s", "");
-        return op ? VI_ENOMEM : VI_EFULL;
+    bool is_sound = sound(d);
+    struct hv_description *copy = is_sound ? malloc(sizeof *copy) : NULL;
+    struct backend_op *op = copy ? backend_request(h, step, 0, NULL, reply) : NULL;
+    if (!op) {
+        int err = !is_sound ? VI_EINVAL : copy ? full : VI_ENOMEM;
+        backend_close_fd(&fd);
+        free(copy);
+        return err;
     }
-    op->callback = true;
-    op->cb.done = done;
+
+    *copy = *d;
+    op->d = copy;
+    op->fd = fd;
     return 0;
 }
 
 static int do_can_receive(struct hypervisor *h, const struct hv_description *d, hv_done *done,
                           void *arg)
 {
-    return judge(h, backend_step_can_receive, d, done, arg);
+    return described_op(h, backend_step_can_receive, d, -1, VI_EFULL,
+                        HV_REPLY(DONE, done, done, arg));
 }
 
 static int do_can_create(struct hypervisor *h, const struct hv_description *d, hv_done *done,
                          void *arg)
 {
-    return judge(h, backend_step_can_create, d, done, arg);
+    return described_op(h, backend_step_can_create, d, -1, VI_EFULL,
+                        HV_REPLY(DONE, done, done, arg));
 }
 
 static int do_set_memory(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -168,35 +143,15 @@ static int do_steer(struct hypervisor *h, uint32_t domid, const struct vi_id *uu
 static int do_restore(struct hypervisor *h, const struct hv_description *d, int fd,
                       hv_restore_done *done, void *arg)
 {
-    struct backend_op *op =
-        sound(d) ? backend_op_new((struct backend *)h, backend_step_restore, BACKEND_RESTORE, arg)
-                 : NULL;
-    if (!op || !copy_description(op, d)) {
-        close(fd);
-        if (op)
-            backend_finish(op, VI_ENOMEM, "%s", "");
-        return op ? VI_ENOMEM : VI_EINVAL;
-    }
-    op->callback = true;
-    op->cb.restore = done;
-    op->fd = fd;
-    return 0;
+    return described_op(h, backend_step_restore, d, fd, VI_EINVAL,
+                        HV_REPLY(RESTORE, restore, done, arg));
 }
 
 static int do_create(struct hypervisor *h, const struct hv_description *d, hv_restore_done *done,
                      void *arg)
 {
-    struct backend_op *op =
-        sound(d) ? backend_op_new((struct backend *)h, backend_step_create, BACKEND_RESTORE, arg)
-                 : NULL;
-    if (!op || !copy_description(op, d)) {
-        if (op)
-            backend_finish(op, VI_ENOMEM, "%s", "");
-        return op ? VI_ENOMEM : VI_EINVAL;
-    }
-    op->callback = true;
-    op->cb.restore = done;
-    return 0;
+    return described_op(h, backend_step_create, d, -1, VI_EINVAL,
+                        HV_REPLY(RESTORE, restore, done, arg));
 }
 
 static int do_image(struct hypervisor *h, const char *name, hv_image_done *done, void *arg)
@@ -204,12 +159,10 @@ static int do_image(struct hypervisor *h, const char *name, hv_image_done *done,
     struct backend_op *op;
     if (strlen(name) >= sizeof op->name)
         return VI_EINVAL;
-    op = backend_op_new((struct backend *)h, backend_step_image, BACKEND_IMAGE, arg);
+    op = backend_request(h, backend_step_image, 0, NULL, HV_REPLY(IMAGE, image, done, arg));
     if (!op)
         return VI_EFULL;
     snprintf(op->name, sizeof op->name, "%s", name);
-    op->callback = true;
-    op->cb.image = done;
     return 0;
 }
 
@@ -333,7 +286,7 @@ static void look_through(struct backend_op *op)
 
 void backend_look_through(struct backend *lx)
 {
-    if (lx->looking || !backend_op_new(lx, look_through, BACKEND_DONE, NULL))
+    if (lx->looking || !backend_op_new(lx, look_through))
         return;
     lx->looking = true;
     lx->unread = false;

@@ -209,7 +209,7 @@ void backend_step_host(struct backend_op *op)
     libxl_physinfo_dispose(&p);
     libxl_dominfo_dispose(&dom0);
     op->callback = false;
-    op->cb.host(op->arg, 0, &host);
+    op->cb.host(op->cb.arg, 0, &host);
     backend_finish(op, 0, "%s", "");
 }
 
@@ -348,7 +348,7 @@ void backend_step_list(struct backend_op *op)
     if (lx->unread && vi_clock_boottime() - lx->looked_at >= BACKEND_LOOK_AGAIN)
         backend_look_through(lx);
     op->callback = false;
-    op->cb.list(op->arg, info ? 0 : VI_EIO, guests, n);
+    op->cb.list(op->cb.arg, info ? 0 : VI_EIO, guests, n);
     if (info)
         libxl_dominfo_list_free(info, n_info);
     free(guests);

@@ -29,20 +29,12 @@ static void step(struct backend_op *op)
         return;
     }
     op->callback = false;
-    op->cb.file(op->arg, 0, "", text);
+    op->cb.file(op->cb.arg, 0, "", text);
     backend_finish(op, 0, "%s", "");
 }
 
 int backend_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
                  void *arg)
 {
-    struct backend_op *op = backend_op_new((struct backend *)h, step, BACKEND_FILE, arg);
-    if (!op)
-        return VI_EFULL;
-
-    op->callback = true;
-    op->cb.file = done;
-    op->domid = domid;
-    op->uuid = *uuid;
-    return 0;
+    return backend_request(h, step, domid, uuid, HV_REPLY(FILE, file, done, arg)) ? 0 : VI_EFULL;
 }

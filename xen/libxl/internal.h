@@ -22,6 +22,7 @@
 #include "xen/libxl/kept_disks.h"
 #include "xen/libxl/backend.h"
 #include "xen/libxl/meter.h"
+#include "xen/reply.h"
 #include "xen/shared/shared.h"
 
 #define BACKEND_DOMS_MAX (HV_GUESTS_MAX + 64)
@@ -93,17 +94,6 @@ enum backend_purpose {
     BACKEND_CREATE
 };
 
-enum backend_callback {
-    BACKEND_DONE,
-    BACKEND_HOST,
-    BACKEND_LIST,
-    BACKEND_DESCRIBE,
-    BACKEND_RESTORE,
-    BACKEND_VIEW,
-    BACKEND_IMAGE,
-    BACKEND_FILE
-};
-
 struct backend_op {
     struct backend *lx;
     struct backend_op *next;   /* in the list of all operations */
@@ -111,19 +101,8 @@ struct backend_op {
     backend_step *step;
     bool due, exclusive; /* exclusive: only one such operation at a time on a domain */
 
-    enum backend_callback kind;
-    bool callback; /* the callback must still be called */
-    union {
-        hv_done *done;
-        hv_host_done *host;
-        hv_list_done *list;
-        hv_describe_done *describe;
-        hv_restore_done *restore;
-        hv_image_done *image;
-        hv_view_done *view;
-        hv_file_done *file;
-    } cb;
-    void *arg;
+    struct hv_reply cb;
+    bool callback; /* it must still be called */
 
     uint32_t domid;
     struct vi_id uuid;
@@ -249,8 +228,11 @@ void backend_logger_init(struct backend *lx);
 void backend_look_through(struct backend *lx);
 
 /* ---- op.c: operations */
-struct backend_op *backend_op_new(struct backend *lx, backend_step *step,
-                                  enum backend_callback kind, void *arg);
+/* One of the backend's own, and one that its owner has asked for: about a guest, unless uuid is
+ * NULL. They return NULL if there are too many. */
+struct backend_op *backend_op_new(struct backend *lx, backend_step *step);
+struct backend_op *backend_request(struct hypervisor *h, backend_step *step, uint32_t domid,
+                                   const struct vi_id *uuid, struct hv_reply reply);
 void backend_queue(struct backend_op *op, backend_step *step); /* the loop soon runs step */
 void backend_queue_after(struct backend_op *op, uint64_t ms, backend_step *step);
 /* Starts the operation's one timer, whose data is op. */

@@ -196,7 +196,7 @@ static void still_reads(uv_timer_t *t)
     if (!op->working || !op->callback)
         return;
     op->callback = false;
-    op->cb.done(op->arg, VI_EAGAIN,
+    op->cb.done(op->cb.arg, VI_EAGAIN,
                 op->shared ? "it still waits for the guest's shared storage; try again soon"
                            : "it still reads the files in its image-dirs; try again soon");
 }

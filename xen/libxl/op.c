@@ -21,8 +21,7 @@ void backend_close_fd(int *fd)
     *fd = -1;
 }
 
-struct backend_op *backend_op_new(struct backend *lx, backend_step *step,
-                                  enum backend_callback kind, void *arg)
+struct backend_op *backend_op_new(struct backend *lx, backend_step *step)
 {
     unsigned n = 0;
     struct backend_op *op;
@@ -32,13 +31,27 @@ struct backend_op *backend_op_new(struct backend *lx, backend_step *step,
     if (n >= OPS_MAX || lx->closing || !(op = calloc(1, sizeof *op)))
         return NULL;
     op->lx = lx;
-    op->kind = kind;
-    op->arg = arg;
     op->fd = op->pipe = -1;
     op->domid = INVALID_DOMID_VALUE;
     op->next = lx->ops;
     lx->ops = op;
     backend_queue(op, step);
+    return op;
+}
+
+struct backend_op *backend_request(struct hypervisor *h, backend_step *step, uint32_t domid,
+                                   const struct vi_id *uuid, struct hv_reply reply)
+{
+    struct backend_op *op = backend_op_new((struct backend *)h, step);
+
+    if (!op)
+        return NULL;
+    op->cb = reply;
+    op->callback = true;
+    if (uuid) {
+        op->domid = domid;
+        op->uuid = *uuid;
+    }
     return op;
 }
 
@@ -147,17 +160,18 @@ static void call_back(struct backend_op *op, int err, const char *detail)
     if (!op->callback)
         return;
     op->callback = false;
-    switch (op->kind) {
-    case BACKEND_DONE: op->cb.done(op->arg, err, detail); break;
-    case BACKEND_HOST: op->cb.host(op->arg, err, NULL); break;
-    case BACKEND_LIST: op->cb.list(op->arg, err, NULL, 0); break;
-    case BACKEND_DESCRIBE: op->cb.describe(op->arg, err, detail, err ? NULL : op->d); break;
-    case BACKEND_RESTORE:
-        op->cb.restore(op->arg, err, detail, err ? 0 : op->domid, err ? 0 : op->kb);
+    switch (op->cb.kind) {
+    case REPLY_NONE: break;
+    case REPLY_DONE: op->cb.done(op->cb.arg, err, detail); break;
+    case REPLY_HOST: op->cb.host(op->cb.arg, err, NULL); break;
+    case REPLY_LIST: op->cb.list(op->cb.arg, err, NULL, 0); break;
+    case REPLY_DESCRIBE: op->cb.describe(op->cb.arg, err, detail, err ? NULL : op->d); break;
+    case REPLY_RESTORE:
+        op->cb.restore(op->cb.arg, err, detail, err ? 0 : op->domid, err ? 0 : op->kb);
         break;
-    case BACKEND_VIEW: op->cb.view(op->arg, err, detail, -1, 0); break;
-    case BACKEND_FILE: op->cb.file(op->arg, err, detail, ""); break;
-    case BACKEND_IMAGE: op->cb.image(op->arg, err, detail, op->hash); break;
+    case REPLY_VIEW: op->cb.view(op->cb.arg, err, detail, -1, 0); break;
+    case REPLY_FILE: op->cb.file(op->cb.arg, err, detail, ""); break;
+    case REPLY_IMAGE: op->cb.image(op->cb.arg, err, detail, op->hash); break;
     }
 }
 

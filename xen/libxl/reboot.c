@@ -340,7 +340,7 @@ static libxl_action_on_shutdown wanted(const libxl_domain_config *c, enum hv_rea
 
 void backend_act(struct backend *lx, struct backend_dom *dom)
 {
-    struct backend_op *op = backend_op_new(lx, begin, BACKEND_DONE, NULL);
+    struct backend_op *op = backend_op_new(lx, begin);
 
     if (!op) {
         dom->acted = false; /* the next scan tries again */
@@ -445,7 +445,7 @@ static void go_on(struct backend *lx, const char *path, const struct vi_id *uuid
 {
     char *text = read_whole(path);
     const char *json;
-    struct backend_op *op = text ? backend_op_new(lx, create, BACKEND_DONE, NULL) : NULL;
+    struct backend_op *op = text ? backend_op_new(lx, create) : NULL;
     struct backend_dom *half = NULL;
 
     for (unsigned i = 0; i < lx->n_doms; i++)

@@ -173,7 +173,7 @@ void backend_destroy_unfinished(struct backend *lx)
     for (unsigned i = 0; names && i < n; i++) {
         struct backend_op *op;
         struct vi_id uuid;
-        if (!vi_id_parse(&uuid, names[i]) && (op = backend_op_new(lx, destroy, BACKEND_DONE, NULL)))
+        if (!vi_id_parse(&uuid, names[i]) && (op = backend_op_new(lx, destroy)))
             op->uuid = uuid;
     }
     free(names);

@@ -135,7 +135,7 @@ static void step(struct backend_op *op)
         fd = consoles_view(op->lx->consoles, op->domid, &op->view.position, why, sizeof why);
     if (fd >= 0) {
         op->callback = false;
-        op->cb.view(op->arg, 0, "", fd, op->view.position);
+        op->cb.view(op->cb.arg, 0, "", fd, op->view.position);
     }
     backend_finish(op, fd < 0 ? fd : 0, "%s", why);
 }
@@ -143,14 +143,10 @@ static void step(struct backend_op *op)
 int backend_view(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                  const struct hv_view *view, hv_view_done *done, void *arg)
 {
-    struct backend_op *op = backend_op_new((struct backend *)h, step, BACKEND_VIEW, arg);
+    struct backend_op *op = backend_request(h, step, domid, uuid, HV_REPLY(VIEW, view, done, arg));
     if (!op)
         return VI_EFULL;
 
     op->view = *view;
-    op->cb.view = done;
-    op->callback = true;
-    op->uuid = *uuid;
-    op->domid = domid;
     return 0;
 }

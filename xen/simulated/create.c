@@ -39,12 +39,11 @@ static int build(struct sim *s, const struct hv_description *d, bool create, uin
 int sim_op_can_create(struct hypervisor *h, const struct hv_description *d, hv_done *done,
                       void *arg)
 {
-    struct sim_job *j = sim_job_new(h, JOB_DONE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(DONE, done, done, arg));
     const char *why = "";
     uint32_t domid;
     if (!j)
         return VI_ENOMEM;
-    j->cb.done = done;
     int err = sim_disks_there(j->sim, d, false, j->detail, sizeof j->detail);
     if (err)
         return sim_job_finish(j, err, j->detail);
@@ -71,13 +70,12 @@ static void linked(void *arg, int err, const char *detail)
 int sim_op_create(struct hypervisor *h, const struct hv_description *d, hv_restore_done *done,
                   void *arg)
 {
-    struct sim_job *j = sim_job_new(h, JOB_RESTORE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(RESTORE, restore, done, arg));
     struct sim *s = (struct sim *)h;
     struct sim_guest *g;
     const char *why = "";
     if (!j)
         return VI_ENOMEM;
-    j->cb.restore = done;
     int err = sim_disks_there(s, d, false, j->detail, sizeof j->detail);
     if (err)
         return sim_job_finish(j, err, j->detail);
@@ -104,10 +102,9 @@ int sim_op_create(struct hypervisor *h, const struct hv_description *d, hv_resto
 
 int sim_op_image(struct hypervisor *h, const char *name, hv_image_done *done, void *arg)
 {
-    struct sim_job *j = sim_job_new(h, JOB_IMAGE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(IMAGE, image, done, arg));
     if (!j)
         return VI_ENOMEM;
-    j->cb.image = done;
     (void)images_refresh(j->sim->images);
     int err = images_named(j->sim->images, name, j->hash);
     return sim_job_finish(j, err,

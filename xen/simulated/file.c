@@ -14,17 +14,16 @@ void sim_file_answer(struct sim_job *j)
     snprintf(folder, sizeof folder, "%s/xen", j->sim->dir);
     if (g)
         err = xl_file_find(folder, g->cfg.name, &g->cfg.uuid, text, why, sizeof why);
-    j->cb.file(j->arg, err, err ? why : "", text);
+    j->cb.file(j->cb.arg, err, err ? why : "", text);
 }
 
 int sim_op_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
                 void *arg)
 {
-    struct sim_job *j = sim_job_new(h, JOB_FILE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(FILE, file, done, arg));
     if (!j)
         return VI_ENOMEM;
 
-    j->cb.file = done;
     j->domid = domid;
     j->uuid = *uuid;
     return sim_job_finish(j, 0, "");

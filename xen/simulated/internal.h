@@ -6,6 +6,7 @@
 #include "xen/disks/host.h"
 #include "xen/fencing.h"
 #include "xen/images.h"
+#include "xen/reply.h"
 #include "xen/shared/shared.h"
 #include "xen/simulated/simulated.h"
 #include "xen/simulated/model.h"
@@ -124,33 +125,10 @@ void sim_release(struct sim *s); /* one open handle less */
 
 /* ---- jobs.c: every operation is a job from its call until its callback ----------------------- */
 
-enum sim_job_kind {
-    JOB_DONE,
-    JOB_HOST,
-    JOB_LIST,
-    JOB_DESCRIBE,
-    JOB_RESTORE,
-    JOB_IMAGE,
-    JOB_FILE,
-    JOB_VIEW,
-    JOB_NONE
-};
-
 struct sim_job {
     struct sim_job *next;
     struct sim *sim;
-    enum sim_job_kind kind;
-    union {
-        hv_done *done;
-        hv_host_done *host;
-        hv_list_done *list;
-        hv_describe_done *describe;
-        hv_restore_done *restore;
-        hv_image_done *image;
-        hv_view_done *view;
-        hv_file_done *file;
-    } cb;
-    void *arg;
+    struct hv_reply cb;
     vi_time due; /* while it is in `resting` */
     int err;
     char detail[SIM_DETAIL];
@@ -163,8 +141,8 @@ struct sim_job {
     uv_work_t work;
 };
 
-/* Returns NULL without memory. The caller sets the member of cb that belongs to kind. */
-struct sim_job *sim_job_new(struct hypervisor *h, enum sim_job_kind kind, void *arg);
+/* Returns NULL without memory. */
+struct sim_job *sim_job_new(struct hypervisor *h, struct hv_reply reply);
 /* Ends the job with this result: its callback runs in the loop's next iteration. */
 void sim_job_later(struct sim_job *j, int err, const char *detail);
 /* The same, and returns 0, which the operation then returns. */

@@ -10,7 +10,7 @@ static void answer_list(struct sim_job *j)
     struct hv_guest *list = calloc(most + 1, sizeof *list);
     unsigned n = 0;
     if (!list) {
-        j->cb.list(j->arg, VI_ENOMEM, NULL, 0);
+        j->cb.list(j->cb.arg, VI_ENOMEM, NULL, 0);
         return;
     }
     if (!j->err) {
@@ -26,27 +26,27 @@ static void answer_list(struct sim_job *j)
             hv_guest_judge(&list[i]);
         }
     }
-    j->cb.list(j->arg, j->err, list, n);
+    j->cb.list(j->cb.arg, j->err, list, n);
     free(list);
 }
 
 void sim_job_answer(struct sim_job *j)
 {
     struct hv_host host;
-    switch (j->kind) {
-    case JOB_DONE: j->cb.done(j->arg, j->err, j->detail); break;
-    case JOB_HOST:
+    switch (j->cb.kind) {
+    case REPLY_DONE: j->cb.done(j->cb.arg, j->err, j->detail); break;
+    case REPLY_HOST:
         sim_now(j->sim);
         sim_model_host(j->sim->model, &host);
-        j->cb.host(j->arg, j->err, &host);
+        j->cb.host(j->cb.arg, j->err, &host);
         break;
-    case JOB_LIST: answer_list(j); break;
-    case JOB_DESCRIBE: j->cb.describe(j->arg, j->err, j->detail, &j->description); break;
-    case JOB_RESTORE: j->cb.restore(j->arg, j->err, j->detail, j->domid, j->kb); break;
-    case JOB_IMAGE: j->cb.image(j->arg, j->err, j->detail, j->hash); break;
-    case JOB_FILE: sim_file_answer(j); break;
-    case JOB_VIEW: sim_view_answer(j); break;
-    case JOB_NONE: break;
+    case REPLY_LIST: answer_list(j); break;
+    case REPLY_DESCRIBE: j->cb.describe(j->cb.arg, j->err, j->detail, &j->description); break;
+    case REPLY_RESTORE: j->cb.restore(j->cb.arg, j->err, j->detail, j->domid, j->kb); break;
+    case REPLY_IMAGE: j->cb.image(j->cb.arg, j->err, j->detail, j->hash); break;
+    case REPLY_FILE: sim_file_answer(j); break;
+    case REPLY_VIEW: sim_view_answer(j); break;
+    case REPLY_NONE: break;
     }
     free(j);
 }
@@ -68,13 +68,12 @@ static void on_soon(uv_timer_t *t)
     sim_jobs_answer(t->data);
 }
 
-struct sim_job *sim_job_new(struct hypervisor *h, enum sim_job_kind kind, void *arg)
+struct sim_job *sim_job_new(struct hypervisor *h, struct hv_reply reply)
 {
     struct sim_job *j = calloc(1, sizeof *j);
     if (j) {
         j->sim = (struct sim *)h;
-        j->kind = kind;
-        j->arg = arg;
+        j->cb = reply;
     }
     return j;
 }

@@ -106,12 +106,12 @@ static void begun(struct call *c, int err)
         finish(c, err, "out of memory");
 }
 
-static struct call *call_new(struct hypervisor *h, enum sim_job_kind kind, void *arg,
+static struct call *call_new(struct hypervisor *h, struct hv_reply reply,
                              const struct hv_description *d)
 {
     struct call *c = calloc(1, sizeof *c);
 
-    if (!c || !(c->job = sim_job_new(h, kind, arg))) {
+    if (!c || !(c->job = sim_job_new(h, reply))) {
         free(c);
         return NULL;
     }
@@ -238,9 +238,8 @@ static int describe(struct hypervisor *h, uint32_t domid, const struct vi_id *uu
 
     if (!described(s, domid, uuid, &d))
         return s->plain->describe(h, domid, uuid, done, arg);
-    if (!(c = call_new(h, JOB_DESCRIBE, arg, &d)))
+    if (!(c = call_new(h, HV_REPLY(DESCRIBE, describe, done, arg), &d)))
         return VI_ENOMEM;
-    c->job->cb.describe = done;
     begun(c, s->plain->describe(h, domid, uuid, on_described, c));
     return 0;
 }
@@ -262,11 +261,10 @@ static int suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *uui
 
     if (!described(s, domid, uuid, &d))
         return s->plain->suspend(h, domid, uuid, fd, done, arg);
-    if (!(c = call_new(h, JOB_DONE, arg, &d))) {
+    if (!(c = call_new(h, HV_REPLY(DONE, done, done, arg), &d))) {
         close(fd);
         return VI_ENOMEM;
     }
-    c->job->cb.done = done;
     begun(c, s->plain->suspend(h, domid, uuid, fd, on_sent, c));
     return 0;
 }
@@ -278,9 +276,8 @@ static int flush(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
     struct call *c;
 
     (void)described((struct sim *)h, domid, uuid, &d);
-    if (!(c = call_new(h, JOB_DONE, arg, &d)))
+    if (!(c = call_new(h, HV_REPLY(DONE, done, done, arg), &d)))
         return VI_ENOMEM;
-    c->job->cb.done = done;
     take_then(c, SHARED_FLUSH, succeed);
     return 0;
 }
@@ -300,11 +297,10 @@ static void ask_create(struct call *c)
 static int ask(struct hypervisor *h, enum shared_step step, const struct hv_description *d,
                hv_done *done, void *arg)
 {
-    struct call *c = call_new(h, JOB_DONE, arg, d);
+    struct call *c = call_new(h, HV_REPLY(DONE, done, done, arg), d);
 
     if (!c)
         return VI_ENOMEM;
-    c->job->cb.done = done;
     return begin_with(c, step, step == SHARED_PROVE ? ask_receive : ask_create);
 }
 
@@ -352,11 +348,10 @@ static int restore(struct hypervisor *h, const struct hv_description *d, int fd,
 
     if (!storage_count(d->disks, d->n_disks))
         return ((struct sim *)h)->plain->restore(h, d, fd, done, arg);
-    if (!(c = call_new(h, JOB_RESTORE, arg, d))) {
+    if (!(c = call_new(h, HV_REPLY(RESTORE, restore, done, arg), d))) {
         close(fd);
         return VI_ENOMEM;
     }
-    c->job->cb.restore = done;
     c->fd = fd;
     return begin_with(c, SHARED_ARRIVE, read_stream);
 }
@@ -373,9 +368,8 @@ static int create(struct hypervisor *h, const struct hv_description *d, hv_resto
 
     if (!storage_count(d->disks, d->n_disks))
         return ((struct sim *)h)->plain->create(h, d, done, arg);
-    if (!(c = call_new(h, JOB_RESTORE, arg, d)))
+    if (!(c = call_new(h, HV_REPLY(RESTORE, restore, done, arg), d)))
         return VI_ENOMEM;
-    c->job->cb.restore = done;
     return begin_with(c, SHARED_START, make);
 }
 

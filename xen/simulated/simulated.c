@@ -104,30 +104,23 @@ void sim_guest_shutdown(struct sim *s, struct sim_guest *g, enum hv_reason reaso
 
 static int op_host(struct hypervisor *h, hv_host_done *done, void *arg)
 {
-    struct sim_job *j = sim_job_new(h, JOB_HOST, arg);
-    if (!j)
-        return VI_ENOMEM;
-    j->cb.host = done;
-    return sim_job_finish(j, 0, "");
+    struct sim_job *j = sim_job_new(h, HV_REPLY(HOST, host, done, arg));
+    return j ? sim_job_finish(j, 0, "") : VI_ENOMEM;
 }
 
 static int op_list(struct hypervisor *h, hv_list_done *done, void *arg)
 {
-    struct sim_job *j = sim_job_new(h, JOB_LIST, arg);
-    if (!j)
-        return VI_ENOMEM;
-    j->cb.list = done;
-    return sim_job_finish(j, 0, "");
+    struct sim_job *j = sim_job_new(h, HV_REPLY(LIST, list, done, arg));
+    return j ? sim_job_finish(j, 0, "") : VI_ENOMEM;
 }
 
 static int op_describe(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                        hv_describe_done *done, void *arg)
 {
     struct sim *s = (struct sim *)h;
-    struct sim_job *j = sim_job_new(h, JOB_DESCRIBE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(DESCRIBE, describe, done, arg));
     if (!j)
         return VI_ENOMEM;
-    j->cb.describe = done;
     struct sim_guest *g = sim_model_find(s->model, domid, uuid);
     if (!g)
         return sim_job_no_guest(j);
@@ -178,11 +171,10 @@ static int op_can_receive(struct hypervisor *h, const struct hv_description *d, 
                           void *arg)
 {
     struct sim *s = (struct sim *)h;
-    struct sim_job *j = sim_job_new(h, JOB_DONE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(DONE, done, done, arg));
     const char *why = "";
     if (!j)
         return VI_ENOMEM;
-    j->cb.done = done;
     j->description = *d;
     j->work.data = j;
     if ((d->n_disks || d->has_kernel) &&
@@ -199,10 +191,9 @@ static struct sim_job *guest_job(struct hypervisor *h, uint32_t domid, const str
                                  hv_done *done, void *arg, struct sim_guest **g)
 {
     struct sim *s = (struct sim *)h;
-    struct sim_job *j = sim_job_new(h, JOB_DONE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(DONE, done, done, arg));
     if (!j)
         return NULL;
-    j->cb.done = done;
     j->domid = domid;
     j->uuid = *uuid;
     sim_now(s);
@@ -210,6 +201,14 @@ static struct sim_job *guest_job(struct hypervisor *h, uint32_t domid, const str
     if (!*g)
         sim_job_no_guest(j);
     return j;
+}
+
+/* Ends a job that has tried to change the guest in the model. */
+static int changed(struct sim_job *j, const struct sim_guest *g, int err, const char *why_not)
+{
+    if (!err)
+        sim_save(j->sim, g);
+    return sim_job_finish(j, err, err ? why_not : "");
 }
 
 static int op_set_memory(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -220,14 +219,11 @@ static int op_set_memory(struct hypervisor *h, uint32_t domid, const struct vi_i
     if (!j || !g)
         return j ? 0 : VI_ENOMEM;
     int err = sim_model_set_memory(j->sim->model, g, kb);
-    if (!err)
-        sim_save(j->sim, g);
-    return sim_job_finish(
-        j, err,
+    return changed(
+        j, g, err,
         err == VI_EAGAIN
             ? "the guest is being sent to another host, and its memory can't be changed meanwhile"
-        : err ? "this is less than any guest needs, or more than the guest's maximum"
-              : "");
+            : "this is less than any guest needs, or more than the guest's maximum");
 }
 
 static int op_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -237,11 +233,8 @@ static int op_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
     struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
     if (!j || !g)
         return j ? 0 : VI_ENOMEM;
-    int err = sim_model_set_sched(j->sim->model, g, weight, cap);
-    if (!err)
-        sim_save(j->sim, g);
-    return sim_job_finish(
-        j, err, err ? "the weight must be 1 to 65535, and the cap at most 100 per vcpu" : "");
+    return changed(j, g, sim_model_set_sched(j->sim->model, g, weight, cap),
+                   "the weight must be 1 to 65535, and the cap at most 100 per vcpu");
 }
 
 static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -252,12 +245,8 @@ static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     if (!j || !g)
         return j ? 0 : VI_ENOMEM;
     int err = sim_model_change(j->sim->model, g, what, value);
-    if (!err)
-        sim_save(j->sim, g);
-    return sim_job_finish(j, err,
-                          err == VI_EFULL ? "the host has too little free memory"
-                          : err           ? "it doesn't run"
-                                          : "");
+    return changed(j, g, err,
+                   err == VI_EFULL ? "the host has too little free memory" : "it doesn't run");
 }
 
 static void suspended(void *arg, int err, const char *detail, uint32_t domid)
@@ -325,13 +314,12 @@ static int op_restore(struct hypervisor *h, const struct hv_description *d, int 
                       hv_restore_done *done, void *arg)
 {
     struct sim *s = (struct sim *)h;
-    struct sim_job *j = sim_job_new(h, JOB_RESTORE, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(RESTORE, restore, done, arg));
     const char *why = "the stream can't be used";
     if (!j) {
         close(fd);
         return VI_ENOMEM;
     }
-    j->cb.restore = done;
     j->uuid = d->uuid;
     sim_now(s);
     int err = sim_disks_there(s, d, true, j->detail, sizeof j->detail);
@@ -478,10 +466,7 @@ static int op_attach(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
     if (!j || !g)
         return j ? 0 : VI_ENOMEM;
-    int err = attach(j->sim, g, disk, vdev, j->detail, sizeof j->detail);
-    if (!err)
-        sim_save(j->sim, g);
-    return sim_job_finish(j, err, err ? j->detail : "");
+    return changed(j, g, attach(j->sim, g, disk, vdev, j->detail, sizeof j->detail), j->detail);
 }
 
 static int op_detach(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
@@ -498,8 +483,7 @@ static int op_detach(struct hypervisor *h, uint32_t domid, const struct vi_id *u
         memmove(&g->cfg.disks[i], &g->cfg.disks[i + 1],
                 (g->cfg.n_disks - i) * sizeof g->cfg.disks[0]);
         sim_disks_close(j->sim, uuid, disk);
-        sim_save(j->sim, g);
-        return sim_job_finish(j, 0, "");
+        return changed(j, g, 0, "");
     }
     return sim_job_finish(j, VI_ENOTFOUND, "the guest doesn't have this disk");
 }

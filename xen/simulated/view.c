@@ -144,20 +144,19 @@ void sim_view_answer(struct sim_job *j)
     int fd = j->err ? j->err : open_view(j);
 
     if (fd < 0)
-        j->cb.view(j->arg, fd, j->detail, -1, 0);
+        j->cb.view(j->cb.arg, fd, j->detail, -1, 0);
     else
-        j->cb.view(j->arg, 0, "", fd, j->view.position);
+        j->cb.view(j->cb.arg, 0, "", fd, j->view.position);
 }
 
 int sim_op_view(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                 const struct hv_view *view, hv_view_done *done, void *arg)
 {
-    struct sim_job *j = sim_job_new(h, JOB_VIEW, arg);
+    struct sim_job *j = sim_job_new(h, HV_REPLY(VIEW, view, done, arg));
     if (!j)
         return VI_ENOMEM;
 
     j->view = *view;
-    j->cb.view = done;
     j->uuid = *uuid;
     j->domid = domid;
     return sim_job_finish(j, 0, "");

@@ -37,7 +37,7 @@ static void test_failure(void **unused)
     for (int way = 0; way < 2; way++) {
         by_callback = way;
         result = 0;
-        assert_non_null(backend_op_new(&lx, make, BACKEND_DONE, NULL));
+        assert_non_null(backend_op_new(&lx, make));
         uv_run(loop, UV_RUN_DEFAULT);
         assert_int_equal(result, ERROR_NOMEM);
     }
