@@ -39,6 +39,13 @@ bool file_read_text(const char *path, char *out, size_t cap)
     return fd >= 0;
 }
 
+bool file_read_line(const char *path, char *out, size_t cap)
+{
+    bool has_line = file_read_text(path, out, cap) && out[0];
+    out[strcspn(out, "\n")] = '\0';
+    return has_line;
+}
+
 bool file_has(const char *path, const char *word)
 {
     char text[2048];

@@ -20,6 +20,8 @@ bool file_send_all(int fd, const void *data, size_t len);
 
 /* Reads the beginning of a small file as a text. False, and "": it can't be opened. */
 bool file_read_text(const char *path, char *out, size_t cap);
+/* The same for its first line, without the line's end. False: it has none. */
+bool file_read_line(const char *path, char *out, size_t cap);
 /* Is the word among its first 2 KiB? */
 bool file_has(const char *path, const char *word);
 

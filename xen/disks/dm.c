@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
 #define MAPPER         "/dev/mapper/"
@@ -291,7 +292,7 @@ bool dm_writes_of(const char *name, struct dm_writes *w)
     if (dm_info(name, &info, NULL, 0))
         return false;
     snprintf(path, sizeof path, "/sys/block/dm-%u/stat", minor(info.number));
-    return disk_read_line(path, line, sizeof line) &&
+    return file_read_line(path, line, sizeof line) &&
            sscanf(line, "%*s %*s %*s %*s %" SCNu64 " %*s %" SCNu64 " %" SCNu64, &w->requests,
                   &w->sectors, &w->ms) == 3;
 }

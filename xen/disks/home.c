@@ -44,7 +44,7 @@ static bool of_device(dev_t device, const char *key, char *out, size_t cap)
     char path[64];
 
     snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%s", major(device), minor(device), key);
-    return disk_read_line(path, out, cap);
+    return file_read_line(path, out, cap);
 }
 
 /* The sectors of a thin volume that take room. False: it is no thin volume. */

@@ -434,7 +434,7 @@ static bool a_guest_has(const struct stat *st)
         glob("/sys/bus/xen-backend/devices/vbd-*/physical_device", 0, NULL, &g))
         return false;
     for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = disk_read_line(g.gl_pathv[i], text, sizeof text) &&
+        has = file_read_line(g.gl_pathv[i], text, sizeof text) &&
               sscanf(text, "%x:%x", &major_is, &minor_is) == 2 &&
               makedev(major_is, minor_is) == st->st_rdev;
     globfree(&g);
@@ -450,7 +450,7 @@ static bool a_loop_has(const struct stat *st)
     if (!S_ISREG(st->st_mode) || glob("/sys/block/loop*/loop/backing_file", 0, NULL, &g))
         return false;
     for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = disk_read_line(g.gl_pathv[i], text, sizeof text) && stat(text, &back) == 0 &&
+        has = file_read_line(g.gl_pathv[i], text, sizeof text) && stat(text, &back) == 0 &&
               back.st_dev == st->st_dev && back.st_ino == st->st_ino;
     globfree(&g);
     return has;

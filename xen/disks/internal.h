@@ -160,8 +160,6 @@ int disk_open_direct(const char *path);
 /* For a block device whose bytes were written below it: later readers must not get old ones from
  * its cache. */
 void disk_drop_cache(const char *path);
-/* The first line of a file, such as one of sysfs. */
-bool disk_read_line(const char *path, char *out, size_t cap);
 /* Are they the same block device, or the same file? */
 bool disk_is_same(const struct stat *a, const struct stat *b);
 /* Does a name in the folder lead to it? */

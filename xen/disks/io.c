@@ -61,17 +61,6 @@ unsigned disk_sector_size(const char *path)
     return size > 0 ? (unsigned)size : DISK_SECTOR;
 }
 
-bool disk_read_line(const char *path, char *out, size_t cap)
-{
-    FILE *f = fopen(path, "re");
-    bool got = f && fgets(out, (int)cap, f);
-    if (f)
-        fclose(f);
-    if (got)
-        out[strcspn(out, "\n")] = '\0';
-    return got;
-}
-
 bool disk_is_same(const struct stat *a, const struct stat *b)
 {
     if (S_ISBLK(a->st_mode))

@@ -20,7 +20,7 @@ void note_about(struct note *n, const struct vi_id *copy, const char *bytes)
     struct stat st;
 
     n->subject[0] = '\0';
-    if (!disk_read_line("/proc/sys/kernel/random/boot_id", boot, sizeof boot) || stat(bytes, &st) ||
+    if (!file_read_line("/proc/sys/kernel/random/boot_id", boot, sizeof boot) || stat(bytes, &st) ||
         disk_sectors(bytes, &sectors))
         return;
     snprintf(n->subject, sizeof n->subject, "%s %s %" PRIu64 " %" PRIu64 " %" PRIu64 " ", boot,
@@ -33,7 +33,7 @@ uint64_t note_read(const struct note *n)
     size_t len = strlen(n->subject);
     char line[LINE];
 
-    if (!len || !disk_read_line(n->path, line, sizeof line) || strncmp(line, n->subject, len) != 0)
+    if (!len || !file_read_line(n->path, line, sizeof line) || strncmp(line, n->subject, len) != 0)
         return 0;
     return strtoull(line + len, NULL, 16);
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/tool.h"
 
@@ -21,7 +22,7 @@ static pid_t server_of(const char *device)
     char path[64], text[16];
 
     snprintf(path, sizeof path, "/sys/block/%.16s/pid", device + strlen("/dev/"));
-    return disk_read_line(path, text, sizeof text) ? atoi(text) : 0;
+    return file_read_line(path, text, sizeof text) ? atoi(text) : 0;
 }
 
 bool qcow2_lies_on(const char *device, const char *file)

@@ -187,10 +187,10 @@ static bool find_disk(struct watch *w, const char *device, uint32_t *disk)
     minor_is = minor(st.st_rdev);
 
     snprintf(path, sizeof path, "/sys/dev/block/%u:%u/start", major_is, minor_is);
-    if (disk_read_line(path, text, sizeof text)) {
+    if (file_read_line(path, text, sizeof text)) {
         w->start = strtoull(text, NULL, 10);
         snprintf(path, sizeof path, "/sys/dev/block/%u:%u/../dev", major_is, minor_is);
-        if (!disk_read_line(path, text, sizeof text) ||
+        if (!file_read_line(path, text, sizeof text) ||
             sscanf(text, "%u:%u", &major_is, &minor_is) != 2)
             return false;
     }
@@ -276,7 +276,7 @@ static int start(struct watch *w, const char *device, char *why, size_t cap)
     char event[16];
     uint32_t disk;
 
-    if (!read_fields(&f) || !disk_read_line(EVENT "id", event, sizeof event)) {
+    if (!read_fields(&f) || !file_read_line(EVENT "id", event, sizeof event)) {
         snprintf(why, cap, "its writes can't be followed: mount tracefs on /sys/kernel/tracing");
         return VI_EUNSUPPORTED;
     }

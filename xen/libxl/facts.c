@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/ring.h"
 #include "xen/libxl/internal.h"
@@ -163,14 +164,10 @@ int backend_host_facts(struct backend *lx)
 
 void backend_boot_id(struct vi_id *id)
 {
-    char text[64] = "";
-    FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
+    char text[64];
 
-    if (f && fgets(text, sizeof text, f))
-        text[strcspn(text, "\n")] = '\0';
-    if (f)
-        fclose(f);
-    if (vi_id_parse(id, text))
+    if (!file_read_line("/proc/sys/kernel/random/boot_id", text, sizeof text) ||
+        vi_id_parse(id, text))
         memset(id, 0, sizeof *id);
 }
 

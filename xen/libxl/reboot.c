@@ -42,11 +42,7 @@ static void create(struct backend_op *op);
 
 static bool boot_text(char out[40])
 {
-    FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
-    bool ok = f && fgets(out, 37, f);
-    if (f)
-        fclose(f);
-    return ok;
+    return file_read_line("/proc/sys/kernel/random/boot_id", out, 40);
 }
 
 static bool kept_path(const struct backend *lx, const struct vi_id *uuid, char *out, size_t cap)
@@ -387,17 +383,11 @@ void backend_act(struct backend *lx, struct backend_dom *dom)
 static char *read_whole(const char *path)
 {
     char *text = malloc(CONFIG_MAX);
-    FILE *f = fopen(path, "re");
-    size_t n = text && f ? fread(text, 1, CONFIG_MAX - 1, f) : 0;
 
-    if (f)
-        fclose(f);
-    if (!n) {
-        free(text);
-        return NULL;
-    }
-    text[n] = '\0';
-    return text;
+    if (text && file_read_text(path, text, CONFIG_MAX) && text[0])
+        return text;
+    free(text);
+    return NULL;
 }
 
 /* Continues the reboot from its file. Ends the one that the first scan has queued, whose

@@ -3,7 +3,6 @@
  * simulated.c, and leaves a guest without such disks to them. */
 #include "xen/simulated/internal.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -147,12 +146,7 @@ static bool has_fault(const struct call *c, const char *fault)
 
     snprintf(path, sizeof path, "%s.fault", c->s->storage);
     snprintf(wanted, sizeof wanted, "%s %s", step_names[c->order.step], fault);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    (void)file_read(fd, says, sizeof says - 1);
-    close(fd);
-    if (strncmp(says, wanted, strlen(wanted)) != 0)
+    if (!file_read_text(path, says, sizeof says) || strncmp(says, wanted, strlen(wanted)) != 0)
         return false;
 
     snprintf(path, sizeof path, "%s.met", c->s->storage);

@@ -19,15 +19,11 @@
 /* The first line; VI_ENOTFOUND if there is no file. */
 static int read_line(const char *path, char *line, size_t cap)
 {
-    FILE *f = fopen(path, "re");
-    if (!f)
+    if (!file_read_text(path, line, cap))
         return errno == ENOENT ? VI_ENOTFOUND : VI_EIO;
-    char *got = fgets(line, (int)cap, f);
-    fclose(f);
-    if (!got)
-        return VI_EPROTO;
+    int err = line[0] ? 0 : VI_EPROTO;
     line[strcspn(line, "\r\n")] = '\0';
-    return 0;
+    return err;
 }
 
 int sim_store_boot_id(const char *dir, struct vi_id *id)

@@ -46,7 +46,7 @@ static int open_disk(int host, bool arriving)
 static double line_bytes(void)
 {
     char text[32] = "";
-    (void)disk_read_line("/sys/class/net/lo/statistics/tx_bytes", text, sizeof text);
+    (void)file_read_line("/sys/class/net/lo/statistics/tx_bytes", text, sizeof text);
     return strtod(text, NULL);
 }
 

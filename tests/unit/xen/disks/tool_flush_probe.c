@@ -29,7 +29,7 @@ static bool sends_flushes(void)
     DO(dm_status(route_name("violin-host-a", ROUTE_WRITES).name, true, table, sizeof table, WHY));
     DO(sscanf(table, "core 2 %*s nosync 2 %*s 0 %31s", leg) != 1);
     snprintf(path, sizeof path, "/sys/dev/block/%s/queue/write_cache", leg);
-    DO(!disk_read_line(path, cache, sizeof cache));
+    DO(!file_read_line(path, cache, sizeof cache));
     return !strcmp(cache, "write back");
 }
 

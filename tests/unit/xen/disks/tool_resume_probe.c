@@ -374,7 +374,7 @@ static size_t own_bytes_read(void)
 
     DO(disk_below(DEVICE, below, NULL, 0));
     snprintf(path, sizeof path, "/sys/block/%s/stat", below + strlen("/dev/"));
-    DO(!disk_read_line(path, line, sizeof line) || sscanf(line, "%*s %*s %zu", &read) != 1);
+    DO(!file_read_line(path, line, sizeof line) || sscanf(line, "%*s %*s %zu", &read) != 1);
     return read * DISK_SECTOR;
 }
 
