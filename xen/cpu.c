@@ -1,9 +1,4 @@
-/* Compares what a guest sees of its CPU with what a host offers, and encodes both. See cpu.h.
- *
- * An offer is msgpack: [1, most, fresh], where each of the two is
- *   [xen, vendor (3), leaves (3), platform, [word…]]
- * Words that are 0 at the end are left out. Later releases may add fields at the end of an offer.
- */
+/* Compares what a guest sees of its CPU with what a host offers, and encodes both. See cpu.h. */
 #include "xen/cpu.h"
 
 #include <sodium.h>
@@ -12,18 +7,16 @@
 
 #include "peer/base/array.h"
 #include "peer/base/bytes.h"
+#include "peer/base/codec.h"
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
-#include "peer/base/wire.h"
 
-#define VERSION     1
-#define FIELDS_MOST 16
-#define WORDS_MOST  64 /* of a later Xen; no guest here has those beyond HV_CPU_WORDS */
-#define NAMED       3  /* missing features that a reason names */
-#define BIT(n)      (1U << (n))
-#define TSC_STEADY  1U
-#define TSC_SCALES  2U
-#define TSC_SHIFT   2
+#define WORDS_MOST 64 /* of a later Xen; no guest here has those beyond HV_CPU_WORDS */
+#define NAMED      3  /* missing features that a reason names */
+#define BIT(n)     (1U << (n))
+#define TSC_STEADY 1U
+#define TSC_SCALES 2U
+#define TSC_SHIFT  2
 
 #define MSR_PLATFORM  0xceU
 #define MSR_ARCH_CAPS 0x10aU
@@ -179,86 +172,51 @@ struct hv_tsc hv_tsc_unpack(uint64_t packed)
 
 /* ---- on the wire ---- */
 
-static void write_three(struct vi_writer *w, const uint32_t three[3])
+/* Words that are 0 at the end are left out. */
+static void write_words(struct vi_writer *w, const void *member)
 {
-    vi_write_array(w, 3);
-    for (unsigned i = 0; i < 3; i++)
-        vi_write_uint(w, three[i]);
-}
-
-static void read_three(struct vi_reader *r, uint32_t three[3])
-{
-    if (vi_read_array(r, 3) != 3 && !r->err)
-        r->err = VI_EPROTO;
-    for (unsigned i = 0; i < 3; i++)
-        three[i] = (uint32_t)vi_read_uint(r, UINT32_MAX);
-}
-
-void hv_cpu_write(struct vi_writer *w, const struct hv_cpu *c)
-{
+    const uint32_t *words = member;
     uint32_t n = HV_CPU_WORDS;
-    while (n && !c->words[n - 1])
+    while (n && !words[n - 1])
         n--;
-    vi_write_array(w, 5);
-    vi_write_uint(w, c->xen);
-    write_three(w, c->vendor);
-    write_three(w, c->leaves);
-    vi_write_uint(w, c->platform);
     vi_write_array(w, n);
     for (uint32_t i = 0; i < n; i++)
-        vi_write_uint(w, c->words[i]);
+        vi_write_uint(w, words[i]);
 }
 
-void hv_cpu_read(struct vi_reader *r, struct hv_cpu *c)
+static void read_words(struct vi_reader *r, void *member)
 {
-    uint32_t n;
-    memset(c, 0, sizeof *c);
-    if (vi_read_array(r, 5) != 5 && !r->err)
-        r->err = VI_EPROTO;
-    c->xen = (uint32_t)vi_read_uint(r, 0xffff);
-    read_three(r, c->vendor);
-    read_three(r, c->leaves);
-    c->platform = (uint32_t)vi_read_uint(r, UINT32_MAX);
-    n = vi_read_array(r, WORDS_MOST);
+    uint32_t *words = member, n = vi_read_array(r, WORDS_MOST);
     for (uint32_t i = 0; i < n && !r->err; i++) {
         uint32_t word = (uint32_t)vi_read_uint(r, UINT32_MAX);
         if (i < HV_CPU_WORDS)
-            c->words[i] = word;
+            words[i] = word;
     }
-    if (r->err)
-        memset(c, 0, sizeof *c);
 }
+
+/* clang-format off */
+const struct codec hv_cpu_codec = CODEC(hv_cpu, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(hv_cpu, xen, 0xffff),
+    F_TUPLE(F_EACH(hv_cpu, vendor, F_ANY(hv_cpu, vendor[0]))),
+    F_TUPLE(F_EACH(hv_cpu, leaves, F_ANY(hv_cpu, leaves[0]))),
+    F_ANY(hv_cpu, platform),
+    F_CUSTOM(hv_cpu, words, write_words, read_words)));
+
+static const struct codec hv_offer_codec = CODEC(hv_offer, HV_OFFER_MAX, F_TUPLE(
+    F_CONST(1),
+    F_STRUCT(hv_offer, most, hv_cpu_codec),
+    F_STRUCT(hv_offer, fresh, hv_cpu_codec),
+    F_LATER));
+/* clang-format on */
 
 int hv_offer_encode(const struct hv_offer *o, uint8_t *out, size_t cap)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap < HV_OFFER_MAX ? cap : HV_OFFER_MAX);
-    vi_write_array(&w, 3);
-    vi_write_uint(&w, VERSION);
-    hv_cpu_write(&w, &o->most);
-    hv_cpu_write(&w, &o->fresh);
-    return w.err ? w.err : (int)w.len;
+    return encode_as(hv_offer, o, out, cap);
 }
 
 int hv_offer_decode(struct hv_offer *o, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    uint32_t n;
-    memset(o, 0, sizeof *o);
-    if (len > HV_OFFER_MAX)
-        return VI_EPROTO;
-    vi_reader_init(&r, data, len);
-    n = vi_read_array(&r, FIELDS_MOST);
-    if (n < 3 || vi_read_uint(&r, 255) != VERSION)
-        return VI_EPROTO;
-    hv_cpu_read(&r, &o->most);
-    hv_cpu_read(&r, &o->fresh);
-    for (; n > 3; n--)
-        vi_read_skip(&r);
-    if (!vi_read_end(&r))
-        return 0;
-    memset(o, 0, sizeof *o);
-    return VI_EPROTO;
+    return decode_as(hv_offer, o, data, len);
 }
 
 void hv_offer_hash(const uint8_t *data, size_t len, uint8_t out[HV_OFFER_HASH])

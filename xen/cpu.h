@@ -11,8 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct vi_reader;
-struct vi_writer;
+struct codec;
 
 #define HV_CPU_WORDS  24 /* Xen 4.20 has 19 */
 #define HV_OFFER_MAX  512
@@ -60,8 +59,7 @@ bool hv_tsc_is_slow(const struct hv_tsc *host, uint32_t guest_khz);
 uint64_t hv_tsc_pack(const struct hv_tsc *t);
 struct hv_tsc hv_tsc_unpack(uint64_t packed);
 
-void hv_cpu_write(struct vi_writer *w, const struct hv_cpu *c);
-void hv_cpu_read(struct vi_reader *r, struct hv_cpu *c);
+extern const struct codec hv_cpu_codec;
 /* An offer as other hosts get it. encode returns the length or a vi_err, decode 0 or VI_EPROTO. It
  * may be hostile. */
 int hv_offer_encode(const struct hv_offer *o, uint8_t *out, size_t cap);

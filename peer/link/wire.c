@@ -6,16 +6,6 @@
 #define KB_MAX   (UINT64_C(1) << 50)
 #define CPUS_MAX (1U << 20)
 
-static void write_cpu(struct vi_writer *w, const void *cpu)
-{
-    hv_cpu_write(w, cpu);
-}
-
-static void read_cpu(struct vi_reader *r, void *cpu)
-{
-    hv_cpu_read(r, cpu);
-}
-
 static void write_tsc(struct vi_writer *w, const void *tsc)
 {
     vi_write_uint(w, hv_tsc_pack(tsc));
@@ -56,8 +46,8 @@ const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_host, free_kb, KB_MAX),
     F_UINT(hv_host, dom0_kb, KB_MAX),
     F_BOOL(hv_host, no_dom0_mem),
-    F_CUSTOM(hv_host, offer.most, write_cpu, read_cpu),
-    F_CUSTOM(hv_host, offer.fresh, write_cpu, read_cpu),
+    F_STRUCT(hv_host, offer.most, hv_cpu_codec),
+    F_STRUCT(hv_host, offer.fresh, hv_cpu_codec),
     F_CUSTOM(hv_host, tsc, write_tsc, read_tsc),
     F_ANY(hv_host, io.at_us),
     IO_COUNTERS(hv_host, io.bytes),
@@ -106,7 +96,7 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
         F_BYTES(hv_guest, files[0].hash),
         F_TEXT(hv_guest, files[0].path))),
     F_LIST(hv_guest, boot, n_boot, F_BYTES(hv_guest, boot[0])),
-    F_CUSTOM(hv_guest, cpu, write_cpu, read_cpu),
+    F_STRUCT(hv_guest, cpu, hv_cpu_codec),
     F_ANY(hv_guest, tsc_khz),
     F_UINT(hv_guest, extra_kb, KB_MAX),
     IO_COUNTERS(hv_guest, io_bytes)));

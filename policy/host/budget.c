@@ -19,7 +19,6 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 #include "policy/host/internal.h"
 #include "peer/base/epoch.h"
 
@@ -157,36 +156,31 @@ const char *policy_budget_refuses(struct policy *p, vi_time now, const struct vi
 
 /* ---- told to who gets a guest ---- */
 
+struct moves_told {
+    unsigned n, age_s[HOUR_SLOTS];
+};
+
+static const struct codec moves_told_codec = CODEC(
+    moves_told, CODEC_UNBOUNDED, F_LIST(moves_told, age_s, n, F_UINT(moves_told, age_s[0], 3600)));
+
 int policy_moves_tell(const struct policy *p, vi_time now, const uint8_t *question, size_t len,
                       uint8_t out[POLICY_MOVES])
 {
-    const struct env_moves *m;
-    struct vi_reader r;
-    struct vi_writer w;
-    struct vi_id env;
-    vi_reader_init(&r, question, len);
-    if (vi_read_array(&r, 2) != 2 || vi_read_uint(&r, 255) != 1)
+    struct moves_told told = {0};
+    struct policy_about env;
+    if (decode_as(policy_about, &env, question, len))
         return VI_EPROTO;
-    vi_read_id(&r, &env);
-    if (vi_read_end(&r))
-        return VI_EPROTO;
-    m = known_moves(p, &env);
-    vi_writer_init(&w, out, POLICY_MOVES);
-    vi_write_array(&w, spent(m, now));
+
+    const struct env_moves *m = known_moves(p, &env.id);
     for (unsigned i = 0; m && i < HOUR_SLOTS; i++)
         if (in_hour(now, m->at[i]))
-            vi_write_uint(&w, (uint64_t)((now - m->at[i]) / VI_SEC));
-    return w.err ? w.err : (int)w.len;
+            told.age_s[told.n++] = (unsigned)((now - m->at[i]) / VI_SEC);
+    return encode_as(moves_told, &told, out, POLICY_MOVES);
 }
 
 int policy_moves_ask(const struct vi_id *env, uint8_t out[POLICY_MOVES])
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, POLICY_MOVES);
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, 1);
-    vi_write_id(&w, env);
-    return w.err ? w.err : (int)w.len;
+    return encode_as(policy_about, &(struct policy_about){*env}, out, POLICY_MOVES);
 }
 
 /* Which of our own entries, of those not taken yet, is the same migration? Returns HOUR_SLOTS if
@@ -207,21 +201,19 @@ int policy_moves_heard(struct policy *p, vi_time now, const struct vi_id *env, c
     const struct env_moves *m = moves_of(p, now, env);
     bool taken[HOUR_SLOTS] = {false};
     vi_time news[HOUR_SLOTS];
-    struct vi_reader r;
-    uint32_t n;
+    struct moves_told told;
     unsigned k = 0;
-    vi_reader_init(&r, data, len);
-    n = vi_read_array(&r, HOUR_SLOTS);
-    for (uint32_t i = 0; i < n && !r.err; i++) {
-        vi_time at = now - (vi_time)vi_read_uint(&r, 3600) * VI_SEC;
+    if (decode_as(moves_told, &told, data, len))
+        return VI_EPROTO;
+
+    for (unsigned i = 0; i < told.n; i++) {
+        vi_time at = now - (vi_time)told.age_s[i] * VI_SEC;
         unsigned same = same_as(m, taken, at);
         if (same < HOUR_SLOTS)
             taken[same] = true;
         else
             news[k++] = at;
     }
-    if (vi_read_end(&r))
-        return VI_EPROTO;
     while (k > 0)
         policy_budget_spent(p, now, env, news[--k]);
     return 0;

@@ -1,8 +1,5 @@
 /* Keeps the hosts that a guest has left, and hands its history to its next host. See history.h.
  *
- *   question  [1, guest]
- *   answer    [seconds seen, mean, mean of late, standard deviation, [host, seconds ago, …]]
- *
  * Demand is in hundredths of a percent of a CPU, and the host that was left last comes first. Times
  * are ages, so clocks needn't agree. The history is no part of the handover's offer, because the
  * previous release refuses an offer with more fields. */
@@ -12,13 +9,30 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 #include "policy/host/internal.h"
 
-#define VERSION     1
-#define FIELDS      5
 #define MOST_S      (365 * 86400) /* longer times are told as this */
 #define MOST_DEMAND 1000000000
+
+struct history_told {
+    int64_t seen_s, mean, lately, deviation;
+    unsigned n;
+    struct {
+        struct vi_id host;
+        int64_t ago_s;
+    } left[DEPARTURES];
+};
+
+/* clang-format off */
+static const struct codec history_told_codec = CODEC(history_told, POLICY_HISTORY, F_TUPLE(
+    F_CLAMPED(history_told, seen_s, MOST_S),
+    F_CLAMPED(history_told, mean, MOST_DEMAND),
+    F_CLAMPED(history_told, lately, MOST_DEMAND),
+    F_CLAMPED(history_told, deviation, MOST_DEMAND),
+    F_LIST(history_told, left, n,
+        F_BYTES(history_told, left[0].host),
+        F_CLAMPED(history_told, left[0].ago_s, MOST_S))));
+/* clang-format on */
 
 void policy_history_came(struct guest_state *g, vi_time now, const struct vi_id *from)
 {
@@ -47,12 +61,7 @@ bool policy_would_return(const struct policy *p, vi_time now, const struct guest
 
 int policy_history_ask(const struct vi_id *guest, uint8_t out[POLICY_HISTORY])
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, POLICY_HISTORY);
-    vi_write_array(&w, 2);
-    vi_write_uint(&w, VERSION);
-    vi_write_id(&w, guest);
-    return (int)w.len;
+    return encode_as(policy_about, &(struct policy_about){*guest}, out, POLICY_HISTORY);
 }
 
 static const struct guest_history *history_of(const struct policy *p, const struct vi_id *guest)
@@ -68,63 +77,41 @@ static const struct guest_history *history_of(const struct policy *p, const stru
     return NULL;
 }
 
-static void write_span(struct vi_writer *w, vi_time span)
-{
-    vi_write_uint(w, (uint64_t)fmin(fmax(0, (double)span / 1e6), MOST_S));
-}
-
-static void write_demand(struct vi_writer *w, double pct)
-{
-    vi_write_uint(w, (uint64_t)fmin(fmax(0, round(pct * 100)), MOST_DEMAND));
-}
-
 int policy_history_tell(const struct policy *p, vi_time now, const uint8_t *question, size_t len,
                         uint8_t out[POLICY_HISTORY])
 {
-    const struct guest_history *h;
-    struct vi_id guest;
-    struct vi_reader r;
-    struct vi_writer w;
-    vi_reader_init(&r, question, len);
-    if (len > POLICY_HISTORY || vi_read_array(&r, 2) != 2 || vi_read_uint(&r, 255) != VERSION)
+    struct policy_about guest;
+    if (decode_as(policy_about, &guest, question, len))
         return VI_EPROTO;
-    vi_read_id(&r, &guest);
-    if (vi_read_end(&r))
-        return VI_EPROTO;
-    h = history_of(p, &guest);
+    const struct guest_history *h = history_of(p, &guest.id);
     if (!h)
         return VI_ENOTFOUND;
-    vi_writer_init(&w, out, POLICY_HISTORY);
-    vi_write_array(&w, FIELDS);
-    write_span(&w, h->demand.seen);
-    write_demand(&w, h->demand.mean);
-    write_demand(&w, h->demand.lately);
-    write_demand(&w, sqrt(fmax(0, h->demand.variance)));
-    vi_write_array(&w, 2 * h->n_left);
-    for (unsigned i = 0; i < h->n_left; i++) {
-        vi_write_id(&w, &h->left[i].host);
-        write_span(&w, now - h->left[i].at);
+
+    struct history_told told = {.seen_s = h->demand.seen / VI_SEC,
+                                .mean = llround(h->demand.mean * 100),
+                                .lately = llround(h->demand.lately * 100),
+                                .deviation = llround(sqrt(fmax(0, h->demand.variance)) * 100)};
+    for (; told.n < h->n_left; told.n++) {
+        told.left[told.n].host = h->left[told.n].host;
+        told.left[told.n].ago_s = (now - h->left[told.n].at) / VI_SEC;
     }
-    return w.err ? w.err : (int)w.len;
+    return encode_as(history_told, &told, out, POLICY_HISTORY);
 }
 
 static bool decode(struct guest_history *h, vi_time now, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    uint32_t n;
-    vi_reader_init(&r, data, len);
-    if (len > POLICY_HISTORY || vi_read_array(&r, FIELDS) != FIELDS)
+    struct history_told told;
+    if (decode_as(history_told, &told, data, len))
         return false;
-    h->demand.seen = (vi_time)vi_read_uint(&r, MOST_S) * VI_SEC;
-    h->demand.mean = (double)vi_read_uint(&r, MOST_DEMAND) / 100;
-    h->demand.lately = (double)vi_read_uint(&r, MOST_DEMAND) / 100;
-    h->demand.variance = pow((double)vi_read_uint(&r, MOST_DEMAND) / 100, 2);
-    n = vi_read_array(&r, 2 * DEPARTURES);
-    for (h->n_left = 0; h->n_left < n / 2 && !r.err; h->n_left++) {
-        vi_read_id(&r, &h->left[h->n_left].host);
-        h->left[h->n_left].at = now - (vi_time)vi_read_uint(&r, MOST_S) * VI_SEC;
-    }
-    return n % 2 == 0 && !vi_read_end(&r);
+
+    h->demand.seen = told.seen_s * VI_SEC;
+    h->demand.mean = (double)told.mean / 100;
+    h->demand.lately = (double)told.lately / 100;
+    h->demand.variance = pow((double)told.deviation / 100, 2);
+    h->n_left = told.n;
+    for (unsigned i = 0; i < told.n; i++)
+        h->left[i] = (struct departure){told.left[i].host, now - told.left[i].ago_s * VI_SEC};
+    return true;
 }
 
 int policy_history_heard(struct policy *p, vi_time now, const struct vi_id *guest,

@@ -2,6 +2,7 @@
 #ifndef POLICY_INTERNAL_H
 #define POLICY_INTERNAL_H
 
+#include "peer/base/codec.h"
 #include "peer/base/queue.h"
 #include "policy/host/host.h"
 
@@ -355,5 +356,20 @@ void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
                   const struct guest_state *hungry, const struct vi_id *only, const char *mends);
 void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev);
 void policy_moved(struct policy *p, vi_time now, const struct policy_event *ev);
+
+/* ---- policy.c: questions to other hosts, and the answer to policy_needs ---- */
+
+struct policy_about { /* a guest, or an environment */
+    struct vi_id id;
+};
+
+struct policy_room {
+    bool fits, has_why;
+    const uint8_t *summary;
+    size_t len;
+    char why[POLICY_WHY];
+};
+
+extern const struct codec policy_about_codec, policy_needs_codec, policy_room_codec;
 
 #endif

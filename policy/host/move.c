@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
-#include "peer/base/wire.h"
 #include "policy/host/internal.h"
 #include "policy/host/payoff.h"
 
@@ -290,17 +289,6 @@ double policy_order_rank(const struct guest_state *g, const struct policy_peer *
     return policy_swaps(g, &q->id) ? -1 : policy_utilisation(&q->load, n);
 }
 
-static void encode_needs(struct policy_effect *fx, const struct policy_needs *n)
-{
-    struct vi_writer w;
-    vi_writer_init(&w, fx->data, sizeof fx->data);
-    vi_write_array(&w, 3);
-    vi_write_uint(&w, 1);
-    vi_write_uint(&w, n->kb);
-    vi_write_uint(&w, (uint64_t)(n->pct * 100));
-    fx->len = w.len;
-}
-
 /* With placement "pack" a host without guests may be switched off. So it is only asked if no other
  * has room within its range: a fuller one would be turned down after it has answered. */
 static unsigned empty_last(const struct policy *p, struct guest_state *g, unsigned *fit, unsigned n)
@@ -432,7 +420,7 @@ static void ask_hosts(struct policy *p, vi_time now, struct guest_state *g,
             break;
         fx->peer = p->peers[fit[k]].id;
         fx->guest = g->in.uuid;
-        encode_needs(fx, &c->needs);
+        fx->len = codec_encode_fitting(&policy_needs_codec, &c->needs, fx->data, sizeof fx->data);
         c->peer[c->n] = fx->peer;
         c->companions[c->n] = policy_companions(p, g, &fx->peer);
         c->talk[c->n] = policy_talk_with(p, g, &fx->peer);
@@ -548,25 +536,17 @@ void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
     for (unsigned i = 0; i < c->n; i++) {
         if (c->state[i] == 0 && vi_id_equal(&c->peer[i], &ev->peer)) {
             struct policy_load l;
-            struct vi_reader r;
-            uint64_t fits, fields;
-            char no[POLICY_WHY] = "", text[POLICY_WHY + 8];
+            struct policy_room room;
+            char text[POLICY_WHY + 8];
             const char *loses;
             bool slow;
-            size_t len;
-            const uint8_t *summary;
-            vi_reader_init(&r, ev->data, ev->err ? 0 : ev->len);
-            fields = vi_read_array(&r, 3);
-            fits = vi_read_uint(&r, 1);
-            summary = vi_read_bin(&r, POLICY_SUMMARY, &len);
-            if (fields == 3)
-                vi_read_cstr(&r, no, sizeof no);
-            snprintf(text, sizeof text, "no: %s", no);
+            int err = decode_as(policy_room, &room, ev->data, ev->err ? 0 : ev->len);
+            snprintf(text, sizeof text, "no: %s", room.why);
             c->state[i] = -1;
-            if (ev->err || fields < 2 || vi_read_end(&r) || policy_summary_decode(&l, summary, len))
+            if (err || policy_summary_decode(&l, room.summary, room.len))
                 policy_note(g, &ev->peer, "it did not answer");
-            else if (!fits)
-                policy_note(g, &ev->peer, no[0] ? text : "it has no room now");
+            else if (!room.fits)
+                policy_note(g, &ev->peer, room.why[0] ? text : "it has no room now");
             else if ((loses = pays_not(p, g, &ev->peer, &l)))
                 policy_note(g, &ev->peer, loses);
             else {

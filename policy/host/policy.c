@@ -10,7 +10,6 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
-#include "peer/base/wire.h"
 #include "policy/host/internal.h"
 
 /* an unchanged refusal or shortage is reported again after this time */
@@ -489,29 +488,39 @@ bool policy_beyond_range(const struct policy *p, const struct policy_needs *n, d
     return true;
 }
 
+/* clang-format off */
+const struct codec policy_about_codec = CODEC(policy_about, CODEC_UNBOUNDED, F_TUPLE(
+    F_CONST(1),
+    F_BYTES(policy_about, id)));
+
+const struct codec policy_needs_codec = CODEC(policy_needs, CODEC_UNBOUNDED, F_TUPLE(
+    F_CONST(1),
+    F_UINT(policy_needs, kb, (uint64_t)1 << 40),
+    F_PARTS(policy_needs, pct, 100, 0, 1000000000)));
+
+const struct codec policy_room_codec = CODEC(policy_room, CODEC_UNBOUNDED, F_TUPLE(
+    F_FLAGS(1, F_BOOL(policy_room, fits)),
+    F_VIEW(policy_room, summary, len, POLICY_SUMMARY),
+    /* Hosts that don't know a third field take this for no answer, which is a no, too. */
+    F_OPTIONAL_IF(policy_room, has_why, F_TEXT(policy_room, why))));
+/* clang-format on */
+
 int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
                         const uint8_t *question, size_t len, uint64_t reserved_kb,
                         double reserved_pct, unsigned arrivals, uint8_t out[POLICY_PROBE])
 {
-    struct policy_needs needs = {0};
+    struct policy_needs needs;
     struct policy_load l = p->load;
-    struct vi_reader r;
-    struct vi_writer w;
     uint8_t summary[POLICY_SUMMARY];
-    char why[POLICY_WHY];
-    bool fits;
+    struct policy_room room = {.summary = summary};
     int n;
-    vi_reader_init(&r, question, len);
-    if (vi_read_array(&r, 3) != 3 || vi_read_uint(&r, 255) != 1)
-        return VI_EPROTO;
-    needs.kb = vi_read_uint(&r, (uint64_t)1 << 40);
-    needs.pct = (double)vi_read_uint(&r, 1000000000) / 100;
-    if (vi_read_end(&r))
+    if (decode_as(policy_needs, &needs, question, len))
         return VI_EPROTO;
     policy_promised(p, now, from, &reserved_kb, &reserved_pct);
-    fits = policy_can_take(p, &needs, reserved_kb, reserved_pct, arrivals, why, sizeof why) == 0 &&
-           !policy_beyond_range(p, &needs, reserved_pct, why, sizeof why);
-    if (fits && from)
+    room.fits = policy_can_take(p, &needs, reserved_kb, reserved_pct, arrivals, room.why,
+                                sizeof room.why) == 0 &&
+                !policy_beyond_range(p, &needs, reserved_pct, room.why, sizeof room.why);
+    if (room.fits && from)
         promise(p, now, from, &needs);
     if (reserved_kb > p->snapshot_reserved_kb)
         l.free_kb -= l.free_kb < reserved_kb - p->snapshot_reserved_kb
@@ -523,14 +532,9 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
     n = policy_summary_encode(&l, summary, sizeof summary);
     if (n < 0)
         return n;
-    vi_writer_init(&w, out, POLICY_PROBE);
-    vi_write_array(&w, fits ? 2 : 3);
-    vi_write_uint(&w, fits);
-    vi_write_bin(&w, summary, (size_t)n);
-    if (!fits)
-        /* Hosts that don't know a third field take this for no answer, which is a no, too. */
-        vi_write_str(&w, why);
-    return w.err ? w.err : (int)w.len;
+    room.len = (size_t)n;
+    room.has_why = !room.fits;
+    return encode_as(policy_room, &room, out, POLICY_PROBE);
 }
 
 /* ---- explaining ---- */
