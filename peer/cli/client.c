@@ -281,17 +281,14 @@ int cli_call_make(struct cli_client *c, const char *method, const struct cli_par
     return c->code == VI_EEXIST ? CLI_EXISTS : cli_print_error(c);
 }
 
-int cli_call_quietly(struct cli_client *c, const char *method, const struct cli_param *params,
-                     msgpack_object *result)
+const msgpack_object *cli_peek(struct cli_client *c, const char *method,
+                               const struct cli_param *params)
 {
     char error[sizeof c->error];
-    int err;
     memcpy(error, c->error, sizeof error);
-    c->quiet = true;
-    err = cli_call(c, method, params, result);
-    c->quiet = false;
+    int err = cli_try(c, method, params, &c->peeked);
     memcpy(c->error, error, sizeof error);
-    return err;
+    return err ? NULL : &c->peeked;
 }
 
 int cli_notification(struct cli_client *c, const char *method, msgpack_object *params)

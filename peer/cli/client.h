@@ -42,6 +42,7 @@ struct cli_client {
     const char *disk;            /* the one that the command names */
     msgpack_unpacked answer;     /* the last message */
     bool has_answer;
+    msgpack_object peeked; /* what cli_peek() has returned */
 };
 
 /* Connects with the first call, so that a wrong argument is found without a peer. */
@@ -90,10 +91,11 @@ int cli_try(struct cli_client *c, const char *method, const struct cli_param *pa
  * CLI_EXISTS. */
 int cli_call_make(struct cli_client *c, const char *method, const struct cli_param *params,
                   msgpack_object *result);
-/* The same call, for something that the command does without if need be: an error in the answer is
- * not printed, and the latest error before it stays. */
-int cli_call_quietly(struct cli_client *c, const char *method, const struct cli_param *params,
-                     msgpack_object *result);
+/* Asks for something that the command does without if need be. Returns the answer, which is valid
+ * until the next call, or NULL: an empty answer for cli_get() and its like. An error in the answer
+ * is not printed, and the text of the latest error before it stays. */
+const msgpack_object *cli_peek(struct cli_client *c, const char *method,
+                               const struct cli_param *params);
 /* Waits for the next notification of this method. 0, an exit status, or CLI_STOPPED. */
 int cli_notification(struct cli_client *c, const char *method, msgpack_object *params);
 

@@ -86,45 +86,40 @@ static const msgpack_object *choose(struct cli_client *c, const msgpack_object *
 /* The id of this host's copy of the disk, of whatever kind. False: it has none. */
 static bool own_copy(struct cli_client *c, char *id, size_t cap)
 {
-    msgpack_object r;
-    if (!c->disk || cli_call_quietly(c, "disk.list", NULL, &r))
-        return false;
+    const msgpack_object *r = c->disk ? cli_peek(c, "disk.list", NULL) : NULL;
 
-    for (const msgpack_object *disk = NULL; cli_each(cli_get(&r, "disks"), &disk);)
+    for (const msgpack_object *disk = NULL; cli_each(cli_get(r, "disks"), &disk);)
         if (cli_text_is(disk, "name", c->disk))
             return cli_get_text(disk, "id", id, cap);
     return false;
 }
 
 /* Another host's disk of the name may be another disk, so a copy here leads only to its own. */
-static bool locate(struct cli_client *c, const char *kind, msgpack_object *roster)
+static const msgpack_object *locate(struct cli_client *c, const char *kind)
 {
     char id[80];
     bool has_copy = own_copy(c, id, sizeof id);
     if (has_copy && strcmp(kind, "disk") != 0)
-        return false;
+        return NULL;
 
-    if (cli_call_quietly(c, "locate", CLI_PARAM(kind, has_copy ? id : c->name), roster))
-        return false;
-
+    const msgpack_object *roster = cli_peek(c, "locate", CLI_PARAM(kind, has_copy ? id : c->name));
     const msgpack_object *found = cli_get(roster, "found");
-    return !has_copy ||
-           (cli_length(found) == 1 && cli_text_is(&found->via.array.ptr[0], "name", c->disk));
+    if (has_copy && (cli_length(found) != 1 || !cli_text_is(found->via.array.ptr, "name", c->disk)))
+        return NULL;
+    return roster;
 }
 
 /* After an error of this host. False: that error stands, and is printed. */
 static bool go_where_it_is(struct cli_client *c, const char *kind)
 {
     const msgpack_object *there;
-    msgpack_object r;
     bool quiet = c->quiet;
     int code = c->code;
 
-    if (!locate(c, kind, &r))
-        r = (msgpack_object){.type = MSGPACK_OBJECT_NIL};
+    const msgpack_object *r = locate(c, kind);
     c->quiet = quiet;
     c->code = code;
-    if (!(there = choose(c, &r)) || !cli_get_text(there, "host_id", c->other, sizeof c->other))
+    if (!(there = choose(c, r)) || !cli_get_text(there, "host_id", c->other, sizeof c->other))
         return false;
 
     c->found = true;

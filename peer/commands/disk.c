@@ -40,21 +40,19 @@ static void say_how(const char *name, const char *device)
  * any size. from: the path of an adopted one, or NULL. */
 static int exists(struct cli_client *c, const struct args *a, uint64_t mib, const char *from)
 {
-    msgpack_object r;
-    bool same;
-    same = !cli_call_quietly(c, "disk.show", CLI_PARAM("disk", a->arg[0]), &r) &&
-           cli_text_is(&r, "name", a->arg[0]) && cli_text_is(&r, "kind", "true");
+    const msgpack_object *r = cli_peek(c, "disk.show", CLI_PARAM("disk", a->arg[0]));
+    bool same = cli_text_is(r, "name", a->arg[0]) && cli_text_is(r, "kind", "true");
     if (same && from)
-        same = cli_text_is(&r, "adopted", from);
+        same = cli_text_is(r, "adopted", from);
     else if (same)
-        same = !mib || cli_get_number(&r, "size", 0) == (double)(mib << 20);
+        same = !mib || cli_get_number(r, "size", 0) == (double)(mib << 20);
     if (!same)
         return cli_print_error(c);
     if (a->json)
-        cli_json(&r, true);
+        cli_json(r, true);
     else
         printf("disk %s of %s exists already, with what is on it\n", a->arg[0],
-               cli_shown(&r, "size", CLI_BYTES));
+               cli_shown(r, "size", CLI_BYTES));
     return CLI_OK;
 }
 

@@ -96,12 +96,9 @@ static void show(const msgpack_object *r)
  * its guests leave as soon as there is room. They are only printed if there are no others. */
 static void print_commands(struct cli_client *c, const char *host)
 {
-    msgpack_object plan;
-    const msgpack_object *moves;
+    const msgpack_object *plan = cli_peek(c, "plan", CLI_PARAM("without", host));
+    const msgpack_object *moves = cli_get(plan, "moves");
     uint32_t others = 0;
-    moves = cli_call_quietly(c, "plan", CLI_PARAM("without", host), &plan)
-                ? NULL
-                : cli_get(&plan, "moves");
     for (const msgpack_object *move = NULL; cli_each(moves, &move);)
         others += !cli_text_is(move, "from", host);
     if (cli_length(moves))

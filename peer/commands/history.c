@@ -70,22 +70,18 @@ static void print_record(const msgpack_object *r)
 
 void cli_print_moves(struct cli_client *c, const char *guest, const char *heading)
 {
-    msgpack_object r;
-    const msgpack_object *list;
     char subject[300], from[80];
-    int err;
     snprintf(subject, sizeof subject, "%s%s", strncmp(guest, "guest:", 6) ? "guest:" : "", guest);
     const struct cli_param *p = CLI_PARAMS(P_TEXT("subject", subject),
                                            P_TEXT("kind", "move,protect"), P_NUMBER("limit", 5));
-    err = cli_call_quietly(c, "history", p, &r);
-    list = err ? NULL : cli_get(&r, "records");
+    const msgpack_object *list = cli_get(cli_peek(c, "history", p), "records");
     if (!cli_length(list))
         return;
     printf("\n%s\n", heading);
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
         print_record(item);
-    r = list->via.array.ptr[cli_length(list) - 1];
-    if (cli_text_is(&r, "kind", "arrived") && cli_get_text(&r, "words.from", from, sizeof from))
+    const msgpack_object *r = &list->via.array.ptr[cli_length(list) - 1];
+    if (cli_text_is(r, "kind", "arrived") && cli_get_text(r, "words.from", from, sizeof from))
         printf("%s knows why it left: `violin -H %s history %s`\n", from, from, guest);
 }
 

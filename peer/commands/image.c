@@ -132,14 +132,13 @@ static bool hash_file(int fd, char hex[65])
 static int exists(struct cli_client *c, const struct args *a, const char *name, int fd,
                   uint64_t size)
 {
-    msgpack_object r;
+    const msgpack_object *r = cli_peek(c, "image.show", CLI_PARAM("image", name));
     char hex[65];
-    if (cli_call_quietly(c, "image.show", CLI_PARAM("image", name), &r) ||
-        cli_get_number(&r, "size", 0) != (double)size || !hash_file(fd, hex) ||
-        !cli_text_is(&r, "hash", hex))
+    if (cli_get_number(r, "size", 0) != (double)size || !hash_file(fd, hex) ||
+        !cli_text_is(r, "hash", hex))
         return cli_print_error(c);
     if (a->json)
-        cli_json(&r, true);
+        cli_json(r, true);
     else {
         fprintf(stderr, "this host has the image %s already\n", name);
         printf("%s\n", hex);

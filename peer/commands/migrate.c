@@ -32,26 +32,20 @@ static void print_lost(const msgpack_object *h)
 
 static void say_if_displaced(struct cli_client *c, const char *disk)
 {
-    const msgpack_object *copies;
-    msgpack_object r;
-
-    copies = cli_call_quietly(c, "disk.show", CLI_PARAM("disk", disk), &r) ? NULL
-                                                                           : cli_get(&r, "copies");
-    for (const msgpack_object *copy = NULL; cli_each(copies, &copy);)
-        if (cli_is_true(copy, "displaced") && cli_get(copy, "host") && cli_get(&r, "name"))
+    const msgpack_object *r = cli_peek(c, "disk.show", CLI_PARAM("disk", disk));
+    for (const msgpack_object *copy = NULL; cli_each(cli_get(r, "copies"), &copy);)
+        if (cli_is_true(copy, "displaced") && cli_get(copy, "host") && cli_get(r, "name"))
             fprintf(stderr,
                     "disk %s is now a file in the `disk-folder` of %s: its `disk-adopt` allows no "
                     "place like the disk's own\n",
-                    cli_text(&r, "name"), cli_text(copy, "host"));
+                    cli_text(r, "name"), cli_text(copy, "host"));
 }
 
 /* Names the disks of a handover that have not arrived as the volumes or files that they were. */
 static void say_displaced(struct cli_client *c, const char *handover)
 {
     char ids[HV_DISKS_MAX][VI_ID_TEXT];
-    msgpack_object r;
-    const msgpack_object *disks =
-        cli_call_quietly(c, "disk.list", NULL, &r) ? NULL : cli_get(&r, "disks");
+    const msgpack_object *disks = cli_get(cli_peek(c, "disk.list", NULL), "disks");
     unsigned n = 0;
 
     for (const msgpack_object *disk = NULL; cli_each(disks, &disk) && n < HV_DISKS_MAX;)

@@ -16,10 +16,8 @@ static bool is_meant(const msgpack_object *o, const char *name_key, const char *
 
 static bool find_living(struct cli_client *c, const char *who, char *id, size_t cap)
 {
-    msgpack_object r;
-    if (cli_call_quietly(c, "members", NULL, &r))
-        return false;
-    for (const msgpack_object *m = NULL; cli_each(&r, &m);)
+    const msgpack_object *r = cli_peek(c, "members", NULL);
+    for (const msgpack_object *m = NULL; cli_each(r, &m);)
         if (is_meant(m, "name", who) &&
             (cli_text_is(m, "state", "alive") || cli_text_is(m, "state", "suspect")))
             return cli_get_text(m, "id", id, cap);
@@ -42,20 +40,20 @@ static unsigned name_all(const msgpack_object *r, const char *list, const char *
 
 static bool living_has_some(struct cli_client *c, const char *who, const char *id)
 {
-    msgpack_object r;
     bool tells;
     const struct cli_param *p = CLI_PARAMS(P_TEXT("host", id), P_NUMBER("left", 1));
-    if (cli_call_quietly(c, "drain.show", p, &r)) {
+    const msgpack_object *r = cli_peek(c, "drain.show", p);
+    if (!r) {
         fprintf(stderr, "violin: %s doesn't tell which guests and disks it has\n", who);
         return true;
     }
 
-    tells = cli_get(&r, "left_here") != NULL;
-    if (tells && cli_get_number(&r, "guests_here", 0) + cli_get_number(&r, "left_here", 0) < 1)
+    tells = cli_get(r, "left_here") != NULL;
+    if (tells && cli_get_number(r, "guests_here", 0) + cli_get_number(r, "left_here", 0) < 1)
         return false;
     fprintf(stderr, "violin: these are on %s, and leave the domain with it:\n", who);
-    name_all(&r, "guests", "guests_here", "a guest of an environment");
-    name_all(&r, "left", "left_here", NULL);
+    name_all(r, "guests", "guests_here", "a guest of an environment");
+    name_all(r, "left", "left_here", NULL);
     if (!tells)
         fprintf(stderr, "  any guests that are off, and their disks: it doesn't tell of these\n");
     return true;
@@ -63,11 +61,9 @@ static bool living_has_some(struct cli_client *c, const char *who, const char *i
 
 static bool absent_has_some(struct cli_client *c, const char *who)
 {
-    msgpack_object r;
+    const msgpack_object *r = cli_peek(c, "absent", NULL);
     unsigned n = 0;
-    if (cli_call_quietly(c, "absent", NULL, &r))
-        return false;
-    for (const msgpack_object *item = NULL; cli_each(&r, &item);) {
+    for (const msgpack_object *item = NULL; cli_each(r, &item);) {
         if (!is_meant(item, "host", who))
             continue;
         if (n++ == 0)
@@ -81,11 +77,11 @@ static bool absent_has_some(struct cli_client *c, const char *who)
 /* Then the peer says why, and nobody needs to be warned. */
 static bool will_be_refused(struct cli_client *c, const char *id)
 {
-    msgpack_object r;
-    if (cli_call_quietly(c, "cert", NULL, &r))
+    const msgpack_object *r = cli_peek(c, "cert", NULL);
+    if (!r)
         return false;
-    return (id && cli_text_is(&r, "peer", id)) ||
-           (!cli_is_true(&r, "authority_here") && !strstr(cli_text(&r, "capabilities"), "revoke"));
+    return (id && cli_text_is(r, "peer", id)) ||
+           (!cli_is_true(r, "authority_here") && !strstr(cli_text(r, "capabilities"), "revoke"));
 }
 
 int cli_before_revoke(struct cli_client *c, const struct args *a)

@@ -282,10 +282,10 @@ static int top_ask(struct cli_client *c, struct top_picture *p)
         hosts(&new, &r);
         err = cli_call(c, "guests", CLI_PARAMS(P_NUMBER("unmanaged", 1)), &r);
     }
-    if (!err)
+    if (!err) {
         guests(c, &new, &r);
-    if (!err && !cli_call_quietly(c, "guests.all", NULL, &r))
-        other_guests(&new, &r);
+        other_guests(&new, cli_peek(c, "guests.all", NULL));
+    }
     top_free(err ? &new : p);
     if (!err)
         *p = new;

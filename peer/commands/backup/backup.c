@@ -155,10 +155,8 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
 
 static int put_own_file(struct saving *s, const struct cli_param *guest)
 {
-    const msgpack_object *text;
-    msgpack_object r;
-    if (cli_call_quietly(s->c, "guest.file", guest, &r) || !(text = cli_get(&r, "text")) ||
-        text->type != MSGPACK_OBJECT_STR)
+    const msgpack_object *text = cli_get(cli_peek(s->c, "guest.file", guest), "text");
+    if (!text || text->type != MSGPACK_OBJECT_STR)
         return 0;
     return put_file(s, MEMBER_FILE, text->via.str.ptr, text->via.str.size);
 }

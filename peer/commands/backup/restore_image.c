@@ -16,11 +16,9 @@
 static bool has_image(const struct cli_client *c, const char *name_or_hash)
 {
     struct cli_client here;
-    msgpack_object r;
 
     cli_client_init(&here, c->path);
-    bool has = !cli_call_quietly(&here, "image.show", CLI_PARAM("image", name_or_hash), &r) &&
-               cli_get(&r, "path");
+    bool has = cli_get(cli_peek(&here, "image.show", CLI_PARAM("image", name_or_hash)), "path");
     cli_disconnect(&here);
     return has;
 }

@@ -325,25 +325,25 @@ static int with_guests(struct cli_client *c, const struct args *a, const struct 
 int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
     double shares = a->shares ? strtod(a->shares, NULL) : 100;
-    msgpack_object r;
     if (f)
         return with_guests(c, a, f);
-    if (cli_call_quietly(c, "env.show", CLI_PARAM("name", a->arg[0]), &r))
+    const msgpack_object *r = cli_peek(c, "env.show", CLI_PARAM("name", a->arg[0]));
+    if (!r)
         return cli_print_error(c);
-    if (a->bridge && !cli_text_is(&r, "declared", a->bridge))
+    if (a->bridge && !cli_text_is(r, "declared", a->bridge))
         return cli_fail("%s%s", c->error,
-                        cli_get(&r, "lan")
+                        cli_get(r, "lan")
                             ? ". If only this host's bridge has another name, use `violin "
                               "env attach`"
                             : "");
-    if (cli_get_number(&r, "shares", 0) != shares || cli_is_true(&r, "strict") != a->strict ||
-        (a->priority && cli_get_number(&r, "priority", 0) != strtod(a->priority, NULL)))
+    if (cli_get_number(r, "shares", 0) != shares || cli_is_true(r, "strict") != a->strict ||
+        (a->priority && cli_get_number(r, "priority", 0) != strtod(a->priority, NULL)))
         return cli_fail("%s. It has %.0f shares and priority %.0f, and is %sstrict", c->error,
-                        cli_get_number(&r, "shares", 0), cli_get_number(&r, "priority", 0),
-                        cli_is_true(&r, "strict") ? "" : "not ");
+                        cli_get_number(r, "shares", 0), cli_get_number(r, "priority", 0),
+                        cli_is_true(r, "strict") ? "" : "not ");
     if (!a->json)
         printf("%s exists already:\n", a->arg[0]);
-    cli_env_print(a, &r);
+    cli_env_print(a, r);
     return CLI_OK;
 }
 

@@ -201,25 +201,17 @@ static int do_stop(struct cli_client *c, struct args *a)
 /* The peer refuses if such a host may have guests that Violin made. Others lose nothing. */
 static void name_absent(struct cli_client *c, const char *env)
 {
-    msgpack_object r;
-    if (cli_call_quietly(c, "absent", NULL, &r))
-        return;
-    for (const msgpack_object *h = NULL; cli_each(&r, &h);)
+    const msgpack_object *r = cli_peek(c, "absent", NULL);
+    for (const msgpack_object *h = NULL; cli_each(r, &h);)
         if (cli_text_is(h, "environment", env) && !cli_is_true(h, "made") && cli_get(h, "host"))
             fprintf(stderr,
                     "violin: %s is absent; guests of %s that you made there stay as they are\n",
                     cli_text(h, "host"), env);
 }
 
-static bool is_of_bridge(struct cli_client *c, const char *env)
-{
-    msgpack_object r;
-    return !cli_call_quietly(c, "env.show", CLI_PARAM("name", env), &r) && cli_get(&r, "lan");
-}
-
 static int do_remove(struct cli_client *c, struct args *a)
 {
-    bool of_bridge = is_of_bridge(c, a->arg[0]);
+    bool of_bridge = cli_get(cli_peek(c, "env.show", CLI_PARAM("name", a->arg[0])), "lan");
     int err;
     name_absent(c, a->arg[0]);
     err = by_name(c, a, "env.remove", "removed");

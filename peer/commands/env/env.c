@@ -124,16 +124,14 @@ static void show_guests_elsewhere(struct cli_client *c, const char *env)
                                               {"host", "HOST", CLI_TEXT},
                                               {"memory_mib", "MEMORY", CLI_MIB},
                                               {NULL, NULL, CLI_TEXT}};
-    msgpack_object r;
     char name[160];
     snprintf(name, sizeof name, "env:%s", env);
     fflush(stdout); /* a silent host takes seconds */
-    if (cli_call_quietly(c, "explain", CLI_PARAM("guest", name), &r))
-        return;
+    const msgpack_object *r = cli_peek(c, "explain", CLI_PARAM("guest", name));
 
-    cli_table_below(&r, "guests", fields);
-    if (cli_length(cli_get(&r, "silent")))
-        printf("these hosts did not answer: %s\n", cli_text(&r, "silent"));
+    cli_table_below(r, "guests", fields);
+    if (cli_length(cli_get(r, "silent")))
+        printf("these hosts did not answer: %s\n", cli_text(r, "silent"));
 }
 
 static int do_show(struct cli_client *c, struct args *a)
@@ -152,11 +150,8 @@ static int do_show(struct cli_client *c, struct args *a)
 /* Something is attached. If it is this interface, a script has repeated the command. */
 static int attach_again(struct cli_client *c, const struct args *a)
 {
-    const msgpack_object *list = NULL;
-    msgpack_object r;
-    if (!cli_call_quietly(c, "env.show", CLI_PARAM("name", a->arg[0]), &r))
-        list = cli_get(&r, "attached");
-    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+    const msgpack_object *r = cli_peek(c, "env.show", CLI_PARAM("name", a->arg[0]));
+    for (const msgpack_object *item = NULL; cli_each(cli_get(r, "attached"), &item);)
         if (cli_text_is(item, "interface", a->arg[1]) &&
             (!a->spare || cli_is_true(item, "spare"))) {
             if (a->json)

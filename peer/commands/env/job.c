@@ -80,10 +80,9 @@ static void show_progress(const msgpack_object *job, char last[LINE])
 static void mention_sleepers(const char *path)
 {
     struct cli_client c;
-    msgpack_object r;
     cli_client_init(&c, path);
     c.silent = true;
-    if (!cli_call_quietly(&c, "status", NULL, &r) && cli_get_number(&r, "sleep.asleep", 0) > 0)
+    if (cli_get_number(cli_peek(&c, "status", NULL), "sleep.asleep", 0) > 0)
         fprintf(stderr, "violin: hosts are asleep: `violin members --state asleep` shows them, and "
                         "`violin wake HOST` adds their room\n");
     cli_disconnect(&c);

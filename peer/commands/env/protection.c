@@ -86,29 +86,26 @@ void cli_print_protection(const msgpack_object *r, unsigned parts)
 }
 
 /* A peer of the previous release doesn't have the method. */
-static bool ask_all(struct cli_client *c, msgpack_object *r)
+static const msgpack_object *ask_all(struct cli_client *c)
 {
     fflush(stdout); /* a silent host takes seconds */
-    return !cli_call_quietly(c, "protection", NULL, r) && cli_length(cli_get(r, "environments"));
+    const msgpack_object *r = cli_peek(c, "protection", NULL);
+    return cli_length(cli_get(r, "environments")) ? r : NULL;
 }
 
 void cli_add_protection(struct cli_client *c, unsigned parts)
 {
-    msgpack_object r;
-    if (!ask_all(c, &r))
+    const msgpack_object *r = ask_all(c);
+    if (!r)
         return;
     printf("\n");
-    cli_print_protection(&r, parts);
+    cli_print_protection(r, parts);
 }
 
 void cli_explain_protection(struct cli_client *c, const char *name)
 {
-    const msgpack_object *envs, *guests;
-    msgpack_object r;
-    if (!ask_all(c, &r))
-        return;
-    envs = cli_get(&r, "environments");
-    guests = cli_get(&r, "guests");
+    const msgpack_object *r = ask_all(c);
+    const msgpack_object *envs = cli_get(r, "environments"), *guests = cli_get(r, "guests");
     for (const msgpack_object *env = NULL; cli_each(envs, &env);)
         if (cli_text_is(env, "name", name))
             print_env(env, guests, UINT32_MAX);

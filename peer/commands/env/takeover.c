@@ -47,12 +47,10 @@ static bool has_host(const msgpack_object *hosts, const char *name)
 /* An order goes to the hosts that are known to take part, and gossip takes a moment. */
 static bool all_take_part(struct cli_client *c, const struct cli_param *env, const struct takers *t)
 {
-    msgpack_object r;
-    if (!t->n || cli_call_quietly(c, "env.show", env, &r))
-        return true;
+    const msgpack_object *r = t->n ? cli_peek(c, "env.show", env) : NULL;
 
-    for (unsigned i = 0; i < t->n; i++)
-        if (!has_host(cli_get(&r, "hosts"), t->host[i]))
+    for (unsigned i = 0; r && i < t->n; i++)
+        if (!has_host(cli_get(r, "hosts"), t->host[i]))
             return false;
     return true;
 }
@@ -61,13 +59,12 @@ void cli_env_take_over(struct cli_client *c, const char *env)
 {
     const msgpack_object *left = NULL;
     struct takers takers = {0};
-    msgpack_object r;
 
     const struct cli_param *p = CLI_PARAM("name", env);
     for (unsigned i = 0; i < START_POLLS && (!i || cli_length(left)); i++) {
         if (i)
             cli_pause(POLL_MS);
-        left = cli_call_quietly(c, "env.takeover", p, &r) ? NULL : cli_get(&r, "guests");
+        left = cli_get(cli_peek(c, "env.takeover", p), "guests");
         note_takers(&takers, left);
     }
     name_late(left);

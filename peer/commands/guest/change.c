@@ -117,8 +117,7 @@ static int wait_until_gone(struct cli_client *c, const struct args *a, const cha
     char why[256] = "";
 
     for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
-        c->code = 0;
-        int err = cli_call_quietly(c, "guest.show", CLI_PARAM("guest", uuid), &r);
+        int err = cli_try(c, "guest.show", CLI_PARAM("guest", uuid), &r);
         if (err)
             return c->code == VI_ENOTFOUND ? CLI_OK : c->code ? cli_print_error(c) : err;
         (void)cli_get_text(&r, "why_off", why, sizeof why);

@@ -127,12 +127,9 @@ static bool is_there(const msgpack_object *guest)
 /* A guest may migrate before it has powered off. Says so if it has. */
 static bool has_left(struct cli_client *c, const char *name, const char *uuid)
 {
-    msgpack_object r;
+    const msgpack_object *r = cli_peek(c, "locate", CLI_PARAM("guest", uuid));
 
-    if (cli_call_quietly(c, "locate", CLI_PARAM("guest", uuid), &r))
-        return false;
-
-    for (const msgpack_object *g = NULL; cli_each(cli_get(&r, "found"), &g);) {
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "found"), &g);) {
         if ((is_there(g) || cli_text_is(g, "state", "arriving")) && cli_get(g, "host")) {
             fprintf(stderr, "violin: %s has migrated to %s meanwhile: stop it again\n", name,
                     cli_text(g, "host"));
