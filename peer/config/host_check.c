@@ -4,6 +4,7 @@
 #include <grp.h>
 #include <libgen.h>
 #include <pwd.h>
+#include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -13,6 +14,17 @@
 #include "peer/base/err.h"
 #include "peer/config/config.h"
 #include "peer/keys/keys.h"
+
+/* Prints a line about a setting that doesn't fit. Returns 1, to be counted. */
+__attribute__((format(printf, 2, 3))) static unsigned complain(FILE *out, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    vfprintf(out, fmt, ap);
+    va_end(ap);
+    fputc('\n', out);
+    return 1;
+}
 
 static bool is_address(const char *text)
 {
@@ -30,30 +42,25 @@ static unsigned addresses(const struct config *c, FILE *out)
     char why[300] = "";
     struct mesh_addr a;
     unsigned wrong = 0;
-    if (!is_address(c->listen)) {
-        fprintf(out,
-                "listen: `%s` is not an IPv4 or IPv6 address: use one of this host, or 0.0.0.0\n",
-                c->listen);
-        wrong++;
-    }
+    if (!is_address(c->listen))
+        wrong += complain(
+            out, "listen: `%s` is not an IPv4 or IPv6 address: use one of this host, or 0.0.0.0",
+            c->listen);
     if (c->advertise[0] && netaddr_resolve(&a, c->advertise, why, sizeof why)) {
-        fprintf(out, "advertise: %s\n", why);
-        wrong++;
+        wrong += complain(out, "advertise: %s", why);
     } else if (c->advertise[0] && netaddr_is_loopback(&a) && !listens_inside(c)) {
-        fprintf(out,
-                "advertise: `%s` is a loopback address on this host, which leads every other host "
-                "to itself: use an address that others reach, or correct /etc/hosts\n",
-                c->advertise);
-        wrong++;
+        wrong += complain(
+            out,
+            "advertise: `%s` is a loopback address on this host, which leads every other host "
+            "to itself: use an address that others reach, or correct /etc/hosts",
+            c->advertise);
     }
     for (unsigned i = 0; i < c->n_seeds; i++) {
         struct seed s;
-        if (!seed_parse(&s, c->seeds[i]))
-            continue;
-        fprintf(out,
-                "seeds: `%.60s` is not like key@host:port: copy what `seeds` of a member says\n",
+        if (seed_parse(&s, c->seeds[i]))
+            wrong += complain(
+                out, "seeds: `%.60s` is not like key@host:port: copy what `seeds` of a member says",
                 c->seeds[i]);
-        wrong++;
     }
     return wrong;
 }
@@ -62,20 +69,16 @@ static unsigned addresses(const struct config *c, FILE *out)
 static unsigned folder(const char *key, const char *path, bool made, FILE *out)
 {
     struct stat st;
-    if (path[0] != '/') {
-        fprintf(out, "%s: `%s` is not a whole path: let it begin with /\n", key, path);
-        return 1;
-    }
+    if (path[0] != '/')
+        return complain(out, "%s: `%s` is not a whole path: let it begin with /", key, path);
     if (stat(path, &st) == 0) {
         if (S_ISDIR(st.st_mode))
             return 0;
-        fprintf(out, "%s: %s is not a folder\n", key, path);
-        return 1;
+        return complain(out, "%s: %s is not a folder", key, path);
     }
     if (made && errno == ENOENT)
         return 0;
-    fprintf(out, "%s: %s: %s\n", key, path, strerror(errno));
-    return 1;
+    return complain(out, "%s: %s: %s", key, path, strerror(errno));
 }
 
 /* A start makes a missing folder and the one above it, but no more. */
@@ -86,12 +89,6 @@ static bool has_place(const char *path)
     return access(dirname(dirname(copy)), F_OK) == 0 || errno != ENOENT;
 }
 
-static unsigned misplaced(const char *key, const char *path, const char *what, FILE *out)
-{
-    fprintf(out, "%s: %s %s\n", key, path, what);
-    return 1;
-}
-
 /* The supervisor gives this folder to the peer's user. */
 static unsigned peers_folder(const char *key, const char *path, FILE *out)
 {
@@ -99,13 +96,14 @@ static unsigned peers_folder(const char *key, const char *path, FILE *out)
     if (folder(key, path, true, out))
         return 1;
     if (!has_place(path))
-        return misplaced(key, path, "can't be made: make the folders above it", out);
+        return complain(out, "%s: %s can't be made: make the folders above it", key, path);
     if (lstat(path, &st))
         return 0;
     if (S_ISLNK(st.st_mode))
-        return misplaced(key, path, "is a symbolic link: name the folder itself", out);
+        return complain(out, "%s: %s is a symbolic link: name the folder itself", key, path);
     if (st.st_mode & S_ISVTX || !path[strspn(path, "/")])
-        return misplaced(key, path, "is shared by all users: use a folder of Violin's own", out);
+        return complain(out, "%s: %s is shared by all users: use a folder of Violin's own", key,
+                        path);
     return 0;
 }
 
@@ -115,8 +113,8 @@ static unsigned disk_folder(const char *path, FILE *out)
     if (folder("disk-folder", path, true, out))
         return 1;
     if (!stat(path, &st) && ((st.st_uid && st.st_uid != geteuid()) || st.st_mode & 022))
-        return misplaced("disk-folder", path, "must belong to root, and only root may write to it",
-                         out);
+        return complain(out, "disk-folder: %s must belong to root, and only root may write to it",
+                        path);
     return 0;
 }
 
@@ -144,12 +142,10 @@ static unsigned lengths(const struct config *c, FILE *out)
     const size_t socket_most = sizeof((struct sockaddr_un *)0)->sun_path - 1;
     struct config with_cache = *c;
     unsigned wrong = 0;
-    if (!c->socket[0] || strlen(c->socket) > socket_most) {
-        fprintf(out, "socket: its path must have 1 to %zu bytes\n", socket_most);
-        wrong++;
-    }
+    if (!c->socket[0] || strlen(c->socket) > socket_most)
+        wrong += complain(out, "socket: its path must have 1 to %zu bytes", socket_most);
     if (config_image_cache(&with_cache))
-        wrong += misplaced("state-dir", c->state_dir, "is too long: use a shorter path", out);
+        wrong += complain(out, "state-dir: %s is too long: use a shorter path", c->state_dir);
     return wrong;
 }
 
@@ -164,9 +160,9 @@ static unsigned outside(const struct config *c, FILE *out)
     if (!strchr(c->outside_bridge, '/') && strncmp(c->outside_bridge, "vi-", 3) != 0 &&
         stat(path, &st) == 0)
         return 0;
-    fprintf(out, "outside-bridge: there is no bridge `%s`: create it, or leave the setting out\n",
-            c->outside_bridge);
-    return 1;
+    return complain(out,
+                    "outside-bridge: there is no bridge `%s`: create it, or leave the setting out",
+                    c->outside_bridge);
 }
 
 static unsigned scripts(const struct config *c, FILE *out)
@@ -175,13 +171,12 @@ static unsigned scripts(const struct config *c, FILE *out)
     unsigned wrong = 0;
     for (unsigned i = 0; i < c->n_vif_scripts; i++) {
         snprintf(path, sizeof path, "/etc/xen/scripts/%s", c->vif_scripts[i]);
-        if (!strchr(c->vif_scripts[i], '/') && access(path, X_OK) == 0)
-            continue;
-        fprintf(out,
+        if (strchr(c->vif_scripts[i], '/') || access(path, X_OK) != 0)
+            wrong += complain(
+                out,
                 "vif-scripts: there is no program `%s` in /etc/xen/scripts: name only those that "
-                "are there\n",
+                "are there",
                 c->vif_scripts[i]);
-        wrong++;
     }
     return wrong;
 }
@@ -189,20 +184,16 @@ static unsigned scripts(const struct config *c, FILE *out)
 static unsigned guests(const struct config *c, FILE *out)
 {
     unsigned wrong = 0;
-    for (unsigned i = 0; i < c->n_boot_loaders; i++) {
-        if (!strcmp(c->boot_loaders[i], "pygrub"))
-            continue;
-        fprintf(out, "boot-loaders: `%s` is not a boot loader that violin knows: use `pygrub`\n",
+    for (unsigned i = 0; i < c->n_boot_loaders; i++)
+        if (strcmp(c->boot_loaders[i], "pygrub") != 0)
+            wrong += complain(
+                out, "boot-loaders: `%s` is not a boot loader that violin knows: use `pygrub`",
                 c->boot_loaders[i]);
-        wrong++;
-    }
-    if (!is_address(c->vnc_listen)) {
-        fprintf(
+    if (!is_address(c->vnc_listen))
+        wrong += complain(
             out,
-            "vnc-listen: `%s` is not an IPv4 or IPv6 address: use one of this host, or 0.0.0.0\n",
+            "vnc-listen: `%s` is not an IPv4 or IPv6 address: use one of this host, or 0.0.0.0",
             c->vnc_listen);
-        wrong++;
-    }
     return wrong;
 }
 
@@ -211,25 +202,19 @@ static unsigned people(const struct config *c, FILE *out)
     const struct passwd *user = getpwnam(c->user);
     unsigned wrong = 0;
     if (user && user->pw_uid == 0) {
-        fprintf(out, "user: it must not be root, because the peer faces the network\n");
-        wrong++;
+        wrong += complain(out, "user: it must not be root, because the peer faces the network");
     } else if (!user) {
-        fprintf(out,
-                "user: there is no user `%s`: create it (useradd --system %s), or set `user`\n",
-                c->user, c->user);
-        wrong++;
+        wrong += complain(
+            out, "user: there is no user `%s`: create it (useradd --system %s), or set `user`",
+            c->user, c->user);
     }
-    if (c->hooks_user[0] && !getpwnam(c->hooks_user)) {
-        fprintf(out, "hooks-user: there is no user `%s`, so no hook is run: use another\n",
-                c->hooks_user);
-        wrong++;
-    }
-    if (c->group[0] && !getgrnam(c->group)) {
-        fprintf(out,
-                "group: there is no group `%s`: create it (groupadd --system %s), or set `group`\n",
-                c->group, c->group);
-        wrong++;
-    }
+    if (c->hooks_user[0] && !getpwnam(c->hooks_user))
+        wrong += complain(out, "hooks-user: there is no user `%s`, so no hook is run: use another",
+                          c->hooks_user);
+    if (c->group[0] && !getgrnam(c->group))
+        wrong += complain(
+            out, "group: there is no group `%s`: create it (groupadd --system %s), or set `group`",
+            c->group, c->group);
     return wrong;
 }
 
