@@ -4,12 +4,14 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <stdarg.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
 
 #define KB_MAX ((uint64_t)1 << 34)
 
@@ -29,7 +31,56 @@ static const char *const reasons[] = {"none",  "poweroff", "reboot", "suspend",
                                       "crash", "watchdog", NULL};
 static const char *const reporters[] = {"violin", "tools", "none", NULL};
 static const char *const types[] = {"pvh", "hvm", "pv", NULL};
-static const char *const io_keys[IO_KINDS] = {"sends", "receives", "disk-io"};
+
+/* A key whose value is one member of the guest. */
+struct key {
+    const char *name;
+    enum { NAME, NUMBER, MIB, CHOICE, YESNO } kind;
+    size_t at, size;
+    bool optional;            /* it isn't written if it is zero or empty */
+    uint64_t most;            /* of a NUMBER */
+    const char *const *words; /* of a CHOICE */
+};
+
+#define AT(m) .at = offsetof(struct sim_guest, m), .size = sizeof(((struct sim_guest *)0)->m)
+
+/* In the order of the line. The keys of read_other() stand between them. */
+static const struct key keys[] = {
+    {"name", NAME, AT(cfg.name)},
+    {"type", CHOICE, AT(cfg.type), .words = types},
+    {"memory", MIB, AT(cfg.memory_kb)},
+    {"maxmem", MIB, AT(cfg.max_kb)},
+    {"vcpus", NUMBER, AT(cfg.vcpus), .most = 128},
+    {"weight", NUMBER, AT(cfg.weight), .most = 65535},
+    {"cap", NUMBER, AT(cfg.cap), .most = 12800},
+    {"netns", NAME, AT(cfg.netns), .optional = true},
+    {"ifname", NAME, AT(cfg.ifname), .optional = true},
+    {"dumps", NAME, AT(cfg.dumps), .optional = true},
+    {"vncpasswd", NAME, AT(cfg.vncpasswd), .optional = true},
+    {"unread", YESNO, AT(cfg.unread), .optional = true},
+    {"movable", YESNO, AT(cfg.movable)},
+    {"on_poweroff", CHOICE, AT(cfg.on_poweroff), .words = actions},
+    {"on_reboot", CHOICE, AT(cfg.on_reboot), .words = actions},
+    {"on_crash", CHOICE, AT(cfg.on_crash), .words = actions},
+    {"used", MIB, AT(cfg.load.used_kb)},
+    {"dirty", MIB, AT(cfg.load.dirty_kb_s)},
+    {"writes", NUMBER, AT(cfg.load.writes), .optional = true, .most = SIM_WRITES_MAX},
+    {"reporter", CHOICE, AT(cfg.load.reporter), .optional = true, .words = reporters},
+    {"rest", NUMBER, AT(cfg.load.rest_s), .optional = true, .most = 3600},
+    {"sends", NUMBER, AT(cfg.load.io_mib_s[IO_SENT]), .optional = true, .most = SIM_IO_MOST},
+    {"receives", NUMBER, AT(cfg.load.io_mib_s[IO_RECEIVED]), .optional = true, .most = SIM_IO_MOST},
+    {"disk-io", NUMBER, AT(cfg.load.io_mib_s[IO_DISK]), .optional = true, .most = SIM_IO_MOST},
+    /* These are only in files and streams. */
+    {"domid", NUMBER, AT(domid), .most = 0x7fffffff},
+    {"state", CHOICE, AT(state), .words = states},
+    {"reason", CHOICE, AT(reason), .words = reasons},
+    {"current_kb", NUMBER, AT(current_kb), .most = KB_MAX},
+    {"target_kb", NUMBER, AT(target_kb), .most = KB_MAX},
+    {"generation", NUMBER, AT(cfg.generation), .optional = true, .most = 2},
+    {"tsc_khz", NUMBER, AT(cfg.tsc_khz), .optional = true, .most = UINT32_MAX},
+    {"cpu_ns", NUMBER, AT(cpu_time_ns), .most = UINT64_MAX / 2},
+    {"steal_ns", NUMBER, AT(steal_ns), .most = UINT64_MAX / 2},
+    {"sequence", NUMBER, AT(report.sequence), .most = UINT64_MAX / 2}};
 
 void sim_text_defaults(struct sim_guest *g)
 {
@@ -41,9 +92,9 @@ void sim_text_defaults(struct sim_guest *g)
     snprintf(g->cfg.ifname, sizeof g->cfg.ifname, "eth0");
 }
 
-static int read_choice(const char *v, const char *const *names, int *out)
+static int read_choice(const char *v, const char *const *names, uint64_t *out)
 {
-    for (int i = 0; names[i]; i++)
+    for (unsigned i = 0; names[i]; i++)
         if (!strcmp(v, names[i])) {
             *out = i;
             return 0;
@@ -62,15 +113,6 @@ static int read_number(const char *v, uint64_t max, uint64_t *out)
         return VI_EINVAL;
     *out = n;
     return 0;
-}
-
-static int read_u32(const char *v, uint32_t max, uint32_t *out)
-{
-    uint64_t n;
-    int err = read_number(v, max, &n);
-    if (!err)
-        *out = (uint32_t)n;
-    return err;
 }
 
 /* MiB with a fraction, kept as KiB. */
@@ -180,8 +222,22 @@ static int read_boolean(const char *v, bool *out)
     return *out || !strcmp(v, "no") || !strcmp(v, "0") ? 0 : VI_EINVAL;
 }
 
-static int read_boot(struct sim_guest_config *c, const char *k, const char *v)
+/* Reads a key that isn't in the table. */
+static int read_other(struct sim_guest *g, const char *k, const char *v)
 {
+    struct sim_guest_config *c = &g->cfg;
+    if (!strcmp(k, "uuid"))
+        return vi_id_parse(&c->uuid, v);
+    if (!strcmp(k, "mac"))
+        return read_mac(v, c);
+    if (!strcmp(k, "bridge"))
+        return c->n_vifs ? read_name(v, c->vifs[c->n_vifs - 1].bridge, 16) : VI_EINVAL;
+    if (!strcmp(k, "image"))
+        return read_image(v, c);
+    if (!strcmp(k, "disk"))
+        return read_disk(v, c);
+    if (!strcmp(k, "shared"))
+        return read_shared(v, c);
     if (!strcmp(k, "kernel")) {
         c->has_kernel = true;
         return read_hash(v, c->kernel);
@@ -198,129 +254,39 @@ static int read_boot(struct sim_guest_config *c, const char *k, const char *v)
         c->pygrub = !strcmp(v, "pygrub");
         return c->pygrub ? 0 : VI_EINVAL;
     }
-    if (!strcmp(k, "dumps"))
-        return read_name(v, c->dumps, sizeof c->dumps);
-    if (!strcmp(k, "vncpasswd"))
-        return read_name(v, c->vncpasswd, sizeof c->vncpasswd);
-    return VI_ENOTFOUND;
-}
-
-/* Reads a key that people may use. VI_ENOTFOUND: it is none of these. */
-static int read_config(struct sim_guest_config *c, const char *k, const char *v)
-{
-    int n = 0, err;
-    if (!strcmp(k, "name"))
-        return read_name(v, c->name, sizeof c->name);
-    if (!strcmp(k, "uuid"))
-        return vi_id_parse(&c->uuid, v);
-    if (!strcmp(k, "type")) {
-        err = read_choice(v, types, &n);
-        c->type = (enum hv_type)n;
-        return err;
-    }
-    if (!strcmp(k, "memory"))
-        return read_mib(v, &c->memory_kb);
-    if (!strcmp(k, "maxmem"))
-        return read_mib(v, &c->max_kb);
-    if (!strcmp(k, "vcpus"))
-        return read_u32(v, 128, &c->vcpus);
-    if (!strcmp(k, "weight"))
-        return read_u32(v, 65535, &c->weight);
-    if (!strcmp(k, "cap"))
-        return read_u32(v, 12800, &c->cap);
-    if (!strcmp(k, "mac"))
-        return read_mac(v, c);
-    if (!strcmp(k, "bridge"))
-        return c->n_vifs ? read_name(v, c->vifs[c->n_vifs - 1].bridge, 16) : VI_EINVAL;
-    if (!strcmp(k, "netns"))
-        return read_name(v, c->netns, sizeof c->netns);
-    if (!strcmp(k, "ifname"))
-        return read_name(v, c->ifname, sizeof c->ifname);
-    if (!strcmp(k, "image"))
-        return read_image(v, c);
-    if (!strcmp(k, "disk"))
-        return read_disk(v, c);
-    if (!strcmp(k, "shared"))
-        return read_shared(v, c);
-    if (!strcmp(k, "unread"))
-        return read_boolean(v, &c->unread);
-    if (!strcmp(k, "movable"))
-        return read_boolean(v, &c->movable);
-    if (!strcmp(k, "on_poweroff") || !strcmp(k, "on_reboot") || !strcmp(k, "on_crash")) {
-        enum hv_action *a = k[3] == 'p'   ? &c->on_poweroff
-                            : k[3] == 'r' ? &c->on_reboot
-                                          : &c->on_crash;
-        err = read_choice(v, actions, &n);
-        *a = (enum hv_action)n;
-        return err;
-    }
-    return read_boot(c, k, v);
-}
-
-static int read_load(struct sim_load *l, const char *k, const char *v)
-{
     if (!strcmp(k, "cpu")) {
         char *end;
-        double d = strtod(v, &end);
-        if (!isdigit((unsigned char)*v) || *end || !(d >= 0 && d <= 1e6))
-            return VI_EINVAL;
-        l->cpu = d;
-        return 0;
-    }
-    if (!strcmp(k, "reporter")) {
-        int n = 0, err = read_choice(v, reporters, &n);
-        l->reporter = (enum sim_reporter)n;
-        return err;
-    }
-    if (!strcmp(k, "used"))
-        return read_mib(v, &l->used_kb);
-    if (!strcmp(k, "dirty"))
-        return read_mib(v, &l->dirty_kb_s);
-    if (!strcmp(k, "writes"))
-        return read_u32(v, SIM_WRITES_MAX, &l->writes);
-    if (!strcmp(k, "rest"))
-        return read_u32(v, 3600, &l->rest_s);
-    for (unsigned i = 0; i < IO_KINDS; i++)
-        if (!strcmp(k, io_keys[i]))
-            return read_u32(v, SIM_IO_MOST, &l->io_mib_s[i]);
-    return VI_ENOTFOUND;
-}
-
-/* Reads a key that is only in files and streams. */
-static int read_state(struct sim_guest *g, const char *k, const char *v)
-{
-    int n = 0, err;
-    if (!strcmp(k, "domid"))
-        return read_u32(v, 0x7fffffff, &g->domid);
-    if (!strcmp(k, "state")) {
-        err = read_choice(v, states, &n);
-        g->state = (enum hv_guest_state)n;
-        return err;
-    }
-    if (!strcmp(k, "reason")) {
-        err = read_choice(v, reasons, &n);
-        g->reason = (enum hv_reason)n;
-        return err;
+        c->load.cpu = strtod(v, &end);
+        return isdigit((unsigned char)*v) && !*end && c->load.cpu <= 1e6 ? 0 : VI_EINVAL;
     }
     if (!strcmp(k, "incoming"))
         return read_boolean(v, &g->incoming);
-    if (!strcmp(k, "current_kb"))
-        return read_number(v, KB_MAX, &g->current_kb);
-    if (!strcmp(k, "target_kb"))
-        return read_number(v, KB_MAX, &g->target_kb);
-    if (!strcmp(k, "wanted_kb"))
-        return read_number(v, KB_MAX, &g->wanted_kb);
-    if (!strcmp(k, "cpu_ns"))
-        return read_number(v, UINT64_MAX / 2, &g->cpu_time_ns);
-    if (!strcmp(k, "steal_ns"))
-        return read_number(v, UINT64_MAX / 2, &g->steal_ns);
-    if (!strcmp(k, "generation"))
-        return read_u32(v, 2, &g->cfg.generation);
-    if (!strcmp(k, "tsc_khz"))
-        return read_u32(v, UINT32_MAX, &g->cfg.tsc_khz);
-    if (!strcmp(k, "sequence"))
-        return read_number(v, UINT64_MAX / 2, &g->report.sequence);
-    return VI_EINVAL;
+    return strcmp(k, "wanted_kb") ? VI_EINVAL : read_number(v, KB_MAX, &g->wanted_kb);
+}
+
+static int read_word(struct sim_guest *g, const char *name, const char *v)
+{
+    const struct key *k = keys;
+    while (k < keys + ARRAY_SIZE(keys) && strcmp(k->name, name) != 0)
+        k++;
+    if (k == keys + ARRAY_SIZE(keys))
+        return read_other(g, name, v);
+
+    void *member = (char *)g + k->at;
+    uint64_t n = 0;
+    int err = 0;
+    switch (k->kind) {
+    case NAME: return read_name(v, member, k->size);
+    case YESNO: return read_boolean(v, member);
+    case MIB: return read_mib(v, member);
+    case NUMBER: err = read_number(v, k->most, &n); break;
+    case CHOICE: err = read_choice(v, k->words, &n); break;
+    }
+    if (k->size == sizeof n)
+        *(uint64_t *)member = n;
+    else
+        *(uint32_t *)member = (uint32_t)n;
+    return err;
 }
 
 int sim_text_read(struct sim_guest *g, const char *line, char *why, size_t why_size)
@@ -332,114 +298,96 @@ int sim_text_read(struct sim_guest *g, const char *line, char *why, size_t why_s
     for (char *word = strtok_r(copy, " \t\r\n", &save); word;
          word = strtok_r(NULL, " \t\r\n", &save)) {
         char *value = strchr(word, '=');
-        int err = VI_EINVAL;
-        if (value) {
+        if (value)
             *value++ = '\0';
-            err = read_config(&g->cfg, word, value);
-            if (err == VI_ENOTFOUND)
-                err = read_load(&g->cfg.load, word, value);
-            if (err == VI_ENOTFOUND)
-                err = read_state(g, word, value);
-        }
-        if (err)
+        if (!value || read_word(g, word, value))
             return vi_fail(VI_EINVAL, why, why_size, "%.32s: unknown, or its value isn't valid",
                            word);
     }
     return 0;
 }
 
-static void add(char *out, size_t cap, size_t *at, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-
-static void add(char *out, size_t cap, size_t *at, const char *fmt, ...)
+static void add_key(const struct sim_guest *g, const struct key *k, char *out, size_t cap)
 {
-    va_list ap;
-    va_start(ap, fmt);
-    int n = *at < cap ? vsnprintf(out + *at, cap - *at, fmt, ap) : 0;
-    va_end(ap);
-    *at = n < 0 ? cap : *at + (size_t)n;
+    const char *member = (const char *)g + k->at;
+    uint64_t n = k->kind == NAME || k->kind == YESNO ? (uint8_t)member[0]
+                 : k->size == sizeof n               ? *(const uint64_t *)(const void *)member
+                                                     : *(const uint32_t *)(const void *)member;
+    if (k->optional && !n)
+        return;
+
+    vi_text_item(out, cap, " ", "%s=", k->name);
+    switch (k->kind) {
+    case NAME: vi_text_add(out, cap, "%s", member); break;
+    case YESNO: vi_text_add(out, cap, "%s", n ? "yes" : "no"); break;
+    case MIB: vi_text_add(out, cap, "%.6f", (double)n / 1024); break;
+    case NUMBER: vi_text_add(out, cap, "%" PRIu64, n); break;
+    case CHOICE: vi_text_add(out, cap, "%s", k->words[n]); break;
+    }
 }
 
-static void add_hash(char *out, size_t cap, size_t *at, const char *key,
-                     const uint8_t hash[HV_HASH_SIZE])
+/* Adds the keys from *next on, up to the one that is called `last`. */
+static void add_keys(const struct sim_guest *g, const struct key **next, const char *last,
+                     char *out, size_t cap)
 {
-    add(out, cap, at, "%s", key);
-    for (unsigned i = 0; i < HV_HASH_SIZE; i++)
-        add(out, cap, at, "%02x", hash[i]);
+    do
+        add_key(g, *next, out, cap);
+    while (strcmp((*next)++->name, last) != 0);
 }
 
-static void add_boot(const struct sim_guest_config *c, char *out, size_t cap, size_t *at)
+static void add_hash(char *out, size_t cap, const char *key, const uint8_t hash[HV_HASH_SIZE])
+{
+    char hex[2 * HV_HASH_SIZE + 1];
+    vi_text_add(out, cap, "%s%s", key, sodium_bin2hex(hex, sizeof hex, hash, HV_HASH_SIZE));
+}
+
+static void add_boot(const struct sim_guest_config *c, char *out, size_t cap)
 {
     if (c->has_kernel)
-        add_hash(out, cap, at, " kernel=", c->kernel);
+        add_hash(out, cap, " kernel=", c->kernel);
     if (c->has_ramdisk)
-        add_hash(out, cap, at, " ramdisk=", c->ramdisk);
+        add_hash(out, cap, " ramdisk=", c->ramdisk);
     if (c->kernel_file[0])
-        add(out, cap, at, " kernel-file=%s", c->kernel_file);
+        vi_text_add(out, cap, " kernel-file=%s", c->kernel_file);
     if (c->pygrub)
-        add(out, cap, at, " bootloader=pygrub");
-    if (c->dumps[0])
-        add(out, cap, at, " dumps=%s", c->dumps);
-    if (c->vncpasswd[0])
-        add(out, cap, at, " vncpasswd=%s", c->vncpasswd);
+        vi_text_add(out, cap, " bootloader=pygrub");
 }
 
 int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
 {
     const struct sim_guest_config *c = &g->cfg;
+    const struct key *next = keys;
     char uuid[VI_UUID_TEXT];
-    size_t at = 0;
-    add(out, cap, &at, "name=%s uuid=%s type=%s memory=%.6f maxmem=%.6f vcpus=%" PRIu32, c->name,
-        vi_uuid_format(&c->uuid, uuid), types[c->type], (double)c->memory_kb / 1024,
-        (double)c->max_kb / 1024, c->vcpus);
-    add(out, cap, &at, " weight=%" PRIu32 " cap=%" PRIu32, c->weight, c->cap);
+    out[0] = '\0';
+    add_keys(g, &next, "name", out, cap);
+    vi_text_add(out, cap, " uuid=%s", vi_uuid_format(&c->uuid, uuid));
+    add_keys(g, &next, "cap", out, cap);
     for (unsigned i = 0; i < c->n_vifs; i++) {
         const uint8_t *m = c->vifs[i].mac;
-        add(out, cap, &at, " mac=%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
-            m[5]);
+        vi_text_add(out, cap, " mac=%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
+                    m[5]);
         if (c->vifs[i].bridge[0])
-            add(out, cap, &at, " bridge=%s", c->vifs[i].bridge);
+            vi_text_add(out, cap, " bridge=%s", c->vifs[i].bridge);
     }
-    if (c->netns[0])
-        add(out, cap, &at, " netns=%s", c->netns);
-    if (c->ifname[0])
-        add(out, cap, &at, " ifname=%s", c->ifname);
+    add_keys(g, &next, "ifname", out, cap);
     for (unsigned i = 0; i < c->n_images; i++)
-        add_hash(out, cap, &at, " image=", c->images[i]);
+        add_hash(out, cap, " image=", c->images[i]);
     for (unsigned i = 0; i < c->n_disks; i++) {
         char id[VI_ID_TEXT];
         if (c->disks[i].shared[0])
-            add(out, cap, &at, " shared=%s:%s", c->disks[i].shared, c->disks[i].vdev);
+            vi_text_add(out, cap, " shared=%s:%s", c->disks[i].shared, c->disks[i].vdev);
         else
-            add(out, cap, &at, " disk=%s:%s", vi_id_format(&c->disks[i].id, id), c->disks[i].vdev);
+            vi_text_add(out, cap, " disk=%s:%s", vi_id_format(&c->disks[i].id, id),
+                        c->disks[i].vdev);
     }
-    add_boot(c, out, cap, &at);
-    if (c->unread)
-        add(out, cap, &at, " unread=yes");
-    add(out, cap, &at, " movable=%s on_poweroff=%s on_reboot=%s on_crash=%s",
-        c->movable ? "yes" : "no", actions[c->on_poweroff], actions[c->on_reboot],
-        actions[c->on_crash]);
-    add(out, cap, &at, " cpu=%.3f used=%.6f dirty=%.6f", c->load.cpu,
-        (double)c->load.used_kb / 1024, (double)c->load.dirty_kb_s / 1024);
-    if (c->load.writes)
-        add(out, cap, &at, " writes=%" PRIu32, c->load.writes);
-    if (c->load.reporter != SIM_REPORTS)
-        add(out, cap, &at, " reporter=%s", reporters[c->load.reporter]);
-    if (c->load.rest_s)
-        add(out, cap, &at, " rest=%" PRIu32, c->load.rest_s);
-    for (unsigned i = 0; i < IO_KINDS; i++)
-        if (c->load.io_mib_s[i])
-            add(out, cap, &at, " %s=%" PRIu32, io_keys[i], c->load.io_mib_s[i]);
-    add(out, cap, &at, " domid=%" PRIu32 " state=%s reason=%s incoming=%d", g->domid,
-        states[g->state], reasons[g->reason], g->incoming);
-    add(out, cap, &at, " current_kb=%" PRIu64 " target_kb=%" PRIu64, g->current_kb, g->target_kb);
+    add_boot(c, out, cap);
+    add_keys(g, &next, "on_crash", out, cap);
+    vi_text_add(out, cap, " cpu=%.3f", c->load.cpu);
+    add_keys(g, &next, "reason", out, cap);
+    vi_text_add(out, cap, " incoming=%d", g->incoming);
+    add_keys(g, &next, "target_kb", out, cap);
     if (g->wanted_kb && g->wanted_kb != g->target_kb)
-        add(out, cap, &at, " wanted_kb=%" PRIu64, g->wanted_kb);
-    if (g->cfg.generation)
-        add(out, cap, &at, " generation=%" PRIu32, g->cfg.generation);
-    if (g->cfg.tsc_khz)
-        add(out, cap, &at, " tsc_khz=%" PRIu32, g->cfg.tsc_khz);
-    add(out, cap, &at, " cpu_ns=%" PRIu64 " steal_ns=%" PRIu64 " sequence=%" PRIu64, g->cpu_time_ns,
-        g->steal_ns, g->report.sequence);
-    return at < cap ? (int)at : VI_EFULL;
+        vi_text_add(out, cap, " wanted_kb=%" PRIu64, g->wanted_kb);
+    add_keys(g, &next, "sequence", out, cap);
+    return strlen(out) + 1 < cap ? (int)strlen(out) : VI_EFULL;
 }
