@@ -104,27 +104,20 @@ void backend_dm_restrict(struct backend_op *op)
         libxl_defbool_set(restricted, true);
 }
 
-static void note_path(uint32_t domid, char path[64])
-{
-    snprintf(path, 64, "/libxl/%u/violin/restricted", domid);
-}
+#define RESTRICTED_NODE "/libxl/%u/violin/restricted"
 
 void backend_dm_started(const struct backend_op *op)
 {
-    char path[64];
-
-    note_path(op->domid, path);
     if (op->restricts) /* without the note, the restriction counts as the operator's */
-        (void)xs_write(op->lx->xs, XBT_NULL, path, "1", 1);
+        (void)backend_xs_write(op->lx, "1", RESTRICTED_NODE, op->domid);
 }
 
 bool backend_dm_unchoose(struct backend *lx, uint32_t domid, libxl_domain_config *c)
 {
-    char path[64], *note;
-    unsigned len;
+    char *note;
 
-    note_path(domid, path);
-    if (c->c_info.type != LIBXL_DOMAIN_TYPE_HVM || !(note = xs_read(lx->xs, XBT_NULL, path, &len)))
+    if (c->c_info.type != LIBXL_DOMAIN_TYPE_HVM ||
+        !(note = backend_xs_read(lx, RESTRICTED_NODE, domid)))
         return false;
     free(note);
     libxl_defbool_unset(&c->b_info.dm_restrict);

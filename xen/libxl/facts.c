@@ -72,13 +72,10 @@ void backend_state(const libxl_dominfo *info, enum hv_guest_state *state, enum h
 /* The mark is /libxl/N/violin, which only dom0 can write, and which disappears with the domain. */
 enum backend_mark backend_mark_get(struct backend *lx, uint32_t domid, const char *name)
 {
-    char path[64];
-    unsigned len = 0;
     enum backend_mark mark = BACKEND_UNMARKED;
     size_t n = strlen(name), suffix = strlen(BACKEND_INCOMING);
 
-    snprintf(path, sizeof path, "/libxl/%u/violin", domid);
-    char *v = xs_read(lx->xs, XBT_NULL, path, &len);
+    char *v = backend_xs_read(lx, "/libxl/%u/violin", domid);
     if (v && strcmp(v, "owned") == 0)
         mark = BACKEND_MARK_OWNED;
     else if (v && strcmp(v, "incoming") == 0)
@@ -92,12 +89,10 @@ enum backend_mark backend_mark_get(struct backend *lx, uint32_t domid, const cha
 
 int backend_mark_set(struct backend *lx, uint32_t domid, enum backend_mark mark)
 {
-    char path[64];
     const char *v = mark == BACKEND_MARK_OWNED ? "owned" : "incoming";
     struct backend_dom *dom = backend_find(lx, domid);
 
-    snprintf(path, sizeof path, "/libxl/%u/violin", domid);
-    if (!xs_write(lx->xs, XBT_NULL, path, v, (unsigned)strlen(v)))
+    if (!backend_xs_write(lx, v, "/libxl/%u/violin", domid))
         return VI_EIO;
     if (dom)
         dom->mark = mark;
@@ -298,15 +293,14 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
 static bool is_local(void *arg, const struct hv_guest *g, unsigned device)
 {
     struct backend *lx = arg;
-    char path[80], *vdev = NULL;
+    char *vdev = NULL;
     bool shared = false;
-    unsigned len;
 
-    snprintf(path, sizeof path, "/local/domain/0/backend/vbd/%u/%u/dev", g->domid, device);
     for (unsigned i = 0; i < g->n_disks; i++) {
         if (g->disks[i].kind != HV_DISK_SHARED)
             continue;
-        vdev = vdev ? vdev : xs_read(lx->xs, XBT_NULL, path, &len);
+        if (!vdev)
+            vdev = backend_xs_read(lx, "/local/domain/0/backend/vbd/%u/%u/dev", g->domid, device);
         shared |= vdev && !strcmp(vdev, g->disks[i].vdev);
     }
     free(vdev);

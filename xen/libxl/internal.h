@@ -227,6 +227,14 @@ void backend_logger_init(struct backend *lx);
 /* Hashes new images in a worker thread, and then reads all guests' configurations again. */
 void backend_look_through(struct backend *lx);
 
+/* ---- xenstore.c */
+/* The node's text, which the caller frees; NULL if there is none. */
+char *backend_xs_read(struct backend *lx, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+/* A NULL text removes the node. */
+bool backend_xs_write(struct backend *lx, const char *text, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+
 /* ---- op.c: operations */
 /* One of the backend's own, and one that its owner has asked for: about a guest, unless uuid is
  * NULL. They return NULL if there are too many. */

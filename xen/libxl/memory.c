@@ -81,30 +81,16 @@ int backend_has_room(struct backend_op *op, char *why, size_t cap)
 
 /* ---- xenstore */
 
-static char *read_text(struct backend *lx, const char *path)
-{
-    unsigned len = 0;
-    return xs_read(lx->xs, XBT_NULL, path, &len);
-}
-
-static bool write_text(struct backend *lx, const char *path, const char *text)
-{
-    return xs_write(lx->xs, XBT_NULL, path, text, (unsigned)strlen(text));
-}
-
-static void target_path(uint32_t domid, char path[64])
-{
-    snprintf(path, 64, "/local/domain/%u/memory/target", domid);
-}
+#define TARGET_NODE "/local/domain/%u/memory/target"
+#define HELD_NODE   "/libxl/%u/violin/target"
+#define START_NODE  "/libxl/%u/violin/start"
 
 /* The target in xenstore, which `xl` sets, too. 0 while the domain is being built. */
 uint64_t backend_memory_target(struct backend *lx, uint32_t domid)
 {
-    char path[64], *text, *end;
+    char *text = backend_xs_read(lx, TARGET_NODE, domid), *end;
     unsigned long long kb = 0;
 
-    target_path(domid, path);
-    text = read_text(lx, path);
     if (text) {
         kb = strtoull(text, &end, 10);
         if (*end)
@@ -114,20 +100,13 @@ uint64_t backend_memory_target(struct backend *lx, uint32_t domid)
     return kb;
 }
 
-static void memory_path(const struct vi_id *uuid, char path[64])
-{
-    char text[VI_UUID_TEXT];
-    snprintf(path, 64, MEMORY "/%s", vi_uuid_format(uuid, text));
-}
-
 bool backend_memory_kept(struct backend *lx, const struct vi_id *uuid, struct guest_memory *m)
 {
     struct guest_memory kept;
-    char path[64], *text;
+    char id[VI_UUID_TEXT];
+    char *text = backend_xs_read(lx, MEMORY "/%s", vi_uuid_format(uuid, id));
     int err;
 
-    memory_path(uuid, path);
-    text = read_text(lx, path);
     if (text && strlen(text) > strlen(GONE) &&
         strcmp(text + strlen(text) - strlen(GONE), GONE) == 0)
         text[strlen(text) - strlen(GONE)] = '\0';
@@ -140,9 +119,8 @@ bool backend_memory_kept(struct backend *lx, const struct vi_id *uuid, struct gu
 
 void backend_memory_forget(struct backend *lx, const struct vi_id *uuid)
 {
-    char path[64];
-    memory_path(uuid, path);
-    xs_rm(lx->xs, XBT_NULL, path);
+    char id[VI_UUID_TEXT];
+    (void)backend_xs_write(lx, NULL, MEMORY "/%s", vi_uuid_format(uuid, id));
 }
 
 void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t domid,
@@ -150,7 +128,7 @@ void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t 
 {
     struct guest_memory m = {
         .domid = domid, .boot_kb = boot_kb, .target_kb = backend_memory_target(lx, domid)};
-    char path[64], text[GUEST_MEMORY_TEXT];
+    char id[VI_UUID_TEXT], text[GUEST_MEMORY_TEXT];
 
     if (!boot_kb) { /* an existing note would be out of date */
         backend_memory_forget(lx, uuid);
@@ -158,9 +136,8 @@ void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t 
     }
     if (!m.target_kb) /* the domain is disappearing, and its last target is noted already */
         return;
-    memory_path(uuid, path);
     guest_memory_format(&m, text);
-    if (!write_text(lx, path, text))
+    if (!backend_xs_write(lx, text, MEMORY "/%s", vi_uuid_format(uuid, id)))
         vi_log(VI_LOG_WARN, "xen",
                "domain %u: its configured memory can't be stored in xenstore; after a reboot it "
                "starts "
@@ -214,13 +191,9 @@ static void note_boot(struct backend *lx, const struct backend_dom *dom)
 
 uint64_t backend_memory_kb(struct backend *lx, uint32_t domid, const char *name)
 {
-    char path[80], *text;
-    long long kb = 0;
+    char *text = backend_xs_read(lx, "/local/domain/%u/memory/%s", domid, name);
+    long long kb = text ? strtoll(text, NULL, 10) : 0;
 
-    snprintf(path, sizeof path, "/local/domain/%u/memory/%s", domid, name);
-    text = read_text(lx, path);
-    if (text)
-        kb = strtoll(text, NULL, 10);
     free(text);
     return kb > 0 ? (uint64_t)kb : 0;
 }
@@ -293,19 +266,12 @@ void backend_step_set_memory(struct backend_op *op)
 
 /* ---- held while it is sent */
 
-static void held_path(uint32_t domid, char path[64])
-{
-    snprintf(path, 64, "/libxl/%u/violin/target", domid);
-}
-
 /* The target that a guest had before its balloon was held; 0: it isn't held. held may be NULL. */
 static uint64_t wanted_target(struct backend *lx, uint32_t domid, uint64_t *held)
 {
     uint64_t wanted, kb;
-    char path[64], *text;
+    char *text = backend_xs_read(lx, HELD_NODE, domid);
 
-    held_path(domid, path);
-    text = read_text(lx, path);
     (void)guest_pair_parse(text, &wanted, &kb);
     free(text);
     if (held)
@@ -316,7 +282,6 @@ static uint64_t wanted_target(struct backend *lx, uint32_t domid, uint64_t *held
 void backend_let_go(struct backend *lx, struct backend_dom *dom)
 {
     uint64_t held, wanted = wanted_target(lx, dom->domid, &held);
-    char path[64];
     int rc = 0;
 
     /* otherwise somebody has set another target since */
@@ -328,10 +293,8 @@ void backend_let_go(struct backend *lx, struct backend_dom *dom)
                "tried again",
                dom->name, (unsigned long long)wanted, rc);
     dom->held = dom->stays_held = rc != 0;
-    if (rc)
-        return;
-    held_path(dom->domid, path);
-    xs_rm(lx->xs, XBT_NULL, path);
+    if (!rc)
+        (void)backend_xs_write(lx, NULL, HELD_NODE, dom->domid);
 }
 
 bool backend_is_held(struct backend *lx, uint32_t domid)
@@ -345,14 +308,13 @@ bool backend_is_held(struct backend *lx, uint32_t domid)
 static int hold(struct backend *lx, struct backend_dom *dom, uint64_t target, uint64_t kb)
 {
     const struct backend_static *st = backend_static_of(lx, dom);
-    char path[64], text[64];
+    char text[64];
 
     kb = balloon_stop(kb);
     if (st->max_kb && kb > st->max_kb)
         kb = st->max_kb;
-    held_path(dom->domid, path);
     snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, target, kb);
-    if (!write_text(lx, path, text))
+    if (!backend_xs_write(lx, text, HELD_NODE, dom->domid))
         return VI_EIO;
     dom->held = true;
     dom->balloon.since = vi_clock_boottime();
@@ -376,7 +338,7 @@ static bool nobody_reads(int fd)
 static void watch_target(struct backend_op *op)
 {
     char path[64];
-    target_path(op->domid, path);
+    snprintf(path, sizeof path, TARGET_NODE, op->domid);
     op->touched = 0;
     op->watching = xs_watch(op->lx->xs, path, BACKEND_TARGET_TOKEN);
 }
@@ -384,7 +346,7 @@ static void watch_target(struct backend_op *op)
 void backend_unwatch_target(struct backend_op *op)
 {
     char path[64];
-    target_path(op->domid, path);
+    snprintf(path, sizeof path, TARGET_NODE, op->domid);
     if (op->watching)
         xs_unwatch(op->lx->xs, path, BACKEND_TARGET_TOKEN);
     op->watching = false;
@@ -452,7 +414,7 @@ void backend_target_touched(struct backend *lx, const char *path)
     char own[64];
 
     for (struct backend_op *op = lx->ops; op; op = op->next) {
-        target_path(op->domid, own);
+        snprintf(own, sizeof own, TARGET_NODE, op->domid);
         if (!op->watching || strcmp(own, path) != 0 || ++op->touched != 2)
             continue;
         vi_log(VI_LOG_INFO, "xen",
@@ -479,19 +441,11 @@ bool backend_rested(struct backend_op *op, uint64_t kb)
 
 /* ---- started again */
 
-static void start_path(uint32_t domid, char path[64])
-{
-    snprintf(path, 64, "/libxl/%u/violin/start", domid);
-}
-
 static bool has_reported(struct backend *lx, uint32_t domid)
 {
-    char path[64], *report;
-    bool has;
+    char *report = backend_xs_read(lx, "/local/domain/%u/data/violin", domid);
+    bool has = report != NULL;
 
-    snprintf(path, sizeof path, "/local/domain/%u/data/violin", domid);
-    report = read_text(lx, path);
-    has = report != NULL;
     free(report);
     return has;
 }
@@ -501,11 +455,9 @@ static bool has_reported(struct backend *lx, uint32_t domid)
 static bool died_young(struct backend *lx, const struct backend_dom *dom)
 {
     uint64_t seconds, reports;
-    char path[64], *text;
+    char *text = backend_xs_read(lx, START_NODE, dom->domid);
     bool lately;
 
-    start_path(dom->domid, path);
-    text = read_text(lx, path);
     lately = guest_pair_parse(text, &seconds, &reports) == 0 &&
              vi_clock_boottime() - (vi_time)seconds * VI_SEC < YOUNG;
     free(text);
@@ -526,15 +478,14 @@ void backend_start_facts(struct backend *lx, const struct backend_dom *dom,
 
 void backend_memory_started(struct backend *lx, const struct backend_op *op, uint64_t boot_kb)
 {
-    char path[64], text[32];
+    char text[32];
 
     backend_memory_keep(lx, &op->uuid, op->domid, boot_kb);
     if (op->start.died_young || op->config.b_info.target_memkb >= op->config.b_info.max_memkb)
         return; /* there is no third attempt, or no more memory to try it with */
-    start_path(op->domid, path);
     snprintf(text, sizeof text, "%lld %d", (long long)(vi_clock_boottime() / VI_SEC),
              op->start.reports);
-    (void)write_text(lx, path, text);
+    (void)backend_xs_write(lx, text, START_NODE, op->domid);
 }
 
 /* xl's monitor starts its guests again with their last memory target. If Violin had reduced that,
@@ -607,19 +558,19 @@ void backend_memory_sweep(struct backend *lx)
     for (unsigned i = 0; all && i < n; i++) {
         char path[128], marked[GUEST_MEMORY_TEXT + 16], *text, *mark;
         if (snprintf(path, sizeof path, MEMORY "/%s", all[i]) >= (int)sizeof path ||
-            !(text = read_text(lx, path)))
+            !(text = backend_xs_read(lx, "%s", path)))
             continue;
         mark = strstr(text, GONE);
         if (is_here(lx, all[i])) {
             if (mark) {
                 *mark = '\0';
-                (void)write_text(lx, path, text);
+                (void)backend_xs_write(lx, text, "%s", path);
             }
         } else if (mark || strlen(text) >= GUEST_MEMORY_TEXT) {
             xs_rm(lx->xs, XBT_NULL, path);
         } else {
             snprintf(marked, sizeof marked, "%s" GONE, text);
-            (void)write_text(lx, path, marked);
+            (void)backend_xs_write(lx, marked, "%s", path);
         }
         free(text);
     }

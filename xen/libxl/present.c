@@ -25,10 +25,7 @@ bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c)
 static void read_vcpus(struct backend *lx, uint32_t domid, libxl_bitmap *vcpus)
 {
     for (int i = 0; i < (int)vcpus->size * 8; i++) {
-        char path[64], *text;
-        unsigned len;
-        snprintf(path, sizeof path, "/local/domain/%u/cpu/%d/availability", domid, i);
-        text = xs_read(lx->xs, XBT_NULL, path, &len);
+        char *text = backend_xs_read(lx, "/local/domain/%u/cpu/%d/availability", domid, i);
         if (text && strcmp(text, "online") == 0)
             libxl_bitmap_set(vcpus, i);
         else if (text)

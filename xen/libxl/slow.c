@@ -10,22 +10,12 @@
 #include "peer/base/log.h"
 #include "xen/libxl/internal.h"
 
-#define NOTES     "/tool/violin/slowed/"
-#define PATH_SIZE (sizeof NOTES + VI_UUID_TEXT)
-
-static const char *note_path(const struct backend_dom *dom, char path[PATH_SIZE])
-{
-    char uuid[VI_UUID_TEXT];
-
-    snprintf(path, PATH_SIZE, NOTES "%s", vi_uuid_format(&dom->uuid, uuid));
-    return path;
-}
+#define NOTE_NODE "/tool/violin/slowed/%s"
 
 void backend_slow_recall(struct backend *lx, struct backend_dom *dom)
 {
-    char path[PATH_SIZE];
-    unsigned len;
-    char *text = xs_read(lx->xs, XBT_NULL, note_path(dom, path), &len);
+    char uuid[VI_UUID_TEXT];
+    char *text = backend_xs_read(lx, NOTE_NODE, vi_uuid_format(&dom->uuid, uuid));
     uint64_t own, slowed;
 
     if (text && guest_pair_parse(text, &own, &slowed) == 0) {
@@ -37,10 +27,10 @@ void backend_slow_recall(struct backend *lx, struct backend_dom *dom)
 
 static bool note(struct backend *lx, struct backend_dom *dom, uint32_t own, uint32_t slowed)
 {
-    char path[PATH_SIZE], text[32];
-    int n = snprintf(text, sizeof text, "%u %u", own, slowed);
+    char uuid[VI_UUID_TEXT], text[32];
 
-    if (!xs_write(lx->xs, XBT_NULL, note_path(dom, path), text, (unsigned)n))
+    snprintf(text, sizeof text, "%u %u", own, slowed);
+    if (!backend_xs_write(lx, text, NOTE_NODE, vi_uuid_format(&dom->uuid, uuid)))
         return false;
     dom->own_cap = own;
     dom->slowed = slowed;
@@ -111,7 +101,7 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
     libxl_dominfo info;
     enum hv_guest_state state;
     enum hv_reason reason;
-    char path[PATH_SIZE];
+    char uuid[VI_UUID_TEXT];
     int own;
 
     if (!dom->slowed || backend_lookup(lx, dom->domid, &dom->uuid, &info))
@@ -127,5 +117,5 @@ void backend_unslow(struct backend *lx, struct backend_dom *dom)
     if (state == HV_SHUTDOWN || state == HV_PAUSED)
         return;
     dom->slowed = 0;
-    xs_rm(lx->xs, XBT_NULL, note_path(dom, path));
+    (void)backend_xs_write(lx, NULL, NOTE_NODE, vi_uuid_format(&dom->uuid, uuid));
 }

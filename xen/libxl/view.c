@@ -22,11 +22,7 @@
 /* A value below the domain's own node, to be freed; or NULL. */
 static char *read_node(struct backend *lx, uint32_t domid, const char *name)
 {
-    char path[96];
-    unsigned len;
-
-    snprintf(path, sizeof path, "/local/domain/%u/%s", domid, name);
-    return xs_read(lx->xs, XBT_NULL, path, &len);
+    return backend_xs_read(lx, "/local/domain/%u/%s", domid, name);
 }
 
 /* 0: there is none. */
