@@ -3,7 +3,6 @@
 #include "overlay/session/aead.h"
 
 #include <openssl/evp.h>
-#include <string.h>
 
 #include "peer/base/err.h"
 

@@ -1,6 +1,4 @@
 /* `violin status` and `violin guests`: this peer and the guests on its host. */
-#include <string.h>
-
 #include "peer/commands/internal.h"
 
 static const struct cli_field status_fields[] = {

@@ -7,7 +7,6 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
-#include "peer/base/text.h"
 
 #define AT(f) offsetof(struct config, f)
 #define K_TEXT(n, f, d, w)                                                                         \

@@ -11,8 +11,6 @@
 #define LATE_MOST (4 * VI_MIN)
 #define LOOK_MS   500
 
-static void look(struct backend_op *op);
-
 static void goes_on(struct backend_op *op)
 {
     long long s = (long long)((vi_clock_boottime() - op->held_at) / VI_SEC) + LIMIT_S;

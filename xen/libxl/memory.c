@@ -325,8 +325,6 @@ static int hold(struct backend *lx, struct backend_dom *dom, uint64_t target, ui
     return 0;
 }
 
-static void rest_look(struct backend_op *op);
-
 /* Has the other end of the stream gone? */
 static bool nobody_reads(int fd)
 {

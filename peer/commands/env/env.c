@@ -1,6 +1,4 @@
 /* `violin env`: lists and shows environments, and sets what belongs to their Ethernet. */
-#include <string.h>
-
 #include "peer/commands/internal.h"
 
 static const struct cli_field env_fields[] = {

@@ -1,7 +1,6 @@
 /* What `violin guests` says below its table about memory, and about guests that are off. Guests
  * with the same reason are named together. */
 #include <stdio.h>
-#include <string.h>
 
 #include "peer/base/array.h"
 #include "peer/base/text.h"
