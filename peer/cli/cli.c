@@ -46,7 +46,7 @@ bool cli_in_family(const struct cli_command *c, const char *word)
 
 bool cli_is_head(const struct cli_command *c)
 {
-    return !c->ask && !c->here;
+    return !c->ask && !c->here && !c->call.method;
 }
 
 const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i)
@@ -56,7 +56,7 @@ const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i)
         n++;
     if (c->options && c->options[n].name)
         return &c->options[n];
-    return c->ask && i == n ? &json_option : NULL;
+    return (c->ask || c->call.method) && i == n ? &json_option : NULL;
 }
 
 const char *cli_option_text(const struct args *a, const struct cli_option *o)
@@ -362,6 +362,16 @@ static void find_socket(const struct cli_context *x, struct config *c, struct cl
             err == VI_EINVAL ? "; the peer can't start again with this file" : "");
 }
 
+static int call_once(struct cli_client *client, const struct args *a)
+{
+    const struct cli_command *c = a->command;
+    msgpack_object r;
+    int err = cli_order(client, a, c->call.method, CLI_PARAM(c->call.param, a->arg[0]), &r);
+    if (!err && !a->json)
+        c->call.print(&r);
+    return err;
+}
+
 static int run_command(const struct cli_context *x, struct args *a)
 {
     struct cli_client client;
@@ -384,7 +394,7 @@ static int run_command(const struct cli_context *x, struct args *a)
         host = (struct cli_host){.state_dir = c.state_dir, .run_dir = c.run_dir, .config = &c};
         client.host = &host;
     }
-    err = a->command->ask(&client, a);
+    err = a->command->ask ? a->command->ask(&client, a) : call_once(&client, a);
     if (err == CLI_EXISTS) /* the command makes nothing that a script would repeat */
         err = cli_print_error(&client);
     cli_disconnect(&client);

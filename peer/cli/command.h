@@ -68,10 +68,15 @@ struct cli_command {
     const struct cli_option *options; /* beside --json; ends with a NULL name; NULL: none */
     const char *stray; /* the option that an argument too many is likely meant for; NULL: none */
     const char *fails; /* when it ends with 1 although it was understood; NULL: as all commands */
-    /* One of two functions: the first asks the running peer, the second works without it. The head
-     * of a family has neither; the family's commands follow it. */
+    /* One of three ways: `ask` asks the running peer, `here` works without it, and `call` is for a
+     * command that is one call. The head of a family has none; the family's commands follow it. */
     int (*ask)(struct cli_client *c, struct args *a);
     int (*here)(const struct cli_context *x, struct args *a);
+    struct {
+        const char *method;
+        const char *param; /* that the command's argument becomes; NULL: it has none */
+        void (*print)(const msgpack_object *answer); /* unless --json prints it */
+    } call;
     /* "guest" or "disk": its first argument is one. If this host hasn't it, the command acts on the
      * host that has. NULL: it stays here. */
     const char *finds;

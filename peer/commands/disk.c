@@ -184,19 +184,13 @@ static int do_grow(struct cli_client *c, struct args *a)
 
 /* ---- the rest ---- */
 
-static int do_list(struct cli_client *c, struct args *a)
+static void print_disks(const msgpack_object *r)
 {
-    msgpack_object r;
-    const msgpack_object *disks;
-    int err = cli_order(c, a, "disk.list", NULL, &r);
-    if (err || a->json)
-        return err;
-    disks = cli_get(&r, "disks");
+    const msgpack_object *disks = cli_get(r, "disks");
     if (disks)
         cli_table(disks, list_fields,
                   "no disks on this host: `violin disk create NAME SIZE` makes one");
-    printf("room for more: %s\n", cli_shown(&r, "room", CLI_BYTES));
-    return CLI_OK;
+    printf("room for more: %s\n", cli_shown(r, "room", CLI_BYTES));
 }
 
 /* Hosts of other domains aren't asked, although the true copy may be there. */
@@ -208,22 +202,15 @@ static const char *no_copies(const msgpack_object *r)
                  "where its guest went (violin history)";
 }
 
-static int do_show(struct cli_client *c, struct args *a)
+static void print_disk(const msgpack_object *r)
 {
-    const msgpack_object *silent;
-    msgpack_object r;
-    int err = cli_order(c, a, "disk.show", CLI_PARAM("disk", a->arg[0]), &r);
-    if (err || a->json)
-        return err;
-    cli_list(&r, show_fields);
-    if (cli_get(&r, "copies"))
-        cli_table(cli_get(&r, "copies"), copy_fields, no_copies(&r));
-    silent = cli_get(&r, "silent");
-    for (const msgpack_object *host = NULL; cli_each(silent, &host);)
+    cli_list(r, show_fields);
+    if (cli_get(r, "copies"))
+        cli_table(cli_get(r, "copies"), copy_fields, no_copies(r));
+    for (const msgpack_object *host = NULL; cli_each(cli_get(r, "silent"), &host);)
         printf("%s did not answer whether it has a copy\n", cli_text_of(host));
-    if (cli_get_number(&r, "unasked", 0) > 0)
-        printf("%.0f more hosts were not asked\n", cli_get_number(&r, "unasked", 0));
-    return CLI_OK;
+    if (cli_get_number(r, "unasked", 0) > 0)
+        printf("%.0f more hosts were not asked\n", cli_get_number(r, "unasked", 0));
 }
 
 /* What did not work, although the rest of an attachment or detachment did. */
@@ -256,17 +243,12 @@ static int remove_it(struct cli_client *c, const struct args *a)
                      CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_FLAG("force", a->force)), NULL);
 }
 
-static int do_detach(struct cli_client *c, struct args *a)
+static void print_detached(const msgpack_object *r)
 {
-    msgpack_object r;
-    int err = cli_order(c, a, "disk.detach", CLI_PARAM("disk", a->arg[0]), &r);
-    if (err || a->json)
-        return err;
     printf("%s is taken from %s; it stays here, even if the guest is removed (violin disk remove "
            "%s)\n",
-           cli_text(&r, "disk"), cli_text(&r, "guest"), cli_text(&r, "disk"));
-    say_but(&r);
-    return CLI_OK;
+           cli_text(r, "disk"), cli_text(r, "guest"), cli_text(r, "disk"));
+    say_but(r);
 }
 
 /* Lists the hosts that have a copy: "host1, host2, ..." */
@@ -332,7 +314,7 @@ const struct cli_command cli_disk_commands[] = {
     {.name = "disk list",
      .args = "",
      .what = "List the disks on this host, and the room that is left.",
-     .ask = do_list},
+     .call = {"disk.list", NULL, print_disks}},
     {.name = "disk create",
      .args = "NAME [SIZE]",
      .what = "Create a disk on this host, empty or as a copy of an image.",
@@ -345,7 +327,7 @@ const struct cli_command cli_disk_commands[] = {
      .finds = "disk",
      .args = "DISK",
      .what = "Show a disk, and the copies that other hosts of the domain have.",
-     .ask = do_show},
+     .call = {"disk.show", "disk", print_disk}},
     {.name = "disk grow",
      .finds = "disk",
      .args = "DISK SIZE",
@@ -371,7 +353,7 @@ const struct cli_command cli_disk_commands[] = {
      .what = "Take a disk away from the guest that has it.",
      .text = "A guest that violin made does not have the disk at its next start, either. From then "
              "on, the disk stays when the guest is removed, even if it is attached again.",
-     .ask = do_detach},
+     .call = {"disk.detach", "disk", print_detached}},
     {.name = "disk adopt",
      .args = "NAME PATH",
      .what = "Let a disk that exists already migrate with its guest.",

@@ -13,19 +13,13 @@ static const struct cli_field domain_fields[] = {{"domain", "DOMAIN", CLI_TEXT},
                                                  {"takes_guests", "TAKES GUESTS", CLI_YESNO},
                                                  {NULL, NULL, CLI_TEXT}};
 
-static int do_domains(struct cli_client *c, struct args *a)
+static void print_domains(const msgpack_object *r)
 {
-    const msgpack_object *list;
-    msgpack_object r;
-    int err = cli_order(c, a, "domains", NULL, &r);
-    if (err || a->json)
-        return err;
-    if (cli_get(&r, "representative"))
-        printf("%s is represented by %s\n", cli_text(&r, "domain"), cli_text(&r, "representative"));
-    list = cli_get(&r, "domains");
+    if (cli_get(r, "representative"))
+        printf("%s is represented by %s\n", cli_text(r, "domain"), cli_text(r, "representative"));
+    const msgpack_object *list = cli_get(r, "domains");
     if (list)
         cli_table(list, domain_fields, "this domain is federated with no other");
-    return 0;
 }
 
 static int print_card(struct cli_client *c, const struct args *a)
@@ -108,7 +102,7 @@ const struct cli_command cli_domains_commands[] = {
      .what = "Show the other domains.",
      .text = "It shows which host represents this domain, and for each other domain whether it "
              "trusts this one, too, which host represents it, and how full it is.",
-     .ask = do_domains},
+     .call = {"domains", NULL, print_domains}},
     {.name = "federate",
      .args = "[CARD]",
      .what = "Trust another domain.",

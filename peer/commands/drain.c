@@ -200,16 +200,6 @@ static int do_drain(struct cli_client *c, struct args *a)
     return 0;
 }
 
-static int do_undrain(struct cli_client *c, struct args *a)
-{
-    msgpack_object r;
-    int err = cli_order(c, a, "undrain", CLI_PARAM("host", a->arg[0]), &r);
-    if (err || a->json)
-        return err;
-    show(&r);
-    return 0;
-}
-
 static void show_leaving(const msgpack_object *r)
 {
     static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
@@ -310,7 +300,7 @@ const struct cli_command cli_drain_commands[] = {
     {.name = "undrain",
      .args = "[HOST]",
      .what = "Let a drained host take guests again.",
-     .ask = do_undrain},
+     .call = {"undrain", "host", show}},
     {.name = "clear",
      .args = "",
      .what = "Clear this host of Violin's guests, because it shuts down.",

@@ -222,16 +222,11 @@ static int do_fetch(struct cli_client *c, struct args *a)
 
 /* ---- the rest ---- */
 
-static int do_show(struct cli_client *c, struct args *a)
+static void print_image(const msgpack_object *r)
 {
-    msgpack_object r;
-    int err = cli_order(c, a, "image.show", CLI_PARAM("image", a->arg[0]), &r);
-    if (err || a->json)
-        return err;
-    cli_list(&r, show_fields);
-    if (cli_get(&r, "sources"))
-        cli_table(cli_get(&r, "sources"), source_fields, "");
-    return 0;
+    cli_list(r, show_fields);
+    if (cli_get(r, "sources"))
+        cli_table(cli_get(r, "sources"), source_fields, "");
 }
 
 static int order(struct cli_client *c, const struct args *a, const char *method)
@@ -299,7 +294,7 @@ const struct cli_command cli_image_commands[] = {
     {.name = "image show",
      .args = "IMAGE",
      .what = "Show an image, and how far it is fetched.",
-     .ask = do_show},
+     .call = {"image.show", "image", print_image}},
     {.name = "image fetch",
      .args = "IMAGE",
      .what = "Fetch an image from other hosts before a guest needs it.",

@@ -50,30 +50,19 @@ static int do_invite(struct cli_client *c, struct args *a)
 
 /* ---- certificates ---- */
 
-static int do_cert(struct cli_client *c, struct args *a)
+static void print_cert(const msgpack_object *r)
 {
-    const msgpack_object *list;
-    msgpack_object r;
-    int err = cli_order(c, a, "cert", NULL, &r);
-    if (err || a->json)
-        return err;
-    cli_list(&r, cert_fields);
-    list = cli_get(&r, "authorities");
+    cli_list(r, cert_fields);
+    const msgpack_object *list = cli_get(r, "authorities");
     if (cli_length(list) > 1) {
         printf("\n");
         cli_table(list, authority_fields, "");
     }
-    return CLI_OK;
 }
 
-static int do_renew(struct cli_client *c, struct args *a)
+static void print_renewed(const msgpack_object *r)
 {
-    msgpack_object r;
-    int err = cli_order(c, a, "cert.renew", NULL, &r);
-    if (err || a->json)
-        return err;
-    printf("the certificate is renewed until %s\n", cli_shown(&r, "not_after", CLI_TIME));
-    return CLI_OK;
+    printf("the certificate is renewed until %s\n", cli_shown(r, "not_after", CLI_TIME));
 }
 
 static int do_revoke(struct cli_client *c, struct args *a)
@@ -202,11 +191,11 @@ const struct cli_command cli_keys_commands[] = {
      .what = "Show this host's certificate and rights.",
      .text = "It shows who issued the certificate, how long it is valid, when it is renewed by "
              "itself, and what the host may do for the authority.",
-     .ask = do_cert},
+     .call = {"cert", NULL, print_cert}},
     {.name = "cert renew",
      .args = "",
      .what = "Renew this host's certificate now.",
-     .ask = do_renew},
+     .call = {"cert.renew", NULL, print_renewed}},
     {.name = "revoke",
      .args = "HOST|ID",
      .what = "Revoke a host's key, for good.",

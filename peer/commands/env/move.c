@@ -119,16 +119,11 @@ static int do_move(struct cli_client *c, struct args *a)
     }
 }
 
-static int do_moves(struct cli_client *c, struct args *a)
+static void print_moves(const msgpack_object *r)
 {
-    msgpack_object r;
-    int err = cli_order(c, a, "env.moves", NULL, &r);
-    if (err || a->json)
-        return err;
-    cli_table(&r, cli_move_fields, "this host takes part in no move of an environment");
-    for (const msgpack_object *item = NULL; cli_each(&r, &item);)
+    cli_table(r, cli_move_fields, "this host takes part in no move of an environment");
+    for (const msgpack_object *item = NULL; cli_each(r, &item);)
         cli_table_below(item, "guests", guest_fields);
-    return 0;
 }
 
 static int do_cancel(struct cli_client *c, struct args *a)
@@ -210,7 +205,7 @@ const struct cli_command cli_env_move_commands[] = {
     {.name = "env moves",
      .args = "",
      .what = "Show the moves of environments in which this host takes part.",
-     .ask = do_moves},
+     .call = {"env.moves", NULL, print_moves}},
     {.name = "env cancel",
      .args = "ID",
      .what = "Cancel a move as long as no guest has been told to leave.",

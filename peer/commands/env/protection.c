@@ -132,17 +132,12 @@ int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r
     return err == CLI_FAILED && c->code ? cli_print_error(c) : err;
 }
 
-static int do_protection(struct cli_client *c, struct args *a)
+static void print_all(const msgpack_object *r)
 {
-    msgpack_object r;
-    int err = cli_order(c, a, "protection", CLI_PARAM("name", a->arg[0]), &r);
-    if (err || a->json)
-        return err;
-    if (cli_length(cli_get(&r, "environments")))
-        cli_print_protection(&r, CLI_PROTECTED_GUESTS | CLI_PROTECTED_HOSTS);
+    if (cli_length(cli_get(r, "environments")))
+        cli_print_protection(r, CLI_PROTECTED_GUESTS | CLI_PROTECTED_HOSTS);
     else
         printf("no environment is protected: `violin env protect NAME` protects one\n");
-    return CLI_OK;
 }
 
 const struct cli_command cli_env_protection_commands[] = {
@@ -152,5 +147,5 @@ const struct cli_command cli_env_protection_commands[] = {
      .text = "It asks the domain's hosts about one environment, or about all protected ones. A "
              "guest is PROTECTED if another host would restart it if its own died now. RESTART "
              "AFTER is the time from that death until the guest is started.",
-     .ask = do_protection},
+     .call = {"protection", "name", print_all}},
     {.name = NULL}};
