@@ -53,6 +53,12 @@ static bool append(char *out, size_t cap, const char *fmt, va_list ap)
     return false;
 }
 
+char *vi_text_ending(const char *text, const char *ending)
+{
+    size_t n = strlen(text), m = strlen(ending);
+    return n > m && !strcmp(text + n - m, ending) ? (char *)text + n - m : NULL;
+}
+
 bool vi_text_add(char *out, size_t cap, const char *fmt, ...)
 {
     va_list ap;

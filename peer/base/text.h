@@ -9,6 +9,10 @@
 size_t vi_utf8(const char *s, size_t n);
 bool vi_text_is_utf8(const char *s);
 
+/* Where `ending` begins, if the text ends with it and has more; otherwise NULL. As with strchr(),
+ * the caller may write there if the text is its own. */
+char *vi_text_ending(const char *text, const char *ending);
+
 /* Appends to the text in out. What doesn't fit is cut off between two characters: then false. */
 bool vi_text_add(char *out, size_t cap, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* The same for an item of a list: `between` comes first, unless the text is empty. */

@@ -30,23 +30,17 @@ static void json_string(FILE *out, const char *s, size_t n)
     fputc('"', out);
 }
 
-static bool ends_with(const char *s, const char *end)
-{
-    size_t n = strlen(s), m = strlen(end);
-    return n >= m && !strcmp(s + n - m, end);
-}
-
 /* Is `key` the name of a point in time? Then *name is what its text is called: "time" beside "at",
  * "used_time" beside "used_at", "until_time" beside "until". */
 static bool time_name(const char *key, char *name, size_t cap)
 {
     static const char *const others[] = {"since", "until", "deadline", "not_before", "not_after"};
-    bool is = ends_with(key, "_until");
+    bool is = vi_text_ending(key, "_until");
     if (!strcmp(key, "at")) {
         snprintf(name, cap, "time");
         return true;
     }
-    if (ends_with(key, "_at")) {
+    if (vi_text_ending(key, "_at")) {
         snprintf(name, cap, "%.*stime", (int)(strlen(key) - 2), key);
         return true;
     }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/store.h"
+#include "peer/base/text.h"
 #include "peer/cli/command.h"
 
 static void say(const char *path, unsigned n, const char *one, const char *many)
@@ -24,11 +25,8 @@ static unsigned files(const char *folder, const char *end)
     DIR *dir = opendir(folder);
     struct dirent *e;
     unsigned n = 0;
-    while (dir && (e = readdir(dir))) {
-        size_t len = strlen(e->d_name);
-        n +=
-            e->d_name[0] != '.' && len > strlen(end) && !strcmp(e->d_name + len - strlen(end), end);
-    }
+    while (dir && (e = readdir(dir)))
+        n += e->d_name[0] != '.' && vi_text_ending(e->d_name, end);
     if (dir)
         closedir(dir);
     return n;

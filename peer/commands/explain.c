@@ -37,12 +37,6 @@ static bool only_said(const msgpack_object *decision)
             cli_text_is(decision, "kind", "weight") || cli_text_is(decision, "kind", "move"));
 }
 
-static bool has_ending(const char *text, const char *ending)
-{
-    size_t n = strlen(text), m = strlen(ending);
-    return n > m && !strcmp(text + n - m, ending);
-}
-
 /* Adds "before 256 MiB" for the key before_mib: a figure's name ends with its unit. */
 static void add_figure(char *line, size_t cap, const msgpack_object *numbers, char *key)
 {
@@ -57,7 +51,7 @@ static void add_figure(char *line, size_t cap, const msgpack_object *numbers, ch
         unit = " %";
     }
     for (unsigned i = 0; i < ARRAY_SIZE(units) && !unit[0]; i++)
-        if (has_ending(key, units[i].ending)) {
+        if (vi_text_ending(key, units[i].ending)) {
             key[strlen(key) - strlen(units[i].ending)] = '\0';
             unit = units[i].unit;
         }

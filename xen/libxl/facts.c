@@ -5,6 +5,7 @@
 
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "xen/disks/ring.h"
 #include "xen/libxl/internal.h"
 
@@ -73,15 +74,13 @@ void backend_state(const libxl_dominfo *info, enum hv_guest_state *state, enum h
 enum backend_mark backend_mark_get(struct backend *lx, uint32_t domid, const char *name)
 {
     enum backend_mark mark = BACKEND_UNMARKED;
-    size_t n = strlen(name), suffix = strlen(BACKEND_INCOMING);
-
     char *v = backend_xs_read(lx, "/libxl/%u/violin", domid);
     if (v && strcmp(v, "owned") == 0)
         mark = BACKEND_MARK_OWNED;
     else if (v && strcmp(v, "incoming") == 0)
         mark = BACKEND_MARK_INCOMING;
     /* it is being received, or was left by an agent that died meanwhile */
-    else if (n > suffix && strcmp(name + n - suffix, BACKEND_INCOMING) == 0)
+    else if (vi_text_ending(name, BACKEND_INCOMING))
         mark = BACKEND_MARK_INCOMING;
     free(v);
     return mark;

@@ -22,6 +22,7 @@
 #include <string.h>
 
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "xen/libxl/internal.h"
 
 #define KB_LEAST 8192 /* no guest can run with less */
@@ -107,9 +108,8 @@ bool backend_memory_kept(struct backend *lx, const struct vi_id *uuid, struct gu
     char *text = backend_xs_read(lx, MEMORY "/%s", vi_uuid_format(uuid, id));
     int err;
 
-    if (text && strlen(text) > strlen(GONE) &&
-        strcmp(text + strlen(text) - strlen(GONE), GONE) == 0)
-        text[strlen(text) - strlen(GONE)] = '\0';
+    if (text && vi_text_ending(text, GONE))
+        *vi_text_ending(text, GONE) = '\0';
     err = guest_memory_parse(&kept, text);
     free(text);
     if (!err)
