@@ -39,6 +39,10 @@ static const struct cli_option pause_options[] = {
               "How long, like 30m or 8h, or until when, like 18:30. The default is 1h."),
     {0}};
 
+static const struct cli_field staying_fields[] = {{"name", "GUEST", CLI_TEXT},
+                                                  {"why_here", "WHY IT IS STILL HERE", CLI_TEXT},
+                                                  {NULL, NULL, CLI_TEXT}};
+
 static uint32_t guests_of(const msgpack_object *r)
 {
     return (uint32_t)cli_get_number(r, "guests_here", cli_length(cli_get(r, "guests")));
@@ -63,9 +67,6 @@ static void show_left(const msgpack_object *r)
 
 static void show(const msgpack_object *r)
 {
-    static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
-                                              {"why_here", "WHY IT IS STILL HERE", CLI_TEXT},
-                                              {NULL, NULL, CLI_TEXT}};
     const char *host = cli_text(r, "host");
     if (!cli_is_true(r, "draining")) {
         printf("%s takes guests\n", host);
@@ -85,7 +86,7 @@ static void show(const msgpack_object *r)
     if (cli_get(r, "deadline"))
         printf(", until %s", cli_shown(r, "deadline", CLI_TIME));
     printf("\n");
-    cli_table(cli_get(r, "guests"), fields, "");
+    cli_table(cli_get(r, "guests"), staying_fields, "");
     if (cli_is_true(r, "stuck"))
         printf("no guest could leave for two minutes: `violin plan --without %s` shows what would "
                "make room\n",
@@ -202,14 +203,11 @@ static int do_drain(struct cli_client *c, struct args *a)
 
 static void show_leaving(const msgpack_object *r)
 {
-    static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
-                                              {"why_here", "WHY IT IS STILL HERE", CLI_TEXT},
-                                              {NULL, NULL, CLI_TEXT}};
     const msgpack_object *guests = cli_get(r, "guests");
     if (cli_is_true(r, "clear"))
         printf("no guest of Violin runs on this host\n");
     else if (cli_length(guests))
-        cli_table(guests, fields, "");
+        cli_table(guests, staying_fields, "");
     fflush(stdout);
 }
 

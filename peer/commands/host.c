@@ -5,14 +5,16 @@
 #include "peer/commands/internal.h"
 #include "peer/setup/setup.h"
 
-/* c must stay while the result is used. */
-static struct setup setup_of(const struct config *c)
+/* Returns as cli_load_config(). c must stay while s is used. */
+static int load_setup(const struct cli_context *x, struct config *c, struct setup *s)
 {
-    return (struct setup){.state_dir = c->state_dir,
-                          .run_dir = c->run_dir,
-                          .user = c->user,
-                          .group = c->group,
-                          .cert_lifetime = c->cert_lifetime};
+    int err = cli_load_config(x, c);
+    *s = (struct setup){.state_dir = c->state_dir,
+                        .run_dir = c->run_dir,
+                        .user = c->user,
+                        .group = c->group,
+                        .cert_lifetime = c->cert_lifetime};
+    return err;
 }
 
 static int do_init(const struct cli_context *x, struct args *a)
@@ -27,8 +29,7 @@ static int do_init(const struct cli_context *x, struct args *a)
         a->domain = a->arg[0];
     if (!a->domain)
         return cli_usage("which domain? Use `violin init --domain NAME`");
-    err = cli_load_config(x, &c);
-    s = setup_of(&c);
+    err = load_setup(x, &c, &s);
     return err ? err : setup_init(&s, a->domain, a->host);
 }
 
@@ -38,11 +39,8 @@ static int do_join(const struct cli_context *x, struct args *a)
     struct setup s;
     char room[CLI_CODE_MAX];
     const char *token = cli_code("token", a->arg[0], room);
-    int err = token ? cli_load_config(x, &c) : CLI_USAGE;
-    if (err)
-        return err;
-    s = setup_of(&c);
-    return setup_join(&s, token, a->host, a->anew);
+    int err = token ? load_setup(x, &c, &s) : CLI_USAGE;
+    return err ? err : setup_join(&s, token, a->host, a->anew);
 }
 
 static int do_peer(const struct cli_context *x, struct args *a)
@@ -55,8 +53,7 @@ int cli_do_export(const struct cli_context *x, struct args *a)
 {
     struct config c;
     struct setup s;
-    int err = cli_load_config(x, &c);
-    s = setup_of(&c);
+    int err = load_setup(x, &c, &s);
     return err ? err : setup_export(&s, a->arg[0], a->passphrase_file);
 }
 
@@ -64,8 +61,7 @@ int cli_do_import(const struct cli_context *x, struct args *a)
 {
     struct config c;
     struct setup s;
-    int err = cli_load_config(x, &c);
-    s = setup_of(&c);
+    int err = load_setup(x, &c, &s);
     return err ? err : setup_import(&s, a->arg[0], a->passphrase_file, a->host);
 }
 
@@ -73,8 +69,7 @@ static int do_backup(const struct cli_context *x, struct args *a)
 {
     struct config c;
     struct setup s;
-    int err = cli_load_config(x, &c);
-    s = setup_of(&c);
+    int err = load_setup(x, &c, &s);
     return err ? err : setup_backup(&s, a->arg[0], a->passphrase_file);
 }
 
@@ -82,12 +77,11 @@ static int do_restore(const struct cli_context *x, struct args *a)
 {
     struct config c;
     struct setup s;
-    int err = cli_load_config(x, &c);
-    s = setup_of(&c);
+    int err = load_setup(x, &c, &s);
     return err ? err : setup_restore(&s, a->arg[0], a->passphrase_file);
 }
 
-static const struct cli_option passphrase_options[] = {
+const struct cli_option cli_passphrase_options[] = {
     CLI_VALUE("passphrase-file", 'p', "FILE", passphrase_file,
               "Take the passphrase from the first line of FILE; the default is standard input."),
     {0}};
@@ -131,7 +125,7 @@ const struct cli_command cli_host_commands[] = {
      .what = "Write this host's identity and what it knows into a file.",
      .text = "The file is encrypted with a passphrase, and must not exist yet. The peer may run. "
              "Guests' disks and images aren't in it.",
-     .options = passphrase_options,
+     .options = cli_passphrase_options,
      .here = do_backup},
     {.name = "restore",
      .args = "FILE",
@@ -139,7 +133,7 @@ const struct cli_command cli_host_commands[] = {
      .text =
          "The state folder must have no identity. If the original still runs, this machine stays "
          "silent once its peer is started, and `violin status` says so.",
-     .options = passphrase_options,
+     .options = cli_passphrase_options,
      .here = do_restore},
     {.name = "peer",
      .args = "",

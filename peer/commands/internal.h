@@ -22,6 +22,7 @@ extern const struct cli_command cli_guest_console_commands[];
 extern const struct cli_command cli_backup_commands[], cli_restore_commands[];
 
 /* host.c: the commands about the authority's key that work without a peer */
+extern const struct cli_option cli_passphrase_options[];
 int cli_do_export(const struct cli_context *x, struct args *a);
 int cli_do_import(const struct cli_context *x, struct args *a);
 

@@ -169,10 +169,6 @@ static const struct cli_option retire_options[] = {
     CLI_FLAG("force", 'F', force,
              "Retire it although some members have no certificate of the new one yet."),
     {0}};
-static const struct cli_option export_options[] = {
-    CLI_VALUE("passphrase-file", 'p', "FILE", passphrase_file,
-              "Take the passphrase from the first line of FILE; the default is standard input."),
-    {0}};
 static const struct cli_option import_options[] = {
     CLI_VALUE("passphrase-file", 'p', "FILE", passphrase_file,
               "Take the passphrase from the first line of FILE; the default is standard input."),
@@ -246,7 +242,7 @@ const struct cli_command cli_keys_commands[] = {
      .args = "FILE",
      .what = "Write the authority's secret key to a file, encrypted.",
      .text = "The key is encrypted with a passphrase. FILE must not exist yet.",
-     .options = export_options,
+     .options = cli_passphrase_options,
      .here = cli_do_export},
     {.name = "authority import",
      .args = "FILE",
