@@ -109,12 +109,9 @@ bool backend_name(struct backend *lx, uint32_t domid, char *out, size_t cap)
 
 void backend_own_name(const char *name, char *out, size_t cap)
 {
-    size_t n, suffix = strlen(BACKEND_INCOMING);
-
     snprintf(out, cap, "%s", name);
-    n = strlen(out);
-    if (n > suffix && strcmp(out + n - suffix, BACKEND_INCOMING) == 0)
-        out[n - suffix] = '\0';
+    if (vi_text_ending(out, BACKEND_INCOMING))
+        *vi_text_ending(out, BACKEND_INCOMING) = '\0';
 }
 
 struct backend_static *backend_static_of(struct backend *lx, struct backend_dom *dom)

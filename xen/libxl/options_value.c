@@ -252,14 +252,11 @@ static json_t *json_of_set(const struct set *s)
 
 #define VCPUS_MOST 128
 
-/* Adds COUNTxSET. Returns the new length, which is at least cap if there is no room. */
-static size_t say_cpus(char *out, size_t cap, size_t at, unsigned count, const char *set)
+/* Adds COUNTxSET. False: there is no room. */
+static bool say_cpus(char *out, size_t cap, unsigned count, const char *set)
 {
-    const char *slash = at ? "/" : "";
-    if (at >= cap)
-        return at;
-    return at + (size_t)(count > 1 ? snprintf(out + at, cap - at, "%s%ux%s", slash, count, set)
-                                   : snprintf(out + at, cap - at, "%s%s", slash, set));
+    return count > 1 ? vi_text_item(out, cap, "/", "%ux%s", count, set)
+                     : vi_text_item(out, cap, "/", "%s", set);
 }
 
 /* "" if no vCPU is kept from a CPU. */
@@ -267,8 +264,8 @@ static bool text_of_cpus(const json_t *v, unsigned cpus, char *out, size_t cap)
 {
     char set[256], before[256] = "";
     unsigned count = 0;
-    bool kept = false;
-    size_t i, at = 0;
+    bool kept = false, fits = true;
+    size_t i;
     json_t *e;
     out[0] = '\0';
     json_array_foreach(v, i, e)
@@ -286,17 +283,17 @@ static bool text_of_cpus(const json_t *v, unsigned cpus, char *out, size_t cap)
         if (strlen(set) + 12 > sizeof set)
             return false;
         if (count && strcmp(set, before) != 0) {
-            at = say_cpus(out, cap, at, count, before);
+            fits &= say_cpus(out, cap, count, before);
             count = 0;
         }
         count++;
         memcpy(before, set, sizeof before);
     }
     if (count)
-        at = say_cpus(out, cap, at, count, before);
+        fits &= say_cpus(out, cap, count, before);
     if (!kept)
         out[0] = '\0';
-    return at < cap;
+    return fits;
 }
 
 static json_t *json_of_cpus(const char *text, uint64_t most, unsigned cpus)
@@ -336,16 +333,15 @@ static json_t *json_of_cpus(const char *text, uint64_t most, unsigned cpus)
 
 static bool text_of_words(const json_t *v, char *out, size_t cap)
 {
-    size_t i, at = 0;
+    size_t i;
     json_t *e;
     out[0] = '\0';
     json_array_foreach(v, i, e)
     {
-        if (!json_is_string(e) || at >= cap)
+        if (!json_is_string(e) || !vi_text_item(out, cap, ",", "%s", json_string_value(e)))
             return false;
-        at += (size_t)snprintf(out + at, cap - at, "%s%s", at ? "," : "", json_string_value(e));
     }
-    return at > 0 && at < cap;
+    return out[0] != '\0';
 }
 
 static json_t *json_of_words(const struct option *o, const char *text)
