@@ -311,27 +311,23 @@ static void print_lines(const struct top_lines *l)
     }
 }
 
-static int print_pictures(struct cli_client *c, uint64_t interval, uint64_t times)
+static int print_picture(struct cli_client *c, bool alone)
 {
     struct top_picture p = {.columns = cli_columns()};
-    int err = 0;
-    for (uint64_t n = 0; !err && !ferror(stdout) && (!times || n < times); n++) {
-        if (n)
-            cli_pause((unsigned)interval * 1000);
-        err = top_ask(c, &p);
-        if (err)
-            break;
-        print_lines(&p.head);
+    int err = top_ask(c, &p);
+    if (err)
+        return err;
+
+    print_lines(&p.head);
+    printf("\n");
+    print_lines(&p.hosts);
+    printf("\n");
+    print_lines(&p.guests);
+    if (!alone)
         printf("\n");
-        print_lines(&p.hosts);
-        printf("\n");
-        print_lines(&p.guests);
-        if (times != 1)
-            printf("\n");
-        fflush(stdout);
-    }
+    fflush(stdout);
     top_free(&p);
-    return err;
+    return 0;
 }
 
 /* One line: what a picture is made of. */
@@ -502,13 +498,12 @@ static int do_top(struct cli_client *c, struct args *a)
     if (!cli_number("`--interval`", a->interval, 1, 3600, &interval) ||
         !cli_number("`--times`", a->times, 1, 1000000, &times))
         return CLI_USAGE;
-    if (!a->json)
-        return cli_columns() && !times ? run_screen(c, interval)
-                                       : print_pictures(c, interval, times);
+    if (!a->json && cli_columns() && !times)
+        return run_screen(c, interval);
     for (uint64_t n = 0; !err && !ferror(stdout) && (times == 0 || n < times); n++) {
         if (n)
             cli_pause((unsigned)interval * 1000);
-        err = print_json(c);
+        err = a->json ? print_json(c) : print_picture(c, times == 1);
     }
     return err;
 }

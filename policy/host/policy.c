@@ -442,17 +442,10 @@ double policy_level(double pct, double range_high)
 void policy_promised(struct policy *p, vi_time now, const struct vi_id *from, uint64_t *kb,
                      double *pct)
 {
-    for (unsigned i = 0; i < SAID_YES; i++) {
-        struct said_yes *y = &p->said_yes[i];
-        if (now >= y->until)
-            continue;
-        if (from && vi_id_equal(&y->to, from)) {
-            y->until = 0;
-            continue;
-        }
-        *kb += y->kb;
-        *pct += y->pct;
-    }
+    for (unsigned i = 0; from && i < SAID_YES; i++)
+        if (now < p->said_yes[i].until && vi_id_equal(&p->said_yes[i].to, from))
+            p->said_yes[i].until = 0;
+    policy_promised_others(p, now, from, kb, pct);
 }
 
 /* Remembers a promise. Many hosts ask at the same time, and each may send its guest. Until then it

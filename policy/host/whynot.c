@@ -39,7 +39,7 @@ void policy_promised_others(const struct policy *p, vi_time now, const struct vi
 {
     for (unsigned i = 0; i < SAID_YES; i++) {
         const struct said_yes *y = &p->said_yes[i];
-        if (now >= y->until || vi_id_equal(&y->to, from))
+        if (now >= y->until || (from && vi_id_equal(&y->to, from)))
             continue;
         *kb += y->kb;
         *pct += y->pct;

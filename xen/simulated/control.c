@@ -87,9 +87,12 @@ static void say(struct connection *c, const char *fmt, ...)
     send_text(c, text);
 }
 
-static void say_err(struct connection *c, int err, const char *what)
+static void say_result(struct connection *c, int err, const char *what)
 {
-    say(c, "error %s: %s", what, vi_strerror(err));
+    if (err)
+        say(c, "error %s: %s", what, vi_strerror(err));
+    else
+        say(c, "ok");
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -102,12 +105,21 @@ static void try_free(struct connection *c)
 
 static void run_lines(struct connection *c);
 
+/* The command that the connection has waited for is answered. */
+static void go_on(struct connection *c)
+{
+    struct sim *s = c->pipe.data;
+    c->waiting = false;
+    run_lines(c); /* lines that came meanwhile */
+    try_free(c);
+    sim_release(s);
+}
+
 static void created(void *arg, int err, const char *detail)
 {
     struct connection *c = arg;
     struct sim *s = (struct sim *)c->pipe.data;
     struct sim_guest *g = sim_model_find(s->model, c->domid, &c->uuid);
-    c->waiting = false;
     if (err && g) {
         sim_drop(s, g);
         say(c, "error %s", detail);
@@ -118,26 +130,18 @@ static void created(void *arg, int err, const char *detail)
     } else {
         say(c, "error the guest is gone");
     }
-    if (!c->closed)
-        run_lines(c); /* lines that came meanwhile */
-    try_free(c);
-    sim_release(s);
+    go_on(c);
 }
 
 static void unpaused(void *arg, int err, const char *detail)
 {
     struct connection *c = arg;
-    struct sim *s = (struct sim *)c->pipe.data;
-    c->waiting = false;
-    sim_emit(s, HV_EV_CHANGED, c->domid, &c->uuid, HV_REASON_NONE);
+    sim_emit(c->pipe.data, HV_EV_CHANGED, c->domid, &c->uuid, HV_REASON_NONE);
     if (err)
         say(c, "error %s", detail);
     else
         say(c, "ok");
-    if (!c->closed)
-        run_lines(c); /* lines that came meanwhile */
-    try_free(c);
-    sim_release(s);
+    go_on(c);
 }
 
 /* As `xl unpause`, which Violin can't prevent. */
@@ -145,7 +149,7 @@ static void do_unpause(struct sim *s, struct connection *c, struct sim_guest *g)
 {
     int err = sim_model_unpause(s->model, g);
     if (err) {
-        say_err(c, err, "unpause");
+        say_result(c, err, "unpause");
         return;
     }
     sim_save(s, g);
@@ -210,7 +214,7 @@ static void do_create(struct sim *s, struct connection *c, const char *rest)
         vi_rng_id(&s->rng, &g.cfg.uuid);
     int err = sim_model_create(s->model, &g.cfg, &c->domid);
     if (err) {
-        say_err(c, err, g.cfg.name[0] ? g.cfg.name : "create");
+        say_result(c, err, g.cfg.name[0] ? g.cfg.name : "create");
         return;
     }
     c->uuid = g.cfg.uuid;
@@ -240,10 +244,7 @@ static void do_reserve(struct sim *s, struct connection *c, const char *rest)
     if (!err)
         err = sim_memory_reserve(s, &g.cfg.uuid, g.cfg.memory_kb);
 
-    if (err)
-        say_err(c, err, "reserve");
-    else
-        say(c, "ok");
+    say_result(c, err, "reserve");
 }
 
 static void do_list(struct sim *s, struct connection *c)
@@ -318,7 +319,7 @@ static void do_reboot_host(struct sim *s, struct connection *c)
     struct vi_id boot;
     int err = sim_store_new_boot_id(s->dir, &boot);
     if (err) {
-        say_err(c, err, "boot_id");
+        say_result(c, err, "boot_id");
         return;
     }
     sim_stream_cancel_all(s);
@@ -368,10 +369,7 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
         if (!err)
             sim_guest_shutdown(s, g, r);
     }
-    if (err)
-        say_err(c, err, what);
-    else
-        say(c, "ok");
+    say_result(c, err, what);
 }
 
 #define STALL_MOST 600 /* seconds */
