@@ -10,6 +10,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/codec.h"
+#include "peer/base/text.h"
 #include "xen/storage_id.h"
 
 #define VERSION   1
@@ -29,14 +30,6 @@ static bool name_ok(const char *s)
         return false;
     for (; *s; s++)
         if (!name_char(*s))
-            return false;
-    return true;
-}
-
-static bool printable(const char *s)
-{
-    for (; *s; s++)
-        if (*s < 0x20 || *s > 0x7e)
             return false;
     return true;
 }
@@ -144,7 +137,7 @@ const char *hv_description_fault(const struct hv_description *d)
         {memory_sensible(d), "its memory"},
         {d->weight >= 1 && d->weight <= 65535 && d->cap <= 100 * d->vcpus, "its share of the CPU"},
         {d->has_kernel || !d->has_ramdisk, "its kernel"},
-        {printable(d->cmdline), "its kernel command line"},
+        {vi_text_is_printable(d->cmdline), "its kernel command line"},
         {vifs_ok(d), "its network interfaces"},
         {disks_ok(d), "its disks"},
         {action_ok(d->on_poweroff) && action_ok(d->on_reboot) && action_ok(d->on_crash),

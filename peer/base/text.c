@@ -53,6 +53,14 @@ static bool append(char *out, size_t cap, const char *fmt, va_list ap)
     return false;
 }
 
+bool vi_text_is_printable(const char *s)
+{
+    for (; *s; s++)
+        if (*s < ' ' || *s > '~')
+            return false;
+    return true;
+}
+
 char *vi_text_ending(const char *text, const char *ending)
 {
     size_t n = strlen(text), m = strlen(ending);

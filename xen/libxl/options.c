@@ -8,6 +8,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
 #include "xen/libxl/options.h"
 
 #define PATH_MAX_HERE 160
@@ -70,14 +71,6 @@ static void append(struct leaving *l, const struct option *o, const char *name, 
     l->at += (size_t)n;
 }
 
-static bool printable(const char *text)
-{
-    for (; *text; text++)
-        if (*text < 0x20 || *text > 0x7e)
-            return false;
-    return true;
-}
-
 static void take_store(struct leaving *l, const struct option *o, json_t *v)
 {
     const char *key;
@@ -85,7 +78,7 @@ static void take_store(struct leaving *l, const struct option *o, json_t *v)
     json_object_foreach(v, key, e)
     {
         const char *text = json_string_value(e);
-        if (text && printable(text) && o->ok(key))
+        if (text && vi_text_is_printable(text) && o->ok(key))
             append(l, o, key, text);
         else
             refuse(l, o->name, o->why);
@@ -374,7 +367,7 @@ static bool give_line(const struct coming *c, char *line)
     unsigned number;
     json_t *v;
 
-    if (!value || !printable(value))
+    if (!value || !vi_text_is_printable(value))
         return invalid(c, name);
     *value++ = '\0';
     o = meant(name, &number);

@@ -94,10 +94,7 @@ bool option_is_data(const char *text)
 
 bool option_is_line(const char *text)
 {
-    for (const char *c = text; *c; c++)
-        if (*c < ' ' || *c > '~')
-            return false;
-    return text[0] && strlen(text) < 256;
+    return text[0] && strlen(text) < 256 && vi_text_is_printable(text);
 }
 
 /* These only choose what to boot from the guest's own disk. Others name files or users of the

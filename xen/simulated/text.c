@@ -188,9 +188,8 @@ static int read_disk(const char *v, struct sim_guest_config *c)
         snprintf(d->vdev, sizeof d->vdev, "%s", v + 1);
     else
         snprintf(d->vdev, sizeof d->vdev, "xvd%c", (char)('a' + c->n_images + c->n_disks));
-    for (const char *p = d->vdev; *p; p++)
-        if (!(*p >= 'a' && *p <= 'z') && !(p > d->vdev && *p >= '0' && *p <= '9'))
-            return VI_EINVAL;
+    if (!hv_vdev_ok(d->vdev))
+        return VI_EINVAL;
     for (unsigned i = 0; i < c->n_disks; i++)
         if (!strcmp(c->disks[i].vdev, d->vdev) || vi_id_equal(&c->disks[i].id, &d->id))
             return VI_EINVAL;
