@@ -32,6 +32,5 @@ int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_le
  * the data is destroyed. */
 int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len);
-/* The nonce of the message with the number n. */
 
 #endif
