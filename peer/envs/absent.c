@@ -69,14 +69,14 @@ int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
     size_t pos = 0;
     while (gossip_record_next(d->gossip, &pos, &r))
         if ((r.kind == ENV_RECORD_TAKES_PART || r.kind == ENV_RECORD_ALSO_TAKES_PART) &&
-            is_absent(d, &r.origin) && !env_takes_part_decode(&t, r.bytes, r.len))
+            is_absent(d, &r.origin) && !decode_signed(env_takes_part, &t, r.bytes, r.len))
             go_through(&s, &t);
 
     struct store_rows stored = store_rows(d->store, STORE_TAKES_PART);
     while (store_next(&stored))
         if (!gossip_record_get(d->gossip, ENV_RECORD_TAKES_PART, &stored.key, &r) &&
             !gossip_record_get(d->gossip, ENV_RECORD_ALSO_TAKES_PART, &stored.key, &r) &&
-            !env_takes_part_decode(&t, stored.value, stored.len))
+            !decode_signed(env_takes_part, &t, stored.value, stored.len))
             go_through(&s, &t);
     return stored.err;
 }

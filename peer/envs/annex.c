@@ -20,7 +20,7 @@ static bool read_stored(struct daemon *d, unsigned kind, const struct env *e,
 {
     key_of(&s->key, kind, e);
     return !store_get(d->store, STORE_RECORD, &s->key, s->bytes, sizeof s->bytes, &s->len) &&
-           !env_annex_decode(&s->head, s->bytes, s->len) &&
+           !decode_signed(env_annex, &s->head, s->bytes, s->len) &&
            !cert_decode(&s->cert, s->head.cert, s->head.cert_len);
 }
 

@@ -358,7 +358,7 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
         return VI_EINVAL;
     def->cert_len = (unsigned)len;
     def->version += CHANGE_COUNTS;
-    n = env_definition_encode(def, d->me.ed_sk, b, sizeof b);
+    n = encode_signed(env_definition, def, d->me.ed_sk, b, sizeof b);
     if (n < 0)
         return vi_fail(n, why, cap, "the environment's definition is too long: %s", vi_strerror(n));
     if (store_put(d->store, STORE_RECORD, &def->id, b, (size_t)n))

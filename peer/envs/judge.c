@@ -73,7 +73,7 @@ bool envs_good_migration(struct daemon *d, const struct vi_id *key, const struct
 {
     struct env_migration_record m;
     struct vi_id its;
-    if (env_migration_decode(&m, bytes, len))
+    if (decode_signed(env_migration_record, &m, bytes, len))
         return false;
 
     env_migration_key(&its, &m.head.env);
@@ -87,7 +87,7 @@ const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r)
     struct env_annex a;
     if (r->kind == ENV_RECORD_RULES)
         return env_rules_decode(&page, r->bytes, r->len) ? NULL : envs_by_id(d, &page.env);
-    return env_annex_decode(&a, r->bytes, r->len) ? NULL : envs_by_id(d, &a.env);
+    return decode_signed(env_annex, &a, r->bytes, r->len) ? NULL : envs_by_id(d, &a.env);
 }
 
 /* Only the home domain knows an environment's protection. */
@@ -116,7 +116,7 @@ static bool good_list(const struct daemon *d, bool first, const struct vi_id *ke
     struct env_takes_part t;
     struct vi_id id, its;
     bool good = false;
-    if (env_takes_part_decode(&t, bytes, len))
+    if (decode_signed(env_takes_part, &t, bytes, len))
         return false;
     cert_peer_id(&id, t.key);
     for (unsigned list = first ? 0 : 1; list < (first ? 1 : ENV_LISTS) && !good; list++) {

@@ -10,7 +10,9 @@
 void envs_migration_came(struct daemon *d, const struct gossip_record *r)
 {
     struct env_migration_record m;
-    struct env *e = env_migration_decode(&m, r->bytes, r->len) ? NULL : envs_by_id(d, &m.head.env);
+    struct env *e = decode_signed(env_migration_record, &m, r->bytes, r->len)
+                        ? NULL
+                        : envs_by_id(d, &m.head.env);
     if (!e)
         return;
 
@@ -23,7 +25,7 @@ void envs_migration_load(struct daemon *d, struct env *e)
     struct env_migration_record m;
     struct stored_annex s;
     if (envs_annex_load(d, ENV_RECORD_MIGRATION, e, &s) &&
-        !env_migration_decode(&m, s.bytes, s.len))
+        !decode_signed(env_migration_record, &m, s.bytes, s.len))
         e->migration = m.is;
 }
 
@@ -36,7 +38,7 @@ static int publish(struct daemon *d, struct env *e, const struct env_migration *
         return err;
 
     return envs_annex_publish(d, ENV_RECORD_MIGRATION, e, next.head.version, b,
-                              env_migration_encode(&next, d->me.ed_sk, b, sizeof b));
+                              encode_signed(env_migration_record, &next, d->me.ed_sk, b, sizeof b));
 }
 
 int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,

@@ -63,7 +63,7 @@ void envs_participants(struct daemon *d)
         tags.of[i].env->n_participants = 0;
     while (gossip_record_next(d->gossip, &pos, &r)) {
         if (!is_list(&r) || vi_id_equal(&r.origin, &d->me.id) ||
-            env_takes_part_decode(&t, r.bytes, r.len))
+            decode_signed(env_takes_part, &t, r.bytes, r.len))
             continue;
         if (!net_may_live(d, &r.origin))
             continue;
@@ -104,7 +104,7 @@ void envs_list_came(struct daemon *d, const struct gossip_record *r)
     struct tags tags;
     bool common = false;
     read_tags(d, &tags);
-    if (env_takes_part_decode(&t, r->bytes, r->len))
+    if (decode_signed(env_takes_part, &t, r->bytes, r->len))
         return;
     for (unsigned i = 0; i < t.n && !common; i++) {
         const struct env *e = find(&tags, t.envs[i]);
@@ -124,7 +124,7 @@ void envs_load_lists(struct daemon *d)
     struct env_takes_part t;
     struct vi_id peer;
     for (struct store_rows r = store_rows(d->store, STORE_TAKES_PART); store_next(&r);) {
-        if (env_takes_part_decode(&t, r.value, r.len))
+        if (decode_signed(env_takes_part, &t, r.value, r.len))
             continue;
         cert_peer_id(&peer, t.key);
         /* it does no harm if the gossip refuses it or has a newer one */
@@ -244,7 +244,7 @@ static void publish_list(struct daemon *d, unsigned list)
     } else if (list && !t.n)
         return; /* nobody knows of a further list, and none is needed */
     t.version = version;
-    n = env_takes_part_encode(&t, d->me.ed_sk, b, sizeof b);
+    n = encode_signed(env_takes_part, &t, d->me.ed_sk, b, sizeof b);
     if (n > 0 && !net_gossip_record(d, kind, &key, &d->me.id, t.version, b, (size_t)n)) {
         *last = t;
         d->envs->published[list].told = true;

@@ -7,39 +7,38 @@
 #include <string.h>
 
 #include "overlay/overlay.h"
-#include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/envs/record_internal.h"
 #include "peer/link/iface.h"
 
-static const char label[] = "violin environment record";
-
 /* clang-format off */
-static const struct codec definition_codec = CODEC(env_definition, ENV_BODY_MAX, F_TUPLE(
-    F_VERSION(1),
-    F_TEXT(env_definition, name),
-    F_TEXT(env_definition, home),
-    F_BYTES(env_definition, nonce),
-    F_UINT(env_definition, shares, ENV_SHARES_MAX),
-    F_BOOL(env_definition, removed),
-    F_ANY(env_definition, version),
-    F_BIN(env_definition, cert, cert_len),
-    F_ADDED(
-        F_LIST(env_definition, allowed, n_allowed,
-            F_NAME(env_definition, allowed[0], cert_name_ok)),
-        F_OPTIONAL( /* so an older release never opens a strict environment to everybody */
-            F_BOOL(env_definition, strict),
-            F_OPTIONAL(
-                F_UINT(env_definition, bandwidth, ENV_BANDWIDTH_MAX),
-                F_OPTIONAL( /* nor takes a guest whose LAN it wouldn't connect */
-                    F_NAME(env_definition, bridge, iface_may_be_declared),
-                    F_BYTES(env_definition, origin)))))));
+const struct signed_codec env_definition_signed = {ENV_LABEL, 0,
+    CODEC(env_definition, ENV_BODY_MAX, F_TUPLE(
+        F_VERSION(1),
+        F_TEXT(env_definition, name),
+        F_TEXT(env_definition, home),
+        F_BYTES(env_definition, nonce),
+        F_UINT(env_definition, shares, ENV_SHARES_MAX),
+        F_BOOL(env_definition, removed),
+        F_ANY(env_definition, version),
+        F_BIN(env_definition, cert, cert_len),
+        F_ADDED(
+            F_LIST(env_definition, allowed, n_allowed,
+                F_NAME(env_definition, allowed[0], cert_name_ok)),
+            F_OPTIONAL( /* so an older release never opens a strict environment to everybody */
+                F_BOOL(env_definition, strict),
+                F_OPTIONAL(
+                    F_UINT(env_definition, bandwidth, ENV_BANDWIDTH_MAX),
+                    F_OPTIONAL( /* nor takes a guest whose LAN it wouldn't connect */
+                        F_NAME(env_definition, bridge, iface_may_be_declared),
+                        F_BYTES(env_definition, origin)))))))};
 
-static const struct codec takes_part_codec = CODEC(env_takes_part, ENV_BODY_MAX, F_TUPLE(
-    F_VERSION(1),
-    F_BYTES(env_takes_part, key),
-    F_ANY(env_takes_part, version),
-    F_BIN(env_takes_part, envs, n)));
+const struct signed_codec env_takes_part_signed = {ENV_LABEL, 0,
+    CODEC(env_takes_part, ENV_BODY_MAX, F_TUPLE(
+        F_VERSION(1),
+        F_BYTES(env_takes_part, key),
+        F_ANY(env_takes_part, version),
+        F_BIN(env_takes_part, envs, n)))};
 /* clang-format on */
 
 bool env_name_valid(const char *name)
@@ -84,39 +83,9 @@ bool env_bridge_reads(const char *bridge, uint8_t id[ENV_BRIDGE_BYTES])
     return !strcmp(env_bridge_name(&whole, name), bridge);
 }
 
-static void signature_input(crypto_sign_state *st, const uint8_t *body, size_t len)
-{
-    crypto_sign_init(st);
-    crypto_sign_update(st, (const uint8_t *)label, sizeof label);
-    crypto_sign_update(st, body, len);
-}
-
-int env_encode_signed(const struct codec *c, const void *record, const uint8_t sk[64], uint8_t *out,
-                      size_t cap)
-{
-    crypto_sign_state st;
-    int len = codec_encode(c, record, out, codec_without(cap, ENV_SIG));
-    if (len < 0)
-        return len;
-
-    signature_input(&st, out, (size_t)len);
-    crypto_sign_final_create(&st, out + len, NULL, sk);
-    return len + ENV_SIG;
-}
-
 int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32])
 {
-    crypto_sign_state st;
-    if (len <= ENV_SIG)
-        return VI_EAUTH;
-    signature_input(&st, data, len - ENV_SIG);
-    return crypto_sign_final_verify(&st, data + len - ENV_SIG, pk) == 0 ? 0 : VI_EAUTH;
-}
-
-int env_definition_encode(const struct env_definition *d, const uint8_t sk[64], uint8_t *out,
-                          size_t cap)
-{
-    return env_encode_signed(&definition_codec, d, sk, out, cap);
+    return signed_verify(ENV_LABEL, 0, data, len, pk);
 }
 
 bool env_allows(const struct env_definition *d, const char *domain)
@@ -139,7 +108,7 @@ bool env_is_lan(const struct env_definition *d)
 
 int env_definition_decode(struct env_definition *d, const uint8_t *data, size_t len)
 {
-    int err = codec_decode(&definition_codec, d, data, codec_without(len, ENV_SIG));
+    int err = decode_signed(env_definition, d, data, len);
     if (err)
         return err;
     if (!env_name_valid(d->name) || d->shares == 0 ||
@@ -156,15 +125,4 @@ void env_list_key(struct vi_id *out, const struct vi_id *peer, unsigned list)
     *out = *peer;
     if (list)
         vi_id_hash(out, "violin list of environments", peer->b, sizeof peer->b, &b, 1);
-}
-
-int env_takes_part_encode(const struct env_takes_part *t, const uint8_t sk[64], uint8_t *out,
-                          size_t cap)
-{
-    return env_encode_signed(&takes_part_codec, t, sk, out, cap);
-}
-
-int env_takes_part_decode(struct env_takes_part *t, const uint8_t *data, size_t len)
-{
-    return codec_decode(&takes_part_codec, t, data, codec_without(len, ENV_SIG));
 }

@@ -27,6 +27,7 @@
 #define PEER_ENVDEF_H
 
 #include "peer/base/id.h"
+#include "peer/base/signed.h"
 #include "policy/policy.h"
 
 #define ENV_RECORD_DEFINITION      1
@@ -145,16 +146,13 @@ char *env_bridge_name(const struct vi_id *env, char out[ENV_BRIDGE_MAX]);
 /* Can this be such a name? Then `id` has the first bytes of the environment's id. */
 bool env_bridge_reads(const char *bridge, uint8_t id[ENV_BRIDGE_BYTES]);
 
-/* Encode and sign a record. Return its length, or a vi_err. sk is an Ed25519 secret key as
- * libsodium has it (64 bytes). */
-int env_definition_encode(const struct env_definition *d, const uint8_t sk[64], uint8_t *out,
-                          size_t cap);
-int env_rules_encode(const struct env_rules *r, const uint8_t sk[64], uint8_t *out, size_t cap);
+/* For encode_signed(), and for decode_signed() where no function follows. */
+extern const struct signed_codec env_definition_signed, env_rules_signed;
+extern const struct signed_codec env_migration_record_signed, env_takes_part_signed;
+/* Reads only the beginning of a record about protection or migration. */
+extern const struct signed_codec env_annex_signed;
+/* As encode_signed(). */
 int env_protection_encode(const struct env_protection_record *p, const uint8_t sk[64], uint8_t *out,
-                          size_t cap);
-int env_migration_encode(const struct env_migration_record *m, const uint8_t sk[64], uint8_t *out,
-                         size_t cap);
-int env_takes_part_encode(const struct env_takes_part *t, const uint8_t sk[64], uint8_t *out,
                           size_t cap);
 
 /* Decode a record without verifying its signature. Return 0, VI_EPROTO, VI_EVERSION or VI_EINVAL.
@@ -163,10 +161,6 @@ int env_definition_decode(struct env_definition *d, const uint8_t *data, size_t 
 /* Leaves out rules of a kind that this version doesn't know. */
 int env_rules_decode(struct env_rules *r, const uint8_t *data, size_t len);
 int env_protection_decode(struct env_protection_record *p, const uint8_t *data, size_t len);
-int env_migration_decode(struct env_migration_record *m, const uint8_t *data, size_t len);
-/* Reads only the beginning of one of these two. */
-int env_annex_decode(struct env_annex *a, const uint8_t *data, size_t len);
-int env_takes_part_decode(struct env_takes_part *t, const uint8_t *data, size_t len);
 
 /* Has this key signed the record, whatever its kind? Returns 0 or VI_EAUTH. */
 int env_record_verify(const uint8_t *data, size_t len, const uint8_t pk[32]);

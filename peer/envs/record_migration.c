@@ -12,36 +12,22 @@ static const struct codec head_codec = CODEC(env_annex, ENV_BODY_MAX,
     F_ANY(env_annex, version),
     F_BIN(env_annex, cert, cert_len));
 
-static const struct codec annex_codec = CODEC(env_annex, ENV_BODY_MAX, F_TUPLE(
-    F_FIELDS_OF(head_codec),
-    F_LATER));
+const struct signed_codec env_annex_signed = {ENV_LABEL, 0,
+    CODEC(env_annex, ENV_BODY_MAX, F_TUPLE(
+        F_FIELDS_OF(head_codec),
+        F_LATER))};
 
-static const struct codec body_codec = CODEC(env_migration_record, ENV_BODY_MAX, F_TUPLE(
-    F_STRUCT(env_migration_record, head, head_codec),
-    F_LABEL("migration"),
-    F_UINT(env_migration_record, is.max_pause_ms, ENV_PAUSE_MS_MAX),
-    F_BOOL(env_migration_record, is.packing_off),
-    F_BOOL(env_migration_record, is.sharing_off),
-    F_LATER));
+const struct signed_codec env_migration_record_signed = {ENV_LABEL, 0,
+    CODEC(env_migration_record, ENV_BODY_MAX, F_TUPLE(
+        F_STRUCT(env_migration_record, head, head_codec),
+        F_LABEL("migration"),
+        F_UINT(env_migration_record, is.max_pause_ms, ENV_PAUSE_MS_MAX),
+        F_BOOL(env_migration_record, is.packing_off),
+        F_BOOL(env_migration_record, is.sharing_off),
+        F_LATER))};
 /* clang-format on */
 
 void env_migration_key(struct vi_id *out, const struct vi_id *env)
 {
     vi_id_hash(out, "violin migration of an environment", env->b, sizeof env->b, NULL, 0);
-}
-
-int env_migration_encode(const struct env_migration_record *m, const uint8_t sk[64], uint8_t *out,
-                         size_t cap)
-{
-    return env_encode_signed(&body_codec, m, sk, out, cap);
-}
-
-int env_migration_decode(struct env_migration_record *m, const uint8_t *data, size_t len)
-{
-    return codec_decode(&body_codec, m, data, codec_without(len, ENV_SIG));
-}
-
-int env_annex_decode(struct env_annex *a, const uint8_t *data, size_t len)
-{
-    return codec_decode(&annex_codec, a, data, codec_without(len, ENV_SIG));
 }

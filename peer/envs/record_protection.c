@@ -7,13 +7,14 @@
 #include "peer/envs/record_internal.h"
 
 /* clang-format off */
-static const struct codec body_codec = CODEC(env_protection_record, ENV_BODY_MAX, F_TUPLE(
-    F_VERSION(1),
-    F_BYTES(env_protection_record, env),
-    F_ANY(env_protection_record, version),
-    F_BIN(env_protection_record, cert, cert_len),
-    F_UINT(env_protection_record, is.witnesses, ENV_WITNESSES_MAX), /* 0: it isn't protected */
-    F_BOOL(env_protection_record, is.disks)));
+static const struct signed_codec body_codec = {ENV_LABEL, 0,
+    CODEC(env_protection_record, ENV_BODY_MAX, F_TUPLE(
+        F_VERSION(1),
+        F_BYTES(env_protection_record, env),
+        F_ANY(env_protection_record, version),
+        F_BIN(env_protection_record, cert, cert_len),
+        F_UINT(env_protection_record, is.witnesses, ENV_WITNESSES_MAX), /* 0: it isn't protected */
+        F_BOOL(env_protection_record, is.disks)))};
 /* clang-format on */
 
 bool env_witnesses_valid(uint64_t n)
@@ -32,12 +33,12 @@ int env_protection_encode(const struct env_protection_record *p, const uint8_t s
     struct env_protection_record told = *p;
     if (!p->is.on)
         told.is.witnesses = 0;
-    return env_encode_signed(&body_codec, &told, sk, out, cap);
+    return signed_encode(&body_codec, &told, sk, out, cap);
 }
 
 int env_protection_decode(struct env_protection_record *p, const uint8_t *data, size_t len)
 {
-    int err = codec_decode(&body_codec, p, data, codec_without(len, ENV_SIG));
+    int err = signed_decode(&body_codec, p, data, len);
     p->is.on = p->is.witnesses != 0;
     return (p->is.on ? !env_witnesses_valid(p->is.witnesses) : p->is.disks) ? VI_EPROTO : err;
 }

@@ -36,18 +36,19 @@ static void read_host(struct vi_reader *in, void *rule)
 }
 
 /* clang-format off */
-static const struct codec body_codec = CODEC(env_rules, ENV_BODY_MAX, F_TUPLE(
-    F_VERSION(1),
-    F_BYTES(env_rules, env),
-    F_UINT(env_rules, page, ENV_PAGES - 1),
-    F_ANY(env_rules, version),
-    F_BIN(env_rules, cert, cert_len),
-    F_UINT(env_rules, priority, ENV_PRIORITY_MAX),
-    F_LIST(env_rules, rule, n, F_TUPLE(
-        F_UINT(env_rules, rule[0].number, ENV_RULES),
-        F_UINT(env_rules, rule[0].kind, 255),
-        F_CUSTOM(env_rules, rule[0], write_host, read_host),
-        F_BIN(env_rules, rule[0].guest, rule[0].n)))));
+const struct signed_codec env_rules_signed = {ENV_LABEL, 0,
+    CODEC(env_rules, ENV_BODY_MAX, F_TUPLE(
+        F_VERSION(1),
+        F_BYTES(env_rules, env),
+        F_UINT(env_rules, page, ENV_PAGES - 1),
+        F_ANY(env_rules, version),
+        F_BIN(env_rules, cert, cert_len),
+        F_UINT(env_rules, priority, ENV_PRIORITY_MAX),
+        F_LIST(env_rules, rule, n, F_TUPLE(
+            F_UINT(env_rules, rule[0].number, ENV_RULES),
+            F_UINT(env_rules, rule[0].kind, 255),
+            F_CUSTOM(env_rules, rule[0], write_host, read_host),
+            F_BIN(env_rules, rule[0].guest, rule[0].n)))))};
 /* clang-format on */
 
 void env_rules_key(struct vi_id *out, const struct vi_id *env, unsigned page)
@@ -56,20 +57,15 @@ void env_rules_key(struct vi_id *out, const struct vi_id *env, unsigned page)
     vi_id_hash(out, "violin rules of an environment", env->b, sizeof env->b, &b, 1);
 }
 
-int env_rules_encode(const struct env_rules *r, const uint8_t sk[64], uint8_t *out, size_t cap)
-{
-    return env_encode_signed(&body_codec, r, sk, out, cap);
-}
-
 int env_rules_decode(struct env_rules *out, const uint8_t *data, size_t len)
 {
-    int err = codec_decode(&body_codec, out, data, codec_without(len, ENV_SIG));
+    int err = decode_signed(env_rules, out, data, len);
     unsigned kept = 0;
     for (struct policy_rule *r = out->rule; r < out->rule + out->n; r++) {
         if (!is_known(r))
             continue; /* a later release's kind of rule is left out */
         if (r->number == 0 || (names_host(r) ? r->n != 1 : r->n < 2))
-            return codec_refuse(&body_codec, out, VI_EPROTO);
+            return codec_refuse(&env_rules_signed.body, out, VI_EPROTO);
         r->env = out->env;
         out->rule[kept++] = *r;
     }

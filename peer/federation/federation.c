@@ -114,7 +114,7 @@ bool federation_judge_trust(struct daemon *d, const struct vi_id *key, const str
     struct federation_trust t;
     struct vi_id id;
     struct cert c;
-    if (federation_trust_decode(&t, bytes, len) || !good_cert(d, t.cert, t.cert_len, &c) ||
+    if (decode_signed(federation_trust, &t, bytes, len) || !good_cert(d, t.cert, t.cert_len, &c) ||
         !net_ours(d, &c) || !strcmp(t.with.domain, d->me.cert.domain))
         return false;
     cert_peer_id(&id, c.ed);
@@ -132,7 +132,7 @@ static bool judge_presence(struct daemon *d, const struct gossip *g, const struc
     struct federation_presence p;
     struct vi_id id;
     struct cert c;
-    if (federation_presence_decode(&p, bytes, len) || !good_cert(d, p.cert, p.cert_len, &c))
+    if (decode_signed(federation_presence, &p, bytes, len) || !good_cert(d, p.cert, p.cert_len, &c))
         return false;
     cert_peer_id(&id, c.ed);
     return vi_id_equal(key, &id) && vi_id_equal(origin, &id) && p.version == version &&
@@ -147,7 +147,7 @@ static bool judge_view(struct daemon *d, const struct vi_id *key, const struct v
 {
     struct gossip_member m;
     struct federation_view v;
-    if (federation_view_decode(&v, bytes, len) || !federation_find(d, v.summary.domain) ||
+    if (decode_signed(federation_view, &v, bytes, len) || !federation_find(d, v.summary.domain) ||
         !gossip_member_find(d->gossip, origin, &m) || !m.key)
         return false;
     return federation_is_key_of(key, v.summary.domain) && v.version == version &&
@@ -172,7 +172,7 @@ static bool judge_summary(struct daemon *d, const struct vi_id *key, const struc
 {
     struct gossip_member m;
     struct federation_summary s;
-    if (federation_summary_decode(&s, bytes, len) || !represents(d, origin, s.domain, &m))
+    if (decode_signed(federation_summary, &s, bytes, len) || !represents(d, origin, s.domain, &m))
         return false;
     return federation_is_key_of(key, s.domain) && s.version == version &&
            federation_verify(FEDERATION_RECORD_SUMMARY, bytes, len, m.key) == 0;
@@ -336,7 +336,7 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     if (cert_encode(&d->me.cert, p.cert, sizeof p.cert, &len))
         return;
     p.cert_len = (unsigned)len;
-    n = federation_presence_encode(&p, d->me.ed_sk, b, sizeof b);
+    n = encode_signed(federation_presence, &p, d->me.ed_sk, b, sizeof b);
     if (n > 0 && !net_gossip_record(d, FEDERATION_RECORD_PRESENCE, &d->me.id, &d->me.id, p.version,
                                     b, (size_t)n)) {
         d->federation->presence = p;
@@ -350,7 +350,7 @@ static void take_presence(struct daemon *d, const uint8_t *bytes, size_t len, vi
     struct federation_host *h;
     struct vi_id id;
     struct cert c;
-    if (federation_presence_decode(&p, bytes, len) || cert_decode(&c, p.cert, p.cert_len) ||
+    if (decode_signed(federation_presence, &p, bytes, len) || cert_decode(&c, p.cert, p.cert_len) ||
         net_ours(d, &c))
         return;
     cert_peer_id(&id, c.ed);
@@ -379,7 +379,7 @@ static bool recent(const struct federation_view *v)
 static int read_view(struct federation_view *v, const uint8_t *bytes, size_t len)
 {
     struct mesh_addr a;
-    int err = federation_view_decode(v, bytes, len);
+    int err = decode_signed(federation_view, v, bytes, len);
     if (!err && mesh_addr_parse(&a, v->rep.addr))
         snprintf(v->rep.addr, sizeof v->rep.addr, "-");
     return err;

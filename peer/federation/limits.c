@@ -41,7 +41,8 @@ bool federation_room_presence(struct daemon *d, const struct gossip *g, const st
         return true;
     while (gossip_record_next(g, &pos, &r)) {
         if (r.kind != FEDERATION_RECORD_PRESENCE ||
-            federation_presence_decode(&p, r.bytes, r.len) || cert_decode(&c, p.cert, p.cert_len))
+            decode_signed(federation_presence, &p, r.bytes, r.len) ||
+            cert_decode(&c, p.cert, p.cert_len))
             continue;
         all += strcmp(c.domain, d->me.cert.domain) != 0;
         its += !strcmp(c.domain, domain);

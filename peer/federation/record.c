@@ -9,10 +9,11 @@
 #include "peer/base/text.h"
 #include "peer/base/wire.h"
 
-#define SIG              64
 #define VERSION          1
-#define BODY_MAX         (FEDERATION_RECORD_MAX - SIG)
-#define SUMMARY_BODY_MAX (FEDERATION_SUMMARY_MAX - SIG)
+#define BODY_MAX         (FEDERATION_RECORD_MAX - SIGNATURE_SIZE)
+#define SUMMARY_BODY_MAX (FEDERATION_SUMMARY_MAX - SIGNATURE_SIZE)
+
+static const char label[] = "violin federation record";
 
 /* ---- formats ---- */
 
@@ -75,66 +76,43 @@ static const struct codec card_codec = CODEC(federation_card, CODEC_UNBOUNDED, F
 const struct codec federation_redirect_codec = CODEC(seed, CODEC_UNBOUNDED, F_TUPLE(
     F_FIELDS_OF(seed_fields)));
 
-static const struct codec trust_codec = CODEC(federation_trust, BODY_MAX, F_TUPLE(
-    F_VERSION(VERSION),
-    F_STRUCT(federation_trust, with, card_fields),
-    F_STRUCT(federation_trust, limits, limits_fields),
-    F_BOOL(federation_trust, withdrawn),
-    F_ANY(federation_trust, version),
-    F_BIN(federation_trust, cert, cert_len)));
+const struct signed_codec federation_trust_signed = {label, FEDERATION_RECORD_TRUST,
+    CODEC(federation_trust, BODY_MAX, F_TUPLE(
+        F_VERSION(VERSION),
+        F_STRUCT(federation_trust, with, card_fields),
+        F_STRUCT(federation_trust, limits, limits_fields),
+        F_BOOL(federation_trust, withdrawn),
+        F_ANY(federation_trust, version),
+        F_BIN(federation_trust, cert, cert_len)))};
 
-static const struct codec summary_codec = CODEC(federation_summary, SUMMARY_BODY_MAX, F_TUPLE(
-    F_VERSION(VERSION),
-    F_FIELDS_OF(summary_fields)));
+const struct signed_codec federation_summary_signed = {label, FEDERATION_RECORD_SUMMARY,
+    CODEC(federation_summary, SUMMARY_BODY_MAX, F_TUPLE(
+        F_VERSION(VERSION),
+        F_FIELDS_OF(summary_fields)))};
 
-static const struct codec view_codec = CODEC(federation_view, BODY_MAX, F_TUPLE(
-    F_VERSION(VERSION),
-    F_STRUCT(federation_view, summary, summary_fields),
-    F_ANY(federation_view, version),
-    F_STRUCT(federation_view, rep, seed_fields),
-    F_NAME(federation_view, representative_host, cert_name_ok)));
+const struct signed_codec federation_view_signed = {label, FEDERATION_RECORD_VIEW,
+    CODEC(federation_view, BODY_MAX, F_TUPLE(
+        F_VERSION(VERSION),
+        F_STRUCT(federation_view, summary, summary_fields),
+        F_ANY(federation_view, version),
+        F_STRUCT(federation_view, rep, seed_fields),
+        F_NAME(federation_view, representative_host, cert_name_ok)))};
 
-static const struct codec presence_codec = CODEC(federation_presence, BODY_MAX, F_TUPLE(
-    F_VERSION(VERSION),
-    F_ANY(federation_presence, version),
-    F_ANY(federation_presence, addr.port),
-    F_CUSTOM(federation_presence, addr, write_ip, read_ip),
-    F_BIN(federation_presence, envs, n),
-    F_BIN(federation_presence, cert, cert_len)));
+const struct signed_codec federation_presence_signed = {label, FEDERATION_RECORD_PRESENCE,
+    CODEC(federation_presence, BODY_MAX, F_TUPLE(
+        F_VERSION(VERSION),
+        F_ANY(federation_presence, version),
+        F_ANY(federation_presence, addr.port),
+        F_CUSTOM(federation_presence, addr, write_ip, read_ip),
+        F_BIN(federation_presence, envs, n),
+        F_BIN(federation_presence, cert, cert_len)))};
 /* clang-format on */
 
 /* ---- signatures ---- */
 
-static void signature_input(crypto_sign_state *st, unsigned kind, const uint8_t *body, size_t len)
-{
-    static const char label[] = "violin federation record";
-    uint8_t k = (uint8_t)kind;
-    crypto_sign_init(st);
-    crypto_sign_update(st, (const uint8_t *)label, sizeof label);
-    crypto_sign_update(st, &k, 1);
-    crypto_sign_update(st, body, len);
-}
-
-static int encode_signed(const struct codec *c, const void *record, unsigned kind,
-                         const uint8_t sk[64], uint8_t *out, size_t cap)
-{
-    crypto_sign_state st;
-    int len = codec_encode(c, record, out, codec_without(cap, SIG));
-    if (len < 0)
-        return len;
-
-    signature_input(&st, kind, out, (size_t)len);
-    crypto_sign_final_create(&st, out + len, NULL, sk);
-    return len + SIG;
-}
-
 int federation_verify(unsigned kind, const uint8_t *data, size_t len, const uint8_t pk[32])
 {
-    crypto_sign_state st;
-    if (len <= SIG)
-        return VI_EAUTH;
-    signature_input(&st, kind, data, len - SIG);
-    return crypto_sign_final_verify(&st, data + len - SIG, pk) == 0 ? 0 : VI_EAUTH;
+    return signed_verify(label, (uint8_t)kind, data, len, pk);
 }
 
 void federation_domain_key(struct vi_id *key, const char *domain)
@@ -203,50 +181,4 @@ int federation_card_decode(struct federation_card *c, const char *text, const ch
     if (memcmp(sum, b + len - 4, 4))
         return VI_EPROTO;
     return codec_decode(&card_codec, c, b, len - 4) || c->seeds < 1 ? VI_EPROTO : 0;
-}
-
-/* ---- records ---- */
-
-int federation_trust_encode(const struct federation_trust *t, const uint8_t sk[64], uint8_t *out,
-                            size_t cap)
-{
-    return encode_signed(&trust_codec, t, FEDERATION_RECORD_TRUST, sk, out, cap);
-}
-
-int federation_trust_decode(struct federation_trust *t, const uint8_t *data, size_t len)
-{
-    return codec_decode(&trust_codec, t, data, codec_without(len, SIG));
-}
-
-int federation_summary_encode(const struct federation_summary *s, const uint8_t sk[64],
-                              uint8_t *out, size_t cap)
-{
-    return encode_signed(&summary_codec, s, FEDERATION_RECORD_SUMMARY, sk, out, cap);
-}
-
-int federation_summary_decode(struct federation_summary *s, const uint8_t *data, size_t len)
-{
-    return codec_decode(&summary_codec, s, data, codec_without(len, SIG));
-}
-
-int federation_view_encode(const struct federation_view *v, const uint8_t sk[64], uint8_t *out,
-                           size_t cap)
-{
-    return encode_signed(&view_codec, v, FEDERATION_RECORD_VIEW, sk, out, cap);
-}
-
-int federation_view_decode(struct federation_view *v, const uint8_t *data, size_t len)
-{
-    return codec_decode(&view_codec, v, data, codec_without(len, SIG));
-}
-
-int federation_presence_encode(const struct federation_presence *p, const uint8_t sk[64],
-                               uint8_t *out, size_t cap)
-{
-    return encode_signed(&presence_codec, p, FEDERATION_RECORD_PRESENCE, sk, out, cap);
-}
-
-int federation_presence_decode(struct federation_presence *p, const uint8_t *data, size_t len)
-{
-    return codec_decode(&presence_codec, p, data, codec_without(len, SIG));
 }

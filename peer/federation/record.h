@@ -14,13 +14,13 @@
  *   statement  Another domain's revocation or rollover (peer/keys/statements.h), in both gossips.
  *
  * On the wire, a record is a msgpack array and then the Ed25519 signature of a label and the array,
- * 64 bytes. A statement has its own signature instead. The decoders return 0, VI_EPROTO or
- * VI_EVERSION. They don't check signatures: that is federation_verify()'s task. */
+ * 64 bytes. A statement has its own signature instead. decode_signed() returns 0, VI_EPROTO or
+ * VI_EVERSION. It doesn't check signatures: that is federation_verify()'s task. */
 #ifndef PEER_FEDERATION_H
 #define PEER_FEDERATION_H
 
 #include "overlay/overlay.h"
-#include "peer/base/codec.h"
+#include "peer/base/signed.h"
 #include "peer/envs/record.h"
 
 /* Kinds of records in the gossips. */
@@ -71,9 +71,7 @@ struct federation_trust {
     unsigned cert_len; /* the signer's certificate */
     uint8_t cert[CERT_MAX];
 };
-int federation_trust_encode(const struct federation_trust *t, const uint8_t sk[64], uint8_t *out,
-                            size_t cap);
-int federation_trust_decode(struct federation_trust *t, const uint8_t *data, size_t len);
+extern const struct signed_codec federation_trust_signed;
 
 /* ---- summary, view ---- */
 
@@ -85,9 +83,7 @@ struct federation_summary {
     uint64_t memory_mib, memory_free_mib;
     struct federation_limits limits; /* how much room the reader's domain may ask for */
 };
-int federation_summary_encode(const struct federation_summary *s, const uint8_t sk[64],
-                              uint8_t *out, size_t cap);
-int federation_summary_decode(struct federation_summary *s, const uint8_t *data, size_t len);
+extern const struct signed_codec federation_summary_signed;
 
 struct federation_view {
     struct federation_summary summary; /* version 0: none has come yet */
@@ -95,9 +91,7 @@ struct federation_view {
     struct seed rep;                   /* the domain's representative, with a numeric address */
     char representative_host[CERT_NAME_MAX + 1];
 };
-int federation_view_encode(const struct federation_view *v, const uint8_t sk[64], uint8_t *out,
-                           size_t cap);
-int federation_view_decode(struct federation_view *v, const uint8_t *data, size_t len);
+extern const struct signed_codec federation_view_signed;
 
 /* ---- presence ---- */
 
@@ -109,9 +103,7 @@ struct federation_presence {
     unsigned cert_len;
     uint8_t cert[CERT_MAX];
 };
-int federation_presence_encode(const struct federation_presence *p, const uint8_t sk[64],
-                               uint8_t *out, size_t cap);
-int federation_presence_decode(struct federation_presence *p, const uint8_t *data, size_t len);
+extern const struct signed_codec federation_presence_signed;
 
 /* ---- all records ---- */
 

@@ -98,7 +98,7 @@ void represent_view(const struct gossip *fed, const struct vi_id *key, const cha
     memset(out, 0, sizeof *out);
     snprintf(out->summary.domain, sizeof out->summary.domain, "%s", domain);
     if (gossip_record_get(fed, FEDERATION_RECORD_SUMMARY, key, &r))
-        (void)federation_summary_decode(&out->summary, r.bytes, r.len);
+        (void)decode_signed(federation_summary, &out->summary, r.bytes, r.len);
     out->version = wall > before ? wall : before + 1;
 }
 

@@ -411,7 +411,8 @@ static void summary_came(struct daemon *d, const struct vi_id *key)
     struct federation_summary s;
     if (f && f->view.version &&
         gossip_record_get(d->federation->gossip, FEDERATION_RECORD_SUMMARY, key, &r) &&
-        !federation_summary_decode(&s, r.bytes, r.len) && s.version > f->view.summary.version) {
+        !decode_signed(federation_summary, &s, r.bytes, r.len) &&
+        s.version > f->view.summary.version) {
         f->view.summary = s;
         f->heard = daemon_now();
     }
@@ -474,7 +475,8 @@ static bool goes_out(struct daemon *d, const struct gossip_record *r)
                !strcmp(e.home, d->me.cert.domain);
     if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION)
         return rules_of(d, r, true);
-    if (r->kind != FEDERATION_RECORD_PRESENCE || federation_presence_decode(&p, r->bytes, r->len) ||
+    if (r->kind != FEDERATION_RECORD_PRESENCE ||
+        decode_signed(federation_presence, &p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || strcmp(c.domain, d->me.cert.domain))
         return false;
     for (unsigned i = 0; i < p.n; i++)
@@ -496,7 +498,8 @@ static bool comes_in(struct daemon *d, const struct gossip_record *r)
                (env_allows(&e, d->me.cert.domain) || envs_by_id(d, &e.id));
     if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION)
         return rules_of(d, r, false);
-    if (r->kind != FEDERATION_RECORD_PRESENCE || federation_presence_decode(&p, r->bytes, r->len) ||
+    if (r->kind != FEDERATION_RECORD_PRESENCE ||
+        decode_signed(federation_presence, &p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || !strcmp(c.domain, d->me.cert.domain))
         return false;
     for (unsigned i = 0; i < p.n; i++)
@@ -530,7 +533,7 @@ static bool has_room(struct daemon *d, const struct gossip_record *r)
         return !env_definition_decode(&e, r->bytes, r->len) &&
                federation_room_definition(d, d->gossip, &e);
     return r->kind != FEDERATION_RECORD_PRESENCE ||
-           (!federation_presence_decode(&p, r->bytes, r->len) &&
+           (!decode_signed(federation_presence, &p, r->bytes, r->len) &&
             !cert_decode(&c, p.cert, p.cert_len) &&
             federation_room_presence(d, d->gossip, &r->key, c.domain));
 }
@@ -601,7 +604,7 @@ static void publish_summary(struct daemon *d)
     sum_up(d, &s);
     federation_domain_key(&key, s.domain);
     s.version = represent_version(d->federation->gossip, &key, (uint64_t)vi_clock_wall());
-    n = federation_summary_encode(&s, d->me.ed_sk, b, sizeof b);
+    n = encode_signed(federation_summary, &s, d->me.ed_sk, b, sizeof b);
     if (n > 0)
         (void)put(d->federation->gossip, FEDERATION_RECORD_SUMMARY, &key, &d->me.id, s.version, b,
                   (size_t)n, 0);
@@ -624,7 +627,7 @@ static void publish_view(struct daemon *d, const struct gossip_member *m, const 
     net_gossip_addr(&a, &m->addr);
     federation_seed(&v.rep, c, &a);
     snprintf(v.representative_host, sizeof v.representative_host, "%s", c->host);
-    n = federation_view_encode(&v, d->me.ed_sk, b, sizeof b);
+    n = encode_signed(federation_view, &v, d->me.ed_sk, b, sizeof b);
     if (n > 0 &&
         !put(d->gossip, FEDERATION_RECORD_VIEW, &key, &d->me.id, v.version, b, (size_t)n, 0))
         federation_take(d, FEDERATION_RECORD_VIEW, b, (size_t)n, 0);

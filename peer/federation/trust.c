@@ -231,7 +231,7 @@ static bool outdated(struct daemon *d, const struct vi_id *key, uint64_t version
     struct federation_trust kept;
     size_t len;
     return store_get(d->store, STORE_FEDERATION, key, b, sizeof b, &len) == 0 &&
-           federation_trust_decode(&kept, b, len) == 0 && kept.version > version;
+           decode_signed(federation_trust, &kept, b, len) == 0 && kept.version > version;
 }
 
 void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len)
@@ -240,7 +240,7 @@ void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len)
     struct federation_domain *f;
     struct vi_id key;
     bool was;
-    if (federation_trust_decode(&t, bytes, len))
+    if (decode_signed(federation_trust, &t, bytes, len))
         return;
     f = slot_of(d, t.with.domain);
     if (!f) {
@@ -308,7 +308,7 @@ static int state(struct daemon *d, struct federation_trust *t, char *why, size_t
         return VI_EINVAL;
     t->cert_len = (unsigned)len;
     do {
-        n = federation_trust_encode(t, d->me.ed_sk, b, sizeof b);
+        n = encode_signed(federation_trust, t, d->me.ed_sk, b, sizeof b);
     } while (n < 0 && t->with.seeds > 1 &&
              t->with.seeds--); /* leave out an address if the record is too long; one is enough */
     if (n < 0)
@@ -419,7 +419,8 @@ void federation_publish_trust(struct daemon *d)
     struct vi_id id;
     struct cert c;
     for (struct store_rows r = store_rows(d->store, STORE_FEDERATION); store_next(&r);) {
-        if (federation_trust_decode(&t, r.value, r.len) || cert_decode(&c, t.cert, t.cert_len))
+        if (decode_signed(federation_trust, &t, r.value, r.len) ||
+            cert_decode(&c, t.cert, t.cert_len))
             continue;
         cert_peer_id(&id, c.ed);
         if (federation_judge_trust(d, &r.key, &id, t.version, r.value, r.len))

@@ -280,7 +280,7 @@ static int publish(struct daemon *d, struct env *e, struct env_rules *page, char
     if (cert_encode(&d->me.cert, page->cert, sizeof page->cert, &len))
         return VI_EINVAL;
     page->cert_len = (unsigned)len;
-    n = env_rules_encode(page, d->me.ed_sk, b, sizeof b);
+    n = encode_signed(env_rules, page, d->me.ed_sk, b, sizeof b);
     if (n < 0)
         return n;
     err = net_gossip_record(d, ENV_RECORD_RULES, &key, &d->me.id, page->version, b, (size_t)n);

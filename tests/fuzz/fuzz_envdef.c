@@ -15,13 +15,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env_protection_record p;
     struct env_migration_record m;
     struct env_annex a;
-    if (!env_migration_decode(&m, data, size) &&
-        (m.is.max_pause_ms > ENV_PAUSE_MS_MAX || env_annex_decode(&a, data, size)))
+    if (!decode_signed(env_migration_record, &m, data, size) &&
+        (m.is.max_pause_ms > ENV_PAUSE_MS_MAX || decode_signed(env_annex, &a, data, size)))
         __builtin_trap();
     if (!env_protection_decode(&p, data, size) && p.is.on != env_witnesses_valid(p.is.witnesses))
         __builtin_trap();
     env_definition_decode(&d, data, size);
-    env_takes_part_decode(&t, data, size);
+    decode_signed(env_takes_part, &t, data, size);
     if (env_rules_decode(&r, data, size) == 0)
         for (unsigned i = 0; i < r.n; i++)
             if (r.rule[i].number == 0 || r.rule[i].number > ENV_RULES || r.rule[i].n == 0 ||

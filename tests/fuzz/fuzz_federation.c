@@ -37,20 +37,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             abort();
         break;
     case 1:
-        if (!federation_trust_decode(&u.trust, data + 1, size - 1))
-            again(federation_trust_encode(&u.trust, sk, out, sizeof out));
+        if (!decode_signed(federation_trust, &u.trust, data + 1, size - 1))
+            again(encode_signed(federation_trust, &u.trust, sk, out, sizeof out));
         break;
     case 2:
-        if (!federation_summary_decode(&u.summary, data + 1, size - 1))
-            again(federation_summary_encode(&u.summary, sk, out, sizeof out));
+        if (!decode_signed(federation_summary, &u.summary, data + 1, size - 1))
+            again(encode_signed(federation_summary, &u.summary, sk, out, sizeof out));
         break;
     case 3:
-        if (!federation_view_decode(&u.view, data + 1, size - 1))
-            again(federation_view_encode(&u.view, sk, out, sizeof out));
+        if (!decode_signed(federation_view, &u.view, data + 1, size - 1))
+            again(encode_signed(federation_view, &u.view, sk, out, sizeof out));
         break;
     default:
-        if (!federation_presence_decode(&u.presence, data + 1, size - 1))
-            again(federation_presence_encode(&u.presence, sk, out, sizeof out));
+        if (!decode_signed(federation_presence, &u.presence, data + 1, size - 1))
+            again(encode_signed(federation_presence, &u.presence, sk, out, sizeof out));
         break;
     }
     return 0;

@@ -123,7 +123,7 @@ static void publish_summary(struct vn_host *h)
     represent_count(h->m.gossip, &s);
     vn_policy_domain_load(h, &s);
     put(h, h->m.fed, FEDERATION_RECORD_SUMMARY, key, s.version, b,
-        federation_summary_encode(&s, h->sim->who->sk, b, sizeof b));
+        encode_signed(federation_summary, &s, h->sim->who->sk, b, sizeof b));
 }
 
 static void take_summary(struct vn_host *h, struct vn_view *v, const struct federation_summary *s)
@@ -142,7 +142,7 @@ static void take_view(struct vn_host *h, const uint8_t *bytes, size_t len)
     struct vi_id key;
     unsigned d;
 
-    if (federation_view_decode(&f, bytes, len))
+    if (decode_signed(federation_view, &f, bytes, len))
         return;
     federation_domain_key(&key, f.summary.domain);
     d = vn_domain_of(h->v, &key);
@@ -165,7 +165,7 @@ static void publish_view(struct vn_host *h, unsigned rep)
     memcpy(v.rep.ed, h->v->site.directory.of[rep].pk, sizeof v.rep.ed);
     snprintf(v.rep.addr, sizeof v.rep.addr, "192.0.2.1:7000");
     snprintf(v.representative_host, sizeof v.representative_host, "host-%u", rep);
-    n = federation_view_encode(&v, h->sim->who->sk, b, sizeof b);
+    n = encode_signed(federation_view, &v, h->sim->who->sk, b, sizeof b);
     put(h, h->m.gossip, FEDERATION_RECORD_VIEW, &h->v->domain_id[d], v.version, b, n);
     if (n > 0)
         take_view(h, b, (size_t)n);
@@ -193,7 +193,7 @@ static void summary_came(struct vn_host *h, const struct vi_id *key)
     struct federation_summary s;
 
     if (d == PW_NOWHERE || !gossip_record_get(h->m.fed, FEDERATION_RECORD_SUMMARY, key, &r) ||
-        federation_summary_decode(&s, r.bytes, r.len))
+        decode_signed(federation_summary, &s, r.bytes, r.len))
         return;
     if (h->view[d].version && s.version > h->view[d].summary_version)
         take_summary(h, &h->view[d], &s);
@@ -243,7 +243,7 @@ void vn_gossip_takes_part(struct vn_host *h)
         return;
     h->published = hash;
     put(h, h->m.gossip, ENV_RECORD_TAKES_PART, &d->id, t.version, b,
-        env_takes_part_encode(&t, d->sk, b, sizeof b));
+        encode_signed(env_takes_part, &t, d->sk, b, sizeof b));
 }
 
 /* ---- in and out ---- */

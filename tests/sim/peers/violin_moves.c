@@ -82,7 +82,8 @@ static unsigned by_summary(struct vn_host *h, const struct vi_id *home, struct v
             continue;
         all[n].id = s.id;
         all[n++].foreign = gossip_record_get(h->m.gossip, ENV_RECORD_TAKES_PART, &s.id, &r) &&
-                           !env_takes_part_decode(&t, r.bytes, r.len) && takes_in(h, &t, home);
+                           !decode_signed(env_takes_part, &t, r.bytes, r.len) &&
+                           takes_in(h, &t, home);
     }
     return survey_hosts(all, n, out, most);
 }
@@ -106,7 +107,8 @@ static unsigned hosts(void *arg, const struct vi_id *id, const struct vi_id *hom
 
     while (id && n < most - 1 && gossip_record_next(h->m.gossip, &pos, &r))
         if (r.kind == ENV_RECORD_TAKES_PART && !vi_id_equal(&r.key, &h->sim->who->id) &&
-            !env_takes_part_decode(&t, r.bytes, r.len) && takes_part(&t, id) && vn_alive(h, &r.key))
+            !decode_signed(env_takes_part, &t, r.bytes, r.len) && takes_part(&t, id) &&
+            vn_alive(h, &r.key))
             out[n++] = r.key;
     out[n++] = h->sim->who->id;
     return n;

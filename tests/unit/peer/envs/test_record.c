@@ -29,7 +29,7 @@ static void test_definition(void **unused)
     int n;
     (void)unused;
     d = sample();
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_true(n > 0);
     assert_int_equal(env_definition_decode(&e, b, (size_t)n), 0);
     assert_true(vi_id_equal(&d.id, &e.id));
@@ -43,10 +43,10 @@ static void test_definition(void **unused)
     }
     for (int i = 0; i < n; i++) /* a part decodes to nothing, or at least isn't authentic */
         assert_int_equal(env_record_verify(b, (size_t)i, pk), VI_EAUTH);
-    assert_int_equal(env_definition_encode(&d, sk, b, 40), VI_EFULL);
+    assert_int_equal(encode_signed(env_definition, &d, sk, b, 40), VI_EFULL);
     assert_false(e.strict);
     d.strict = true;
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_true(n > 0 && n <= ENV_RECORD_MAX);
     assert_int_equal(env_definition_decode(&e, b, (size_t)n), 0);
     assert_true(e.strict);
@@ -56,7 +56,7 @@ static void test_definition(void **unused)
         int m;
         d.strict = i == 1;
         d.bandwidth = ENV_BANDWIDTH_MAX;
-        m = env_definition_encode(&d, sk, more, sizeof more);
+        m = encode_signed(env_definition, &d, sk, more, sizeof more);
         assert_true(m > 0);
         assert_int_equal(env_definition_decode(&e, more, (size_t)m), 0);
         assert_int_equal(e.bandwidth, ENV_BANDWIDTH_MAX);
@@ -72,14 +72,14 @@ static void test_bad_definitions(void **unused)
     (void)unused;
     d = sample();
     snprintf(d.name, sizeof d.name, "../etc");
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_int_equal(env_definition_decode(&e, b, (size_t)n), VI_EINVAL);
     d = sample();
     d.shares = 0;
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_int_equal(env_definition_decode(&e, b, (size_t)n), VI_EINVAL);
     d.shares = ENV_SHARES_MAX + 1;
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_int_equal(env_definition_decode(&e, b, (size_t)n), VI_EPROTO);
 }
 
@@ -93,12 +93,12 @@ static void test_takes_part(void **unused)
     t.version = 5;
     for (unsigned i = 0; i < t.n; i++)
         memset(t.envs[i], (int)i, ENV_TAG_SIZE);
-    n = env_takes_part_encode(&t, sk, b, sizeof b);
+    n = encode_signed(env_takes_part, &t, sk, b, sizeof b);
     assert_true(n > 0);
-    assert_int_equal(env_takes_part_decode(&u, b, (size_t)n), 0);
+    assert_int_equal(decode_signed(env_takes_part, &u, b, (size_t)n), 0);
     assert_memory_equal(&t, &u, sizeof t);
     assert_int_equal(env_record_verify(b, (size_t)n, pk), 0);
-    assert_int_equal(env_takes_part_decode(&u, b, (size_t)n - 1), VI_EPROTO);
+    assert_int_equal(decode_signed(env_takes_part, &u, b, (size_t)n - 1), VI_EPROTO);
 }
 
 static void test_lists(void **unused)
@@ -166,7 +166,7 @@ static void test_rules(void **unused)
     int n;
     (void)unused;
     r = sample_rules();
-    n = env_rules_encode(&r, sk, b, sizeof b);
+    n = encode_signed(env_rules, &r, sk, b, sizeof b);
     assert_true(n > 0);
     assert_int_equal(env_rules_decode(&back, b, (size_t)n), 0);
     assert_memory_equal(&r, &back, sizeof r);
@@ -179,7 +179,7 @@ static void test_rules(void **unused)
     }
     /* what doesn't know of rules takes a page for nothing else */
     assert_int_equal(env_definition_decode(&d, b, (size_t)n), VI_EPROTO);
-    assert_int_equal(env_takes_part_decode(&t, b, (size_t)n), VI_EPROTO);
+    assert_int_equal(decode_signed(env_takes_part, &t, b, (size_t)n), VI_EPROTO);
 }
 
 /* The longest rule fits beside the longest certificate; as many as fit make a page. */
@@ -194,11 +194,11 @@ static void test_rules_fit(void **unused)
     memset(r.cert, 9, r.cert_len);
     r.n = 1;
     r.rule[0].n = POLICY_RULE_GUESTS;
-    assert_true(env_rules_encode(&r, sk, b, sizeof b) > 0);
+    assert_true(encode_signed(env_rules, &r, sk, b, sizeof b) > 0);
     r.cert_len = 300;
     for (r.n = 0; n > 0 && r.n < ENV_RULES; r.n++) {
         r.rule[r.n] = sample_rules().rule[0];
-        n = env_rules_encode(&r, sk, b, sizeof b);
+        n = encode_signed(env_rules, &r, sk, b, sizeof b);
     }
     assert_int_equal(n, VI_EFULL);
     assert_in_range(r.n, 10, 20);
@@ -221,13 +221,13 @@ static void test_bad_rules(void **unused)
         case 5: r.page = ENV_PAGES; break;
         default: r.priority = ENV_PRIORITY_MAX + 1; break;
         }
-        n = env_rules_encode(&r, sk, b, sizeof b);
+        n = encode_signed(env_rules, &r, sk, b, sizeof b);
         assert_true(n > 0);
         assert_int_equal(env_rules_decode(&back, b, (size_t)n), VI_EPROTO);
     }
     r = sample_rules();
     r.rule[1].kind = (enum policy_rule_kind)99; /* of a later version: the others count */
-    n = env_rules_encode(&r, sk, b, sizeof b);
+    n = encode_signed(env_rules, &r, sk, b, sizeof b);
     assert_int_equal(env_rules_decode(&back, b, (size_t)n), 0);
     assert_int_equal(back.n, 3);
     assert_int_equal(back.rule[1].number, 3);
@@ -300,14 +300,15 @@ static void test_migration(void **unused)
         m.is.packing_off = vi_rng_below(&rng, 2);
         m.is.sharing_off = vi_rng_below(&rng, 2);
 
-        n = (size_t)env_migration_encode(&m, sk, b, sizeof b);
+        n = (size_t)encode_signed(env_migration_record, &m, sk, b, sizeof b);
         assert_in_range(n, 1, sizeof b);
-        assert_int_equal(env_migration_decode(&back, b, n), 0);
+        assert_int_equal(decode_signed(env_migration_record, &back, b, n), 0);
         assert_memory_equal(&m, &back, sizeof m);
-        assert_int_equal(env_annex_decode(&head, b, n), 0);
+        assert_int_equal(decode_signed(env_annex, &head, b, n), 0);
         assert_memory_equal(&m.head, &head, sizeof head);
         assert_int_equal(env_record_verify(b, n, pk), 0);
-        assert_int_not_equal(env_migration_decode(&back, b, vi_rng_below(&rng, (uint32_t)n)), 0);
+        assert_int_not_equal(
+            decode_signed(env_migration_record, &back, b, vi_rng_below(&rng, (uint32_t)n)), 0);
 
         /* They share one kind in the store. */
         assert_int_equal(env_definition_decode(&d, b, n), VI_EPROTO);
@@ -334,21 +335,21 @@ static void test_declared_bridge(void **unused)
 {
     uint8_t b[ENV_RECORD_MAX];
     struct env_definition d = sample(), e;
-    int plain = env_definition_encode(&d, sk, b, sizeof b), n;
+    int plain = encode_signed(env_definition, &d, sk, b, sizeof b), n;
     (void)unused;
     snprintf(d.bridge, sizeof d.bridge, "xenbr0.102");
     d.origin.b[0] = 1;
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_true(n > plain);
     assert_int_equal(env_definition_decode(&e, b, (size_t)n), 0);
     assert_true(env_is_lan(&e) && !strcmp(e.bridge, d.bridge) && vi_id_equal(&e.origin, &d.origin));
 
     d.strict = true;
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_int_equal(env_definition_decode(&e, b, (size_t)n), VI_EINVAL);
     d.strict = false;
     snprintf(d.bridge, sizeof d.bridge, "vi-11223344"); /* would take another one's guests */
-    n = env_definition_encode(&d, sk, b, sizeof b);
+    n = encode_signed(env_definition, &d, sk, b, sizeof b);
     assert_true(n < 0 || env_definition_decode(&e, b, (size_t)n) != 0);
 }
 

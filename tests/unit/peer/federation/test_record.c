@@ -56,21 +56,21 @@ static void cards(void **state)
 }
 
 /* Whole: taken and authentic; cut or bent anywhere: not both. */
-#define CHECK_RECORD(kind, type, decode, bytes, n)                                                 \
+#define CHECK_RECORD(kind, type, bytes, n)                                                         \
     do {                                                                                           \
-        type got;                                                                                  \
+        struct type got;                                                                           \
         uint8_t copy[FEDERATION_RECORD_MAX];                                                       \
         assert_true((n) > 64);                                                                     \
-        assert_int_equal(decode(&got, bytes, (size_t)(n)), 0);                                     \
+        assert_int_equal(decode_signed(type, &got, bytes, (size_t)(n)), 0);                        \
         assert_int_equal(federation_verify(kind, bytes, (size_t)(n), pk), 0);                      \
         assert_int_equal(federation_verify(kind, bytes, (size_t)(n), other), VI_EAUTH);            \
         assert_int_equal(federation_verify((kind) + 1, bytes, (size_t)(n), pk), VI_EAUTH);         \
         for (size_t i = 0; i < (size_t)(n); i++) {                                                 \
-            if (!decode(&got, bytes, i))                                                           \
+            if (!decode_signed(type, &got, bytes, i))                                              \
                 assert_int_equal(federation_verify(kind, bytes, i, pk), VI_EAUTH);                 \
             memcpy(copy, bytes, (size_t)(n));                                                      \
             copy[i] ^= 1;                                                                          \
-            if (!decode(&got, copy, (size_t)(n)))                                                  \
+            if (!decode_signed(type, &got, copy, (size_t)(n)))                                     \
                 assert_int_equal(federation_verify(kind, copy, (size_t)(n), pk), VI_EAUTH);        \
         }                                                                                          \
     } while (0)
@@ -83,21 +83,21 @@ static void trusts(void **state)
                                  .cert_len = 300},
                             back;
     uint8_t b[FEDERATION_RECORD_MAX];
-    int n = federation_trust_encode(&t, sk, b, sizeof b);
+    int n = encode_signed(federation_trust, &t, sk, b, sizeof b);
 
     (void)state;
-    CHECK_RECORD(FEDERATION_RECORD_TRUST, struct federation_trust, federation_trust_decode, b, n);
-    assert_int_equal(federation_trust_decode(&back, b, (size_t)n), 0);
+    CHECK_RECORD(FEDERATION_RECORD_TRUST, federation_trust, b, n);
+    assert_int_equal(decode_signed(federation_trust, &back, b, (size_t)n), 0);
     assert_memory_equal(&back, &t, sizeof t);
     t.with.seeds = 0;
     t.withdrawn = true;
-    n = federation_trust_encode(&t, sk, b, sizeof b);
-    assert_int_equal(federation_trust_decode(&back, b, (size_t)n), 0);
+    n = encode_signed(federation_trust, &t, sk, b, sizeof b);
+    assert_int_equal(decode_signed(federation_trust, &back, b, (size_t)n), 0);
     assert_true(back.withdrawn);
     t = (struct federation_trust){.with = a_card(3), .cert_len = CERT_MAX};
     memset(t.with.seed[0].addr, 'x', SEED_ADDR_MAX);
     memset(t.with.seed[1].addr, 'x', SEED_ADDR_MAX);
-    assert_int_equal(federation_trust_encode(&t, sk, b, sizeof b), VI_EFULL);
+    assert_int_equal(encode_signed(federation_trust, &t, sk, b, sizeof b), VI_EFULL);
 }
 
 static void summaries(void **state)
@@ -114,23 +114,22 @@ static void summaries(void **state)
                               back;
     struct federation_view v = {.version = 6, .representative_host = "host4"}, seen;
     uint8_t b[FEDERATION_RECORD_MAX];
-    int n = federation_summary_encode(&s, sk, b, sizeof b);
+    int n = encode_signed(federation_summary, &s, sk, b, sizeof b);
 
     (void)state;
     assert_true(n <= FEDERATION_SUMMARY_MAX);
-    CHECK_RECORD(FEDERATION_RECORD_SUMMARY, struct federation_summary, federation_summary_decode, b,
-                 n);
-    assert_int_equal(federation_summary_decode(&back, b, (size_t)n), 0);
+    CHECK_RECORD(FEDERATION_RECORD_SUMMARY, federation_summary, b, n);
+    assert_int_equal(decode_signed(federation_summary, &back, b, (size_t)n), 0);
     assert_memory_equal(&back, &s, sizeof s);
     v.summary = s;
     v.rep = a_card(1).seed[0];
-    n = federation_view_encode(&v, sk, b, sizeof b);
-    CHECK_RECORD(FEDERATION_RECORD_VIEW, struct federation_view, federation_view_decode, b, n);
-    assert_int_equal(federation_view_decode(&seen, b, (size_t)n), 0);
+    n = encode_signed(federation_view, &v, sk, b, sizeof b);
+    CHECK_RECORD(FEDERATION_RECORD_VIEW, federation_view, b, n);
+    assert_int_equal(decode_signed(federation_view, &seen, b, (size_t)n), 0);
     assert_memory_equal(&seen, &v, sizeof v);
     snprintf(v.representative_host, sizeof v.representative_host, "no host");
-    n = federation_view_encode(&v, sk, b, sizeof b);
-    assert_int_equal(federation_view_decode(&seen, b, (size_t)n), VI_EPROTO);
+    n = encode_signed(federation_view, &v, sk, b, sizeof b);
+    assert_int_equal(decode_signed(federation_view, &seen, b, (size_t)n), VI_EPROTO);
 }
 
 static void presences(void **state)
@@ -146,16 +145,15 @@ static void presences(void **state)
     (void)state;
     memset(p.envs, 3, sizeof p.envs);
     memset(p.addr.ip, 9, 16);
-    n = federation_presence_encode(&p, sk, b, sizeof b);
-    CHECK_RECORD(FEDERATION_RECORD_PRESENCE, struct federation_presence, federation_presence_decode,
-                 b, n);
-    assert_int_equal(federation_presence_decode(&back, b, (size_t)n), 0);
+    n = encode_signed(federation_presence, &p, sk, b, sizeof b);
+    CHECK_RECORD(FEDERATION_RECORD_PRESENCE, federation_presence, b, n);
+    assert_int_equal(decode_signed(federation_presence, &back, b, (size_t)n), 0);
     assert_memory_equal(&back, &p, sizeof p);
     p.n = FEDERATION_TAGS + 1;
-    assert_int_equal(federation_presence_encode(&p, sk, b, sizeof b), VI_EINVAL);
+    assert_int_equal(encode_signed(federation_presence, &p, sk, b, sizeof b), VI_EINVAL);
     p = (struct federation_presence){.version = 9};
-    n = federation_presence_encode(&p, sk, b, sizeof b);
-    assert_int_equal(federation_presence_decode(&back, b, (size_t)n), 0);
+    n = encode_signed(federation_presence, &p, sk, b, sizeof b);
+    assert_int_equal(decode_signed(federation_presence, &back, b, (size_t)n), 0);
     assert_int_equal(back.n, 0);
     assert_int_equal(back.addr.family, 0);
 }

@@ -69,7 +69,7 @@ static void test_view(void **state)
     assert_int_equal(v.version, 10);
     assert_int_equal(crypto_sign_keypair(pk, sk), 0);
     strcpy(s.domain, "venus.example.org");
-    n = federation_summary_encode(&s, sk, b, sizeof b);
+    n = encode_signed(federation_summary, &s, sk, b, sizeof b);
     assert_true(n > 0);
     assert_int_equal(
         gossip_put_record(g, now, FEDERATION_RECORD_SUMMARY, &key, &self, 5, b, (size_t)n, 0), 0);

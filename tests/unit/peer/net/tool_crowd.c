@@ -95,7 +95,7 @@ static void tell_values(const struct identity *who)
     begin(&o, GOSSIP_VALUES);
     put_value(&o, 0, &who->id, b, policy_summary_encode(&full, b, sizeof b));
     put_value(&o, ENV_RECORD_TAKES_PART, &who->id, b,
-              env_takes_part_encode(&list, who->ed_sk, b, sizeof b));
+              encode_signed(env_takes_part, &list, who->ed_sk, b, sizeof b));
     tell(&o);
 }
 
