@@ -265,7 +265,8 @@ static void close_all(struct peer *p)
         uv_run(&d->loop, UV_RUN_NOWAIT);
 }
 
-/* Frees the folders' states after the loop has ended, when no callback can come any more. */
+/* Frees the folders' states after the loop has ended, when no callback can come any more. A state
+ * that owns nothing else needs no function. */
 static void free_all(struct daemon *d)
 {
     service_free(d);
@@ -276,22 +277,22 @@ static void free_all(struct daemon *d)
     sleep_end(d);
     handover_free(d);
     images_end(d);
-    disks_rpc_free(d);
+    free(d->disk_orders);
     host_disks_free(d);
     envmove_free(d);
     provision_end(d);
     policy_close(d); /* what is cancelled while the folders close still tells the policy */
-    policy_orders_free(d);
-    power_free(d);
-    places_free(d);
+    free(d->orders);
+    free(d->power);
+    free(d->places);
     ethernet_free(d);
     free(d->news);
-    answers_load_free(d);
-    answers_protection_free(d);
-    answers_whynot_free(d);
+    free(d->load_log);
+    free(d->surveys);
+    free(d->whynot);
     envs_free(d);
     guests_free(d);
-    host_free(d);
+    free(d->host);
     authority_free(d);
     free(d->net);
     remote_free(d);

@@ -31,7 +31,6 @@ void answers_do_domain_details(struct daemon *d, struct rpc_call *call);
 int answers_details_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* details/load_log.c: takes a sample of this host's load when one is due. */
 void answers_load_turn(struct daemon *d, vi_time now);
-void answers_load_free(struct daemon *d);
 
 /* members.c */
 void answers_do_members(struct daemon *d, struct rpc_call *call);
@@ -58,8 +57,6 @@ void answers_do_protection(struct daemon *d, struct rpc_call *call);
  * length, or an error. */
 int answers_protection_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                               size_t len, uint8_t *out);
-/* protection_survey.c: call this when no answers of other hosts can come any more. */
-void answers_protection_free(struct daemon *d);
 
 /* guest.c: explains a guest, an environment or a host. */
 void answers_do_explain(struct daemon *d, struct rpc_call *call);
@@ -67,7 +64,6 @@ void answers_do_explain(struct daemon *d, struct rpc_call *call);
  * answer's length, an error, or CALL_LATER. */
 int answers_whynot_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                           size_t len, uint8_t *out);
-void answers_whynot_free(struct daemon *d);
 /* todo.c: what the policy would do, as commands. */
 void answers_do_todo(struct daemon *d, struct rpc_call *call);
 /* plan.c: what would happen if a guest grew, or a host were missing. */

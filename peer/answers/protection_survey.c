@@ -25,11 +25,6 @@ static void survey_free(void *state)
     free(s->guest);
 }
 
-void answers_protection_free(struct daemon *d)
-{
-    free(d->surveys);
-}
-
 /* ---- gathering ---- */
 
 /* Several hosts tell of a guest while it migrates or is taken over. */

@@ -53,12 +53,6 @@ static struct whynot *place_for(struct daemon *d, const struct vi_id *from,
     return found;
 }
 
-void answers_whynot_free(struct daemon *d)
-{
-    free(d->whynot);
-    d->whynot = NULL;
-}
-
 static void on_can_receive(void *arg, int err, const char *detail)
 {
     struct receiving *r = arg;

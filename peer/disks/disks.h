@@ -29,7 +29,5 @@ void disks_growth_close(struct daemon *d);
 int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 
 int disks_rpc_open(struct daemon *d, char *why, size_t cap);
-/* Call this after the event loop's last iteration. */
-void disks_rpc_free(struct daemon *d);
 
 #endif

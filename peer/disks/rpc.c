@@ -23,12 +23,6 @@ int disks_rpc_open(struct daemon *d, char *why, size_t cap)
     return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 }
 
-void disks_rpc_free(struct daemon *d)
-{
-    free(d->disk_orders);
-    d->disk_orders = NULL;
-}
-
 const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, const char *text)
 {
     const struct host_disks *all = host_disks(d);

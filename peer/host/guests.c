@@ -318,8 +318,3 @@ void host_close(struct daemon *d)
     buffers_are_enlarged_by(NULL, NULL);
     agent_client_close(d->host->agent);
 }
-
-void host_free(struct daemon *d)
-{
-    free(d->host);
-}

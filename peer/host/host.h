@@ -126,7 +126,6 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap);
 void host_guests_turn(struct daemon *d, vi_time now);
 vi_time host_guests_deadline(const struct daemon *d);
 void host_close(struct daemon *d);
-void host_free(struct daemon *d);
 
 /* ---- disks.c: writable disks ---- */
 const struct host_disks *host_disks(const struct daemon *d);

@@ -331,8 +331,3 @@ struct places *places_new(void)
 {
     return calloc(1, sizeof(struct places));
 }
-
-void places_free(struct daemon *d)
-{
-    free(d->places);
-}

@@ -107,7 +107,6 @@ void places_write_missing(struct vi_writer *w, const struct places_hosts *v);
 int places_host_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 
 struct places *places_new(void);
-void places_free(struct daemon *d);
 
 /* ---- cpus.c: where a guest can run, by its CPU features and Xen's version ---- */
 /* What this host offers guests, for its summary; 0: not known yet. */

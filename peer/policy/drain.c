@@ -429,8 +429,3 @@ struct operator_orders *policy_orders_new(void)
 {
     return calloc(1, sizeof(struct operator_orders));
 }
-
-void policy_orders_free(struct daemon *d)
-{
-    free(d->orders);
-}

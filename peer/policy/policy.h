@@ -67,7 +67,6 @@ double policy_figure(const struct policy_decision *dec, const char *name, double
 
 /* drain.c */
 struct operator_orders *policy_orders_new(void);
-void policy_orders_free(struct daemon *d);
 bool policy_drain_ordered(const struct daemon *d); /* by an operator */
 /* Closes this host to guests, as a drain does, or opens it again unless a drain is ordered. */
 void policy_drain_close(struct daemon *d, bool closed);

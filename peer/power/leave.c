@@ -5,7 +5,6 @@
  * next start of the peer takes guests again. Guests that aren't Violin's stay as they are. */
 #include "peer/power/internal.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "peer/base/err.h"
@@ -283,9 +282,4 @@ struct power *power_new(bool (*may_leave)(struct daemon *d))
     if (p)
         p->may_leave = may_leave;
     return p;
-}
-
-void power_free(struct daemon *d)
-{
-    free(d->power);
 }

@@ -7,7 +7,6 @@
 /* may_leave is asked again and again while the host shuts down. False: others still need it. */
 struct power *power_new(bool (*may_leave)(struct daemon *d));
 void power_turn(struct daemon *d, vi_time now);
-void power_free(struct daemon *d);
 
 /* For a new list while the host shuts down: marks guests that aren't Violin's as not movable, and
  * the others, too, when there is no time left to migrate them. */

@@ -62,8 +62,3 @@ const struct load_day *answers_load_day(const struct daemon *d)
 {
     return d->load_log ? &d->load_log->day : &none;
 }
-
-void answers_load_free(struct daemon *d)
-{
-    free(d->load_log);
-}
