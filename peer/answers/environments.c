@@ -40,9 +40,9 @@ static void write_env_people(struct daemon *d, struct vi_writer *w, const struct
 {
     envs_write_hosts(d, w, e);
     put_array(w, "guests");
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (envs_has_guest(d, e, &host_guests(d)->guest[i]))
-            vi_write_str(w, host_guests(d)->guest[i].name);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_has_guest(d, e, g))
+            vi_write_str(w, g->name);
     vi_close(w);
 }
 

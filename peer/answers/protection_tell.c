@@ -65,8 +65,7 @@ static void add_reported(struct daemon *d, struct protection_page *p,
 static void add_listed(struct daemon *d, struct protection_page *p,
                        const struct protection_question *q)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);
         struct protect_report r = {.guest = g->uuid};
         struct protection_guest told;

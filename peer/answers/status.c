@@ -1,9 +1,6 @@
 /* The control socket's methods that show this host's status, guests, events and trace. */
 #include "peer/answers/protection.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "peer/base/err.h"
 #include "peer/base/trace.h"
 #include "peer/base/version.h"
@@ -64,8 +61,8 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
     unsigned warnings = 0, n_guests = 0;
     for (unsigned i = 0; i < WARNINGS; i++)
         warnings += daemon_warning(d, i)[0] != 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        n_guests += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        n_guests += envs_of_guest(d, g) != NULL;
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "version", violin_version());
     put_text(w, "host", d->me.name);
@@ -108,9 +105,9 @@ void answers_do_guests(struct daemon *d, struct rpc_call *call)
         return;
 
     struct vi_writer *w = rpc_begin_array(call);
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (unmanaged || envs_of_guest(d, &host_guests(d)->guest[i]))
-            policy_write_guest(d, w, &host_guests(d)->guest[i]);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (unmanaged || envs_of_guest(d, g))
+            policy_write_guest(d, w, g);
     if (off)
         guests_write_off(d, w);
     rpc_end(call);

@@ -60,10 +60,10 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct poli
 static unsigned of_guests(struct daemon *d, struct vi_writer *w)
 {
     unsigned n = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct policy_decision *dec;
         unsigned pos = 0, said = 0;
-        while (policy_decision_next(d->policy, &host_guests(d)->guest[i].uuid, &pos, &dec))
+        while (policy_decision_next(d->policy, &g->uuid, &pos, &dec))
             if (meant(dec, &said)) {
                 n++;
                 if (w)

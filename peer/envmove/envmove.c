@@ -151,9 +151,9 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
         *busy = true;
         return true;
     }
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (vi_id_equal(&host_guests(d)->guest[i].uuid, uuid))
-            return !host_guests(d)->guest[i].incoming && host_owns(d, uuid);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (vi_id_equal(&g->uuid, uuid))
+            return !g->incoming && host_owns(d, uuid);
     return *busy && !arriving(arg, uuid);
 }
 
@@ -169,8 +169,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
     bool keeps_guests = vi_id_is_zero(env_id) && !vi_id_is_zero(home) &&
                         strcmp(d->cfg.mode, "auto") != 0 && !federation_represents(d);
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &promised_kb, &promised_pct);
-    for (unsigned i = 0; i < host_guests(d)->n && n < POLICY_GUESTS; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g && n < POLICY_GUESTS; g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);
         if (!e || g->state == HV_SHUTDOWN || g->incoming)
             continue;
@@ -504,8 +503,7 @@ bool envmove_room_of(const struct daemon *d, const struct vi_id *guest_id,
 
 void envmove_evaluated(struct daemon *d)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);
         struct envmove_event ev = {.kind = ENVMOVE_EV_SHORT, .guest = g->uuid};
         if (!e || g->incoming || handover_has_guest(d->handovers, &g->uuid) ||

@@ -90,8 +90,7 @@ static struct quota_use use_here(struct daemon *d, const struct vi_id *home)
     struct quota_use use = {.kb = leased_kb(d, home)};
     struct vi_id key;
 
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct federation_domain *f = lessee_of(d, g);
         const struct tenant *t = tenant_of(d->envmove->quotas, &g->uuid);
         struct quota_guest is = t ? t->is : (struct quota_guest){0};
@@ -142,10 +141,10 @@ bool quotas_disks_fit(struct daemon *d, const char *domain, uint64_t sectors, ch
 {
     uint64_t has = 0;
 
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *e = envs_of_guest(d, g);
         if (e && !strcmp(e->def.home, domain))
-            has += 2 * host_disk_kb(d, &host_guests(d)->guest[i]);
+            has += 2 * host_disk_kb(d, g);
     }
 
     uint64_t limit = d->cfg.foreign_disk_size ? (uint64_t)d->cfg.foreign_disk_size * SECTORS_MIB
@@ -370,8 +369,7 @@ void quotas_turn(struct daemon *d, vi_time now)
 
     for (unsigned i = 0; i < q->n; i++)
         q->at[i].listed = false;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct federation_domain *f = lessee_of(d, g);
         if (f && note_wish(d, g, f))
             begin_round(d, f);

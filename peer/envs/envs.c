@@ -101,8 +101,8 @@ static void open_env(struct daemon *d, struct env *e)
 /* A guest that has just come counts only with the next list. */
 static bool has_incoming(struct daemon *d, const struct env *e)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (host_guests(d)->guest[i].incoming && envs_has_guest(d, e, &host_guests(d)->guest[i]))
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (g->incoming && envs_has_guest(d, e, g))
             return true;
     return false;
 }
@@ -621,10 +621,10 @@ void envs_count_guests(struct daemon *d)
     unsigned all = 0;
     for (struct env *e = envs_first(d); e; e = envs_next(d, e))
         e->local_guests = e->lan.guests = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        all += envs_of_guest(d, &host_guests(d)->guest[i]) != NULL;
-        if (!host_guests(d)->guest[i].incoming)
-            count_guest(d, &host_guests(d)->guest[i]);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        all += envs_of_guest(d, g) != NULL;
+        if (!g->incoming)
+            count_guest(d, g);
     }
     host_set_env_guests(d, all);
     envs_publish(d);
@@ -648,13 +648,11 @@ void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned 
             daemon_tell(d, EVENT_OF_GUEST, guests[i].name, "guest %s of %s is on this host now, %s",
                         guests[i].name, e->def.name, hv_state_name(guests[i].state));
     }
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
-        if (e && !host_guests(d)->guest[i].incoming &&
-            !was_there(guests, n, &host_guests(d)->guest[i]))
-            daemon_tell(d, EVENT_OF_GUEST, host_guests(d)->guest[i].name,
-                        "guest %s of %s is no longer on this host", host_guests(d)->guest[i].name,
-                        e->def.name);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        struct env *e = envs_of_guest(d, g);
+        if (e && !g->incoming && !was_there(guests, n, g))
+            daemon_tell(d, EVENT_OF_GUEST, g->name, "guest %s of %s is no longer on this host",
+                        g->name, e->def.name);
     }
 }
 

@@ -99,9 +99,9 @@ void envs_number(struct daemon *d, struct env_definition *def)
 
 static const char *guest_of(struct daemon *d, const struct env *e)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (envs_of_guest(d, &host_guests(d)->guest[i]) == e)
-            return host_guests(d)->guest[i].name;
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_of_guest(d, g) == e)
+            return g->name;
     return "a guest";
 }
 

@@ -191,12 +191,10 @@ static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part 
 static bool has_exposed_guest(struct daemon *d, const struct env *e)
 {
     struct survive_view v;
-    for (unsigned i = 0; e->protection.on && i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); e->protection.on && g; g = host_next(d, g))
         if (!g->incoming && envs_of_guest(d, g) == e &&
             (!survive_find(d->survive, &g->uuid, &v) || v.free))
             return true;
-    }
     return false;
 }
 

@@ -42,11 +42,9 @@ void envs_measure_unmanaged(struct daemon *d)
 {
     struct unmanaged_guest now[HV_GUESTS_MAX];
     unsigned n = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (envs_is_unmanaged(d, g))
             now[n++] = measure(find(d->envs, g), g, host_guests(d)->at);
-    }
 
     memcpy(d->envs->unmanaged, now, n * sizeof *now);
     d->envs->n_unmanaged = n;

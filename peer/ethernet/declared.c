@@ -49,8 +49,7 @@ static void announce_own(struct declared *b, const struct env *e)
 {
     char own[ENV_BRIDGE_MAX];
     env_bridge_name(&e->def.id, own);
-    for (unsigned i = 0; i < host_guests(b->d)->n; i++) {
-        const struct hv_guest *g = &host_guests(b->d)->guest[i];
+    for (const struct hv_guest *g = host_first(b->d); g; g = host_next(b->d, g)) {
         for (unsigned k = 0; g->state == HV_RUNNING && k < g->n_vifs; k++)
             if (!strcmp(g->vifs[k].bridge, own))
                 ethernet_announce(b->d, &b->env, g->vifs[k].mac);

@@ -79,9 +79,9 @@ static int leave_bridge(struct daemon *d, struct env *e, char *why, size_t cap)
         return vi_fail(VI_ESTATE, why, cap, "guests on %s are protected or arriving: %s",
                        e->lan.bridge,
                        e->expecting ? "try again later" : "use `violin env unprotect` first");
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (envs_has_guest(d, e, &host_guests(d)->guest[i]))
-            ethernet_withdraw(d, &host_guests(d)->guest[i]);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_has_guest(d, e, g))
+            ethernet_withdraw(d, g);
     return 0;
 }
 

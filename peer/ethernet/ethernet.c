@@ -480,11 +480,9 @@ void ethernet_guests(struct daemon *d)
         ethernet_env_changed(d, e);
         ethernet_participants(d, e);
     }
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (!g->incoming && host_owns(d, &g->uuid) && !host_copy(d, &g->uuid))
             ethernet_guest(d, g, true);
-    }
 }
 
 void ethernet_ask_transfer(struct daemon *d, const struct vi_id *env, const uint8_t mac[6],
@@ -509,12 +507,12 @@ void ethernet_withdraw_copy(struct daemon *d, const struct hv_guest *g)
 
 void ethernet_withdraw_gone(struct daemon *d, const struct hv_guest *guests, unsigned n)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         bool there = false;
         for (unsigned k = 0; k < n && !there; k++)
-            there = vi_id_equal(&guests[k].uuid, &host_guests(d)->guest[i].uuid);
+            there = vi_id_equal(&guests[k].uuid, &g->uuid);
         if (!there)
-            ethernet_guest(d, &host_guests(d)->guest[i], false);
+            ethernet_guest(d, g, false);
     }
 }
 

@@ -30,10 +30,10 @@ static bool guest_of(struct daemon *d, const struct env *e, const uint8_t mac[6]
 {
     struct switch_place p;
     unsigned pos = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        for (unsigned k = 0; k < host_guests(d)->guest[i].n_vifs; k++)
-            if (!memcmp(host_guests(d)->guest[i].vifs[k].mac, mac, 6)) {
-                *out = host_guests(d)->guest[i].uuid;
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        for (unsigned k = 0; k < g->n_vifs; k++)
+            if (!memcmp(g->vifs[k].mac, mac, 6)) {
+                *out = g->uuid;
                 *is_here = true;
                 return true;
             }

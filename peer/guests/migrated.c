@@ -224,8 +224,7 @@ void guests_look(struct daemon *d, vi_time now)
 {
     struct kept_guest *g;
     unsigned pos = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *have = &host_guests(d)->guest[i];
+    for (const struct hv_guest *have = host_first(d); have; have = host_next(d, have)) {
         if (have->state != HV_RUNNING || have->incoming)
             continue;
         shared_start_ended(d, &have->uuid);

@@ -20,8 +20,8 @@
 static const struct hv_guest *guest_with(struct daemon *d, const uint8_t mac[6])
 {
     static const uint8_t none[6];
-    for (unsigned i = 0; i < host_guests(d)->n && memcmp(mac, none, 6) != 0; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g && memcmp(mac, none, 6) != 0;
+         g = host_next(d, g)) {
         for (unsigned v = 0; v < g->n_vifs; v++)
             if (!memcmp(g->vifs[v].mac, mac, 6) && envs_by_bridge(d, g->vifs[v].bridge) &&
                 !envs_card_is_apart(d, &g->vifs[v]))
@@ -32,8 +32,8 @@ static const struct hv_guest *guest_with(struct daemon *d, const uint8_t mac[6])
 
 static const struct hv_guest *guest_named(struct daemon *d, const struct vi_id *named)
 {
-    for (unsigned i = 0; i < host_guests(d)->n && !vi_id_is_zero(named); i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g && !vi_id_is_zero(named);
+         g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);
         struct vi_id its;
         if (!e || g->state != HV_RUNNING || g->incoming)
@@ -349,11 +349,9 @@ static bool can_ask(struct daemon *d, vi_time now)
 /* This host is a copy, and so are the guests that it began before it knew. */
 static void pause_guests(struct daemon *d)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (g->state == HV_RUNNING && envs_of_guest(d, g))
             host_pause(d, g);
-    }
 }
 
 static void add_peer(struct whose_round *r, const struct gossip_member *m)

@@ -235,6 +235,16 @@ const struct host_guests *host_guests(const struct daemon *d)
     return &d->host->guests;
 }
 
+const struct hv_guest *host_first(const struct daemon *d)
+{
+    return d->host->guests.n ? d->host->guests.guest : NULL;
+}
+
+const struct hv_guest *host_next(const struct daemon *d, const struct hv_guest *g)
+{
+    return g + 1 < d->host->guests.guest + d->host->guests.n ? g + 1 : NULL;
+}
+
 const struct survive_entry *host_guest_protected(const struct daemon *d, const struct vi_id *uuid)
 {
     struct survive_view v;

@@ -82,6 +82,9 @@ bool host_state_is_full(const struct daemon *d);
 /* ---- guests.c: guests, and the hypervisor that runs them ---- */
 /* The guests in the list are valid until the event loop's next iteration. */
 const struct host_guests *host_guests(const struct daemon *d);
+/* The guests of that list; NULL after the last. */
+const struct hv_guest *host_first(const struct daemon *d);
+const struct hv_guest *host_next(const struct daemon *d, const struct hv_guest *g);
 /* Both return NULL if this host has no such guest. */
 const struct hv_guest *host_guest(const struct daemon *d, const struct vi_id *uuid);
 const struct hv_guest *host_guest_named(const struct daemon *d, const char *name_or_uuid);

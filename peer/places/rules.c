@@ -123,9 +123,9 @@ static unsigned here(struct daemon *d, const struct env *e, struct policy_place 
 {
     static struct handover_view v;
     unsigned pos = 0, n = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (envs_of_guest(d, &host_guests(d)->guest[i]) == e && !host_guests(d)->guest[i].incoming)
-            add(out, cap, &n, e, &host_guests(d)->guest[i].uuid, &d->me.id, 0);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_of_guest(d, g) == e && !g->incoming)
+            add(out, cap, &n, e, &g->uuid, &d->me.id, 0);
     while (handover_next(d->handovers, &pos, &v))
         if (v.role == HANDOVER_DESTINATION && !v.over && v.state != HANDOVER_DEST_ADMITTING &&
             vi_id_equal(&v.guest->env, &e->def.id))

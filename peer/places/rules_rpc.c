@@ -188,11 +188,10 @@ int places_rules_named(struct daemon *d, const uint8_t *body, size_t len, uint8_
     memcpy(env.b, body, VI_ID_SIZE);
     memcpy(name, body + VI_ID_SIZE, len - VI_ID_SIZE);
     name[len - VI_ID_SIZE] = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);
-        if (e && vi_id_equal(&e->def.id, &env) && !host_guests(d)->guest[i].incoming &&
-            !strcmp(host_guests(d)->guest[i].name, name)) {
-            memcpy(out, host_guests(d)->guest[i].uuid.b, VI_ID_SIZE);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *e = envs_of_guest(d, g);
+        if (e && vi_id_equal(&e->def.id, &env) && !g->incoming && !strcmp(g->name, name)) {
+            memcpy(out, g->uuid.b, VI_ID_SIZE);
             return VI_ID_SIZE;
         }
     }

@@ -105,8 +105,7 @@ static void fill(struct daemon *d, struct drainword *w)
     w->within = d->orders->drain_within;
     w->deadline_s =
         d->orders->drain_until > NO_DEADLINE ? (uint64_t)(d->orders->drain_until / VI_SEC) : 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         if (!envs_of_guest(d, g))
             continue;
         w->guests++;
@@ -127,9 +126,8 @@ static void fill(struct daemon *d, struct drainword *w)
 static void note_leaving(struct daemon *d, vi_time now, unsigned here)
 {
     bool leaves = here < d->orders->were_here;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        leaves |= host_is_moving(d, &host_guests(d)->guest[i].uuid) &&
-                  !handover_hangs(d, &host_guests(d)->guest[i].uuid);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        leaves |= host_is_moving(d, &g->uuid) && !handover_hangs(d, &g->uuid);
     if (leaves)
         d->orders->left_at = now;
     d->orders->were_here = here;

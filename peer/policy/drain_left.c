@@ -23,8 +23,7 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
     char why[DRAINWORD_WHY];
     unsigned pos = 0;
     memset(w, 0, sizeof *w);
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         char reason[HOSTVIEW_WHY];
         snprintf(why, sizeof why, "a guest that Violin doesn't manage: %s",
                  envs_why_unmanaged(g, reason, sizeof reason));

@@ -35,8 +35,8 @@ static bool is_stuck(struct daemon *d, const struct hv_guest *g)
 /* Is any guest of this host migrating? That may make the room for which another one waits. */
 static bool some_leave(struct daemon *d)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (host_is_moving(d, &host_guests(d)->guest[i].uuid))
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (host_is_moving(d, &g->uuid))
             return true;
     return false;
 }
@@ -47,12 +47,11 @@ static void needs_here(struct daemon *d, const struct env *e, uint64_t *kb, doub
 {
     *kb = 0;
     *pct = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        struct policy_needs needs = {.kb = host_guests(d)->guest[i].current_kb};
-        if (envs_of_guest(d, &host_guests(d)->guest[i]) != e || !host_guests(d)->guest[i].movable ||
-            host_pinned(d, host_guests(d)->guest[i].name))
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        struct policy_needs needs = {.kb = g->current_kb};
+        if (envs_of_guest(d, g) != e || !g->movable || host_pinned(d, g->name))
             continue;
-        (void)policy_needs(d->policy, &host_guests(d)->guest[i].uuid, &needs);
+        (void)policy_needs(d->policy, &g->uuid, &needs);
         *kb += needs.kb;
         *pct += needs.pct;
     }
@@ -133,8 +132,8 @@ void policy_evacuate_turn(struct daemon *d, vi_time now)
 {
     const struct env *e = NULL;
     unsigned skip = d->orders->evacuate.tries + d->orders->evacuate.skipped, stuck = 0, at = 0;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        stuck += is_stuck(d, &host_guests(d)->guest[i]);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        stuck += is_stuck(d, g);
     if (stuck == 0 || some_leave(d)) {
         d->orders->evacuate.stuck_since = 0;
         return;
@@ -144,9 +143,9 @@ void policy_evacuate_turn(struct daemon *d, vi_time now)
     if (now - d->orders->evacuate.stuck_since < STUCK_FOR || now < d->orders->evacuate.at)
         return;
     /* Takes another guest each time, so that one that can't leave doesn't hold up the others. */
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        if (is_stuck(d, &host_guests(d)->guest[i]) && at++ == skip % stuck)
-            e = envs_of_guest(d, &host_guests(d)->guest[i]);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (is_stuck(d, g) && at++ == skip % stuck)
+            e = envs_of_guest(d, g);
     d->orders->evacuate.skipped++;
     d->orders->evacuate.at = now + d->orders->evacuate.wait;
     if (!e)

@@ -208,8 +208,8 @@ static void evaluate(struct daemon *d, vi_time now)
     (void)host_promised(d, HOST_BY_ANY, &s->reserved_kb, &s->reserved_pct);
     host_snapshot_taken(d, s->reserved_kb);
     d->orders->figures_of = host_figures_of(d);
-    for (unsigned i = 0; i < host_guests(d)->n && s->n_guests < POLICY_GUESTS; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g && s->n_guests < POLICY_GUESTS;
+         g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);
         double pct;
         if (e && !g->incoming && g->state != HV_SHUTDOWN)

@@ -67,12 +67,10 @@ static bool is_head_of_others(struct daemon *d, const struct hv_guest *g)
 
     for (unsigned i = 1; e && i < g->n_vifs; i++)
         head |= envs_by_bridge(d, g->vifs[i].bridge) != e;
-    for (unsigned i = 0; head && i < host_guests(d)->n; i++) {
-        const struct hv_guest *other = &host_guests(d)->guest[i];
+    for (const struct hv_guest *other = host_first(d); head && other; other = host_next(d, other))
         if (other != g && is_leaving(d, other) && envs_of_guest(d, other) == e &&
             other->n_vifs == 1)
             return true;
-    }
     return false;
 }
 
@@ -166,8 +164,7 @@ void power_turn(struct daemon *d, vi_time now)
         give_up_migrations(d); /* also those that have only now begun to copy */
     }
 
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         struct leaving_guest l;
 
         if (!is_leaving(d, g))
@@ -227,11 +224,9 @@ static const char *why_here(struct daemon *d, vi_time now, const struct hv_guest
 
 static bool any_is_being_removed(const struct daemon *d, vi_time now)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (is_off(g) && asked(d, &g->uuid))
             return leaving_awaits_removal(&d->power->time, now, d->power->ran);
-    }
     return false;
 }
 
@@ -264,8 +259,7 @@ void power_do_leave(struct daemon *d, struct rpc_call *call)
     put_bool(w, "over", now >= d->power->time.until);
     put_array_of(w, "guests", here);
 
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         if (!is_leaving(d, g))
             continue;
         vi_open_map(w);

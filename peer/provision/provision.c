@@ -43,8 +43,7 @@ void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *
     out->migrating = host_is_moving(d, guest);
     out->known = host_hypervisor_there(d) && host_recovered(d) && host_guests(d)->known &&
                  d->provision->listed == d->provision->changes;
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         if (!vi_id_equal(&g->uuid, guest))
             continue;
         out->here = true;

@@ -19,8 +19,7 @@ static bool is_meant(const struct roster_question *q, const char *name, const st
 
 static void add_listed(struct daemon *d, const struct roster_question *q, struct roster_page *p)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *env = envs_of_guest(d, g);
         struct roster_entry e = {
             .id = g->uuid, .vcpus = g->vcpus, .memory_mib = (uint32_t)(g->current_kb >> 10)};

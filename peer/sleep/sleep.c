@@ -74,8 +74,7 @@ static void find_ways(struct daemon *d, vi_time now)
 /* Finds the largest guest that should leave, and for which the policy has found no host. */
 static void find_guest(struct daemon *d, vi_time now, struct sleep_facts *f)
 {
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct hv_guest *g = &host_guests(d)->guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         struct policy_needs needs = {.kb = g->target_kb};
         bool stuck = false;
 
