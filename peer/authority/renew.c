@@ -389,14 +389,12 @@ static int issue(struct daemon *d, const struct vi_id *from, const uint8_t *body
 {
     uint8_t secret[64];
     struct cert old, c;
-    struct vi_id id;
     char why[200] = "";
     bool authority;
     int err;
     if (cert_decode(&old, body, len))
         return VI_EPROTO;
-    cert_peer_id(&id, old.ed);
-    if (!vi_id_equal(&id, from))
+    if (!identity_is_key_of(old.ed, from))
         return VI_EAUTH;
     authority = authority_authority(d, secret);
     err = keyring_renew(d->keyring, authority ? secret : NULL, &old, vi_clock_wall(),

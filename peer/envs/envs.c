@@ -158,12 +158,10 @@ static void forget_env(struct daemon *d, struct env *e)
 
 static bool signed_here(const struct daemon *d, const struct env_definition *def)
 {
-    struct vi_id signer;
     struct cert c;
     if (cert_decode(&c, def->cert, def->cert_len))
         return false;
-    cert_peer_id(&signer, c.ed);
-    return vi_id_equal(&signer, &d->me.id);
+    return identity_is_key_of(c.ed, &d->me.id);
 }
 
 /* Another host had created the environment, and this one didn't know it yet. If they want different

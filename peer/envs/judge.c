@@ -17,14 +17,12 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
                           size_t len)
 {
     struct env_definition e;
-    struct vi_id id;
     struct cert c;
     if (env_definition_decode(&e, bytes, len) ||
         !(!strcmp(e.home, d->me.cert.domain) ? keyring_reads(d->keyring, e.cert, e.cert_len, &c)
                                              : d->envs->hooks->foreign.may_define(d, &e, &c)))
         return false;
-    cert_peer_id(&id, c.ed);
-    return vi_id_equal(&e.id, key) && vi_id_equal(&id, origin) && e.version == version &&
+    return vi_id_equal(&e.id, key) && identity_is_key_of(c.ed, origin) && e.version == version &&
            (c.caps & CERT_ENV) && !strcmp(e.home, c.domain) &&
            env_record_verify(bytes, len, c.ed) == 0 &&
            d->envs->hooks->foreign.has_room_for(d, g, &e);
@@ -38,7 +36,6 @@ static bool signed_like_definition(struct daemon *d, const struct vi_id *env, co
 {
     static struct env_definition def;
     const struct env *e = envs_by_id(d, env);
-    struct vi_id id;
     struct cert c;
     if (!e)
         return false;
@@ -50,8 +47,7 @@ static bool signed_like_definition(struct daemon *d, const struct vi_id *env, co
                                                : d->envs->hooks->foreign.may_define(d, &def, &c)))
         return false;
 
-    cert_peer_id(&id, c.ed);
-    return vi_id_equal(&id, origin) && (c.caps & CERT_ENV) && !strcmp(def.home, c.domain) &&
+    return identity_is_key_of(c.ed, origin) && (c.caps & CERT_ENV) && !strcmp(def.home, c.domain) &&
            env_record_verify(bytes, len, c.ed) == 0;
 }
 

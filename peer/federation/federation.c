@@ -112,13 +112,11 @@ bool federation_judge_trust(struct daemon *d, const struct vi_id *key, const str
                             uint64_t version, const uint8_t *bytes, size_t len)
 {
     struct federation_trust t;
-    struct vi_id id;
     struct cert c;
     if (decode_signed(federation_trust, &t, bytes, len) || !good_cert(d, t.cert, t.cert_len, &c) ||
         !net_ours(d, &c) || !strcmp(t.with.domain, d->me.cert.domain))
         return false;
-    cert_peer_id(&id, c.ed);
-    return federation_is_key_of(key, t.with.domain) && vi_id_equal(origin, &id) &&
+    return federation_is_key_of(key, t.with.domain) && identity_is_key_of(c.ed, origin) &&
            t.version == version &&
            ((c.caps & CERT_FEDERATE) ||
             (keyring_caps(d->keyring, c.ed, vi_clock_wall()) & CERT_FEDERATE)) &&

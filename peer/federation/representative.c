@@ -245,9 +245,7 @@ static void redirect(struct daemon *d, const struct vi_id *to)
 
 static bool is_seed(const struct seed *s, const struct vi_id *host)
 {
-    struct vi_id id;
-    cert_peer_id(&id, s->ed);
-    return vi_id_equal(&id, host);
+    return identity_is_key_of(s->ed, host);
 }
 
 /* Is it a host at which this one looks for that domain's representative? */

@@ -267,3 +267,10 @@ int identity_add_seeds(const char *dir, const struct seed *seeds, unsigned n, ch
         add_line(text, &lines, &had[i]);
     return identity_write_file(dir, "seeds", text, strlen(text), why, cap);
 }
+
+bool identity_is_key_of(const uint8_t ed[CERT_KEY], const struct vi_id *peer)
+{
+    struct vi_id its;
+    cert_peer_id(&its, ed);
+    return vi_id_equal(&its, peer);
+}

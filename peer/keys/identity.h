@@ -71,4 +71,7 @@ unsigned identity_seeds(const char *dir, struct seed *seeds, unsigned max);
 int identity_add_seeds(const char *dir, const struct seed *seeds, unsigned n, char *why,
                        size_t cap);
 
+/* Is `ed` the key from which that peer has its id? */
+bool identity_is_key_of(const uint8_t ed[CERT_KEY], const struct vi_id *peer);
+
 #endif

@@ -48,12 +48,10 @@ bool remote_mode_accept(struct daemon *d, unsigned kind, const struct vi_id *key
                         size_t len)
 {
     struct mode_record r;
-    struct vi_id signer;
     if (kind != MODE_RECORD || !vi_id_equal(key, &the_key) || mode_record_read(&r, bytes, len))
         return false;
 
-    cert_peer_id(&signer, r.signer);
-    return vi_id_equal(&signer, origin) && r.version == version &&
+    return identity_is_key_of(r.signer, origin) && r.version == version &&
            !strcmp(r.domain, d->me.cert.domain) && remote_may_operate(d, r.signer);
 }
 

@@ -22,7 +22,6 @@ bool sleep_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
 {
     struct sleep_record r;
     struct gossip_member m;
-    struct vi_id id;
     struct cert c;
 
     if (kind != SLEEP_RECORD_NOTE || !vi_id_equal(key, origin) ||
@@ -35,8 +34,7 @@ bool sleep_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
     if (r.note.state != SLEEP_ASLEEP || !keyring_reads(d->keyring, r.cert, r.cert_len, &c))
         return false;
 
-    cert_peer_id(&id, c.ed);
-    return vi_id_equal(&id, key) && sleep_record_verify(bytes, len, c.ed);
+    return identity_is_key_of(c.ed, key) && sleep_record_verify(bytes, len, c.ed);
 }
 
 bool sleep_announced(const struct daemon *d, const struct vi_id *host)
@@ -121,7 +119,6 @@ bool sleep_certified_name(struct daemon *d, const struct vi_id *host, char out[C
 {
     struct gossip_record g;
     struct sleep_record r;
-    struct vi_id id;
     struct cert c;
 
     (void)sleep_name(d, host, out);
@@ -130,7 +127,6 @@ bool sleep_certified_name(struct daemon *d, const struct vi_id *host, char out[C
         !keyring_reads(d->keyring, r.cert, r.cert_len, &c))
         return false;
 
-    cert_peer_id(&id, c.ed);
     snprintf(out, CERT_NAME_MAX + 1, "%s", c.host);
-    return vi_id_equal(&id, host);
+    return identity_is_key_of(c.ed, host);
 }
