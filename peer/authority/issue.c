@@ -259,9 +259,8 @@ void authority_let_operate(void *daemon, const struct cert *admitted)
     if (!authority_authority(d, secret) ||
         say_delegation(d, admitted->ed, caps | CERT_OPERATE | DELEGATION_RENEWS, vi_clock_wall(),
                        vi_clock_wall() + DELEGATION_YEAR, secret))
-        daemon_history(d, daemon_event(d, EVENT_OF_KEYS, admitted->host,
-                                       "%s can't be given `operate`: use `violin delegate`",
-                                       admitted->host));
+        daemon_record(d, EVENT_OF_KEYS, admitted->host,
+                      "%s can't be given `operate`: use `violin delegate`", admitted->host);
     sodium_memzero(secret, sizeof secret);
 }
 

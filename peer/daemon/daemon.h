@@ -83,6 +83,8 @@ struct event *daemon_event(struct daemon *d, enum event_kind kind, const char *s
 void daemon_event_done(struct daemon *d, const struct event *ev);
 /* Does the same, and also keeps the event in the store for `violin history`. */
 void daemon_history(struct daemon *d, const struct event *ev);
+/* The same for an event that is complete with its text. */
+#define daemon_record(d, ...) daemon_history(d, daemon_event(d, __VA_ARGS__))
 struct events *daemon_events(const struct daemon *d);
 
 /* ---- warnings ---- */

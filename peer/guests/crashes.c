@@ -30,7 +30,7 @@ void guests_shut_down(struct daemon *d, const struct hv_event *ev)
         return;
 
     keeper_crashed(d->keeper, daemon_now(), g, ev->domid, is_restarted(d, g));
-    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name, "%s has crashed", g->is.name));
+    daemon_record(d, EVENT_OF_GUEST, g->is.name, "%s has crashed", g->is.name);
 }
 
 static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)

@@ -187,7 +187,7 @@ static void perform(struct daemon *d, struct keeper_effect fx)
     if (fx.kind == KEEPER_FX_OPERATE)
         provision_operate_kept(d, &fx);
     else
-        daemon_history(d, daemon_event(d, EVENT_OF_GUEST, fx.name, "%s", fx.text));
+        daemon_record(d, EVENT_OF_GUEST, fx.name, "%s", fx.text);
 }
 
 void guests_turn(struct daemon *d, vi_time now)

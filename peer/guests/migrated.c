@@ -168,10 +168,10 @@ static void seen_outside(struct daemon *d, const struct hv_guest *have)
 
     desc.vifs[0].environment = no_environment;
     if (!keeper_describe(d->keeper, g, &desc))
-        daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name,
-                                       "%s is in no environment any more, so Violin won't start "
-                                       "it: `violin guest file %s --here` prints a file for `xl`",
-                                       g->is.name, g->is.name));
+        daemon_record(d, EVENT_OF_GUEST, g->is.name,
+                      "%s is in no environment any more, so Violin won't start "
+                      "it: `violin guest file %s --here` prints a file for `xl`",
+                      g->is.name, g->is.name);
 }
 
 bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g)
@@ -215,9 +215,8 @@ static void ended(struct daemon *d, struct kept_guest *g)
     if (guests_is_let_go(d, g))
         return;
 
-    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name,
-                                   "%s is off: `violin guest start %s` starts it", g->is.name,
-                                   g->is.name));
+    daemon_record(d, EVENT_OF_GUEST, g->is.name, "%s is off: `violin guest start %s` starts it",
+                  g->is.name, g->is.name);
 }
 
 void guests_look(struct daemon *d, vi_time now)

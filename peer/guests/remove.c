@@ -63,8 +63,7 @@ static bool remove_made(struct daemon *d, struct rpc_call *call, struct kept_gue
     if (g->is.want != WANT_REMOVE)
         return rpc_refuse(call, VI_EIO, "%s stays as it is: %s", g->is.name, g->why);
 
-    daemon_history(
-        d, daemon_event(d, EVENT_OF_GUEST, g->is.name, "%s is removed by an order", g->is.name));
+    daemon_record(d, EVENT_OF_GUEST, g->is.name, "%s is removed by an order", g->is.name);
     return true;
 }
 

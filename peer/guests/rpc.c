@@ -336,7 +336,7 @@ bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g
 
     guests_file_forget(d, &uuid);
     guests_tell(d);
-    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, name, "%s is forgotten by an order", name));
+    daemon_record(d, EVENT_OF_GUEST, name, "%s is forgotten by an order", name);
     return true;
 }
 

@@ -206,8 +206,8 @@ static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
         rpc_error(call, err, "%s stays as it is: %s", g->is.name,
                   err == VI_EFULL ? "its description would be too large" : store_error(d->store));
     else
-        daemon_history(d, daemon_event(d, EVENT_OF_GUEST, g->is.name,
-                                       "an operator has changed the settings of %s", g->is.name));
+        daemon_record(d, EVENT_OF_GUEST, g->is.name, "an operator has changed the settings of %s",
+                      g->is.name);
     return !err;
 }
 

@@ -132,11 +132,9 @@ static void no_soft_reset(struct daemon *d, const struct vi_id *uuid)
     const struct hv_guest *g = host_guest(d, uuid);
     char text[VI_UUID_TEXT];
     const char *name = g ? g->name : vi_uuid_format(uuid, text);
-    daemon_history(d, daemon_event(d, EVENT_OF_GUEST, name,
-                                   "%s reboots instead of its soft reset (kexec): %s", name,
-                                   g && g->type != HV_HVM
-                                       ? "Xen does that only for `type = \"hvm\"`"
-                                       : "it failed, and the agent's log has the reason"));
+    daemon_record(d, EVENT_OF_GUEST, name, "%s reboots instead of its soft reset (kexec): %s", name,
+                  g && g->type != HV_HVM ? "Xen does that only for `type = \"hvm\"`"
+                                         : "it failed, and the agent's log has the reason");
 }
 
 static void on_hv_event(void *arg, const struct hv_event *ev)

@@ -52,8 +52,8 @@ void host_do_mode_set(struct daemon *d, struct rpc_call *call)
     if (strcmp(mode, d->cfg.mode) != 0) {
         snprintf(d->cfg.mode, sizeof d->cfg.mode, "%s", mode);
         d->host->hooks->mode_changed(d);
-        daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
-                                       "mode is now %s (until the peer is restarted)", mode));
+        daemon_record(d, EVENT_OF_MODE, d->me.name, "mode is now %s (until the peer is restarted)",
+                      mode);
     }
     host_do_mode_get(d, call);
 }
@@ -82,8 +82,7 @@ void host_mode_turn(struct daemon *d)
     if (!d->host->paused_until || host_paused(d))
         return;
     set_pause(d, 0);
-    daemon_history(
-        d, daemon_event(d, EVENT_OF_MODE, d->me.name, "the pause is over: mode %s", d->cfg.mode));
+    daemon_record(d, EVENT_OF_MODE, d->me.name, "the pause is over: mode %s", d->cfg.mode);
 }
 
 static void answer_mode(struct daemon *d, struct rpc_call *call)
@@ -101,9 +100,9 @@ void host_do_pause(struct daemon *d, struct rpc_call *call)
     if (!rpc_param_uint(call, "for_s", LONGEST_S, &s))
         return;
     set_pause(d, vi_clock_wall() + (vi_time)s * VI_SEC);
-    daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
-                                   "paused for %llu s: the policy changes and migrates nothing",
-                                   (unsigned long long)s));
+    daemon_record(d, EVENT_OF_MODE, d->me.name,
+                  "paused for %llu s: the policy changes and migrates nothing",
+                  (unsigned long long)s);
     answer_mode(d, call);
 }
 
@@ -111,8 +110,8 @@ void host_do_resume(struct daemon *d, struct rpc_call *call)
 {
     if (d->host->paused_until) {
         set_pause(d, 0);
-        daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
-                                       "an operator has ended the pause: mode %s", d->cfg.mode));
+        daemon_record(d, EVENT_OF_MODE, d->me.name, "an operator has ended the pause: mode %s",
+                      d->cfg.mode);
     }
     answer_mode(d, call);
 }

@@ -169,9 +169,9 @@ static void tell_drained(struct daemon *d)
     if (left.guests > NAMED)
         vi_text_add(names, sizeof names, " and %u more", left.guests - NAMED);
 
-    daemon_history(d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
-                                   "this host is drained: no guest of an environment is here%s%s",
-                                   names[0] ? ", but still " : "", names));
+    daemon_record(d, EVENT_OF_DRAIN, d->me.name,
+                  "this host is drained: no guest of an environment is here%s%s",
+                  names[0] ? ", but still " : "", names);
 }
 
 void policy_drain_turn(struct daemon *d, vi_time now)
@@ -246,10 +246,9 @@ static void begin(struct daemon *d, const struct drainword_order *o, const char 
     if (!anew && !told)
         return;
     if (anew)
-        daemon_history(
-            d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
-                            "this host is being drained: its guests leave, and it takes none%s%s",
-                            by ? "; ordered from " : "", by ? by : ""));
+        daemon_record(d, EVENT_OF_DRAIN, d->me.name,
+                      "this host is being drained: its guests leave, and it takes none%s%s",
+                      by ? "; ordered from " : "", by ? by : "");
     if (anew || o->deadline_s) {
         d->orders->drain_since = vi_clock_wall();
         d->orders->drain_until =
@@ -278,9 +277,8 @@ static void end(struct daemon *d, const char *by)
     host_set_draining(d, false);
     policy_set_draining(d->policy, daemon_now(), false);
     daemon_warn(d, WARN_DRAIN, NULL);
-    daemon_history(d,
-                   daemon_event(d, EVENT_OF_DRAIN, d->me.name, "this host takes guests again%s%s",
-                                by ? "; ordered from " : "", by ? by : ""));
+    daemon_record(d, EVENT_OF_DRAIN, d->me.name, "this host takes guests again%s%s",
+                  by ? "; ordered from " : "", by ? by : "");
 }
 
 static void obey(struct daemon *d, const struct drainword_order *o, const char *by)

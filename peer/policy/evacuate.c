@@ -121,10 +121,9 @@ static void send_away(struct daemon *d, const struct env *e)
     snprintf(d->orders->evacuate.last, sizeof d->orders->evacuate.last,
              "%s was asked to take all of %s (`violin explain env:%s`)", domain, e->def.name,
              e->def.name);
-    daemon_history(
-        d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
-                        "no host of this domain has room, so the environment %s is to go to %s",
-                        e->def.name, domain));
+    daemon_record(d, EVENT_OF_DRAIN, d->me.name,
+                  "no host of this domain has room, so the environment %s is to go to %s",
+                  e->def.name, domain);
     envmove_order(d, &e->def.id, domain, on_ordered);
 }
 

@@ -124,8 +124,8 @@ static void power_off(struct daemon *d, vi_time now, const struct hv_guest *g)
 
     if (!a->at) {
         start_later(d, &g->uuid);
-        daemon_history(d, daemon_event(d, EVENT_OF_DRAIN, g->name,
-                                       "%s is asked to power off: this host shuts down", g->name));
+        daemon_record(d, EVENT_OF_DRAIN, g->name, "%s is asked to power off: this host shuts down",
+                      g->name);
     }
 
     *a = (struct power_asked){g->uuid, g->domid, now};
@@ -204,10 +204,10 @@ static void begin(struct daemon *d, vi_time now, uint64_t within_s)
     host_set_draining(d, true);
     policy_set_draining(d->policy, now, true);
     host_look_again(d);
-    daemon_history(d, daemon_event(d, EVENT_OF_DRAIN, d->me.name,
-                                   "this host shuts down: its guests migrate or power off within "
-                                   "%llu s",
-                                   (unsigned long long)within_s));
+    daemon_record(d, EVENT_OF_DRAIN, d->me.name,
+                  "this host shuts down: its guests migrate or power off within "
+                  "%llu s",
+                  (unsigned long long)within_s);
 }
 
 static const char *why_here(struct daemon *d, vi_time now, const struct hv_guest *g)

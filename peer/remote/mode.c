@@ -65,10 +65,9 @@ void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key
 
     daemon_store_put(d, STORE_DOMAIN_MODE, &the_key, g.bytes, g.len);
     apply(d, &r);
-    daemon_history(d, daemon_event(d, EVENT_OF_MODE, d->me.name,
-                                   "mode is now %s, as %s has set it for the domain%s", d->cfg.mode,
-                                   net_member_name(d, &g.origin),
-                                   r.mode == DOMAIN_MODE_OWN ? ": each host has its own" : ""));
+    daemon_record(d, EVENT_OF_MODE, d->me.name, "mode is now %s, as %s has set it for the domain%s",
+                  d->cfg.mode, net_member_name(d, &g.origin),
+                  r.mode == DOMAIN_MODE_OWN ? ": each host has its own" : "");
 }
 
 static int publish(struct daemon *d, enum domain_mode mode)

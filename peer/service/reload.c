@@ -3,7 +3,6 @@
  * and stay as they are. */
 #include "peer/service/internal.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -61,9 +60,9 @@ static void say(struct daemon *d, const struct changes *c)
 {
     char names[200];
     if (c->n_applied)
-        daemon_history(d, daemon_event(d, EVENT_OF_CONFIG, d->me.name,
-                                       "the configuration was read again, and is in force for %s",
-                                       list(c->applied, c->n_applied, names, sizeof names)));
+        daemon_record(d, EVENT_OF_CONFIG, d->me.name,
+                      "the configuration was read again, and is in force for %s",
+                      list(c->applied, c->n_applied, names, sizeof names));
     else
         daemon_tell(d, EVENT_OF_CONFIG, d->me.name,
                     "the configuration was read again: nothing that can "
