@@ -134,7 +134,7 @@ static void end_migration(struct balancers *all, struct balanced_guest *g)
     policy_step(to->core, all->now, &ev);
 
     n = policy_history_tell(from->core, all->now, question, (size_t)n, told);
-    if (n > 0)
+    if (n > 0 && !all->no_history)
         (void)policy_history_heard(to->core, all->now, &ev.guest, &from->id, told, (size_t)n);
 
     ev.kind = POLICY_EV_MOVED;

@@ -42,6 +42,7 @@ struct balancers {
     vi_time now;
     unsigned delay_s; /* a summary takes up to so long, drawn for each reader */
     bool probes_wait; /* for balancer_answer_probes(); else they are answered at once */
+    bool no_history;  /* a guest's history isn't handed over, as if each answer were lost */
     vi_time overhead; /* of a migration, beside the time of its memory */
     double kbps;
     /* Sees new weights, which are set already, and decisions. Carries out changes of memory. */

@@ -106,6 +106,7 @@ struct hw *hw_new(uint64_t seed)
     vi_rng_seed(&w->rng, seed);
     balancers_open(&w->all, seed, HW_HOSTS, HW_GUESTS);
     w->all.probes_wait = true;
+    w->all.no_history = true; /* so guests return sooner, and try the budget harder */
     w->all.overhead = 2 * VI_SEC;
     w->all.kbps = FLOW_KBPS;
     w->all.effect = effect;
