@@ -280,6 +280,7 @@ static const struct host_hooks host_hooks = {
     .in_backup = backups_have,
     .sleeps = sleep_sleeps,
     .clears_up = clears_up,
+    .relieved_next = protect_relieved_next,
     .given = guests_disowned,
     .shut_down = guests_shut_down,
     .copied = handover_copied,

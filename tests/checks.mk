@@ -70,7 +70,7 @@ check-neighbours:
 # Storage that ails in each phase of a copy, in user-mode Linux. CASES="WORDS" plays only those with these words in their name.
 .PHONY: check-disk-faults
 check-disk-faults: need-disk-faults
-	$(Q)$(MAKE) $(patsubst %,$(BUILD)/tests/%_probe,fault damage flush resume udev)
+	$(Q)$(MAKE) $(patsubst %,$(BUILD)/tests/%_probe,fault damage flush resume successor udev)
 	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-faults \
 	    "$(PYTHON) tests/disks/check_faults.py $(BUILD)$(if $(CASES), '$(CASES)')"
 

@@ -113,7 +113,7 @@ bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap);
 
 /* migrate_progress.c: shows answers of `handover.show` on standard error. */
 struct cli_migration {
-    bool tty, announced;
+    bool tty, announced, warned;
     double began, said, slowed;
     char stage[48];
 };

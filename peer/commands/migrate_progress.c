@@ -73,6 +73,11 @@ static void say_news(struct cli_migration *m, const msgpack_object *h)
     double slowed = cli_get_number(h, "slowed_pct", 0);
     char line[LINE], text[FIGURE];
 
+    if (!m->warned && cli_get_text(h, "no_second_copy", line, sizeof line)) {
+        fprintf(stderr, "its disks have no second copy %s\n", line);
+        m->warned = true;
+    }
+
     if (slowed != m->slowed) {
         snprintf(line, sizeof line,
                  "it changes its memory too fast for a pause of %g s: slowed to %.0f %% of a CPU",

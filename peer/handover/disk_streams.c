@@ -474,6 +474,8 @@ void handover_disk_figures(const struct daemon *d, const struct vi_id *handover,
     const struct transit *t = handover_transit((struct daemon *)d, handover);
     memset(f, 0, sizeof *f);
     f->bytes = t ? t->disk_bytes : 0;
+    f->in_sync = t && !m ? t->standby_in_sync : 0;
+    f->copying = f->in_sync > 0;
     if (!m)
         return;
     f->copying = true;

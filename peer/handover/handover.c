@@ -453,7 +453,7 @@ static void timed(struct daemon *d, const struct handover_effect *fx)
         return;
     if (fx->state == HANDOVER_SOURCE_OFFERED || fx->state == HANDOVER_DEST_ADMITTING)
         t->began = now;
-    if (fx->state == HANDOVER_SOURCE_MIRRORING)
+    if (fx->state == HANDOVER_SOURCE_MIRRORING && !t->copying.disks_began)
         t->copying.disks_began = now;
     if (fx->state == HANDOVER_SOURCE_STREAMING && t->copying.disks_began)
         t->copying.disks_took = now - t->copying.disks_began;

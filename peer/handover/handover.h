@@ -139,6 +139,12 @@ struct disk_figures {
 void handover_disk_figures(const struct daemon *d, const struct vi_id *handover,
                            struct disk_figures *f);
 
+/* Must the guest's migration copy its disks, unless the destination is its standby already? */
+bool handover_needs_copy(const struct daemon *d, const struct vi_id *guest);
+/* The handover waits for the standby copy at its destination, which has come so far. */
+void handover_standby_fills(struct daemon *d, const struct vi_id *id, uint64_t in_sync,
+                            uint64_t bytes);
+
 /* As handover_expects() and handover_stream(), for the streams of disks. */
 bool handover_disk_expects(struct daemon *d, const struct vi_id *peer, const uint8_t *purpose,
                            size_t len);

@@ -19,6 +19,17 @@ struct copying {
     vi_time disks_began, disks_took; /* 0: not yet */
 };
 
+/* Why a protected guest's disks are without their second copy in its migration. */
+enum copy_gap {
+    GAP_NONE,
+    GAP_NOT_WHOLE, /* for those below, the destination can't be made the standby first */
+    GAP_KEEPS_PLACE,
+    GAP_CANNOT_STAY,
+    GAP_OLDER,
+    GAP_SALVAGE,
+    GAP_OFF
+};
+
 /* What this host does outside the core for one handover: its memory stream, and figures for the
  * history. */
 struct transit {
@@ -43,6 +54,8 @@ struct transit {
     bool by_itself;           /* nobody waits for it, and it is tried again if it fails */
     struct handover_wish wish;
     struct copying copying;
+    enum copy_gap gap;
+    uint64_t standby_in_sync; /* sectors of the standby copy that is made at the destination */
 };
 
 /* Bytes that a handover which is over has sent, for `violin handover list`. */
@@ -224,5 +237,11 @@ unsigned handover_disk_streams(const struct daemon *d);
 void handover_warn(struct daemon *d, vi_time now);
 /* Has the handover stood still for a while, and is the other host not known to live? */
 bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v);
+
+/* second_copy.c */
+/* Call it when the handover has just begun here. */
+void second_copy_judge(struct daemon *d, const struct vi_id *id, bool to_older);
+/* Until when its disks have no second copy, and why; NULL: they keep it, or aren't protected. */
+const char *second_copy_gap(const struct daemon *d, const struct vi_id *id);
 
 #endif

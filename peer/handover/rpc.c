@@ -88,7 +88,7 @@ static void write_outlook(struct daemon *d, struct vi_writer *w, const struct ha
     struct rounds_outlook o;
 
     rounds_outlook(&c->rounds, daemon_now(), &o);
-    if (v->state == HANDOVER_SOURCE_MIRRORING)
+    if (v->state == HANDOVER_SOURCE_MIRRORING || v->state == HANDOVER_SOURCE_OFFERED)
         disks_outlook(d, v, c, &o);
     if (!o.pause && pace.pause_measured)
         o.pause = (vi_time)(pace.pause_s * VI_SEC);
@@ -161,6 +161,8 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
         write_copy(d, w, v, bytes);
     if (v->guest->n_disks)
         write_disks(d, w, v);
+    if (second_copy_gap(d, &v->id))
+        put_text(w, "no_second_copy", second_copy_gap(d, &v->id));
     if (why[0])
         put_text(w, "why", why);
     if (with_lost)

@@ -26,6 +26,7 @@ struct beginning {
     char reason[POLICY_TEXT];
     struct handover_wish wish;
     enum handover_off off;
+    bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
     struct hv_description description;
 };
@@ -54,6 +55,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
 static void begun(struct beginning *b, const struct vi_id *id)
 {
     handover_reason(b->d, id, b->reason, !b->call, &b->wish);
+    second_copy_judge(b->d, id, b->to_older);
     if (b->call)
         answer(b->d, b->call, id, &b->guest);
     LIST_REMOVE(b, link);
@@ -285,9 +287,9 @@ static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct beginning *b = arg;
     (void)body;
-    (void)len;
 
     b->small_only = err == VI_EUNSUPPORTED || err == VI_EREFUSED;
+    b->to_older = b->small_only || (!err && !len);
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
     if (err)
         not_begun(b, err, too_many_questions);

@@ -67,6 +67,7 @@ struct host_hooks {
     /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. Or one that is
      * off has still to leave. */
     bool (*clears_up)(const struct daemon *d);
+    const char *(*relieved_next)(const struct daemon *d, unsigned *pos);
     /* The guest belongs to another host, which this host didn't know any more. */
     void (*given)(struct daemon *d, const struct vi_id *guest);
     void (*shut_down)(struct daemon *d, const struct hv_event *ev); /* a guest has */
@@ -162,6 +163,9 @@ bool host_draining(const struct daemon *d);
 void host_set_draining(struct daemon *d, bool on);
 /* Is the host drained, so that it may be switched off? */
 bool host_drained(const struct daemon *d);
+/* Goes through the names of guests whose standby copy is on this drained host until another host
+ * has one. *pos begins at 0. NULL: there are no more. */
+const char *host_relieved_next(const struct daemon *d, unsigned *pos);
 /* How many guests on this host belong to environments, including those that are arriving. */
 unsigned host_env_guests(const struct daemon *d);
 void host_set_env_guests(struct daemon *d, unsigned n);

@@ -147,5 +147,10 @@ bool host_drained(const struct daemon *d)
     double pct;
     return d->host->draining && d->host->hv_there && d->host->guests.known && d->host->recovered &&
            !d->host->env_guests && !host_promised(d, HOST_BY_ANY, &kb, &pct) && !kb &&
-           !d->host->hooks->clears_up(d);
+           !d->host->hooks->clears_up(d) && !host_relieved_next(d, &(unsigned){0});
+}
+
+const char *host_relieved_next(const struct daemon *d, unsigned *pos)
+{
+    return d->host->draining ? d->host->hooks->relieved_next(d, pos) : NULL;
 }

@@ -196,7 +196,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_STANDBY_MIRROR] = COPY("disk.standby.mirror"),
     [AGENT_DISK_STANDBY_SERVE] = COPY("disk.standby.serve"),
     [AGENT_DISK_STANDBY_STEP] = {"disk.standby.step", STEP, PARAMS(DISK_OF,
-        F_UINT(agent_request, step, DISK_STEP_STAY_EQUAL))},
+        F_UINT(agent_request, step, DISK_STEP_SWITCH))},
 };
 /* clang-format on */
 

@@ -83,18 +83,22 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
                     host_standstill_of(d, g));
 }
 
+static void add_standby_copies(const struct daemon *d, struct drainword *w)
+{
+    const char *name;
+    for (unsigned pos = 0; w->draining && (name = host_relieved_next(d, &pos));)
+        policy_drain_add(w, name, "only its standby copy is here, until another host has one");
+}
+
 static void add_off(struct daemon *d, struct drainword *w)
 {
     const struct kept_guest *g;
     for (unsigned pos = 0; w->draining && (g = keeper_next(d->keeper, &pos));) {
         if (!guests_is_unlisted(d, g) || policy_off_stays(d, g))
             continue;
-        w->guests++;
-        if (w->n == DRAINWORD_GUESTS)
-            continue;
-        snprintf(w->guest[w->n].name, sizeof w->guest[w->n].name, "%s", g->is.name);
-        snprintf(w->guest[w->n++].why, DRAINWORD_WHY, "it is off, and %s",
-                 host_is_moving(d, &g->is.uuid) ? "migrating" : "waits for its turn");
+        policy_drain_add(w, g->is.name,
+                         host_is_moving(d, &g->is.uuid) ? "it is off, and migrating"
+                                                        : "it is off, and waits for its turn");
     }
 }
 
@@ -116,6 +120,7 @@ static void fill(struct daemon *d, struct drainword *w)
         w->n++;
     }
     add_off(d, w);
+    add_standby_copies(d, w);
     w->drained = host_drained(d);
     w->stuck = w->draining && !w->drained && daemon_now() - d->orders->left_at > STUCK_FOR;
 }
@@ -125,7 +130,7 @@ static void fill(struct daemon *d, struct drainword *w)
 /* Notes that the host is getting emptier. */
 static void note_leaving(struct daemon *d, vi_time now, unsigned here)
 {
-    bool leaves = here < d->orders->were_here;
+    bool leaves = here < d->orders->were_here || host_relieved_next(d, &(unsigned){0});
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         leaves |= host_is_moving(d, &g->uuid) && !handover_hangs(d, &g->uuid);
     if (leaves)

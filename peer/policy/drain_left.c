@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static void add(struct drainword *w, const char *name, const char *why)
+void policy_drain_add(struct drainword *w, const char *name, const char *why)
 {
     w->guests++;
     if (w->n == DRAINWORD_GUESTS)
@@ -28,21 +28,22 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
         snprintf(why, sizeof why, "a guest that Violin doesn't manage: %s",
                  envs_why_unmanaged(g, reason, sizeof reason));
         if (envs_is_unmanaged(d, g))
-            add(w, g->name, why);
+            policy_drain_add(w, g->name, why);
     }
 
     while ((kept = keeper_next(d->keeper, &pos))) {
         const char *stays = guests_is_unlisted(d, kept) ? policy_off_stays(d, kept) : NULL;
         snprintf(why, sizeof why, "a guest that is off%s%s", stays ? ": " : "", stays ? stays : "");
         if (guests_is_unlisted(d, kept))
-            add(w, kept->is.name, why);
+            policy_drain_add(w, kept->is.name, why);
     }
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
         if (e->lan.near && e->lan.others_lack && !e->lan.others_have)
-            add(w, e->def.name, "a LAN that guests on other hosts reach only through this one");
+            policy_drain_add(w, e->def.name,
+                             "a LAN that guests on other hosts reach only through this one");
 
     for (unsigned i = 0; i < disks->n; i++)
         if (disks->disk[i].record.kind == DISK_TRUE)
-            add(w, disks->disk[i].record.name, "the true copy of a disk");
+            policy_drain_add(w, disks->disk[i].record.name, "the true copy of a disk");
 }

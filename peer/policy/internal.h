@@ -110,6 +110,8 @@ void policy_placement_evaluated(struct daemon *d, vi_time now);
 
 /* drain_left.c */
 void policy_drain_left(struct daemon *d, struct drainword *w);
+/* Counts it, and names it if there is room. */
+void policy_drain_add(struct drainword *w, const char *name, const char *why);
 
 /* balloon.c: writes the fields of `guests` that say why a guest's memory stays as it is. */
 void policy_write_balloon(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);

@@ -169,17 +169,24 @@ static uint64_t needed_before(const struct protected_guest *pg, bool orphaned)
     return kb;
 }
 
+/* The guest has no other standby, and had better run on a drained host than nowhere. */
+static bool overrides_drain(const struct protected_guest *pg)
+{
+    return pg->recipe.n_disks && pg->d->protect->drained && !pg->d->protect->leaving;
+}
+
 /* A guest that gets too little CPU time is better than one that doesn't run. */
 static bool has_room(const struct protected_guest *pg, const struct survive_view *v,
                      char why[SURVIVE_WHY])
 {
     struct policy_needs needs = {.kb = pg->recipe.kb, .crowds = true};
-    uint64_t before = needed_before(pg, v->orphaned), promised;
+    uint64_t before = v->awaited ? 0 : needed_before(pg, v->orphaned), promised;
     double pct;
     int err;
 
     (void)host_promised(pg->d, HOST_BY_ANY, &promised, &pct);
-    err = policy_can_take(pg->d->policy, &needs, promised + before, pct, 0, why, SURVIVE_WHY);
+    err = (overrides_drain(pg) ? policy_has_room : policy_can_take)(
+        pg->d->policy, &needs, promised + before, pct, 0, why, SURVIVE_WHY);
     if (err == VI_EFULL && before)
         vi_text_add(why, SURVIVE_WHY, " beside other guests of its host");
 
@@ -191,6 +198,13 @@ static bool has_room(const struct protected_guest *pg, const struct survive_view
     return !err;
 }
 
+/* An operator's `--force` must last until the guest is offered. */
+static bool is_forced(const struct protected_guest *pg, const struct survive_view *v)
+{
+    return v->awaited && places_rules_forced(pg->d, &pg->owner, &pg->guest) &&
+           !places_rules_ordered(pg->d, &pg->owner, pg->guest.b, VI_ID_SIZE);
+}
+
 /* ---- the core's question ---- */
 
 static enum survive_fitness as_standby(struct protected_guest *pg, const struct survive_view *v,
@@ -199,6 +213,7 @@ static enum survive_fitness as_standby(struct protected_guest *pg, const struct 
     struct daemon *d = pg->d;
     const struct env *e = envs_by_id(d, &v->entry->env);
     bool listed = survive_lists(v->entry, &d->me.id, &v->copy);
+    bool forced = is_forced(pg, v);
     char rule[POLICY_RULE_TEXT];
     enum survive_fitness is;
 
@@ -217,7 +232,7 @@ static enum survive_fitness as_standby(struct protected_guest *pg, const struct 
         return is;
     if (host_state_is_full(d) && !v->orphaned && !v->waits)
         return say(why, SURVIVE_CROWDED, "it can't write to its `state-dir`");
-    if (places_rules_against(d, e, &pg->guest, &d->me.id, rule))
+    if (!forced && places_rules_against(d, e, &pg->guest, &d->me.id, rule))
         return say(why, SURVIVE_CROWDED, rule);
 
     /* What a migration of the guest has taken here is given back before the guest is started. */

@@ -48,7 +48,7 @@ struct protected_guest {
     enum survive_effect_kind work;
     uint64_t ticket; /* its place in the queue; 0: it has begun */
     vi_time work_began;
-    struct vi_id peer, start_from; /* or the copy that stays */
+    struct vi_id peer, start_from; /* or the copy that stays, or is switched to */
     bool equal;
     uint64_t epoch;
     vi_time step_due; /* a standby's agent should have answered then; 0: it wasn't asked */

@@ -484,6 +484,7 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->disk_failed =
         g ? standby_own_failed(d, guest) || (g->incoming && has_lost_disk(pg)) : lacks_disk(pg);
     out->salvaged = handover_salvages(d, guest);
+    out->needs_copy = handover_needs_copy(d, guest);
     out->cannot_stay = !can_stay(pg);
     out->disk_grows = !out->disk_failed && (protected_has_disk(pg, &host_disks(d)->growing) ||
                                             has_other_sizes(pg, NULL));

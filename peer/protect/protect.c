@@ -77,6 +77,8 @@ static enum survive_mirror mirror_state(void *arg, const struct vi_id *guest,
                  f.why);
     if (f.state == STANDBY_WHOLE && f.slow)
         return SURVIVE_MIRROR_SLOW;
+    if (f.synced)
+        return SURVIVE_MIRROR_SYNCED;
 
     return f.state == STANDBY_WHOLE     ? SURVIVE_MIRROR_WHOLE
            : f.state == STANDBY_COPYING ? SURVIVE_MIRROR_COPYING
@@ -91,7 +93,18 @@ static void begin_mirror(struct daemon *d, const struct survive_effect *fx)
     if (!pg)
         return;
     disks = protected_disks(pg);
-    standby_mirror(d, &disks, &fx->copy, &fx->peer);
+    (fx->kind == SURVIVE_FX_MIRROR ? standby_mirror : standby_mirror_beside)(d, &disks, &fx->copy,
+                                                                             &fx->peer);
+}
+
+static void tell_handover(struct daemon *d, const struct survive_effect *fx)
+{
+    struct standby_figures f;
+
+    standby_figures(d, &fx->copy, &f);
+    if (fx->handover.kind == HANDOVER_EV_PROGRESS && f.sectors)
+        handover_standby_fills(d, &fx->handover.id, f.in_sync, f.bytes);
+    handover_witnessed(d, &fx->handover);
 }
 
 static void on_fenced(void *arg, int err, const struct fence_facts *f)
@@ -134,8 +147,11 @@ static void perform(struct daemon *d, const struct survive_effect *fx)
         (void)net_send(d, &fx->peer, MESH_CHANNEL_SURVIVE, fx->data, fx->len);
         break;
     case SURVIVE_FX_FENCE: tell_fence(d); break;
-    case SURVIVE_FX_HANDOVER: handover_witnessed(d, &fx->handover); break;
-    case SURVIVE_FX_MIRROR: begin_mirror(d, fx); break;
+    case SURVIVE_FX_HANDOVER: tell_handover(d, fx); break;
+    case SURVIVE_FX_MIRROR:
+    case SURVIVE_FX_MIRROR_BESIDE: begin_mirror(d, fx); break;
+    case SURVIVE_FX_FREEZE: standby_freeze(d, &fx->copy); break;
+    case SURVIVE_FX_ABANDON: standby_abandon(d, &fx->copy); break;
     default: protect_work(d, fx); break;
     }
 }

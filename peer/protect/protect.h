@@ -63,6 +63,8 @@ struct protect_host {
     unsigned witnesses, stands_by; /* for how many guests */
 };
 void protect_host(const struct daemon *d, struct protect_host *out);
+/* For host_relieved_next(). */
+const char *protect_relieved_next(const struct daemon *d, unsigned *pos);
 /* Why other hosts' guests need this host awake; NULL: they don't. */
 const char *protect_needs_host(const struct daemon *d);
 /* Is it impossible to protect this guest of this host, with or without standby copies of disks? */

@@ -213,3 +213,13 @@ const char *protect_needs_host(const struct daemon *d)
            : survive_next(d->survive, &pos, &v) ? "it has protected guests"
                                                 : NULL;
 }
+
+const char *protect_relieved_next(const struct daemon *d, unsigned *pos)
+{
+    struct survive_view v;
+
+    while (survive_next(d->survive, pos, &v))
+        if (survive_is_relieved(d->survive, daemon_now(), &v.entry->guest))
+            return protected_name(d, &v.entry->guest);
+    return NULL;
+}

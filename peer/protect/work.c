@@ -260,6 +260,14 @@ static void stay(struct protected_guest *pg)
     standby_stay(pg->d, &disks, &pg->start_from, &pg->peer, pg->equal, on_work_done, pg);
 }
 
+/* ---- switch ---- */
+
+static void switch_standby(struct protected_guest *pg)
+{
+    struct standby_disks disks = protected_disks(pg);
+    standby_switch(pg->d, &disks, &pg->start_from, on_work_done, pg);
+}
+
 /* ---- discard ---- */
 
 static void discard(struct protected_guest *pg)
@@ -314,6 +322,7 @@ static void begin_work(struct protected_guest *pg)
     case SURVIVE_FX_START: start_if_it_may(pg); break;
     case SURVIVE_FX_EVICT: evict(pg); break;
     case SURVIVE_FX_UNMIRROR: with_disks(pg, standby_unmirror, on_work_done); break;
+    case SURVIVE_FX_SWITCH: switch_standby(pg); break;
     case SURVIVE_FX_STAY: stay(pg); break;
     default: discard(pg); break;
     }
@@ -355,6 +364,7 @@ void protect_work(struct daemon *d, const struct survive_effect *fx)
     pg->start_from = fx->copy;
     pg->epoch = fx->epoch;
     pg->equal = fx->equal;
-    if (fx->kind == SURVIVE_FX_UNMIRROR || fx->kind == SURVIVE_FX_STAY) /* the guest waits */
-        begin_work(pg);
+    if (fx->kind == SURVIVE_FX_UNMIRROR || fx->kind == SURVIVE_FX_SWITCH ||
+        fx->kind == SURVIVE_FX_STAY)
+        begin_work(pg); /* the guest waits */
 }

@@ -24,6 +24,9 @@ struct mirror {
     struct daemon *d;
     struct vi_id guest, copy, peer;
     bool source;
+    bool succeeds;  /* it runs beside the guest's present mirror */
+    bool frozen;    /* such a one has been told to stop the guest's writes */
+    bool unsure;    /* it has broken since, and the disks are being listed */
     bool begun;     /* the source has dialed, or the standby has made its copy */
     bool forgotten; /* it only waits for its last callback */
     unsigned refs;  /* open streams, questions to the agent, and one until it is forgotten */
@@ -43,10 +46,13 @@ struct standby {
     vi_time looked_at;
 };
 
+enum mirror_side { MIRROR_STANDBY, MIRROR_SOURCE, MIRROR_SUCCESSOR };
+
 /* mirrors.c */
-/* Replaces the guest's mirror of that side. NULL: out of memory. */
+/* Replaces the guest's mirrors of that side, unless it is a successor. NULL: out of memory. */
 struct mirror *mirror_new(struct daemon *d, const struct standby_disks *disks,
-                          const struct vi_id *copy, const struct vi_id *peer, bool source);
+                          const struct vi_id *copy, const struct vi_id *peer,
+                          enum mirror_side side);
 /* Both return NULL if there is none, or it is forgotten. */
 struct mirror *mirror_of_copy(const struct daemon *d, const struct vi_id *copy, bool source);
 struct mirror *mirror_of_guest(const struct daemon *d, const struct vi_id *guest, bool source);
@@ -56,6 +62,8 @@ struct mirror_disk *mirror_disk(struct mirror *m, const struct vi_id *id);
 void mirror_break(struct mirror *m, const char *why);
 /* Ends it, and frees it when nothing refers to it any more. m may be NULL. */
 void mirror_forget(struct mirror *m);
+/* Forgets all mirrors from this host for that guest, except `kept`, which may be NULL. */
+void mirrors_forget(struct daemon *d, const struct vi_id *guest, const struct mirror *kept);
 void mirror_unref(struct mirror *m);
 
 /* source.c */

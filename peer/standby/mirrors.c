@@ -42,6 +42,28 @@ struct mirror_disk *mirror_disk(struct mirror *m, const struct vi_id *id)
     return NULL;
 }
 
+static void on_listed(void *arg, int err)
+{
+    struct mirror *m = arg;
+
+    (void)err;
+    m->unsure = false;
+    m->d->standby->changes++;
+    mirror_unref(m);
+}
+
+/* A frozen successor takes the present standby with it. If this host's disk has made it fail, that
+ * must be known first, so that the standby gets the guest instead. */
+static void find_cause(struct mirror *m)
+{
+    m->unsure = true;
+    m->refs++;
+    if (host_disks_ask(m->d, on_listed, m)) {
+        m->unsure = false;
+        m->refs--;
+    }
+}
+
 void mirror_break(struct mirror *m, const char *why)
 {
     if (m->state == STANDBY_BROKEN)
@@ -56,6 +78,8 @@ void mirror_break(struct mirror *m, const char *why)
 
     for (unsigned i = 0; i < m->n; i++)
         disk_line_end(&m->disk[i].line);
+    if (why && m->frozen)
+        find_cause(m);
     m->d->standby->changes++;
     host_disks_changed(m->d);
 }
@@ -77,6 +101,15 @@ void mirror_forget(struct mirror *m)
     mirror_unref(m);
 }
 
+void mirrors_forget(struct daemon *d, const struct vi_id *guest, const struct mirror *kept)
+{
+    for (struct mirror *m = LIST_FIRST(&d->standby->mirrors), *next; m; m = next) {
+        next = LIST_NEXT(m, link);
+        if (m != kept && m->source && !m->forgotten && vi_id_equal(&m->guest, guest))
+            mirror_forget(m);
+    }
+}
+
 static void on_stream_done(void *arg, enum disk_way way, int err, const char *why)
 {
     (void)way;
@@ -85,11 +118,15 @@ static void on_stream_done(void *arg, enum disk_way way, int err, const char *wh
 }
 
 struct mirror *mirror_new(struct daemon *d, const struct standby_disks *disks,
-                          const struct vi_id *copy, const struct vi_id *peer, bool source)
+                          const struct vi_id *copy, const struct vi_id *peer, enum mirror_side side)
 {
     struct mirror *m = malloc(sizeof *m);
+    bool source = side != MIRROR_STANDBY;
 
-    mirror_forget(mirror_of_guest(d, &disks->guest, source));
+    if (side == MIRROR_SOURCE)
+        mirrors_forget(d, &disks->guest, NULL);
+    if (side == MIRROR_STANDBY)
+        mirror_forget(mirror_of_guest(d, &disks->guest, false));
     if (!m)
         return NULL;
 
@@ -98,6 +135,7 @@ struct mirror *mirror_new(struct daemon *d, const struct standby_disks *disks,
                          .copy = *copy,
                          .peer = *peer,
                          .source = source,
+                         .succeeds = side == MIRROR_SUCCESSOR,
                          .refs = 1,
                          .state = STANDBY_COPYING,
                          .n = disks->n};

@@ -105,8 +105,8 @@ void standby_stay(struct daemon *d, const struct standby_disks *disks, const str
     if (!o)
         return;
 
-    mirror_forget(mirror_of_guest(d, &disks->guest, true));
-    o->prepares = mirror_new(d, disks, copy, owner, false);
+    mirrors_forget(d, &disks->guest, NULL);
+    o->prepares = mirror_new(d, disks, copy, owner, MIRROR_STANDBY);
     if (o->prepares)
         o->prepares->refs++;
     else
@@ -116,13 +116,24 @@ void standby_stay(struct daemon *d, const struct standby_disks *disks, const str
 
 void standby_unmirror(struct daemon *d, const struct standby_disks *disks, hv_done *done, void *arg)
 {
-    mirror_forget(mirror_of_guest(d, &disks->guest, true));
+    mirrors_forget(d, &disks->guest, NULL);
     step_all(d, disks, NULL, DISK_STEP_RELEASE, done, arg);
+}
+
+void standby_switch(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
+                    hv_done *done, void *arg)
+{
+    struct mirror *m = mirror_of_copy(d, copy, true);
+
+    if (m)
+        m->succeeds = m->frozen = false;
+    mirrors_forget(d, &disks->guest, m);
+    step_all(d, disks, copy, DISK_STEP_SWITCH, done, arg);
 }
 
 void standby_retire(struct daemon *d, const struct standby_disks *disks, hv_done *done, void *arg)
 {
-    mirror_forget(mirror_of_guest(d, &disks->guest, true));
+    mirrors_forget(d, &disks->guest, NULL);
     step_all(d, disks, NULL, DISK_STEP_RETIRE, done, arg);
 }
 
@@ -170,7 +181,7 @@ void standby_prepare(struct daemon *d, const struct standby_disks *disks, const 
         return;
 
     if (!m || m->state == STANDBY_BROKEN || !vi_id_equal(&m->peer, owner))
-        m = mirror_new(d, disks, copy, owner, false);
+        m = mirror_new(d, disks, copy, owner, MIRROR_STANDBY);
     if (m)
         m->refs++;
     else

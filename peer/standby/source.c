@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 
 /* The agent asks the standby something every 2 s, and a slow one sends signs of life. */
 #define SILENCE      (8 * VI_SEC)
@@ -56,8 +57,9 @@ static void on_synced(void *arg, int err, const char *detail)
         vi_log(VI_LOG_INFO, "standby", "disk %s is in sync on %s, after %llu KiB", k->disk.name,
                net_member_name(m->d, &m->peer),
                (unsigned long long)disk_line_bytes(&k->line, DISK_DATA) / 1024);
-        if (++m->synced == m->n)
+        if (++m->synced == m->n && !m->succeeds)
             hold_all(m);
+        m->d->standby->changes += m->succeeds;
     }
     mirror_unref(m);
 }
@@ -108,13 +110,13 @@ static unsigned mirrored_disks(const struct daemon *d)
     return n;
 }
 
-void standby_mirror(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
-                    const struct vi_id *host)
+static void begin(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
+                  const struct vi_id *host, enum mirror_side side)
 {
     struct mirror *m = mirror_of_copy(d, copy, true);
     char full[HANDOVER_WHY];
 
-    if ((m && m->state != STANDBY_BROKEN) || !(m = mirror_new(d, disks, copy, host, true)))
+    if ((m && m->state != STANDBY_BROKEN) || !(m = mirror_new(d, disks, copy, host, side)))
         return;
 
     snprintf(full, sizeof full, "a host can't mirror more than %d disks to standbys",
@@ -127,6 +129,35 @@ void standby_mirror(struct daemon *d, const struct standby_disks *disks, const s
         mirror_break(m, full);
     else
         dial(m);
+}
+
+void standby_mirror(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
+                    const struct vi_id *host)
+{
+    begin(d, disks, copy, host, MIRROR_SOURCE);
+}
+
+/* ---- a successor ---- */
+
+void standby_mirror_beside(struct daemon *d, const struct standby_disks *disks,
+                           const struct vi_id *copy, const struct vi_id *host)
+{
+    begin(d, disks, copy, host, MIRROR_SUCCESSOR);
+}
+
+void standby_abandon(struct daemon *d, const struct vi_id *copy)
+{
+    mirror_forget(mirror_of_copy(d, copy, true));
+}
+
+void standby_freeze(struct daemon *d, const struct vi_id *copy)
+{
+    struct mirror *m = mirror_of_copy(d, copy, true);
+
+    if (!m || m->frozen)
+        return;
+    m->frozen = true;
+    hold_all(m);
 }
 
 /* ---- watching ---- */
@@ -199,7 +230,12 @@ void standby_figures(const struct daemon *d, const struct vi_id *copy, struct st
 
     *out = (struct standby_figures){.state = m ? m->state : STANDBY_BROKEN, .slow = m && m->slow};
     snprintf(out->why, sizeof out->why, "%s", m ? m->why : "");
+    if (m && m->unsure)
+        out->state = STANDBY_COPYING;
+    out->synced = m && m->succeeds && m->state == STANDBY_COPYING && m->synced == m->n;
+
     for (unsigned i = 0; m && i < m->n; i++) {
+        out->bytes += disk_line_bytes(&m->disk[i].line, DISK_DATA);
         out->in_sync += m->disk[i].in_sync;
         out->sectors += m->disk[i].disk.sectors;
     }
@@ -226,23 +262,39 @@ bool standby_own_failed(const struct daemon *d, const struct vi_id *guest)
     return false;
 }
 
-void standby_text(struct daemon *d, const struct disk_info *disk, char *out, size_t cap)
+static const struct mirror_disk *sent(struct daemon *d, const struct vi_id *disk, bool succeeds)
 {
-    const struct mirror_disk *k = NULL;
     struct mirror *m;
 
     LIST_FOREACH (m, &d->standby->mirrors, link)
-        if (m->source && m->state != STANDBY_BROKEN && (k = mirror_disk(m, &disk->record.id)))
+        if (m->source && m->succeeds == succeeds && m->state != STANDBY_BROKEN &&
+            mirror_disk(m, disk))
             break;
+    return mirror_disk(m, disk);
+}
 
+static void add_progress(struct daemon *d, const struct mirror_disk *k, char *out, size_t cap)
+{
+    vi_text_add(out, cap, ", being mirrored to %s, %llu %%", net_member_name(d, &k->mirror->peer),
+                (unsigned long long)(100 * k->in_sync / k->disk.sectors));
+}
+
+void standby_text(struct daemon *d, const struct disk_info *disk, char *out, size_t cap)
+{
+    const struct mirror_disk *k = sent(d, &disk->record.id, false),
+                             *next = sent(d, &disk->record.id, true);
+
+    out[0] = '\0';
     if (disk->hold == DISK_OWN_FAILED)
         snprintf(out, cap, ", has failed");
     else if (!k)
         snprintf(out, cap, "%s",
                  disk->hold == DISK_HELD ? ", its standby is lost: writes wait" : "");
-    else if (m->state == STANDBY_WHOLE)
-        snprintf(out, cap, ", mirrored to %s", net_member_name(d, &m->peer));
+    else if (k->mirror->state == STANDBY_WHOLE)
+        snprintf(out, cap, ", mirrored to %s", net_member_name(d, &k->mirror->peer));
     else
-        snprintf(out, cap, ", being mirrored to %s, %llu %%", net_member_name(d, &m->peer),
-                 (unsigned long long)(100 * k->in_sync / disk->record.sectors));
+        add_progress(d, k, out, cap);
+
+    if (next)
+        add_progress(d, next, out, cap);
 }

@@ -26,6 +26,8 @@ enum standby_state {
 struct standby_figures {
     enum standby_state state;
     uint64_t in_sync, sectors;
+    uint64_t bytes;         /* that were sent */
+    bool synced;            /* a successor waits for standby_freeze() */
     bool slow;              /* most of the time, a write of the guest has been waiting for long */
     char why[HANDOVER_WHY]; /* it broke */
 };
@@ -36,12 +38,22 @@ struct standby_figures {
  * had a copy before. */
 void standby_mirror(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
                     const struct vi_id *host);
+/* The same for a successor, beside the guest's mirror that is WHOLE. */
+void standby_mirror_beside(struct daemon *d, const struct standby_disks *disks,
+                           const struct vi_id *copy, const struct vi_id *host);
+/* Ends a successor's mirror. The guest notices nothing, unless standby_freeze() was called. */
+void standby_abandon(struct daemon *d, const struct vi_id *copy);
+/* Makes a synced successor WHOLE. No write is done until standby_switch() or standby_unmirror(). */
+void standby_freeze(struct daemon *d, const struct vi_id *copy);
+/* Ends the former mirror, and lets the writes go on with the successor. */
+void standby_switch(struct daemon *d, const struct standby_disks *disks, const struct vi_id *copy,
+                    hv_done *done, void *arg);
 void standby_figures(const struct daemon *d, const struct vi_id *copy, struct standby_figures *out);
 /* From standby_mirror() until standby_unmirror(), also while the mirror is broken. */
 bool standby_is_mirrored(const struct daemon *d, const struct vi_id *guest);
 /* Has the guest's own copy of a disk failed under its mirror? Its writes wait then, too. */
 bool standby_own_failed(const struct daemon *d, const struct vi_id *guest);
-/* Ends the guest's mirror, and whatever an earlier process has left on these disks. Writes go on
+/* Ends the guest's mirrors, and whatever an earlier process has left on these disks. Writes go on
  * with the copy here alone. A migration's mirror stays. */
 void standby_unmirror(struct daemon *d, const struct standby_disks *disks, hv_done *done,
                       void *arg);

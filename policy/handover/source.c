@@ -575,6 +575,8 @@ static void disks_done(struct handovers *s, vi_time now, struct handover *h,
  * counts as progress. */
 void source_progress(vi_time now, struct handover *h, uint64_t done, uint64_t compared)
 {
+    if (h->state == HANDOVER_SOURCE_OFFERED && h->held)
+        h->until = now + HELD_FOR;
     if (h->state != HANDOVER_SOURCE_MIRRORING || h->wait != WAIT_HV)
         return;
     h->done = done;

@@ -314,6 +314,9 @@ void policy_set_automatic(struct policy *p, bool automatic);
  * this moment in reserved_*. */
 int policy_can_take(const struct policy *p, const struct policy_needs *needs, uint64_t reserved_kb,
                     double reserved_pct, unsigned arrivals, char *why, size_t cap);
+/* The same, but a drain doesn't count. */
+int policy_has_room(const struct policy *p, const struct policy_needs *needs, uint64_t reserved_kb,
+                    double reserved_pct, unsigned arrivals, char *why, size_t cap);
 /* Answers a probe's question. Returns the answer's length, or VI_EPROTO. A yes promises the room to
  * `from` for a moment. NULL promises it to nobody: a host of another domain asks, and its questions
  * must not keep room from this domain. */

@@ -409,6 +409,14 @@ void policy_step(struct policy *p, vi_time now, const struct policy_event *ev)
 int policy_can_take(const struct policy *p, const struct policy_needs *needs, uint64_t reserved_kb,
                     double reserved_pct, unsigned arrivals, char *why, size_t cap)
 {
+    if (p->cpus == 0 || !p->load.draining)
+        return policy_has_room(p, needs, reserved_kb, reserved_pct, arrivals, why, cap);
+    return vi_fail(VI_EAGAIN, why, cap, "this host is being drained");
+}
+
+int policy_has_room(const struct policy *p, const struct policy_needs *needs, uint64_t reserved_kb,
+                    double reserved_pct, unsigned arrivals, char *why, size_t cap)
+{
     /* Free memory was already reduced by the snapshot's promises, so only later ones count. */
     uint64_t since =
         reserved_kb > p->snapshot_reserved_kb ? reserved_kb - p->snapshot_reserved_kb : 0;
@@ -417,8 +425,6 @@ int policy_can_take(const struct policy *p, const struct policy_needs *needs, ui
     why[0] = 0;
     if (p->cpus == 0)
         return vi_fail(VI_EAGAIN, why, cap, "this host has not measured its guests yet");
-    if (p->load.draining)
-        return vi_fail(VI_EAGAIN, why, cap, "this host is being drained");
     if (arrivals >= p->cfg.arrivals_max)
         return vi_fail(VI_EAGAIN, why, cap, "%u guests are arriving already", arrivals);
     if (p->load.guests + arrivals >= POLICY_GUESTS)

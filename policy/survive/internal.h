@@ -52,6 +52,13 @@ struct round {
     struct survive_entry entry;
 };
 
+/* How far a standby of disks is in taking the place of the present one. */
+enum succession {
+    SUCCESSION_NONE,
+    SUCCESSION_FILLS,
+    SUCCESSION_FROZEN /* the guest's writes may be stopped, until a switch or a release */
+};
+
 /* A standby or the target, as the owner sees it. */
 struct invitation {
     struct survive_copy copy; /* host is zero: not used. id is zero until the host has named it. */
@@ -61,16 +68,26 @@ struct invitation {
     enum survive_fitness fitness;
     vi_time heard, next, fitness_since;
     bool mirrored, whole, sent_off;
-    bool off;    /* it knows that the guest is off */
-    bool slow;   /* another host should stand by instead */
-    bool listed; /* in an entry that a quorum has */
-    bool doomed; /* it goes when a quorum has answered since doomed_at */
+    bool off;     /* it knows that the guest is off */
+    bool slow;    /* another host should stand by instead */
+    bool drained; /* the same, although it would start the guest */
+    bool listed;  /* in an entry that a quorum has */
+    bool doomed;  /* it goes when a quorum has answered since doomed_at */
     vi_time doomed_at;
+    enum succession succession;
     bool swaps; /* its host knows the rules of swap.c */
     /* Not 0: it is a migration's source, listed before it has a mirror. The guest waits for that.
      */
     vi_time awaited_until;
     char why[SURVIVE_WHY];
+};
+
+/* The destination of a migration, while it becomes the standby. */
+struct heir {
+    struct survive_copy of; /* with the handover's id; zero: there is none */
+    vi_time since;          /* it has been without a mirror */
+    vi_time next_word;      /* to the handover */
+    char why[HANDOVER_WHY]; /* the migration is given up; "": it isn't */
 };
 
 struct replica {
@@ -131,9 +148,12 @@ struct replica {
     bool offers_to_stay, cannot_stay;
     bool has_disks; /* the incoming handover has made its disks the true ones */
 
+    /* heir.c */
+    struct heir heir;
+
     /* taker.c */
     vi_time owner_heard;
-    bool owner_leaves;
+    bool owner_leaves, relieved;
     struct {
         vi_time until;
         struct vi_id from; /* the owner that the operator was told of */
@@ -329,8 +349,39 @@ void standbys_adopt(struct survive *s, struct replica *r, const struct survive_e
 void standbys_tend(struct survive *s, struct replica *r, bool wanted);
 void standbys_wish(const struct replica *r, struct survive_entry *e);
 bool standbys_mirrored(const struct replica *r);
+/* The standby of disks that is listed, and whose mirror holds; or NULL. */
+const struct invitation *standbys_holder(const struct replica *r);
+/* NULL: that host isn't invited. With a zero host it finds a free place. */
+struct invitation *standbys_of_host(struct replica *r, const struct vi_id *host);
+/* Its host isn't invited again for that time. */
+void standbys_doom(struct survive *s, struct replica *r, struct invitation *v, vi_time shunned_for);
+/* Forgets a standby whose successor is listed. */
+void standbys_relieve(struct survive *s, struct replica *r, struct invitation *v);
 /* The one that is nearest to starting the guest; NULL: none is invited. */
 const struct invitation *standbys_best(const struct replica *r);
+
+/* successor.c */
+/* NULL: there is none. */
+const struct invitation *successor_of(const struct replica *r);
+bool successor_is_frozen(const struct replica *r);
+/* Makes a standby that is ready the successor, if there can be one now. */
+void successor_begin(struct survive *s, struct replica *r, struct invitation *v);
+void successor_freeze(struct survive *s, struct replica *r, struct invitation *v);
+/* Call it after standbys were doomed, and before any is forgotten. */
+void successor_tend(struct survive *s, struct replica *r);
+/* Sees to the mirror of any doomed standby. False: it can't be forgotten yet. */
+bool successor_lets_go(struct survive *s, struct replica *r, const struct invitation *v);
+bool successor_may_switch(const struct replica *r);
+void successor_switched(struct survive *s, struct replica *r, int err);
+
+/* heir.c */
+bool heir_is_awaited(const struct replica *r);
+bool heir_is(const struct replica *r, const struct vi_id *host);
+/* Must that handover, which waits to offer the guest, wait for another standby first? */
+bool heir_holds_back(struct survive *s, struct replica *r, const struct handover_view *v);
+void heir_failed(struct replica *r, const char *why);
+/* Forgets an heir whose handover has ended. */
+void heir_tend(struct survive *s, struct replica *r);
 
 /* taker.c */
 void taker_invited(struct survive *s, const struct vi_id *from, const struct survive_item *q);

@@ -139,6 +139,8 @@ static void work(struct survive *s, struct replica *r)
     if (r->mirror_left) {
         if (may_unmirror(r))
             replica_work(s, r, SURVIVE_FX_UNMIRROR);
+    } else if (successor_may_switch(r)) {
+        replica_work(s, r, SURVIVE_FX_SWITCH);
     } else if (r->released || (r->chosen && r->note.entry.state == SURVIVE_ENDED)) {
         r->over = !r->working && !standbys_mirrored(r);
     } else if (may_start(s, r)) {
@@ -257,7 +259,7 @@ static enum survive_lack lack_of(const struct survive *s, const struct replica *
         return SURVIVE_LACKS_STANDBY;
     if (!best->listed || best->fitness == SURVIVE_GETTING_READY || best->off != r->note.off)
         return SURVIVE_LACKS_WHOLE_COPY;
-    if (best->fitness != SURVIVE_FIT)
+    if (best->fitness != SURVIVE_FIT && !best->drained)
         return SURVIVE_LACKS_ROOM;
 
     return survive_quorum(e, others & ~voters_ailing(s, r)) ? SURVIVE_LACKS_NOTHING

@@ -84,7 +84,8 @@ void replica_work(struct survive *s, struct replica *r, enum survive_effect_kind
 
     fx->guest = r->note.entry.guest;
     fx->peer = r->note.role == SURVIVE_EVICTED ? r->note.entry.owner.host : r->note.before;
-    fx->copy = work == SURVIVE_FX_STAY ? r->note.entry.standby[0].id : r->note.entry.owner.id;
+    fx->copy = work == SURVIVE_FX_STAY || work == SURVIVE_FX_SWITCH ? r->note.entry.standby[0].id
+                                                                    : r->note.entry.owner.id;
     fx->equal = vi_id_equal(&r->note.boot, &s->boot); /* else what wasn't flushed may be lost */
     fx->epoch = r->note.entry.epoch;
     r->working = true;
@@ -97,6 +98,11 @@ void replica_worked(struct survive *s, struct replica *r, int err, const char *w
         return;
 
     r->working = false;
+    if (r->work == SURVIVE_FX_SWITCH) {
+        successor_switched(s, r, err);
+        return;
+    }
+
     r->failures = err ? r->failures + 1 : 0;
     if (r->work == SURVIVE_FX_STAY && err == VI_EREFUSED) {
         r->cannot_stay = true;

@@ -42,7 +42,9 @@ void invitation_repeat(struct survive *s, struct replica *r, struct invitation *
                              .off = r->note.off,
                              .leaves = off_is_awaited(s, r, s->now),
                              .rides = v == &r->target && !vi_id_is_zero(&r->ridden),
-                             .swaps = v == &r->target && r->offers_to_stay};
+                             .swaps = v == &r->target && r->offers_to_stay,
+                             .awaited = heir_is(r, &v->copy.host),
+                             .relieved = successor_of(r) && successor_of(r) != v};
 
     if (v->sent == q.stamp.serial && v->sent_off == q.off && !is_due(s, v->next))
         return;
@@ -77,6 +79,7 @@ void invitation_answered(struct survive *s, const struct vi_id *from, const stru
         v->knows = a->stamp;
         v->off = a->off;
         v->swaps = a->swaps;
+        v->drained = a->drained;
         v->heard = s->now;
         memcpy(v->why, a->why, sizeof v->why);
         if (v->fitness >= SURVIVE_CROWDED)
@@ -86,26 +89,44 @@ void invitation_answered(struct survive *s, const struct vi_id *from, const stru
 
 /* ---- ending ---- */
 
-static void doom(struct survive *s, struct replica *r, struct invitation *v, vi_time shunned_for)
+static void shun(const struct survive *s, struct replica *r, const struct vi_id *host,
+                 vi_time lasts)
+{
+    unsigned i = r->n_shunned++ % SURVIVE_CANDIDATES;
+
+    r->shunned[i].host = *host;
+    r->shunned[i].until = s->now + lasts;
+}
+
+void standbys_doom(struct survive *s, struct replica *r, struct invitation *v, vi_time shunned_for)
 {
     v->doomed = true;
     v->doomed_at = s->now;
     r->round.next = s->now; /* the guest's writes may be waiting for the quorum's answer */
     wake_at(s, s->now);
 
-    if (shunned_for) {
-        unsigned i = r->n_shunned++ % SURVIVE_CANDIDATES;
-        r->shunned[i].host = v->copy.host;
-        r->shunned[i].until = s->now + shunned_for;
-    }
+    if (shunned_for)
+        shun(s, r, &v->copy.host, shunned_for);
     reach(s, "survive.standby.doomed");
+}
+
+void standbys_relieve(struct survive *s, struct replica *r, struct invitation *v)
+{
+    if (v->slow)
+        r->next_exchange = s->now + EXCHANGE_EVERY;
+    if (v->slow || v->fitness == SURVIVE_CROWDED)
+        shun(s, r, &v->copy.host, CROWDED_TENURES * s->cfg.tenure);
+    *v = (struct invitation){0};
 }
 
 static void fail(struct survive *s, struct replica *r, struct invitation *v, const char *why)
 {
     r->refused_by = v->copy.host;
     snprintf(r->why, sizeof r->why, "%.*s", SURVIVE_WHY - 1, why);
-    doom(s, r, v, v->whole ? 0 : s->cfg.tenure); /* a copy that was whole catches up quickly */
+    if (heir_is(r, &v->copy.host))
+        heir_failed(r, why);
+    standbys_doom(s, r, v,
+                  v->whole ? 0 : s->cfg.tenure); /* a copy that was whole catches up quickly */
 }
 
 static void check(struct survive *s, struct replica *r, struct invitation *v)
@@ -123,6 +144,8 @@ static void check(struct survive *s, struct replica *r, struct invitation *v)
         fail(s, r, v, "it doesn't answer");
     } else if (mirror == SURVIVE_MIRROR_BROKEN) {
         fail(s, r, v, why);
+    } else if (v->succession == SUCCESSION_FILLS && mirror == SURVIVE_MIRROR_SYNCED) {
+        successor_freeze(s, r, v);
     } else if (v->awaited_until && mirror >= SURVIVE_MIRROR_WHOLE) {
         v->awaited_until = 0;
         wake_at(s, s->now);
@@ -159,8 +182,15 @@ const struct invitation *standbys_best(const struct replica *r)
     return is_used(best) ? best : NULL;
 }
 
-/* With a zero host it finds a free place. */
-static struct invitation *invitation_of(struct replica *r, const struct vi_id *host)
+const struct invitation *standbys_holder(const struct replica *r)
+{
+    for (const struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
+        if (v->listed && v->mirrored && !v->doomed && v->succession == SUCCESSION_NONE)
+            return v;
+    return NULL;
+}
+
+struct invitation *standbys_of_host(struct replica *r, const struct vi_id *host)
 {
     for (unsigned i = 0; i < INVITATIONS; i++)
         if (vi_id_equal(&r->invited[i].copy.host, host))
@@ -171,20 +201,22 @@ static struct invitation *invitation_of(struct replica *r, const struct vi_id *h
 /* An invitation makes a host give up its copy, so the entry must not list that any more. */
 static bool may_invite(const struct survive *s, struct replica *r, const struct vi_id *host)
 {
-    for (unsigned i = 0; i < SURVIVE_CANDIDATES; i++)
+    for (unsigned i = 0; i < SURVIVE_CANDIDATES && !heir_is(r, host); i++)
         if (r->shunned[i].until > s->now && vi_id_equal(&r->shunned[i].host, host))
             return false;
     for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
         if (vi_id_equal(&r->note.entry.standby[i].host, host))
             return false;
-    return !is_self(s, host) && !invitation_of(r, host);
+    return !is_self(s, host) && !standbys_of_host(r, host);
 }
 
 static void invite(struct survive *s, struct replica *r)
 {
-    struct vi_id hosts[SURVIVE_CANDIDATES];
-    unsigned n = s->cfg.hooks.standbys(s->cfg.hooks.arg, &r->note.entry.guest, hosts);
-    struct invitation *v = invitation_of(r, &(struct vi_id){0});
+    struct vi_id hosts[SURVIVE_CANDIDATES] = {r->heir.of.host};
+    unsigned n = heir_is_awaited(r)
+                     ? 1
+                     : s->cfg.hooks.standbys(s->cfg.hooks.arg, &r->note.entry.guest, hosts);
+    struct invitation *v = standbys_of_host(r, &(struct vi_id){0});
 
     for (unsigned i = 1; i < n && r->note.entry.disks; i++)
         if (vi_id_equal(&hosts[i], &r->note.before)) { /* it needs only the differences */
@@ -212,17 +244,24 @@ static void invite(struct survive *s, struct replica *r)
 /* Of a surplus, a crowded one goes first, then a slow one, and then one that has no copy yet. */
 static unsigned keep_worth(const struct invitation *v)
 {
-    enum { HAS_COPY = 1, IS_FAST = 2, EACH_FITNESS = 4 };
+    enum { GETS_COPY = 1, HAS_COPY = 2, IS_FAST = 4, EACH_FITNESS = 8 };
 
-    return EACH_FITNESS * v->fitness + (v->slow ? 0U : IS_FAST) +
-           (v->listed || v->mirrored ? HAS_COPY : 0U);
+    return EACH_FITNESS * v->fitness + (v->slow ? 0U : IS_FAST) + (v->listed ? HAS_COPY : 0U) +
+           (v->mirrored ? GETS_COPY : 0U);
 }
 
-/* One more than needed is invited while one is crowded or slow, and the worse of the two goes. */
+static bool wants_relief(const struct survive *s, const struct invitation *v)
+{
+    return v->slow || v->drained ||
+           (v->fitness == SURVIVE_CROWDED && s->now - v->fitness_since > s->cfg.tenure);
+}
+
+/* One more than needed is invited while one is crowded or slow, and the worse of the two goes. If
+ * that one's mirror holds, the other becomes its successor. */
 static void keep_enough(struct survive *s, struct replica *r)
 {
     unsigned needed = r->note.entry.disks ? 1 : SURVIVE_STANDBYS, used = 0, ready = 0, crowded = 0;
-    struct invitation *worst = NULL;
+    struct invitation *worst = NULL, *best = NULL;
 
     for (unsigned i = 0; i < INVITATIONS; i++) {
         struct invitation *v = &r->invited[i];
@@ -230,18 +269,34 @@ static void keep_enough(struct survive *s, struct replica *r)
         if (!is_ready(v))
             continue;
         ready++;
-        crowded +=
-            v->slow || (v->fitness == SURVIVE_CROWDED && s->now - v->fitness_since > s->cfg.tenure);
+        crowded += wants_relief(s, v);
+        if (!best || keep_worth(v) > keep_worth(best))
+            best = v;
         if (!worst || keep_worth(v) < keep_worth(worst))
             worst = v;
     }
 
-    if (worst && ready > needed && worst->slow)
-        r->next_exchange = s->now + EXCHANGE_EVERY;
-    if (worst && ready > needed)
-        doom(s, r, worst, CROWDED_TENURES * s->cfg.tenure);
+    if (worst && ready > needed && worst == standbys_holder(r))
+        successor_begin(s, r, best);
+    else if (worst && ready > needed)
+        standbys_doom(s, r, worst, CROWDED_TENURES * s->cfg.tenure);
     else if (used < needed + (crowded > 0) && s->now >= r->next_invitation)
         invite(s, r);
+}
+
+static void keep_heir(struct survive *s, struct replica *r)
+{
+    struct invitation *heir = standbys_of_host(r, &r->heir.of.host);
+
+    for (struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
+        if (is_used(v) && !v->doomed && v != heir && v != standbys_holder(r))
+            standbys_doom(s, r, v, 0);
+
+    if (!heir && !r->heir.why[0])
+        invite(s, r);
+    else if (heir && !heir->doomed && !heir->mirrored && heir->swaps &&
+             heir->fitness == SURVIVE_FIT)
+        successor_begin(s, r, heir);
 }
 
 bool standbys_mirrored(const struct replica *r)
@@ -277,32 +332,31 @@ void standbys_tend(struct survive *s, struct replica *r, bool wanted)
     bool grows =
         wanted && !frozen && !moves && e->state == SURVIVE_RUNS && r->note.role == SURVIVE_OWNER;
 
-    for (unsigned i = 0; i < INVITATIONS; i++) {
-        struct invitation *v = &r->invited[i];
-
+    for (struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++) {
         if (!is_used(v))
             continue;
 
         v->listed = survive_rank(e, &v->copy.host, &v->copy.id) >= 0;
         if (!v->doomed && (!wanted || (moves && !swap_keeps(r, v))))
-            doom(s, r, v, 0);
+            standbys_doom(s, r, v, 0);
         else if (!v->doomed && !frozen)
             check(s, r, v);
+    }
+    successor_tend(s, r);
 
-        if (v->doomed && (!v->listed || r->quorum_at >= v->doomed_at)) {
-            r->mirror_left |= v->mirrored || v->awaited_until;
+    for (struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++) {
+        if (v->doomed && (!v->listed || r->quorum_at >= v->doomed_at) && successor_lets_go(s, r, v))
             *v = (struct invitation){0};
-        } else if (!v->doomed) {
+        else if (is_used(v) && !v->doomed)
             invitation_repeat(s, r, v);
-        }
 
         if ((v->awaited_until ? r->has_disks : grows) && e->disks && is_ready(v) &&
             !standbys_mirrored(r))
             begin_mirror(s, r, v);
     }
 
-    if (grows && !r->mirror_left)
-        keep_enough(s, r);
+    if (grows && !r->mirror_left && !successor_is_frozen(r))
+        (heir_is_awaited(r) ? keep_heir : keep_enough)(s, r);
 }
 
 void standbys_wish(const struct replica *r, struct survive_entry *e)
@@ -325,8 +379,8 @@ void standbys_adopt(struct survive *s, struct replica *r, const struct survive_e
 
     swap_adopt(s, r, e);
     for (unsigned i = 0; i < SURVIVE_STANDBYS && !e->disks; i++) {
-        struct invitation *v = invitation_of(r, &(struct vi_id){0});
-        if (!v || invitation_of(r, &e->standby[i].host))
+        struct invitation *v = standbys_of_host(r, &(struct vi_id){0});
+        if (!v || standbys_of_host(r, &e->standby[i].host))
             continue;
         invitation_begin(s, v, &e->standby[i]);
         v->whole = true;

@@ -21,7 +21,10 @@ const char *const survive_fault_points[] = {
     "survive.joined", "survive.inherits", "survive.taken", "survive.started", "survive.dismissed",
     "survive.gate.opened",
     /* a migration's source that is the standby now, and the new owner when its mirror holds */
-    "survive.stayed", "survive.swapped", NULL};
+    "survive.stayed", "survive.swapped",
+    /* an owner that replaces the standby of disks */
+    "survive.heir.named", "survive.successor.mirrored", "survive.successor.frozen",
+    "survive.successor.listed", "survive.successor.switched", NULL};
 
 struct survive *survive_new(const struct survive_config *cfg, struct vi_rng *rng)
 {

@@ -75,8 +75,9 @@ enum survive_fitness {
 enum survive_mirror {
     SURVIVE_MIRROR_BROKEN, /* or there is none */
     SURVIVE_MIRROR_COPYING,
-    SURVIVE_MIRROR_WHOLE, /* and if it breaks, the guest's writes wait for SURVIVE_FX_UNMIRROR */
-    SURVIVE_MIRROR_SLOW   /* it is whole, and holds the guest's writes up */
+    SURVIVE_MIRROR_SYNCED, /* a successor's, which waits for SURVIVE_FX_FREEZE */
+    SURVIVE_MIRROR_WHOLE,  /* and if it breaks, the guest's writes wait for SURVIVE_FX_UNMIRROR */
+    SURVIVE_MIRROR_SLOW    /* it is whole, and holds the guest's writes up */
 };
 
 /* What an owner's guest lacks to outlive the host; the first that applies. */
@@ -98,6 +99,7 @@ struct survive_view {
     const struct survive_entry *entry; /* the latest that is known; valid until the next step */
     struct vi_id copy;                 /* a standby's own copy; zero: it is only the target */
     bool as_target;   /* the fitness hook is asked for a migration, and not for that copy */
+    bool awaited;     /* or for that copy, to which the guest then migrates */
     bool claiming;    /* a standby is taking the guest over, which needs its room */
     bool orphaned;    /* a standby: the owner's lease is over */
     bool off;         /* the guest is off, so only an order starts it */
@@ -135,6 +137,7 @@ struct survive_facts {
     bool disk_grows;  /* a mirror has a fixed size, so the guest can have no standby for now */
     bool salvaged;    /* its migration leaves behind what its disks can't give */
     bool cannot_stay; /* a disk of it here can't become a standby copy as it is */
+    bool needs_copy;  /* its migration can't make the destination its standby first */
     struct vi_id env;
     unsigned witnesses; /* 3 or 5 */
     unsigned order;     /* up to SURVIVE_ORDER_LAST */
@@ -161,9 +164,10 @@ struct survive_hooks {
     unsigned (*standbys)(void *arg, const struct vi_id *guest, struct vi_id *out);
     /* At a standby or a target, asked again and again. The caller fetches what is missing of
      * entry->recipe, and makes room for the disks' copy `copy`, unless the entry lists that copy as
-     * whole. It may call the functions here that take a const core. */
+     * whole. Being drained is no reason against the one standby of disks. It may call the functions
+     * here that take a const core. */
     enum survive_fitness (*fitness)(void *arg, const struct survive_view *v, char why[SURVIVE_WHY]);
-    /* At the owner, after SURVIVE_FX_MIRROR was taken. It may say why a mirror is broken. */
+    /* At the owner, after the mirror's effect was taken. It may say why a mirror is broken. */
     enum survive_mirror (*mirror)(void *arg, const struct vi_id *guest, const struct vi_id *copy,
                                   char why[SURVIVE_WHY]);
     /* At a standby: may the entry's owner be gone for good? Then the last copy is kept. */
@@ -231,14 +235,21 @@ struct survive_event {
 /* ---- effects ---- */
 
 enum survive_effect_kind {
-    SURVIVE_FX_SEND,     /* data to peer, which is never this host */
-    SURVIVE_FX_FENCE,    /* give survive_tenures() to the agent; one at a time */
-    SURVIVE_FX_HANDOVER, /* step the handovers with `handover` */
-    SURVIVE_FX_MIRROR,   /* begin to mirror the guest's disks to `copy` on peer */
+    SURVIVE_FX_SEND,  /* data to peer, which is never this host */
+    SURVIVE_FX_FENCE, /* give survive_tenures() to the agent; one at a time */
+    /* Step the handovers with `handover`. Its PROGRESS is that of the mirror to `copy`. */
+    SURVIVE_FX_HANDOVER,
+    SURVIVE_FX_MIRROR,        /* begin to mirror the guest's disks to `copy` on peer */
+    SURVIVE_FX_MIRROR_BESIDE, /* the same for a successor, beside the mirror that holds */
+    /* Stop the guest's writes, and make the successor `copy` whole. If the guest's own disk fails
+     * meanwhile, the facts must say so before that mirror is called broken. */
+    SURVIVE_FX_FREEZE,
+    SURVIVE_FX_ABANDON, /* end the mirror to the successor `copy`, which hasn't stopped them */
     /* Work, which is answered with SURVIVE_EV_DONE. A guest has one at a time. It is asked for
      * again after an error, and may be after a restart. */
-    /* End the guest's mirror, also one of an earlier process, and let its writes go on. */
+    /* End the guest's mirrors, also those of an earlier process, and let its writes go on. */
     SURVIVE_FX_UNMIRROR,
+    SURVIVE_FX_SWITCH, /* end the former mirror, and let the writes go on with `copy` */
     /* The guest is this host's, with `epoch`; it was peer's. Make `copy` the true copy of its
      * disks, unless they are true ones, and start it, unless it runs. */
     SURVIVE_FX_START,
@@ -299,6 +310,8 @@ bool survive_has_standby(const struct survive_entry *e);
  * *copy is the id of that. */
 bool survive_rides(const struct survive *s, const struct vi_id *handover, const struct vi_id *guest,
                    struct vi_id *copy);
+/* Has this drained host the standby copy of that guest, and is another host getting one? */
+bool survive_is_relieved(const struct survive *s, vi_time now, const struct vi_id *guest);
 /* May another part of Violin start the guest here? */
 bool survive_may_start(const struct survive *s, vi_time now, const struct vi_id *guest);
 /* After SURVIVE_EV_STOP: can this host's guests, and those that it witnesses, run on without it? */

@@ -37,10 +37,8 @@ bool survive_rides(const struct survive *s, const struct vi_id *handover, const 
 
 const struct invitation *swap_partner(const struct replica *r)
 {
-    for (const struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
-        if (r->note.entry.disks && v->listed && v->mirrored && v->swaps && !v->doomed)
-            return v;
-    return NULL;
+    const struct invitation *v = standbys_holder(r);
+    return v && v->swaps ? v : NULL;
 }
 
 void swap_plan(struct survive *s, struct replica *r, const struct handover_view *v)
@@ -103,7 +101,7 @@ void swap_stayed(struct survive *s, struct replica *r)
 {
     r->note.copy = r->note.entry.standby[0].id;
     r->note.invitation = 0;
-    r->mirror_left = r->resigned = false;
+    r->mirror_left = r->resigned = r->relieved = false;
     r->resigns_until = 0;
     r->owner_heard = s->now;
     r->open_at = VI_NEVER;

@@ -17,23 +17,22 @@
 /* Retries for which a standby waits: behind a target, and at most for its guest's order. */
 #define TARGET_RETRIES 3
 #define ORDER_RETRIES  2
+#define RELIEF_TENURES 2 /* in which a drained standby's owner has found a successor, if any */
 
-static enum survive_fitness fitness_as(struct survive *s, struct replica *r, bool target)
+/* q: the invitation that asks for it, or NULL. */
+static enum survive_fitness fitness(struct survive *s, struct replica *r,
+                                    const struct survive_item *q)
 {
     char why[SURVIVE_WHY] = "";
     struct survive_view v;
     enum survive_fitness is;
 
     replica_view(s, r, &v);
-    v.as_target = target;
+    v.as_target = q && q->kind == ITEM_TARGET;
+    v.awaited = q && q->awaited;
     is = s->cfg.hooks.fitness(s->cfg.hooks.arg, &v, why);
     memcpy(r->why, why, sizeof why);
     return is;
-}
-
-static enum survive_fitness fitness(struct survive *s, struct replica *r)
-{
-    return fitness_as(s, r, false);
 }
 
 static bool is_target(const struct survive *s, const struct replica *r)
@@ -80,6 +79,7 @@ static void note_guest(struct survive *s, struct replica *r, const struct surviv
     r->dirty |= r->note.off != q->off || (listed && !r->note.whole_at);
     r->note.off = q->off;
     r->owner_leaves = q->leaves;
+    r->relieved = q->relieved;
     if (!listed)
         return;
 
@@ -112,7 +112,11 @@ static void join(struct survive *s, struct replica *r, const struct survive_item
     else if (s->stay == STAY_STOPPING)
         say(a, SURVIVE_UNFIT, "Violin is being stopped there");
     else
-        say(a, fitness(s, r), r->why);
+        say(a, fitness(s, r, q), r->why);
+
+    a->drained = s->stay == STAY_DRAINED && r->note.entry.disks && a->fitness == SURVIVE_FIT;
+    if (a->drained)
+        say(a, SURVIVE_CROWDED, "it is being drained");
 }
 
 static void become_target(struct survive *s, struct replica *r, const struct survive_item *q,
@@ -147,7 +151,7 @@ static void become_target(struct survive *s, struct replica *r, const struct sur
     if (rides) /* it has the recipe, and answers JOIN for its copy */
         say(a, SURVIVE_FIT, "");
     else
-        say(a, fitness_as(s, r, true), r->why);
+        say(a, fitness(s, r, q), r->why);
 }
 
 /* For a register that this host has no replica in. Returns NULL if *a says why there is none. */
@@ -229,6 +233,33 @@ void taker_invited(struct survive *s, const struct vi_id *from, const struct sur
     outbox_put(s, from, &a, r && r->dirty);
 }
 
+/* ---- a drained standby ---- */
+
+static bool may_have_successor(const struct survive *s, const struct survive_entry *e)
+{
+    struct vi_id hosts[SURVIVE_CANDIDATES];
+    unsigned n = s->cfg.hooks.standbys(s->cfg.hooks.arg, &e->guest, hosts);
+
+    for (unsigned i = 0; i < n; i++)
+        if (!is_self(s, &hosts[i]) && !vi_id_equal(&hosts[i], &e->owner.host))
+            return true;
+    return false;
+}
+
+bool survive_is_relieved(const struct survive *s, vi_time now, const struct vi_id *guest)
+{
+    const struct replica *r = replica_of_guest(s, guest);
+
+    if (!r || r->note.role != SURVIVE_STANDBY || !r->note.entry.disks || r->open_at != VI_NEVER ||
+        survive_rank(&r->note.entry, &s->cfg.self, &r->note.copy) < 0)
+        return false;
+
+    vi_time drained_at = s->stay == STAY_ON ? now : s->stopped_at; /* the caller knows it first */
+    vi_time since = r->since > drained_at ? r->since : drained_at;
+    return r->relieved ||
+           (now - since < RELIEF_TENURES * s->cfg.tenure && may_have_successor(s, &r->note.entry));
+}
+
 /* ---- the register ---- */
 
 static bool owner_is_silent(struct survive *s, const struct replica *r)
@@ -285,7 +316,8 @@ bool taker_claims(struct survive *s, struct replica *r, struct survive_entry *e)
         swap_list_source(s, r, &owner, e);
     } else if ((listed || forced) && s->stay != STAY_STOPPING &&
                (!is_self(s, &e->target.host) || is_due(s, r->owner_heard + e->lease)) &&
-               !fencing_hangs(s) && fitness(s, r) == SURVIVE_FIT && (ordered || !r->note.off)) {
+               !fencing_hangs(s) && fitness(s, r, NULL) == SURVIVE_FIT &&
+               (ordered || !r->note.off)) {
         /* It has waited: the witnesses let the target of a GIVEN entry in while the owner lives. */
         take(s, e, &r->note.copy, EPOCH_LEAP);
     } else if (!has_taken(s, r)) {

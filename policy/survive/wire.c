@@ -71,7 +71,11 @@ static const struct codec item_codec = CODEC(survive_item, CODEC_UNBOUNDED, F_TU
         F_BOOL(survive_item, leaves),
         IN(IS(ITEM_TARGET) | IS(ITEM_JOINED), F_OPTIONAL(
             F_BOOL(survive_item, rides),
-            F_BOOL(survive_item, swaps))))),
+            F_BOOL(survive_item, swaps),
+            IN(IS(ITEM_JOINED), F_OPTIONAL(F_BOOL(survive_item, drained))))),
+        IN(IS(ITEM_JOIN), F_OPTIONAL(
+            F_BOOL(survive_item, awaited),
+            F_BOOL(survive_item, relieved))))),
     IN(IS(ITEM_HERE) | IS(ITEM_ANSWER), F_OPTIONAL(F_BOOL(survive_item, ails))),
     F_LATER));
 

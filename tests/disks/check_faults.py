@@ -2,9 +2,9 @@
 """check_faults.py BUILD [WORDS]: two agents copy a disk over real device mapper, loop and nbd while their storage ails.
 
 fault_probe plays each fault in each phase, and damage_probe what else may be wrong. flush_probe watches the
-caches under a hold, and resume_probe kills agents. Then faults are put into the program, most of which it once had,
-and the cases must find each. With WORDS, only the cases that have them in their name are played, and all that they say
-is shown. SEED=1 chooses what the guests do."""
+caches under a hold, resume_probe kills agents, and successor_probe replaces a standby. Then faults are put into the
+program, most of which it once had, and the cases must find each. With WORDS, only the cases that have them in
+their name are played, and all that they say is shown. SEED=1 chooses what the guests do."""
 import concurrent.futures
 import json
 import os
@@ -146,7 +146,7 @@ def show(case):
 
 def play_some(lab, words):
     cases = []
-    for name, *arguments in ["fault", SEED, 0, 1], ["damage"], ["flush"], ["resume", SEED]:
+    for name, *arguments in ["fault", SEED, 0, 1], ["damage"], ["flush"], ["resume", SEED], ["successor"]:
         played, lines = lab.play(0, lab.probe(name), *arguments, words)
         print("\n".join(lines))
         cases += played
@@ -157,7 +157,7 @@ def play_all(lab):
     with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
         parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n, KERNELS) for n in range(KERNELS)]
         probes = [pool.submit(lab.play, 0, lab.probe("damage")), pool.submit(lab.play, 0, lab.probe("flush")),
-                  pool.submit(lab.play, 1, lab.probe("resume"), SEED)]
+                  pool.submit(lab.play, 1, lab.probe("resume"), SEED), pool.submit(lab.play, 0, lab.probe("successor"))]
         udev = [pool.submit(lab.keeps_udev_away), pool.submit(lab.keeps_udev_from_others)]
         old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS))]
         matrix = [case for part in parts for case in part.result()[0]]

@@ -57,6 +57,7 @@ RUNS = [
     ("takeover", "two hosts", "-DHOSTS=2 -DCOPIES=3 -DFAULTS=3", False),
     ("takeover", "three hosts", "-DHOSTS=3 -DCOPIES=2 -DFAULTS=1", False),
     ("takeover", "the hosts swap", "-DHOSTS=2 -DCOPIES=2 -DFAULTS=2 -DSWAPS=1", False),
+    ("takeover", "a successor, and the swap", "-DHOSTS=3 -DCOPIES=2 -DFAULTS=1 -DSWAPS=1 -DSUCCEEDS=1", False),
 ]
 # A variant: model, macro, the bounds it is looked at with, kind, what must be seen.
 VARIANTS = [
@@ -125,6 +126,10 @@ VARIANTS = [
     ("takeover", "BREAK_RIDES_A_BROKEN_MIRROR", "-DSWAPS=1", False, "its disk lacks a write"),
     ("takeover", "BREAK_RUNS_BEFORE_MIRROR", "-DSWAPS=1", False, "its disk lacks a write"),
     ("takeover", "BREAK_EQUAL_AFTER_REBOOT", "-DSWAPS=1", False, "its disk lacks a write"),
+    ("takeover", "BREAK_LISTED_WHILE_FILLED", "-DHOSTS=3 -DMIGRATES=0 -DSUCCEEDS=1", False, "its disk lacks a write"),
+    ("takeover", "BREAK_SWITCHES_BEFORE_QUORUM", "-DHOSTS=3 -DMIGRATES=0 -DSUCCEEDS=1", False, "its disk lacks a write"),
+    ("takeover", "BREAK_SWITCHES_WITH_BOTH_LISTED", "-DHOSTS=3 -DMIGRATES=0 -DSUCCEEDS=1", False, "its disk lacks a write"),
+    ("takeover", "BREAK_LOST_SUCCESSOR_THAWS", "-DHOSTS=3 -DMIGRATES=0 -DSUCCEEDS=1", False, "its disk lacks a write"),
 ]
 # A table of transitions, and the models whose runs together must make exactly these.
 TABLES = {"transitions": ["handover"], "survive-transitions": ["register", "takeover"]}

@@ -1,12 +1,13 @@
 /* Takeovers, standby copies and one migration of a protected guest with a disk: policy/survive/owner.c, standbys.c, taker.c,
- * migration.c and swap.c. It builds on what the other two models show:
+ * migration.c, swap.c and successor.c. It builds on what the other two models show:
  *
  *   register  One entry counts. What a host has written may come to count at any later time, also unknown to that host,
  *             until another write has (register.pml).
  *   tenure    It may end at any time, which covers hangs and cuts. Only then a standby is let in (tenure.pml).
  *   faults    A mirror breaks at any time. FAULTS counts crashes of peers, reboots and lost disks.
  *   bounds    HOSTS hosts make COPIES standby copies. With MIGRATES, host 0 may hand the guest over to host 1. With
- *             SWAPS, that may use host 1's standby copy, and host 0's copy may stay as the next one.
+ *             SWAPS, that may use host 1's standby copy, and host 0's copy may stay as the next one. With SUCCEEDS, a
+ *             standby may be replaced while it holds.
  *
  * It must hold that the guest runs once at most, on a disk that has every acknowledged write, and never goes on from memory
  * that is out of date. Every variant BREAK_... takes one rule away. */
@@ -33,6 +34,10 @@
 #define SWAPS 0
 #endif
 
+#ifndef SUCCEEDS
+#define SUCCEEDS 0
+#endif
+
 #include "steps.pml"
 
 /* An entry is one byte: its owner, the id of the listed copy, and flags. 0 is no entry. */
@@ -42,6 +47,7 @@
 #define LISTING 28
 #define TARGET 32
 #define GIVEN 64
+#define BOTH 128 /* it also lists the successor */
 #define STAYS 7 /* the id of the source's copy */
 
 /* domains */
@@ -66,6 +72,8 @@ byte entry = OF(0), holder = OF(0);
 byte role[3], view[3], written[3], dom[3], copy[3], mirror[3], target[3];
 bit sure[3], tenure[3], has_writes[3], disk_failed[3], old_memory[3];
 byte source, dest, copies, faults;
+byte next, successor; /* host 0's mirror to a successor, and the id of that copy */
+bit frozen; /* host 0's writes are stopped for it */
 bit rides, equal, lost_cache; /* the last two are about host 0's copy */
 
 #define RUNS(h) (dom[h] == LIVE && tenure[h])
@@ -77,8 +85,9 @@ bit rides, equal, lost_cache; /* the last two are about host 0's copy */
 #define WRITE(h, e) view[h] = e; sure[h] = 0; written[h] = (holder == OF(h) -> view[h] : written[h])
 #define PREPARE(h, e) holder = OF(h); WRITE(h, e)
 #define FORGET(h) view[h] = 0; sure[h] = 0; holder = (holder == OF(h) -> 0 : holder)
-#define UNMIRROR(h) mirror[h] = 0; target[h] = 0
+#define UNMIRROR(h) mirror[h] = 0; target[h] = 0; next = (h -> next : 0); frozen = frozen && h
 #define CONNECTED(h, o) (copy[o] && target[h] == copy[o] && role[o] == SURVIVE_STANDBY)
+#define IS_NEXT(o) (copy[o] && successor == copy[o] && role[o] == SURVIVE_STANDBY)
 #define REACHES(h) (CONNECTED(h, 0) || CONNECTED(h, 1) || CONNECTED(h, 2))
 
 /* ---- the rules ---- */
@@ -96,7 +105,7 @@ bit rides, equal, lost_cache; /* the last two are about host 0's copy */
 #ifdef BREAK_ANY_COPY_COUNTS
 #define HAS_LISTED(h) (copy[h] && LISTED(entry))
 #else
-#define HAS_LISTED(h) (copy[h] && LISTED(entry) == copy[h])
+#define HAS_LISTED(h) (copy[h] && (LISTED(entry) == copy[h] || entry & BOTH && successor == copy[h]))
 #endif
 #ifdef BREAK_STARTS_WITH_OLD_STANDBY
 #define MAY_START(h) (!(view[h] & TARGET))
@@ -145,6 +154,26 @@ bit rides, equal, lost_cache; /* the last two are about host 0's copy */
 #define IS_EQUAL (!lost_cache)
 #endif
 
+#ifdef BREAK_LISTED_WHILE_FILLED
+#define MAY_LIST_NEXT next
+#else
+#define MAY_LIST_NEXT (next == WHOLE)
+#endif
+#ifdef BREAK_SWITCHES_BEFORE_QUORUM
+#define MAY_SWITCH (view[0] == (OF(0) | successor << 2))
+#else
+#ifdef BREAK_SWITCHES_WITH_BOTH_LISTED
+#define MAY_SWITCH (sure[0] && (view[0] & BOTH || LISTED(view[0]) == successor))
+#else
+#define MAY_SWITCH (sure[0] && view[0] == (OF(0) | successor << 2))
+#endif
+#endif
+#ifdef BREAK_LOST_SUCCESSOR_THAWS
+#define STAYS_FROZEN false
+#else
+#define STAYS_FROZEN frozen
+#endif
+
 /* ---- the guest ---- */
 
 #define MISSES(h, o) has_writes[o] = has_writes[o] && (o == h || mirror[h] == WHOLE && CONNECTED(h, o))
@@ -157,7 +186,7 @@ inline guest_runs(h)
 	assert(!old_memory[h]);
 	OUTDATES(h, 0); OUTDATES(h, 1); OUTDATES(h, 2);
 	if
-	:: disk_failed[h] || mirror[h] == HELD || mirror[h] == WHOLE && !REACHES(h)
+	:: disk_failed[h] || h == 0 && frozen || mirror[h] == HELD || mirror[h] == WHOLE && !REACHES(h)
 	:: else -> MISSES(h, 0); MISSES(h, 1); MISSES(h, 2)
 	fi
 }
@@ -176,6 +205,7 @@ inline crash(h)
 {
 	faults++;
 	FORGET(h);
+	next = (h -> next : 0);
 	mirror_breaks(h)
 }
 
@@ -186,7 +216,7 @@ inline reboot(h)
 	lost_cache = lost_cache || h == 0 && source >= SUSPENDED && MIGRATING(0);
 	equal = equal && h != 0;
 #endif
-	dom[h] = 0; old_memory[h] = 0; tenure[h] = 0; mirror[h] = 0;
+	dom[h] = 0; old_memory[h] = 0; tenure[h] = 0; mirror[h] = 0; frozen = frozen && h;
 	dest = (RECEIVES(h) -> OVER : dest);
 	if
 	:: role[h] == SURVIVE_OWNER -> BECOME(h, SURVIVE_TAKING)
@@ -214,7 +244,7 @@ inline remove_all(h)
 	:: d_step { IN_CHARGE(h) && !OWNS(entry, h) -> FORGET(h); BECOME(h, SURVIVE_EVICTED) } \
 	:: d_step { role[h] == SURVIVE_TAKING && sure[h] && MAY_START(h) && !RECEIVES(h) -> dom[h] = LIVE; BECOME(h, SURVIVE_OWNER) } \
 	:: d_step { MAY_WRITE(h) && MAY_LIST(h) && view[h] == OF(h) -> WRITE(h, view[h] | target[h] << 2) } \
-	:: d_step { IN_CHARGE(h) && sure[h] && LISTED(view[h]) -> WRITE(h, view[h] & ~LISTING) } \
+	:: d_step { IN_CHARGE(h) && sure[h] && LISTED(view[h]) -> WRITE(h, view[h] & ~(LISTING | BOTH)) } \
 	:: d_step { IN_CHARGE(h) && mirror[h] && MAY_UNMIRROR(h) -> UNMIRROR(h) }
 
 #define AS_STANDBY(h) \
@@ -236,6 +266,11 @@ inline remove_all(h)
 	:: d_step { MAY_WRITE(h) && !mirror[h] && !MIGRATING(h) && !role[o] && copies < COPIES -> \
 		    copies++; role[o] = SURVIVE_STANDBY; copy[o] = copies; target[h] = copies; mirror[h] = COPYING } \
 	:: d_step { mirror[h] == COPYING && CONNECTED(h, o) && !disk_failed[h] -> mirror[h] = WHOLE; has_writes[o] = has_writes[h] }
+
+#define SUCCEEDED_BY(o) \
+	:: d_step { MAY_WRITE(0) && mirror[0] == WHOLE && LISTED(view[0]) && !successor && !MIGRATING(0) && !role[o] && copies < COPIES -> \
+		    copies++; role[o] = SURVIVE_STANDBY; copy[o] = copies; successor = copies; next = COPYING } \
+	:: d_step { next == COPYING && frozen && IS_NEXT(o) && !disk_failed[0] -> next = WHOLE; has_writes[o] = has_writes[0] }
 
 active proctype world()
 {
@@ -277,6 +312,14 @@ end:	do
 	:: d_step { role[1] == SURVIVE_TAKING && dest == OWNED && sure[1] && LISTED(view[1]) == STAYS && !mirror[1] && copy[0] == STAYS ->
 		    target[1] = STAYS; mirror[1] = (equal -> WHOLE : COPYING);
 		    has_writes[0] = has_writes[0] && !(equal && lost_cache); equal = 0 }
+#endif
+#if SUCCEEDS
+	SUCCEEDED_BY(1) SUCCEEDED_BY(2)
+	:: d_step { next == COPYING -> frozen = 1 }
+	:: d_step { next -> next = 0; frozen = STAYS_FROZEN }
+	:: d_step { MAY_WRITE(0) && MAY_LIST_NEXT && !MIGRATING(0) && LISTED(view[0]) && LISTED(view[0]) != successor -> WRITE(0, view[0] | BOTH) }
+	:: d_step { MAY_WRITE(0) && (MAY_LIST_NEXT || view[0] & BOTH) && !MIGRATING(0) -> WRITE(0, OF(0) | successor << 2) }
+	:: d_step { next == WHOLE && MAY_SWITCH -> mirror[0] = WHOLE; target[0] = successor; next = 0; frozen = 0 }
 #endif
 #ifdef BREAK_TARGET_RUNS_AT_GO
 	:: d_step { dest == OWNED -> dom[1] = LIVE; tenure[1] = 1 }

@@ -46,17 +46,27 @@ def protected_by_the_release():
 
 
 def there_and_back():
-    """To its standby, whichever of the two has the release."""
-    owner, standby, _ = roles()
-    for a, b in ((owner, standby), (standby, owner)):
-        a.violin("migrate", "shop-1", b.name, timeout=180)
+    """To its standby and to the third host, whichever of them has the release."""
+    owner, standby, third = roles()
+    for a, b in ((owner, standby), (standby, owner), (owner, third), (third, owner)):
+        said = wait_for("it migrates", lambda: a.violin("migrate", "shop-1", b.name, timeout=180), 180).stderr
+        assert ("has an older Violin" in said) == (a.program == lab.program != b.program), said
         wait_for("it is protected there", lambda: roles()[0] is b, 180)
         assert "bad=0 errors=0" in b.sim("verify shop-1")
 
 
+def relieve_standby():
+    """Its successor may have the release."""
+    owner, standby, third = roles()
+    standby.violin("drain")
+    wait_for("the third host stands by", lambda: roles() == [owner, third, standby], 180)
+    standby.violin("undrain")
+    assert "bad=0 errors=0" in owner.sim("verify shop-1")
+
+
 @test
 def host_by_host():
-    """first its host, then its standby: it runs on, is protected again after each, and migrates"""
+    """first its host, then its standby: it runs on, is protected again after each, migrates, and changes standby"""
     owner = roles()[0]
     for h in roles():
         domid = guests_of(owner)["shop-1"]["domid"]
@@ -66,6 +76,7 @@ def host_by_host():
         lab.wait_members(3)
         assert roles()[0] is owner and guests_of(owner)["shop-1"]["domid"] == domid
         there_and_back()
+        relieve_standby()
 
 
 @test

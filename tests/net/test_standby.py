@@ -3,7 +3,7 @@
 
 The simulated hypervisor notes which writes the guest was told are done. The tests look for those in the copies' files.
 LONG=1 adds the slower cases."""
-import glob, os, re, signal, struct
+import concurrent.futures, contextlib, glob, os, re, signal, struct, threading
 
 from harness import main, test
 from lab import Lab, call, wait_for
@@ -154,6 +154,25 @@ def the_standby_dies():
     standby.start()
 
 
+@contextlib.contextmanager
+def always_protected():
+    """Whichever host owns the guest says all the time that its witnesses list a copy."""
+    def watch():
+        while not over.wait(0.02):
+            for h in living():
+                looks.extend(call(h.socket, "protection", {"name": "db"})["guests"])
+
+    looks, over = [], threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        watcher = pool.submit(watch)
+        try:
+            yield
+        finally:
+            over.set()
+    watcher.result()
+    assert looks and all(g["standbys"] for g in looks if g.get("witnesses")), [g for g in looks if not g["standbys"]][:3]
+
+
 def migrate(h, to):
     """The source is the standby when the guest runs again, without a comparison. Returns the bytes that were sent for the disks."""
     lines = len(events(to))
@@ -167,9 +186,10 @@ def migrate(h, to):
 
 @test
 def migrations():
-    """to the third host, and back to the standby with no copy at all; then its new host dies at once"""
+    """to the third host, which becomes the standby first, and back with no copy at all; then its new host dies at once"""
     h, _, third = protected()
-    assert migrate(h, third)
+    with always_protected():
+        assert migrate(h, third)
     stays("its description is taken anew, and it keeps the copy", lambda: standby_of(third) is h, 3)
     protected()
     assert not migrate(third, h)
@@ -179,6 +199,26 @@ def migrations():
     kill(h)
     taken_over(writes, third)
     h.start()
+
+
+@test
+def a_drain():
+    """the guest goes to its standby, and the host is drained when the third one has the copy; then that takes over"""
+    h, standby, third = protected()
+    with always_protected():
+        wait_for("the drain waits for the copy", lambda: "only its standby copy is here" in h.violin("drain").stdout, 180)
+        h.violin("drain", "--wait", timeout=240)
+        refused(standby, "being drained", "migrate", GUEST, h.name)
+    assert owner() is standby and standby_of(standby) is third
+    standby.sim(f"load {GUEST} writes=100")
+    writes = Writes(standby)
+    writes.go_on()
+    third.violin("drain")
+    kill(standby)
+    taken_over(writes, third)
+    for host in third, h:
+        host.violin("undrain")
+    standby.start()
 
 
 def dies_in_a_migration(side, point):

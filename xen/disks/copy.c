@@ -9,6 +9,9 @@
  * Whatever fails makes the sender fail, which keeps the first reason. The guard then takes the
  * mirror out of the guest's way.
  *
+ * A successor is copied in the same way, below the hold of the present standby. In step 3 only the
+ * hold's writes are stopped.
+ *
  * A guest that uses its disk directly has no such device. Its disk is copied in passes (passes.h),
  * or by its own QEMU (qemu_job.h). */
 #include <stdio.h>
@@ -39,6 +42,8 @@ struct disk_copy {
     struct sender *sender;
     struct written since;
     uint32_t resumes; /* the standby's answer to DISK_FLAG_RESUME */
+    bool flushed,
+        frozen; /* a successor: once it was in sync; with all that the guest has written */
     /* The way of a real guest's writes until the copy ends or holds. */
     bool routed; /* the guest's device may have another table than `linear` */
     int pair[2];
@@ -139,8 +144,10 @@ static void look(void *arg, bool stream_ended)
 static int barrier(void *arg, char *why, size_t cap)
 {
     const struct disk_copy *c = arg;
-    int err = dm_suspend(c->routes.name, true, why, cap);
-    return err ? err : dm_resume(c->routes.name, why, cap);
+    struct route_name tap = route_name(c->routes.name, ROUTE_TAP);
+    const char *device = c->from.succeeds ? tap.name : c->routes.name;
+    int err = dm_suspend(device, true, why, cap);
+    return err ? err : dm_resume(device, why, cap);
 }
 
 static int route_writes(struct disk_copy *c, char *why, size_t cap)
@@ -163,7 +170,7 @@ static int route_writes(struct disk_copy *c, char *why, size_t cap)
     if (err)
         return err;
     c->routed = true;
-    err = routes_copy(&c->routes, nbd_path(c->nbd), why, cap);
+    err = (c->from.succeeds ? routes_tap : routes_copy)(&c->routes, nbd_path(c->nbd), why, cap);
     if (!err && !(c->guard = guard_start(c->from.fd, look, c))) {
         snprintf(why, cap, "the agent has no memory, thread or descriptor left");
         err = VI_ENOMEM;
@@ -273,7 +280,8 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 
     if (!err)
         err = tell_sector_size(c, why, cap);
-    if (!err && c->from.standby && hashes >= 0)
+    /* The counts lack the writes that wait for the present standby. */
+    if (!err && c->from.standby && !c->from.succeeds && hashes >= 0)
         err = ask_to_resume(c, why, cap);
     if (!err && c->from.user)
         err = passes_begin(&c->passes, &c->from, c->copier, why, cap);
@@ -286,19 +294,47 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
     return err ? err : copier_begin(c->copier, c->sender, c->relay, hashes, why, cap);
 }
 
+/* What was read from a disk that has failed may be worse than what the present standby has. */
+static int check_own_disk(const struct disk_copy *c, char *why, size_t cap)
+{
+    enum disk_hold is = DISK_HELD;
+    int err = c->from.device ? disk_holds(c->routes.name, &is, why, cap) : 0;
+
+    if (err || is == DISK_HELD)
+        return err;
+    snprintf(why, cap, DISK_OWN_FAILED_TEXT);
+    return VI_EIO;
+}
+
+/* The first flush may take long. A successor that fails in it must not cost the present standby. */
+static int step_successor(struct disk_copy *c, enum disk_copy_state *state, char *why, size_t cap)
+{
+    int err = check_own_disk(c, why, cap);
+
+    if (!err)
+        err = copier_step(c->copier, state, why, cap);
+    if (err || *state != DISK_COPY_WHOLE || c->flushed)
+        return err;
+
+    c->flushed = true;
+    return ask(c, (struct disk_request){.command = DISK_FLUSH}, why, cap);
+}
+
 int disk_copy_step(struct disk_copy *c, enum disk_copy_state *state, char *why, size_t cap)
 {
     if (c->qemu)
         return jobs_of(c)->step(c->qemu, state, why, cap);
     if (c->passes)
         return passes_step(c->passes, state, why, cap);
+    if (c->from.succeeds && !c->frozen)
+        return step_successor(c, state, why, cap);
     if (!c->hold)
         return copier_step(c->copier, state, why, cap);
     *state = DISK_COPY_WHOLE;
     return hold_check(c->hold, why, cap);
 }
 
-/* Queues all that the other host still lacks. The guest's device stays suspended. */
+/* Queues all that the other host still lacks. The guest's writes wait from then on. */
 static int send_rest(struct disk_copy *c, char *why, size_t cap)
 {
     enum disk_copy_state state;
@@ -315,7 +351,10 @@ static int send_rest(struct disk_copy *c, char *why, size_t cap)
     if (err || !c->from.device)
         return err;
 
-    err = dm_suspend(c->routes.name, true, why, cap);
+    err = c->from.succeeds ? route_stop(c->routes.name, ROUTE_WRITES, why, cap)
+                           : dm_suspend(c->routes.name, true, why, cap);
+    if (!err && c->from.succeeds)
+        err = check_own_disk(c, why, cap);
     if (err)
         return err;
     stop_guard(c);
@@ -338,7 +377,8 @@ int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
         err = send_rest(c, why, cap);
     if (!err)
         err = ask(c, whole, why, cap);
-    if (err || !c->from.device)
+    c->frozen = !err && c->from.succeeds;
+    if (err || !c->from.device || c->frozen)
         return err;
 
     if (sender_retire(c->sender))
@@ -353,6 +393,26 @@ int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
     written_name_hold(c->routes.name, c->from.token);
     (void)route_remove(c->routes.name, ROUTE_COPY, ignored, sizeof ignored);
     return 0;
+}
+
+int disk_copy_switch(struct disk_copy *c, char *why, size_t cap)
+{
+    if (!c->from.device)
+        return 0;
+    if (sender_retire(c->sender))
+        return sender_error(c->sender, why, cap);
+
+    int err = routes_untap(&c->routes, why, cap);
+    if (err)
+        return err;
+    bool has_switch = sender_knows_switch(c->sender);
+    c->routed = false;
+    stop_sending(c);
+
+    if (written_rename_hold(c->routes.name, c->from.token))
+        return hold_succeed(&c->hold, &c->routes, c->from.file, c->from.fd, has_switch, why, cap);
+    snprintf(why, cap, "the device mapper keeps no statistics for it");
+    return VI_EIO;
 }
 
 int disk_copy_finish(struct disk_copy *c, char *why, size_t cap)
@@ -375,7 +435,9 @@ void disk_copy_end(struct disk_copy *c)
     stop_guard(c);
     if (c->routed && c->relay)
         look(c, true);
-    if (c->routed && disk_settle(c->routes.name, c->routes.sectors, why, sizeof why))
+    if (c->routed &&
+        (c->from.succeeds ? routes_untap(&c->routes, why, sizeof why)
+                          : disk_settle(c->routes.name, c->routes.sectors, why, sizeof why)))
         vi_log(VI_LOG_ERROR, "disk", "%s: its mirror can't be ended: %s", c->routes.name, why);
     c->routed = false;
     stop_sending(c);

@@ -239,6 +239,7 @@ struct disk_source {
     uint64_t sectors;
     int fd; /* a connected stream socket to disk_serve(); it stays the caller's */
     bool standby;
+    bool succeeds;       /* the disk holds for another standby, whose place this one is to take */
     uint64_t token;      /* for a standby: names the hold that this copy leads to (written.h) */
     const char *written; /* for a simulated guest's standby: the file of written.h */
     bool salvage;        /* damage doesn't end the copy: what can't be read is sent as zeros */
@@ -275,8 +276,11 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap);
 /* Sends some more, and checks that all is well. Call it a few times a second even when the copy is
  * whole, or holds. */
 int disk_copy_step(struct disk_copy *c, enum disk_copy_state *state, char *why, size_t cap);
-/* Makes a whole copy hold, and flushes the other side. It may hold after an error, too. */
+/* Makes a whole copy hold, and flushes the other side. It may hold after an error, too. A successor
+ * stops the guest's writes instead, until it is switched to. */
 int disk_copy_hold(struct disk_copy *c, char *why, size_t cap);
+/* Lets these writes go on with the successor. The former standby's copy must have ended. */
+int disk_copy_switch(struct disk_copy *c, char *why, size_t cap);
 /* Call it when the guest has stopped writing. Tells the other host that its copy is complete, if it
  * has every write. */
 int disk_copy_finish(struct disk_copy *c, char *why, size_t cap);

@@ -28,7 +28,8 @@
 enum disk_step {
     /* Makes the mirror of `copy`, which is in sync, hold. On success the standby has synced every
      * write that the guest was told is done, and no further write is done without it. Only
-     * DISK_STEP_RELEASE and a reboot of the host end that. It may hold after an error, too. */
+     * DISK_STEP_RELEASE and a reboot of the host end that. It may hold after an error, too.
+     * For a successor no further write is done at all, until DISK_STEP_SWITCH or a release. */
     DISK_STEP_HOLD,
     /* Ends any mirror to a standby, also one of an earlier agent, and lets the writes go on. */
     DISK_STEP_RELEASE,
@@ -37,7 +38,9 @@ enum disk_step {
     DISK_STEP_DISCARD, /* a standby copy becomes an old one */
     /* Both end any mirror to a standby, and then see disk_store_stay(). */
     DISK_STEP_STAY,
-    DISK_STEP_STAY_EQUAL
+    DISK_STEP_STAY_EQUAL,
+    /* Ends the former standby's mirror, and lets the writes go on with its successor `copy`. */
+    DISK_STEP_SWITCH
 };
 
 #define DISK_SETS_MAX 8 /* backups and restores at once; one more gets VI_EFULL */
@@ -195,7 +198,7 @@ struct disks_ops {
                         void *arg);
     /* As mirror(), with `signs` from standby_serve(). The caller must cut the streams when nothing
      * has come over either for some seconds. Both kinds of mirror get VI_ESTATE while the disk
-     * holds. */
+     * holds. But beside a mirror that still runs and holds, this one becomes its successor. */
     int (*standby_mirror)(struct disks *s, const struct vi_id *copy, const struct vi_id *id, int fd,
                           int signs, disks_progress *progress, hv_done *done, void *arg);
     /* As serve(), until the stream is cut. A copy whose disk fails becomes an old one. */

@@ -21,6 +21,7 @@ struct hold {
     struct guard *guard;
     vi_time pinged_at;
     bool has_switch;
+    bool stands; /* the tables are still those of the former standby, and are stopped */
     struct flushes flushes;
 };
 
@@ -75,8 +76,35 @@ static void destroy(struct hold *h)
     free(h);
 }
 
-int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, bool has_switch,
-               char *why, size_t cap)
+/* The flushes can't be stopped while the route below them holds a failed one back. */
+static void look_in_switch(void *arg, bool stream_ended)
+{
+    struct hold *h = arg;
+    struct route_state s;
+    char why[WHY];
+
+    (void)stream_ended;
+    look_at_route(h, ROUTE_OWN_FLUSHES);
+    if (!route_state(h->routes.name, ROUTE_OWN_FLUSHES, &s, why, sizeof why) && s.marked &&
+        s.mirrors)
+        (void)route_bypass(&h->routes, ROUTE_OWN_FLUSHES, true, why, sizeof why);
+}
+
+static int switch_routes(struct hold *h, int fd, char *why, size_t cap)
+{
+    struct guard *guard = guard_start(fd, look_in_switch, h);
+    enum disk_hold is = DISK_FREE;
+    int err = guard ? route_stop(h->routes.name, ROUTE_FLUSHES, why, cap) : VI_ENOMEM;
+
+    guard_stop(guard);
+    if (!err)
+        err = disk_holds(h->routes.name, &is, why, cap);
+    h->stands = is == DISK_OWN_FAILED;
+    return err || h->stands ? err : routes_switch(&h->routes, nbd_path(h->nbd), why, cap);
+}
+
+static int begin(struct hold **out, const struct routes *r, const char *file, int fd,
+                 bool has_switch, bool succeeds, char *why, size_t cap)
 {
     struct hold *h = calloc(1, sizeof *h);
     int err;
@@ -92,7 +120,8 @@ int hold_begin(struct hold **out, const struct routes *r, const char *file, int 
               : nbd_open(&h->nbd, fd, r->sectors,
                          has_switch ? NBD_FOR_HOLD_WITH_SWITCH : NBD_FOR_HOLD, why, cap);
     if (!err)
-        err = routes_hold(r, nbd_path(h->nbd), why, cap);
+        err =
+            succeeds ? switch_routes(h, fd, why, cap) : routes_hold(r, nbd_path(h->nbd), why, cap);
     if (!err && !(h->guard = guard_start(fd, look, h)))
         err = VI_ENOMEM;
     if (err) {
@@ -103,6 +132,18 @@ int hold_begin(struct hold **out, const struct routes *r, const char *file, int 
     }
     *out = h;
     return 0;
+}
+
+int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, bool has_switch,
+               char *why, size_t cap)
+{
+    return begin(out, r, file, fd, has_switch, false, why, cap);
+}
+
+int hold_succeed(struct hold **out, const struct routes *r, const char *file, int fd,
+                 bool has_switch, char *why, size_t cap)
+{
+    return begin(out, r, file, fd, has_switch, true, why, cap);
 }
 
 static int ping_if_due(struct hold *h)
@@ -120,7 +161,8 @@ static int ping_if_due(struct hold *h)
 int hold_check(struct hold *h, char *why, size_t cap)
 {
     struct route_state s = {0};
-    for (enum route route = ROUTE_FLUSHES; route < ROUTES && !s.legs.other_failed; route++)
+    for (enum route route = ROUTE_FLUSHES; route < ROUTES && !h->stands && !s.legs.other_failed;
+         route++)
         if (route_state(h->routes.name, route, &s, why, cap))
             return VI_EIO;
 

@@ -12,6 +12,10 @@ struct hold;
  * file: see struct disk_source. has_switch: the standby has DISK_KNOWS_SWITCH. */
 int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, bool has_switch,
                char *why, size_t cap);
+/* The same for the successor of a hold that has ended. The device's writes are stopped, and the
+ * successor has all that were done. They stay stopped if this host's disk has failed. */
+int hold_succeed(struct hold **out, const struct routes *r, const char *file, int fd,
+                 bool has_switch, char *why, size_t cap);
 /* Returns 0, or VI_EIO if the standby is lost. A failure of this host's disk is no error here:
  * disk_holds() tells of it. */
 int hold_check(struct hold *h, char *why, size_t cap);

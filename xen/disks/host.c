@@ -722,7 +722,7 @@ static void open_devices(struct disk_host *h)
         enum disk_hold hold;
         disk_device_name(h->seen[i].record.name, name);
         if (h->seen[i].device[0] && (disk_holds(name, &hold, why, sizeof why) ||
-                                     (hold == DISK_FREE ? disk_settle : routes_lose_standby)(
+                                     (hold == DISK_FREE ? disk_settle : routes_inherit_hold)(
                                          name, h->seen[i].record.sectors, why, sizeof why)))
             vi_log(VI_LOG_WARN, "disk", "%s: a mirror can't be ended: %s", h->seen[i].record.name,
                    why);

@@ -373,8 +373,9 @@ int disk_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *do
     int err;
 
     for (unsigned i = 0; i < set->n; i++)
-        copied |= disk_way_running(h, &set->disk[i].id) &&
-                  !disk_way_of_standby(h, &set->disk[i].id, false);
+        copied |= disk_way_of_successor(h, &set->disk[i].id) ||
+                  (disk_way_running(h, &set->disk[i].id) &&
+                   !disk_way_of_standby(h, &set->disk[i].id, false));
     struct disk_set_work *w = disk_set_begin(s, set, fd, done, arg, &err);
     if (!w)
         return err;

@@ -9,7 +9,8 @@
  * stream, and then `done` is called. Meanwhile another thread sends the hashes. The result is
  * remembered for complete(), and for a repeated finish().
  *
- * A standby copy's mirror isn't finished. It is told to hold instead, and runs on.
+ * A standby copy's mirror isn't finished. It is told to hold instead, and runs on. Only beside
+ * such a mirror may a disk have a second one, its successor.
  *
  * After a failure the thread takes the copy down and ends. To give a copy up, `stop` is set and
  * both sockets are shut down, which ends whatever the thread is waiting for, except its disk. */
@@ -23,6 +24,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
+#include "xen/disks/written.h"
 #include "xen/disks/zeros.h"
 
 #define COMPLETE_MS 30000
@@ -30,37 +32,47 @@
 
 /* ---- the list */
 
+struct disk_way *disk_way_of_successor(struct disk_host *h, const struct vi_id *id)
+{
+    for (struct disk_way *w = h->ways; w; w = w->next)
+        if (vi_id_equal(&w->id, id) && w->succeeds && w->running)
+            return w;
+    return NULL;
+}
+
+/* Returns the disk's running copy, or NULL. */
 static struct disk_way *find(struct disk_host *h, const struct vi_id *id)
 {
     for (struct disk_way *w = h->ways; w; w = w->next)
-        if (vi_id_equal(&w->id, id))
+        if (vi_id_equal(&w->id, id) && !w->succeeds && w->running)
             return w;
-    return NULL;
+    return disk_way_of_successor(h, id);
 }
 
 static struct disk_way *of_handover(struct disk_host *h, const struct vi_id *handover,
                                     const struct vi_id *id, bool serves)
 {
-    struct disk_way *w = find(h, id);
-    return w && w->serves == serves && vi_id_equal(&w->handover, handover) ? w : NULL;
+    for (struct disk_way *w = h->ways; w; w = w->next)
+        if (vi_id_equal(&w->id, id) && w->serves == serves && vi_id_equal(&w->handover, handover))
+            return w;
+    return NULL;
 }
 
 bool disk_way_running(struct disk_host *h, const struct vi_id *id)
 {
-    struct disk_way *w = find(h, id);
-    return (w && w->running) || disk_in_set(h, id, false);
+    return find(h, id) || disk_in_set(h, id, false);
 }
 
 struct disk_way *disk_way_of_standby(struct disk_host *h, const struct vi_id *id, bool serves)
 {
     struct disk_way *w = find(h, id);
-    return w && w->running && w->standby && w->serves == serves ? w : NULL;
+    return w && w->standby && w->serves == serves ? w : NULL;
 }
 
 struct disk_way *disk_way_of_source(struct disk_host *h, const struct vi_id *id)
 {
     struct disk_way *w = find(h, id);
-    return w && w->running && !w->serves ? w : NULL;
+    return w && !w->serves ? w : NULL;
 }
 
 /* Migrations, mirrors to standbys and standby copies each have places of their own. */
@@ -91,12 +103,14 @@ static void free_way(struct disk_way *w)
 
 void disk_way_forget(struct disk_host *h, const struct vi_id *id)
 {
-    for (struct disk_way **p = &h->ways; *p; p = &(*p)->next)
-        if (vi_id_equal(&(*p)->id, id) && !(*p)->running) {
-            struct disk_way *w = *p;
+    const struct vi_id disk = *id; /* it may be that of a copy which is freed */
+
+    for (struct disk_way **p = &h->ways, *w; (w = *p);)
+        if (vi_id_equal(&w->id, &disk) && !w->running) {
             *p = w->next;
             free_way(w);
-            return;
+        } else {
+            p = &w->next;
         }
 }
 
@@ -244,6 +258,7 @@ static void look_at(struct disk_way *w)
     say_progress(w, in_sync, to_copy);
     if (synced && !(ended && err))
         say_synced(w);
+    w->held |= answered && w->standby;
     if (answered)
         answer(&w->finish, 0, "");
     if (ended) {
@@ -280,12 +295,13 @@ static int look_up_standby(struct disk_job *j, const struct disk_record *r)
     return 0;
 }
 
-/* A new mirror would let writes go on that must wait. */
+/* A new mirror would let writes go on that must wait. A successor's leaves the hold as it is. */
 static bool may_hold(struct disk_job *j)
 {
     enum disk_hold is;
     char why[DISK_WHY];
-    return disk_store_holds(j->host->store, &j->id, &is, why, sizeof why) || is != DISK_FREE;
+    return disk_store_holds(j->host->store, &j->id, &is, why, sizeof why) ||
+           is != (j->way->beside ? DISK_HELD : DISK_FREE);
 }
 
 /* The guest's own device is read: for a file, that is the loop device that Xen has made. */
@@ -368,6 +384,7 @@ static int new_copy(struct disk_way *w)
                                      .sectors = w->sectors,
                                      .fd = w->fd,
                                      .standby = w->standby,
+                                     .succeeds = w->beside,
                                      .token = w->token,
                                      .written = w->writes.path,
                                      .salvage = w->job->lost != NULL,
@@ -416,13 +433,23 @@ void disk_way_stop_then(struct disk_way *w, struct disk_job *j, void (*go)(struc
     wait_for(w, j, go);
 }
 
+static bool may_succeed(const struct disk_way *w, const struct disk_way *old)
+{
+    return w->standby && !w->serves && old && old->held && !old->succeeds && !old->stands &&
+           !vi_id_equal(&old->handover, &w->handover);
+}
+
 static void begin_way(struct disk_job *j)
 {
     struct disk_way *w = j->way, *old = find(j->host, &j->id);
     struct disk_host *h = j->host;
-    if (old && old->running && vi_id_equal(&old->handover, &j->handover) &&
+
+    w->succeeds = w->beside = may_succeed(w, old);
+    if (w->succeeds)
+        old = disk_way_of_successor(h, &j->id);
+    if (old && (w->succeeds || vi_id_equal(&old->handover, &j->handover)) &&
         old->serves == w->serves && !h->closing) {
-        stop(old); /* the request was repeated, with new streams */
+        stop(old); /* the request was repeated with new streams, or names another successor */
         wait_for(old, j, begin_way);
         return;
     }
@@ -434,15 +461,14 @@ static void begin_way(struct disk_job *j)
         disk_job_later(j, VI_ESTATE, "it is being backed up");
         return;
     }
-    if ((old && old->running) || !has_place(w) || h->closing) {
+    if (old || !has_place(w) || h->closing) {
         j->way = NULL;
         free_way(w);
         disk_job_later(j,
-                       h->closing            ? VI_ECANCELED
-                       : old && old->running ? VI_ESTATE
-                                             : VI_EFULL,
-                       old && old->running
-                           ? (old->standby ? "it is being mirrored to a standby"
+                       h->closing ? VI_ECANCELED
+                       : old      ? VI_ESTATE
+                                  : VI_EFULL,
+                       old ? (old->standby ? "it is being mirrored to a standby"
                                            : "another migration is copying it")
                            : "this host is copying as many disks as it can; try again later");
         return;
@@ -502,11 +528,8 @@ static int start(struct disks *s, const struct vi_id *handover, const struct vi_
     return 0;
 }
 
-void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len)
+static void tell_written(struct disk_way *w, uint64_t at, size_t len)
 {
-    struct disk_way *w = find((struct disk_host *)s, id);
-    if (!w || !w->copy)
-        return;
     disk_copy_wrote(w->copy, at, len);
     if (!w->standby)
         return;
@@ -514,6 +537,13 @@ void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_
     w->written = true;
     pthread_cond_signal(&w->wake);
     pthread_mutex_unlock(&w->host->lock);
+}
+
+void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len)
+{
+    for (struct disk_way *w = ((struct disk_host *)s)->ways; w; w = w->next)
+        if (w->copy && vi_id_equal(&w->id, id))
+            tell_written(w, at, len);
 }
 
 /* ---- disks.h */
@@ -560,11 +590,31 @@ void disk_way_conclude(struct disk_job *j, bool standby)
     } else if (w->finish) {
         disk_job_later(j, VI_EAGAIN, "its last writes are still being sent");
     } else {
+        find(j->host, &j->id)->stands |= w->succeeds;
         w->finish = j;
         pthread_mutex_lock(&j->host->lock);
+        w->switches = !w->succeeds;
         w->want_finish = true;
         pthread_cond_signal(&w->wake);
         pthread_mutex_unlock(&j->host->lock);
+    }
+}
+
+/* The former mirror ends first, since its end stops the writes. */
+void disk_way_switch(struct disk_job *j)
+{
+    struct disk_way *w = of_handover(j->host, &j->handover, &j->id, false);
+    struct disk_way *former = find(j->host, &j->id);
+
+    if (!w || !w->running || !w->held) {
+        disk_job_later(j, VI_EIO, "its successor isn't whole");
+    } else if (former != w) {
+        disk_way_stop_then(former, j, disk_way_switch);
+    } else if (j->host->files && !written_plain_name_hold(w->writes.path, w->sectors, w->token)) {
+        disk_job_later(j, VI_EIO, "disk-folder can't be written to");
+    } else {
+        w->succeeds = w->stands = false;
+        disk_way_conclude(j, true);
     }
 }
 
@@ -665,7 +715,7 @@ void disk_ways_late(struct disk_host *h)
 void disk_way_end_then(struct disk_job *j, bool alone, void (*go)(struct disk_job *j))
 {
     struct disk_way *w = find(j->host, &j->id);
-    if (!w || !w->running || (!alone && !vi_id_equal(&w->handover, &j->handover))) {
+    if (!w || (!alone && !vi_id_equal(&w->handover, &j->handover))) {
         go(j);
     } else if (vi_id_equal(&w->handover, &j->handover)) {
         disk_way_stop_then(w, j, go);

@@ -53,8 +53,12 @@ struct disk_job {
 struct disk_way {
     struct disk_way *next;
     struct disk_host *host;
-    bool serves;  /* destination's side; otherwise the source's */
-    bool standby; /* of a standby copy, whose id is `handover`; its signs come over `hashes` */
+    bool serves;   /* destination's side; otherwise the source's */
+    bool standby;  /* of a standby copy, whose id is `handover`; its signs come over `hashes` */
+    bool succeeds; /* it runs beside the disk's mirror that holds, until DISK_STEP_SWITCH */
+    bool beside;   /* the same, as its thread sees it */
+    bool held;     /* DISK_STEP_HOLD has succeeded */
+    bool stands;   /* its successor has stopped the guest's writes */
     struct vi_id id, handover;
     int fd, hashes; /* -1: closed */
     bool running, threaded;
@@ -81,9 +85,9 @@ struct disk_way {
     pthread_t thread;
     pthread_cond_t wake;
     /* the rest is protected by the host's lock */
-    bool stop, want_finish, written;     /* from the loop to the thread */
-    bool synced, finish_answered, ended; /* from the thread to the loop */
-    bool disk_failed;                    /* a standby's */
+    bool stop, want_finish, switches, written; /* from the loop to the thread */
+    bool synced, finish_answered, ended;       /* from the thread to the loop */
+    bool disk_failed;                          /* a standby's */
     int err;
     char why[DISK_WHY];
     uint64_t in_sync, to_copy; /* sectors */
@@ -200,6 +204,10 @@ int disk_way_standby_serve(struct disks *s, const struct vi_id *copy, const stru
                            int fd, int signs, hv_done *done, void *arg);
 /* Asks the job's mirror to finish, or to hold if it is a standby's. */
 void disk_way_conclude(struct disk_job *j, bool standby);
+/* Carries out DISK_STEP_SWITCH. */
+void disk_way_switch(struct disk_job *j);
+/* Returns the running successor, or NULL. The next two return it only if it is alone. */
+struct disk_way *disk_way_of_successor(struct disk_host *h, const struct vi_id *id);
 /* Returns the running mirror of any kind, or NULL. */
 struct disk_way *disk_way_of_source(struct disk_host *h, const struct vi_id *id);
 /* Returns the running mirror or serve of a standby copy, or NULL. */

@@ -122,6 +122,8 @@ static void cut_and_step(struct disk_job *j)
     bool promotes = j->step == DISK_STEP_PROMOTE;
     struct disk_way *w =
         disk_way_of_standby(j->host, &j->id, promotes || j->step == DISK_STEP_DISCARD);
+    if (w && !w->serves && disk_way_of_successor(j->host, &j->id)) /* the hold may wait for it */
+        w = disk_way_of_successor(j->host, &j->id);
     if (j->step >= DISK_STEP_STAY && !w) /* a migration's mirror, which is being taken down */
         w = disk_way_of_source(j->host, &j->id);
     if (w && (!promotes || vi_id_equal(&w->handover, &j->handover)))
@@ -143,6 +145,8 @@ int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi
     j->fd = -1;
     if (step == DISK_STEP_HOLD)
         disk_way_conclude(j, true);
+    else if (step == DISK_STEP_SWITCH)
+        disk_way_switch(j);
     else
         cut_and_step(j);
     return 0;
@@ -169,7 +173,8 @@ bool disk_host_waits(struct disks *s, const struct vi_id *id)
     struct disk_host *h = (struct disk_host *)s;
     struct disk_way *w = disk_way_of_standby(h, id, false);
     enum disk_hold hold = disk_store_file_hold(h->store, id);
-    bool answered = hold == DISK_HELD && w && w->copy && disk_copy_answered(w->copy);
+    bool answered = hold == DISK_HELD && w && w->copy && !w->succeeds && !w->stands &&
+                    disk_copy_answered(w->copy);
 
     if (answered)
         written_plain_restart(w->writes.path);

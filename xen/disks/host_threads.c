@@ -69,14 +69,19 @@ static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
     pthread_mutex_unlock(&w->host->lock);
 }
 
+/* A device that holds has a cache in any case, but its guest may have seen it without. */
+static bool guest_flushes(const struct disk_way *w)
+{
+    return w->host->files || dm_caches(w->beside ? w->below : w->path);
+}
+
 static int begin(struct disk_way *w, char *why, size_t cap)
 {
     enum disk_base base = DISK_BASE_HASHES;
 
     if (w->standby && w->host->files)
         written_plain_count(w->writes.path);
-    if (w->standby &&
-        disk_standby_greet(w->fd, w->hashes, w->host->files || dm_caches(w->path), &base, why, cap))
+    if (w->standby && disk_standby_greet(w->fd, w->hashes, guest_flushes(w), &base, why, cap))
         return VI_EIO;
     if (base == DISK_BASE_EQUAL)
         return disk_copy_begin(w->copy, DISK_NOTHING_DIFFERS, why, cap);
@@ -94,8 +99,25 @@ static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size
     return err;
 }
 
+static int hold_or_switch(struct disk_way *w, char *why, size_t cap)
+{
+    pthread_mutex_lock(&w->host->lock);
+    w->beside = !w->switches;
+    pthread_mutex_unlock(&w->host->lock);
+
+    if (!w->beside)
+        return disk_copy_switch(w->copy, why, cap);
+    if (w->host->files && disk_store_file_hold(w->host->store, &w->id) != DISK_HELD) {
+        snprintf(why, cap, DISK_OWN_FAILED_TEXT);
+        return VI_EIO;
+    }
+    return disk_copy_hold(w->copy, why, cap);
+}
+
 static int hold(struct disk_way *w, char *why, size_t cap)
 {
+    if (w->beside)
+        return hold_or_switch(w, why, cap);
     if (w->host->files && (!written_plain_name_hold(w->writes.path, w->sectors, w->token) ||
                            disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD))) {
         snprintf(why, cap, "disk-folder can't be written to");

@@ -15,8 +15,9 @@
 /* Seconds after which a mirror asks the other side for something, so that silence shows. */
 #define DISK_QUIET_S 2
 
-#define DISK_REGION_BYTES ((size_t)DISK_REGION * DISK_SECTOR)
-#define DISK_LOST_TEXT    "the other host's copy was lost"
+#define DISK_REGION_BYTES    ((size_t)DISK_REGION * DISK_SECTOR)
+#define DISK_LOST_TEXT       "the other host's copy was lost"
+#define DISK_OWN_FAILED_TEXT "this host's copy has failed"
 
 /* ---- dm.c: the device mapper */
 

@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "xen/disks/snapshot.h"
 
@@ -19,8 +20,9 @@
 #define EVENTS_OF_A_FAILURE 2
 
 static const char *const route_names[ROUTES] = {
-    [ROUTE_COPY] = "copy",       [ROUTE_NOWHERE] = "nowhere", [ROUTE_OWN_FLUSHES] = "own",
-    [ROUTE_FLUSHES] = "flushes", [ROUTE_WRITES] = "writes",   [ROUTE_READS] = "reads"};
+    [ROUTE_COPY] = "copy",       [ROUTE_TAP] = "tap",         [ROUTE_NOWHERE] = "nowhere",
+    [ROUTE_OWN_FLUSHES] = "own", [ROUTE_FLUSHES] = "flushes", [ROUTE_WRITES] = "writes",
+    [ROUTE_READS] = "reads"};
 
 /* No disk's name has a plus. */
 struct route_name route_name(const char *name, enum route route)
@@ -74,6 +76,8 @@ static int make_route(const struct routes *r, enum route route, dev_t first, dev
     int err = dm_create(in.name, why, cap);
     if (!err && route == ROUTE_NOWHERE)
         err = dm_table(in.name, "error", r->sectors, "", true, why, cap);
+    else if (!err && route == ROUTE_TAP)
+        err = route_bypass(r, route, false, why, cap);
     else if (!err)
         err = load_mirror(r, route, first, second, why, cap);
     if (!err)
@@ -122,6 +126,13 @@ int routes_renew_copy(const struct routes *r, const char *other, char *why, size
     return err ? err : load_mirror(r, ROUTE_COPY, own, there, why, cap);
 }
 
+static dev_t first_leg(enum route route, dev_t own, const dev_t inner[ROUTES])
+{
+    if (route == ROUTE_FLUSHES)
+        return inner[ROUTE_OWN_FLUSHES];
+    return route == ROUTE_WRITES ? inner[ROUTE_TAP] : own;
+}
+
 /* A mirror forgets which leg has failed a flush as soon as the next one comes (reset_ms_flags() in
  * Linux's dm-raid1.c), and only its events remain. So the flushes of this host's disk pass a mirror
  * in which nothing else can fail. */
@@ -129,11 +140,47 @@ int routes_hold(const struct routes *r, const char *other, char *why, size_t cap
 {
     dev_t own, there, to[ROUTES] = {0};
     int err = legs_of(r, other, &own, &there, why, cap);
-    for (enum route route = ROUTE_NOWHERE; route < ROUTES && !err; route++)
-        err = make_route(r, route, route == ROUTE_FLUSHES ? to[ROUTE_OWN_FLUSHES] : own,
+    for (enum route route = ROUTE_TAP; route < ROUTES && !err; route++)
+        err = make_route(r, route, first_leg(route, own, to),
                          route == ROUTE_OWN_FLUSHES ? to[ROUTE_NOWHERE] : there, &to[route], why,
                          cap);
     return err ? err : divide(r, to[ROUTE_READS], to[ROUTE_WRITES], to[ROUTE_FLUSHES], why, cap);
+}
+
+/* The copy lies below the hold, so nothing that it waits for depends on the standby. */
+int routes_tap(const struct routes *r, const char *other, char *why, size_t cap)
+{
+    char params[DM_TEXT];
+    dev_t own, there, copy;
+    int err = legs_of(r, other, &own, &there, why, cap);
+
+    if (!err)
+        err = routes_untap(r, why, cap);
+    if (!err)
+        err = make_route(r, ROUTE_COPY, own, there, &copy, why, cap);
+    if (err)
+        return err;
+
+    snprintf(params, sizeof params, "%u:%u 0", major(copy), minor(copy));
+    return dm_table(route_name(r->name, ROUTE_TAP).name, "linear", r->sectors, params, true, why,
+                    cap);
+}
+
+/* The writes come last, so that none is done before its flush would reach the new standby. */
+int routes_switch(const struct routes *r, const char *other, char *why, size_t cap)
+{
+    static const enum route mirrors[] = {ROUTE_READS, ROUTE_FLUSHES, ROUTE_WRITES};
+    dev_t own, there, inner[ROUTES] = {0};
+    int err = legs_of(r, other, &own, &there, why, cap);
+
+    for (enum route route = ROUTE_TAP; route <= ROUTE_OWN_FLUSHES && !err; route++) {
+        struct dm_info info;
+        err = dm_info(route_name(r->name, route).name, &info, why, cap);
+        inner[route] = info.number;
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(mirrors) && !err; i++)
+        err = load_mirror(r, mirrors[i], first_leg(mirrors[i], own, inner), there, why, cap);
+    return err;
 }
 
 int routes_seal(const struct routes *r, char *why, size_t cap)
@@ -309,6 +356,32 @@ static int settle_route(const struct routes *r, enum route route, bool *flush_fa
     fail = route == ROUTE_OWN_FLUSHES || s.legs.own_write_failed ||
            (route == ROUTE_FLUSHES && *flush_failed);
     return s.mirrors || s.suspended ? route_bypass(r, route, fail, why, cap) : 0;
+}
+
+int routes_untap(const struct routes *r, char *why, size_t cap)
+{
+    struct dm_info copy;
+    bool flush_failed = false;
+    int err = dm_info(route_name(r->name, ROUTE_COPY).name, &copy, why, cap);
+
+    if (!err)
+        err = settle_route(r, ROUTE_COPY, &flush_failed, why, cap);
+    if (!err)
+        err = route_bypass(r, ROUTE_TAP, false, why, cap);
+    if (!err)
+        (void)route_remove(r->name, ROUTE_COPY, why, cap); /* somebody may have it open */
+    return err == VI_ENOTFOUND ? 0 : err;
+}
+
+/* The writes can't be stopped while the copy below them holds one back. */
+int routes_inherit_hold(const char *name, uint64_t sectors, char *why, size_t cap)
+{
+    char below[DISK_PATH];
+    int err = disk_below(name, below, why, cap);
+
+    if (!err)
+        err = routes_untap(&(struct routes){name, below, sectors}, why, cap);
+    return err ? err : routes_lose_standby(name, sectors, why, cap);
 }
 
 /* The inner devices come first, since the guest's can't be suspended while they hold anything

@@ -10,6 +10,7 @@
  * comes before those that lie on it. */
 enum route {
     ROUTE_COPY,
+    ROUTE_TAP,         /* the first leg of ROUTE_WRITES: this host's disk, or a successor's copy */
     ROUTE_NOWHERE,     /* takes flushes, and does nothing */
     ROUTE_OWN_FLUSHES, /* the first leg of ROUTE_FLUSHES: mirrors this host's disk to nowhere */
     ROUTE_FLUSHES,
@@ -47,6 +48,13 @@ int routes_hold(const struct routes *r, const char *other, char *why, size_t cap
 /* For a device at rest: its writes fail from now on, and those that were under way are done. */
 int routes_seal(const struct routes *r, char *why, size_t cap);
 
+/* For a device that holds: its writes pass a copy's mirror on their way to this host's disk. Call
+ * routes_untap() after an error, too. */
+int routes_tap(const struct routes *r, const char *other, char *why, size_t cap);
+int routes_untap(const struct routes *r, char *why, size_t cap);
+/* Makes `other` the second leg of a hold whose writes and flushes are stopped. They go on. */
+int routes_switch(const struct routes *r, const char *other, char *why, size_t cap);
+
 /* Gives a copy a new mirror. What the former one has held back gets an error. */
 int routes_renew_copy(const struct routes *r, const char *other, char *why, size_t cap);
 
@@ -63,6 +71,8 @@ int route_stop(const char *name, enum route route, char *why, size_t cap);
 /* For a hold whose standby is gone: writes are stopped, and reads go to this host's disk alone
  * unless they are stopped. In a mirror, one bad sector would make all of them fail. */
 int routes_lose_standby(const char *name, uint64_t sectors, char *why, size_t cap);
+/* The same for a hold that an earlier agent has left, perhaps with a successor's copy. */
+int routes_inherit_hold(const char *name, uint64_t sectors, char *why, size_t cap);
 /* Removes an inner device that the guest's device doesn't use any more, if there is one. */
 int route_remove(const char *name, enum route route, char *why, size_t cap);
 

@@ -84,6 +84,17 @@ void written_name_hold(const char *device, uint64_t token)
     create(route_name(device, ROUTE_NOWHERE).name, 1, 1, token);
 }
 
+bool written_rename_hold(const char *device, uint64_t token)
+{
+    struct route_name nowhere = route_name(device, ROUTE_NOWHERE);
+    struct counts hold;
+
+    if (find(nowhere.name, &hold))
+        (void)dm_message(nowhere.name, NULL, 0, "@stats_delete %d", hold.id);
+    written_name_hold(device, token);
+    return find(nowhere.name, &hold) && hold.token == token;
+}
+
 /* A release that was cut short may have let writes go on. And where this host's disk has failed, a
  * write may be done although one of the copies lacks it. */
 static bool has_held_all(const char *device)

@@ -21,6 +21,8 @@ typedef void written_area(void *arg, uint64_t at, size_t len);
 void written_count(const char *device, uint64_t sectors);
 /* The device has begun to hold. */
 void written_name_hold(const char *device, uint64_t token);
+/* A successor is about to hold instead. False: it must not, since the former token still counts. */
+bool written_rename_hold(const char *device, uint64_t token);
 /* Call it just before a hold is released. Returns its token, or 0 if the copies may differ in other
  * areas than those that are written from now on. */
 uint64_t written_restart(const char *device, uint64_t sectors);

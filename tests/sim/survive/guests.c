@@ -26,20 +26,38 @@ void sv_mirror_begin(struct sv_host *h, unsigned g, struct sv_host *to, const st
         SV_COPYING, migrates, equal, to, *id, now + (equal ? JOINING_FOR : COPYING_FOR), now};
 }
 
+void sv_successor_begin(struct sv_host *h, unsigned g, struct sv_host *to, const struct vi_id *id)
+{
+    struct sv_place *p = &h->place[g];
+    vi_time now = sv_now(h->w);
+
+    if (p->mirror.flow == SV_WHOLE && !p->frozen)
+        p->successor = (struct sv_mirror){.flow = SV_COPYING,
+                                          .to = to,
+                                          .id = *id,
+                                          .whole_at = now + COPYING_FOR,
+                                          .passed_at = now};
+}
+
+void sv_release(struct sv_place *p)
+{
+    p->mirror.flow = p->successor.flow = SV_NO_MIRROR;
+    p->frozen = false;
+}
+
 void sv_mirror_break(struct sv_mirror *m)
 {
     m->flow = m->flow >= SV_WHOLE && !m->migrates ? SV_HOLDS : SV_NO_MIRROR;
 }
 
 /* Returns the copy that a write would reach now, or NULL. */
-static struct sv_disk *far_end(struct sv_host *h, unsigned g)
+static struct sv_disk *far_end(struct sv_host *h, unsigned g, struct sv_mirror *m)
 {
     struct sv_place *p = &h->place[g];
-    struct sv_mirror *m = &p->mirror;
     vi_time now = sv_now(h->w);
     struct sv_disk *far;
     bool connected;
-    if (m->flow != SV_COPYING && m->flow != SV_WHOLE)
+    if (m->flow == SV_NO_MIRROR || m->flow == SV_HOLDS)
         return NULL;
     far = &m->to->place[g].disk;
     connected = sv_connected(h, m->to);
@@ -53,7 +71,10 @@ static struct sv_disk *far_end(struct sv_host *h, unsigned g)
     if (!connected)
         return NULL;
     m->passed_at = now;
-    if (m->flow == SV_COPYING && now >= m->whole_at) {
+    if (m == &p->successor && m->flow == SV_COPYING && now >= m->whole_at) {
+        m->flow = SV_SYNCED;
+        h->has_news = true;
+    } else if (m->flow == SV_COPYING ? now >= m->whole_at : m->flow == SV_SYNCED && p->frozen) {
         if (m->equal && (far->writes != p->disk.writes || far->lost_cache || p->disk.lost_cache))
             sv_broken(h->w, "the copies of guest %u count as equal, and aren't", g);
         m->flow = SV_WHOLE;
@@ -75,7 +96,7 @@ static bool writes(struct sv_host *h, unsigned g, struct sv_disk *far)
         sv_broken(h->w, "guest %u runs on host %u without the true disk", g, h->n);
     if (p->disk.writes != guest->writes)
         sv_broken(h->w, "guest %u lacks an acknowledged write on host %u", g, h->n);
-    if (p->mirror.flow == SV_HOLDS || (p->mirror.flow == SV_WHOLE && !far))
+    if (p->frozen || p->mirror.flow == SV_HOLDS || (p->mirror.flow == SV_WHOLE && !far))
         return false;
     p->disk.writes = ++guest->writes;
     if (p->mirror.flow == SV_WHOLE)
@@ -89,7 +110,8 @@ void sv_guests_run(struct sv_host *h)
     for (unsigned g = 0; g < w->n_guests; g++) {
         struct sv_guest *guest = &w->guest[g];
         struct sv_place *p = &h->place[g];
-        struct sv_disk *far = p->mirror.flow ? far_end(h, g) : NULL;
+        struct sv_disk *far = far_end(h, g, &p->mirror);
+        (void)far_end(h, g, &p->successor);
         if (!sv_runs(p))
             continue;
         if (guest->at && guest->at != h && sv_runs(&guest->at->place[g]))

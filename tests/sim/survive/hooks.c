@@ -42,6 +42,7 @@ static void facts(void *arg, const struct vi_id *id, struct survive_facts *out)
         .ended = guest->off,
         .disks = guest->disks,
         .disk_failed = p->disk.failed || (guest->disks && !p->domain && p->disk.mark != SV_TRUE),
+        .needs_copy = h->w->homes,
         .env = {{h->w->lives_apart ? (uint8_t)(7 * id->b[0]) : 0, 'e'}},
         .witnesses = h->w->witnesses,
         .order = guest->order,
@@ -93,16 +94,19 @@ static enum survive_fitness fitness(void *arg, const struct survive_view *v, cha
     }
     if (v->as_target ? h->unready_target : h->unready_standby)
         return SURVIVE_GETTING_READY;
-    return h->crowded || h->drained ? SURVIVE_CROWDED : SURVIVE_FIT;
+    return h->crowded || (h->drained && !v->entry->disks) ? SURVIVE_CROWDED : SURVIVE_FIT;
 }
 
 static enum survive_mirror mirror(void *arg, const struct vi_id *guest, const struct vi_id *copy,
                                   char why[SURVIVE_WHY])
 {
     (void)why;
-    const struct sv_mirror *m = &((struct sv_host *)arg)->place[sv_guest_of(guest)].mirror;
+    const struct sv_place *p = &((struct sv_host *)arg)->place[sv_guest_of(guest)];
+    const struct sv_mirror *m = vi_id_equal(&p->mirror.id, copy) ? &p->mirror : &p->successor;
     if (!vi_id_equal(&m->id, copy) || m->flow == SV_NO_MIRROR || m->flow == SV_HOLDS)
         return SURVIVE_MIRROR_BROKEN;
+    if (m->flow == SV_SYNCED)
+        return SURVIVE_MIRROR_SYNCED;
     return m->flow == SV_WHOLE ? SURVIVE_MIRROR_WHOLE : SURVIVE_MIRROR_COPYING;
 }
 

@@ -64,7 +64,7 @@ static bool could_run(const struct sv_host *h, unsigned g)
         e.state == SURVIVE_KEPT || e.state == SURVIVE_ENDED)
         return false;
     return vi_id_equal(&e.owner.host, &h->id) ||
-           (survive_lists(&e, &h->id, &note.copy) && !h->crowded && !h->drained);
+           (survive_lists(&e, &h->id, &note.copy) && !h->crowded && (!h->drained || guest->disks));
 }
 
 bool sv_can_survive(const struct sv_world *w, unsigned g)
@@ -107,12 +107,14 @@ static const char *left_on(const struct sv_host *h, unsigned g, const struct sur
         return "a peer doesn't run";
     if (has_handover(h, g))
         return "a handover doesn't end";
+    if (owns && p->successor.flow != SV_NO_MIRROR)
+        return "a successor's mirror is left over";
     if (owns && e)
         return is_fenced(h, g) && (h->fires_at || h->no_watchdog) ? NULL
                                                                   : "it isn't behind the fence";
     if (has_replica && !listed)
         return "a replica is left over";
-    if (is_fenced(h, g) || p->mirror.flow != SV_NO_MIRROR)
+    if (is_fenced(h, g) || p->mirror.flow != SV_NO_MIRROR || p->successor.flow != SV_NO_MIRROR)
         return "a tenure or a mirror is left over";
     if (!owns && p->domain)
         return "a domain is left over";

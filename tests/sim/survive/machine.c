@@ -104,7 +104,7 @@ void sv_machine_off(struct sv_host *h)
     for (struct sv_place *p = h->place; p < h->place + h->w->n_guests; p++) {
         p->disk.lost_cache |= p->domain == SV_LIVE || p->domain == SV_SUSPENDED;
         p->disk.equal = false;
-        p->mirror.flow = SV_NO_MIRROR;
+        sv_release(p);
         sv_destroy(p);
     }
 }
@@ -207,9 +207,41 @@ void sv_fence(struct sv_host *h)
 
 static bool unmirror(struct sv_host *h, struct sv_job *job)
 {
-    struct sv_mirror *m = &h->place[job->guest].mirror;
-    if (!m->migrates)
-        m->flow = SV_NO_MIRROR;
+    struct sv_place *p = &h->place[job->guest];
+    if (!p->mirror.migrates)
+        sv_release(p);
+    return true;
+}
+
+/* The writes may be stopped although the successor's stream has just broken. */
+static bool freeze(struct sv_host *h, struct sv_job *job)
+{
+    struct sv_place *p = &h->place[job->guest];
+    p->frozen |= vi_id_equal(&p->successor.id, &job->id) && p->mirror.flow != SV_NO_MIRROR;
+    return true;
+}
+
+void sv_freeze(struct sv_host *h, const struct survive_effect *fx)
+{
+    struct sv_job *job = sv_job(h, WORKS_FOR / 2, freeze);
+    job->guest = sv_guest_of(&fx->guest);
+    job->id = fx->copy;
+    job->unheard = true;
+}
+
+static bool switch_over(struct sv_host *h, struct sv_job *job)
+{
+    struct sv_place *p = &h->place[job->guest];
+
+    sv_mirror_break(&p->mirror);
+    if (p->successor.flow != SV_WHOLE || !vi_id_equal(&p->successor.id, &job->id)) {
+        job->answer.err = VI_EIO;
+        return true;
+    }
+
+    p->mirror = p->successor;
+    p->successor = (struct sv_mirror){0};
+    p->frozen = false;
     return true;
 }
 
@@ -236,7 +268,7 @@ static bool evict(struct sv_host *h, struct sv_job *job)
     struct sv_place *p = &h->place[job->guest];
     sv_destroy(p);
     p->home = false;
-    p->mirror.flow = SV_NO_MIRROR;
+    sv_release(p);
     if (p->disk.mark == SV_TRUE || p->disk.mark == SV_STANDBY)
         p->disk = (struct sv_disk){.mark = SV_OLD};
     return true;
@@ -255,7 +287,7 @@ static bool stay(struct sv_host *h, struct sv_job *job)
     struct sv_place *p = &h->place[job->guest];
 
     p->home = false;
-    p->mirror.flow = SV_NO_MIRROR;
+    sv_release(p);
     if (p->disk.mark == SV_TRUE && !p->disk.failed) {
         p->disk.mark = SV_STANDBY;
         p->disk.id = job->id;
@@ -273,6 +305,7 @@ void sv_work(struct sv_host *h, const struct survive_effect *fx)
 {
     struct sv_job *job = fx->kind == SURVIVE_FX_START      ? sv_job(h, STARTS_FOR, start)
                          : fx->kind == SURVIVE_FX_UNMIRROR ? sv_job(h, WORKS_FOR, unmirror)
+                         : fx->kind == SURVIVE_FX_SWITCH   ? sv_job(h, WORKS_FOR, switch_over)
                          : fx->kind == SURVIVE_FX_STAY     ? sv_job(h, WORKS_FOR, stay)
                          : fx->kind == SURVIVE_FX_EVICT    ? sv_job(h, WORKS_FOR, evict)
                                                            : sv_job(h, WORKS_FOR, discard);

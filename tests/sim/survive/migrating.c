@@ -77,7 +77,7 @@ static int on_domain(struct sv_host *h, struct sv_job *job)
         return VI_ENOTFOUND;
     if (job->op == HANDOVER_OP_SUSPEND)
         return suspend(h, job);
-    if (job->op == HANDOVER_OP_DESTROY && p->mirror.flow == SV_HOLDS)
+    if (job->op == HANDOVER_OP_DESTROY && (p->mirror.flow == SV_HOLDS || p->frozen))
         return VI_ETIMEDOUT; /* its writes wait */
     if (job->op == HANDOVER_OP_DESTROY) {
         sv_destroy(p);

@@ -26,7 +26,7 @@ static size_t make_older(uint8_t *data, size_t len)
     vi_write_uint(&w, vi_read_uint(&r, UINT8_MAX));
     while (r.p < r.end && !r.err) {
         survive_item_read(&r, &item);
-        item.rides = item.swaps = false;
+        item.rides = item.swaps = item.awaited = item.relieved = item.drained = false;
         survive_item_write(&w, &item);
     }
     return w.len;
@@ -78,6 +78,13 @@ static void drain(struct sv_host *h)
         case SURVIVE_FX_HANDOVER: sv_tell_handovers(h, &fx.handover); break;
         case SURVIVE_FX_MIRROR:
             sv_mirror_begin(h, sv_guest_of(&fx.guest), sv_host_of(h->w, &fx.peer), &fx.copy, false);
+            break;
+        case SURVIVE_FX_MIRROR_BESIDE:
+            sv_successor_begin(h, sv_guest_of(&fx.guest), sv_host_of(h->w, &fx.peer), &fx.copy);
+            break;
+        case SURVIVE_FX_FREEZE: sv_freeze(h, &fx); break;
+        case SURVIVE_FX_ABANDON:
+            h->place[sv_guest_of(&fx.guest)].successor.flow = SV_NO_MIRROR;
             break;
         default: sv_work(h, &fx); break;
         }
@@ -245,6 +252,7 @@ void sv_peer_end(struct sv_host *h)
         h->job[i].unheard = true;
     for (struct sv_place *p = h->place; p < h->place + h->w->n_guests; p++) {
         sv_mirror_break(&p->mirror);
+        sv_mirror_break(&p->successor);
         p->disk.accepts = false;
         p->stream = (struct vi_id){0};
     }

@@ -188,6 +188,7 @@ static void set_stage(struct play *p, bool trace)
     struct sv_world *w = p->w =
         sv_new(p->c->seed, story->hosts, 1 + story->more_guests, p->c->rough);
     w->trace = trace;
+    w->homes = story->homes || (!story->covered_from && p->c->seed & 2);
     w->first_witness = p->c->seed % story->hosts;
     if (p->c->rough)
         *world_net(w->engine) =

@@ -19,7 +19,7 @@
 
 enum sv_domain { SV_ABSENT, SV_LIVE, SV_INCOMING, SV_SUSPENDED };
 enum sv_mark { SV_NO_DISK, SV_TRUE, SV_OLD, SV_STANDBY, SV_ARRIVING };
-enum sv_flow { SV_NO_MIRROR, SV_COPYING, SV_WHOLE, SV_HOLDS };
+enum sv_flow { SV_NO_MIRROR, SV_COPYING, SV_SYNCED, SV_WHOLE, SV_HOLDS };
 
 struct sv_disk {
     enum sv_mark mark;
@@ -48,7 +48,8 @@ struct sv_place {
     bool home;      /* the host starts the guest whenever it may */
     bool forgotten; /* the store was lost while something of the guest was here */
     struct sv_disk disk;
-    struct sv_mirror mirror;
+    struct sv_mirror mirror, successor;
+    bool frozen;                   /* a successor has stopped the guest's writes */
     struct vi_id stream, received; /* the handover whose stream is open, and has come whole */
     uint64_t received_memory;
 };
@@ -133,6 +134,7 @@ struct sv_world {
     uint8_t public_key[32], secret_key[64];
     unsigned resets;
     uint64_t datagrams;
+    bool homes; /* disks are on volumes, so a migration makes no standby copy for them */
     bool trace, lives_apart;   /* each guest is an environment, with witnesses of its own */
     char broken[FAILURE_TEXT]; /* the first promise that was broken */
     void *arg;
@@ -186,6 +188,7 @@ vi_time sv_agent_deadline(const struct sv_host *h);
 struct sv_job *sv_job(struct sv_host *h, vi_time takes,
                       bool (*run)(struct sv_host *h, struct sv_job *job));
 void sv_fence(struct sv_host *h);
+void sv_freeze(struct sv_host *h, const struct survive_effect *fx);
 void sv_work(struct sv_host *h, const struct survive_effect *fx);
 /* Makes the guest on this host, and starts it. */
 void sv_create(struct sv_host *h, unsigned g, bool disks);
@@ -202,7 +205,10 @@ bool sv_runs(const struct sv_place *p);
 void sv_guests_run(struct sv_host *h);
 void sv_mirror_begin(struct sv_host *h, unsigned g, struct sv_host *to, const struct vi_id *id,
                      bool migrates);
+void sv_successor_begin(struct sv_host *h, unsigned g, struct sv_host *to, const struct vi_id *id);
 void sv_mirror_break(struct sv_mirror *m);
+/* Ends all mirrors, and lets the writes go on. */
+void sv_release(struct sv_place *p);
 
 /* ---- migrating.c ---- */
 

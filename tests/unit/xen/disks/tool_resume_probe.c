@@ -4,6 +4,7 @@
  *
  * The rule: afterwards both copies have the same bytes. Only what was written meanwhile is read for
  * that, unless a case has made that uncertain. */
+#include <limits.h>
 #include <linux/fs.h>
 #include <sys/uio.h>
 
@@ -27,12 +28,13 @@
 
 #define DO(call) must((call), #call, "")
 
-enum { OWNER, STANDBY };
+enum { OWNER, STANDBY, SUCCESSOR };
 
 static struct vi_rng rng;
 static struct vi_id copy = {.b = {0xc0}};
-static struct line data, signs;
-static pid_t agents[2];
+static struct vi_id next_copy = {.b = {0xc7}};
+static struct line data, signs, next_data, next_signs;
+static pid_t agents[3];
 static int reports[2]; /* a pipe, with a byte for each step that an agent has done */
 static const char *case_name;
 
@@ -129,7 +131,9 @@ static void spawn(int host, void (*work)(void))
     if ((agents[host] = fork()) != 0)
         return;
     uv_loop_init(&loop);
-    host_open(host);
+    if (host == SUCCESSOR)
+        strcpy(folder, "/run/third");
+    host_open(host == SUCCESSOR ? STANDBY : host);
     work();
     report();
     for (;;)
@@ -178,6 +182,29 @@ static void serve(void)
     DO(b->ops->standby_serve(b, &copy, &disk, data.there, signs.there, on_done, &served));
 }
 
+static void mirror_and_replace(void)
+{
+    struct disks *a = hosts[OWNER];
+    struct result r;
+
+    mirror();
+    report();
+    DO(ASK(r, a->ops->standby_mirror(a, &next_copy, &disk, next_data.here, next_signs.here, NULL,
+                                     on_done, &r)));
+    report();
+    DO(step(OWNER, &next_copy, &disk, DISK_STEP_HOLD));
+    report();
+    DO(step(OWNER, &next_copy, &disk, DISK_STEP_SWITCH));
+}
+
+static void serve_as_successor(void)
+{
+    copy = next_copy;
+    data.there = next_data.there;
+    signs.there = next_signs.there;
+    serve();
+}
+
 static void run_once(void (*work)(void))
 {
     spawn(OWNER, work);
@@ -185,7 +212,7 @@ static void run_once(void (*work)(void))
     end_agent(OWNER);
 }
 
-static void begin_mirror(unsigned long long gate)
+static void begin_mirror_by(void (*work)(void), unsigned long long gate)
 {
     copy.b[1]++;
     line_open(&data, false);
@@ -193,7 +220,12 @@ static void begin_mirror(unsigned long long gate)
     data.gate = gate;
     spawn(STANDBY, serve);
     await_report();
-    spawn(OWNER, mirror);
+    spawn(OWNER, work);
+}
+
+static void begin_mirror(unsigned long long gate)
+{
+    begin_mirror_by(mirror, gate);
 }
 
 static void cut_lines(void)
@@ -202,10 +234,20 @@ static void cut_lines(void)
     line_close(&signs, false);
 }
 
+/* An agent can't end while the kernel's nbd waits for room in a line that stands still. */
+static void kill_and_cut(void)
+{
+    if (agents[OWNER] > 0)
+        kill(agents[OWNER], SIGKILL);
+    cut_lines();
+    end_agent(OWNER);
+}
+
 static void end_agents(void)
 {
     end_agent(OWNER);
     end_agent(STANDBY);
+    end_agent(SUCCESSOR);
     close(reports[0]);
     close(reports[1]);
     DO(pipe(reports));
@@ -232,8 +274,7 @@ static void go_on_alone(void)
 static void kill_owner(void)
 {
     write_amid();
-    end_agent(OWNER);
-    cut_lines();
+    kill_and_cut();
     go_on_alone();
 }
 
@@ -260,8 +301,7 @@ static void kill_while_catching_up(void)
     while (data.bytes < data.gate)
         nap(0.001);
     guest_writes(SOME_WRITES, SOME_WRITES / 2);
-    end_agent(OWNER);
-    cut_lines();
+    kill_and_cut();
     go_on_alone();
 }
 
@@ -269,14 +309,14 @@ static void kill_at_any_time(void)
 {
     write_amid();
     for (unsigned i = 0; i < 3; i++) {
+        kill_and_cut();
         end_agents();
-        cut_lines();
         begin_mirror(0);
         guest.allowed = guest.begun + SOME_WRITES;
         nap(vi_rng_below(&rng, 400) / 1000.0);
     }
+    kill_and_cut();
     end_agents();
-    cut_lines();
     go_on_alone();
 }
 
@@ -317,6 +357,48 @@ static void hold_with_another(void)
     DO(system("cp /run/note " NOTE " && cp /run/bytes " STANDBYS " && rm /run/bytes"));
 }
 
+enum replacement { FILLING, FREEZING, SWITCHING, REPLACED };
+
+/* All agents are killed in that step. The successor would take the standby's note away, since they
+ * share a kernel. */
+static void replace_until(enum replacement last)
+{
+    kill_owner();
+    next_copy.b[1]++;
+    line_open(&next_data, false);
+    line_open(&next_signs, false);
+    begin_mirror_by(mirror_and_replace, 0);
+    await_report();
+    DO(system("cp " NOTE " /run/note && mkdir -p -m 700 /run/third"));
+
+    guest.allowed = UINT_MAX;
+    spawn(SUCCESSOR, serve_as_successor);
+    for (enum replacement begun = FILLING; begun <= last; begun++)
+        await_report();
+    if (last == REPLACED)
+        guest_writes(SOME_WRITES, SOME_WRITES);
+    else
+        nap(vi_rng_below(&rng, last == FILLING ? 300 : 30) / 1000.0);
+
+    kill_and_cut();
+    end_agents();
+    line_close(&next_data, false);
+    line_close(&next_signs, false);
+    DO(system("cp /run/note " NOTE));
+    go_on_alone();
+}
+
+static void kill_in_replacement(void)
+{
+    static unsigned round;
+    replace_until(round++ % REPLACED);
+}
+
+static void replace(void)
+{
+    replace_until(REPLACED);
+}
+
 static void hold_without_token(void)
 {
     DO(dm_message(route_name(DEVICE, ROUTE_NOWHERE).name, NULL, 0, "@stats_delete 0"));
@@ -328,8 +410,8 @@ static void cut_release_short(void)
     char below[DISK_PATH];
 
     write_amid();
+    kill_and_cut();
     end_agents();
-    cut_lines();
     DO(disk_below(DEVICE, below, NULL, 0));
     for (enum route route = ROUTE_FLUSHES; route < ROUTES; route++)
         DO(route_bypass(&(struct routes){DEVICE, below, sectors}, route, false, NULL, 0));
@@ -357,6 +439,8 @@ static const struct play {
     {"resuming: the line breaks", break_line, LITTLE, 2},
     {"resuming: killed again while it catches up", kill_while_catching_up, LITTLE, 2},
     {"resuming: killed again and again, at any time", kill_at_any_time, ANY, 3},
+    {"resuming: killed while a successor takes the place", kill_in_replacement, ANY, 3},
+    {"not resuming: a successor has taken the place", replace, ALL, 1},
     {"not resuming: the standby has rebooted", reboot_standby, ALL, 1},
     {"not resuming: the owner has rebooted", reboot_owner, ALL, 1},
     {"not resuming: another standby had a later hold", hold_with_another, ALL, 1},
