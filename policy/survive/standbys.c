@@ -286,13 +286,14 @@ static void keep_enough(struct survive *s, struct replica *r)
 
 static void keep_heir(struct survive *s, struct replica *r)
 {
+    bool has_failed = r->heir.why[0];
     struct invitation *heir = standbys_of_host(r, &r->heir.of.host);
 
     for (struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
-        if (is_used(v) && !v->doomed && v != heir && v != standbys_holder(r))
+        if (is_used(v) && !v->doomed && !heir_is(r, &v->copy.host) && v != standbys_holder(r))
             standbys_doom(s, r, v, 0);
 
-    if (!heir && !r->heir.why[0])
+    if (!heir && !has_failed)
         invite(s, r);
     else if (heir && !heir->doomed && !heir->mirrored && heir->swaps &&
              heir->fitness == SURVIVE_FIT)

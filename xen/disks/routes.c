@@ -390,7 +390,7 @@ int disk_settle(const char *name, uint64_t sectors, char *why, size_t cap)
 {
     char below[DISK_PATH], target[DM_TARGET], table[DM_TEXT];
     const struct routes r = {.name = name, .below = below, .sectors = sectors};
-    struct route_state s;
+    struct route_state s = {0};
     bool flush_failed = false;
     int err = disk_below(name, below, why, cap);
     for (enum route route = 0; route < ROUTES && !err; route++)
