@@ -110,11 +110,14 @@ static bool accept_record(void *arg, uint8_t kind, const struct vi_id *key,
                           size_t len)
 {
     struct daemon *d = arg;
-    return envs_accept(d, kind, key, origin, version, bytes, len) ||
-           federation_accepts(d, kind, key, origin, version, bytes, len) ||
-           remote_mode_accept(d, kind, key, origin, version, bytes, len) ||
-           sleep_accept(d, kind, key, origin, version, bytes, len) ||
-           authority_accept(d, kind, key, origin, version, bytes, len);
+    struct gossip_record in = {.kind = kind,
+                               .key = *key,
+                               .origin = *origin,
+                               .version = version,
+                               .bytes = bytes,
+                               .len = len};
+    return envs_accept(d, &in) || federation_accepts(d, &in) || remote_mode_accept(d, &in) ||
+           sleep_accept(d, &in) || authority_accept(d, &in);
 }
 
 static void record(struct daemon *d, unsigned kind, const struct vi_id *key)

@@ -204,13 +204,12 @@ static void changed(struct daemon *d, unsigned kind, const uint8_t *bytes, size_
     }
 }
 
-bool authority_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
-                      const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                      size_t len)
+bool authority_accept(struct daemon *d, const struct gossip_record *in)
 {
-    if (keyring_accept(d->keyring, kind, key, origin, version, bytes, len))
+    if (keyring_accept(d->keyring, in->kind, &in->key, &in->origin, in->version, in->bytes,
+                       in->len))
         return true;
-    if (kind == KEY_RECORD_ROLLOVER && keyring_contradicts(d->keyring, bytes, len))
+    if (in->kind == KEY_RECORD_ROLLOVER && keyring_contradicts(d->keyring, in->bytes, in->len))
         daemon_warn(d, WARN_ROLLOVER,
                     "an authority of this domain has named two successors: its key is stolen, or "
                     "two rollovers were made at once; this host follows the one it heard of first");

@@ -27,9 +27,7 @@ size_t authority_admission(struct daemon *d, const struct mesh_effect *fx, uint8
 /* ---- what other peers say and ask ---- */
 
 /* Judges a statement about keys that arrives by gossip. */
-bool authority_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
-                      const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                      size_t len);
+bool authority_accept(struct daemon *d, const struct gossip_record *in);
 /* Acts on a statement that the gossip has accepted. Ignores other kinds of records. */
 void authority_record(struct daemon *d, unsigned kind, const struct vi_id *key);
 /* CALL_REVOKED: another peer tells of a revocation, usually this host's own. */

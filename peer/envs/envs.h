@@ -192,15 +192,10 @@ void envs_resign(struct daemon *d, bool all);
 bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all);
 
 /* ---- judge.c: is a record about an environment valid, and may its signer sign it? ---- */
-bool envs_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
-                 const struct vi_id *origin, uint64_t version, const uint8_t *bytes, size_t len);
-bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct vi_id *key,
-                          const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                          size_t len);
-bool envs_good_rules(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
-                     uint64_t version, const uint8_t *bytes, size_t len);
-bool envs_good_migration(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
-                         uint64_t version, const uint8_t *bytes, size_t len);
+bool envs_accept(struct daemon *d, const struct gossip_record *in);
+bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct gossip_record *in);
+bool envs_good_rules(struct daemon *d, const struct gossip_record *in);
+bool envs_good_migration(struct daemon *d, const struct gossip_record *in);
 
 /* ---- bridges.c: bridges that exist already, and are declared for an environment ---- */
 

@@ -108,48 +108,48 @@ static bool good_cert(struct daemon *d, const uint8_t *bytes, size_t len, struct
            !trust_check(d->keyring->trust, c, c->not_before);
 }
 
-bool federation_judge_trust(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
-                            uint64_t version, const uint8_t *bytes, size_t len)
+bool federation_judge_trust(struct daemon *d, const struct gossip_record *in)
 {
     struct federation_trust t;
     struct cert c;
-    if (decode_signed(federation_trust, &t, bytes, len) || !good_cert(d, t.cert, t.cert_len, &c) ||
-        !net_ours(d, &c) || !strcmp(t.with.domain, d->me.cert.domain))
+    if (decode_signed(federation_trust, &t, in->bytes, in->len) ||
+        !good_cert(d, t.cert, t.cert_len, &c) || !net_ours(d, &c) ||
+        !strcmp(t.with.domain, d->me.cert.domain))
         return false;
-    return federation_is_key_of(key, t.with.domain) && identity_is_key_of(c.ed, origin) &&
-           t.version == version &&
+    return federation_is_key_of(&in->key, t.with.domain) && identity_is_key_of(c.ed, &in->origin) &&
+           t.version == in->version &&
            ((c.caps & CERT_FEDERATE) ||
             (keyring_caps(d->keyring, c.ed, vi_clock_wall()) & CERT_FEDERATE)) &&
-           federation_verify(FEDERATION_RECORD_TRUST, bytes, len, c.ed) == 0;
+           federation_verify(FEDERATION_RECORD_TRUST, in->bytes, in->len, c.ed) == 0;
 }
 
-static bool judge_presence(struct daemon *d, const struct gossip *g, const struct vi_id *key,
-                           const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                           size_t len)
+static bool judge_presence(struct daemon *d, const struct gossip *g, const struct gossip_record *in)
 {
     struct federation_presence p;
     struct vi_id id;
     struct cert c;
-    if (decode_signed(federation_presence, &p, bytes, len) || !good_cert(d, p.cert, p.cert_len, &c))
+    if (decode_signed(federation_presence, &p, in->bytes, in->len) ||
+        !good_cert(d, p.cert, p.cert_len, &c))
         return false;
     cert_peer_id(&id, c.ed);
-    return vi_id_equal(key, &id) && vi_id_equal(origin, &id) && p.version == version &&
-           federation_verify(FEDERATION_RECORD_PRESENCE, bytes, len, c.ed) == 0 &&
-           federation_room_presence(d, g, key, c.domain);
+    return vi_id_equal(&in->key, &id) && vi_id_equal(&in->origin, &id) &&
+           p.version == in->version &&
+           federation_verify(FEDERATION_RECORD_PRESENCE, in->bytes, in->len, c.ed) == 0 &&
+           federation_room_presence(d, g, &in->key, c.domain);
 }
 
 /* Any of our own members may say it, because it tells only where to reach a domain and how
  * loaded it is. */
-static bool judge_view(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
-                       uint64_t version, const uint8_t *bytes, size_t len)
+static bool judge_view(struct daemon *d, const struct gossip_record *in)
 {
     struct gossip_member m;
     struct federation_view v;
-    if (decode_signed(federation_view, &v, bytes, len) || !federation_find(d, v.summary.domain) ||
-        !gossip_member_find(d->gossip, origin, &m) || !m.key)
+    if (decode_signed(federation_view, &v, in->bytes, in->len) ||
+        !federation_find(d, v.summary.domain) || !gossip_member_find(d->gossip, &in->origin, &m) ||
+        !m.key)
         return false;
-    return federation_is_key_of(key, v.summary.domain) && v.version == version &&
-           federation_verify(FEDERATION_RECORD_VIEW, bytes, len, m.key) == 0;
+    return federation_is_key_of(&in->key, v.summary.domain) && v.version == in->version &&
+           federation_verify(FEDERATION_RECORD_VIEW, in->bytes, in->len, m.key) == 0;
 }
 
 /* Does origin represent that domain? An earlier representative of our own domain counts, too: its
@@ -165,48 +165,40 @@ static bool represents(struct daemon *d, const struct vi_id *origin, const char 
 }
 
 /* Only a representative of the domain may say it. */
-static bool judge_summary(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
-                          uint64_t version, const uint8_t *bytes, size_t len)
+static bool judge_summary(struct daemon *d, const struct gossip_record *in)
 {
     struct gossip_member m;
     struct federation_summary s;
-    if (decode_signed(federation_summary, &s, bytes, len) || !represents(d, origin, s.domain, &m))
+    if (decode_signed(federation_summary, &s, in->bytes, in->len) ||
+        !represents(d, &in->origin, s.domain, &m))
         return false;
-    return federation_is_key_of(key, s.domain) && s.version == version &&
-           federation_verify(FEDERATION_RECORD_SUMMARY, bytes, len, m.key) == 0;
+    return federation_is_key_of(&in->key, s.domain) && s.version == in->version &&
+           federation_verify(FEDERATION_RECORD_SUMMARY, in->bytes, in->len, m.key) == 0;
 }
 
-static bool judge_statement(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
-                            const uint8_t *bytes, size_t len)
+static bool judge_statement(struct daemon *d, const struct gossip_record *in)
 {
     struct vi_id want;
-    vi_id_hash(&want, "violin statement of a domain", bytes, len, NULL, 0);
-    return vi_id_equal(key, &want) && vi_id_equal(origin, &want) &&
-           federation_statement_good(d, bytes, len);
+    vi_id_hash(&want, "violin statement of a domain", in->bytes, in->len, NULL, 0);
+    return vi_id_equal(&in->key, &want) && vi_id_equal(&in->origin, &want) &&
+           federation_statement_good(d, in->bytes, in->len);
 }
 
-bool federation_accepts(struct daemon *d, unsigned kind, const struct vi_id *key,
-                        const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                        size_t len)
+bool federation_accepts(struct daemon *d, const struct gossip_record *in)
 {
-    return kind != FEDERATION_RECORD_SUMMARY &&
-           federation_accept(d, d->gossip, kind, key, origin, version, bytes, len);
+    return in->kind != FEDERATION_RECORD_SUMMARY && federation_accept(d, d->gossip, in);
 }
 
-bool federation_accept(struct daemon *d, const struct gossip *g, unsigned kind,
-                       const struct vi_id *key, const struct vi_id *origin, uint64_t version,
-                       const uint8_t *bytes, size_t len)
+bool federation_accept(struct daemon *d, const struct gossip *g, const struct gossip_record *in)
 {
-    if (!d->federation || !federation_version_sane(version))
+    if (!d->federation || !federation_version_sane(in->version))
         return false;
-    switch (kind) {
-    case FEDERATION_RECORD_TRUST:
-        return federation_judge_trust(d, key, origin, version, bytes, len);
-    case FEDERATION_RECORD_PRESENCE: return judge_presence(d, g, key, origin, version, bytes, len);
-    case FEDERATION_RECORD_VIEW: return judge_view(d, key, origin, version, bytes, len);
-    case FEDERATION_RECORD_SUMMARY: return judge_summary(d, key, origin, version, bytes, len);
-    case FEDERATION_RECORD_STATEMENT:
-        return version == 1 && judge_statement(d, key, origin, bytes, len);
+    switch (in->kind) {
+    case FEDERATION_RECORD_TRUST: return federation_judge_trust(d, in);
+    case FEDERATION_RECORD_PRESENCE: return judge_presence(d, g, in);
+    case FEDERATION_RECORD_VIEW: return judge_view(d, in);
+    case FEDERATION_RECORD_SUMMARY: return judge_summary(d, in);
+    case FEDERATION_RECORD_STATEMENT: return in->version == 1 && judge_statement(d, in);
     default: return false;
     }
 }

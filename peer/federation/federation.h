@@ -62,9 +62,7 @@ unsigned federation_participants(struct daemon *d, const struct env *e, struct v
 /* ---- records ---- */
 
 /* Judges a record of this folder that arrives by the domain's gossip. */
-bool federation_accepts(struct daemon *d, unsigned kind, const struct vi_id *key,
-                        const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                        size_t len);
+bool federation_accepts(struct daemon *d, const struct gossip_record *in);
 /* Acts on a record that was accepted. */
 void federation_record(struct daemon *d, unsigned kind, const struct vi_id *key);
 /* Is this a valid definition of another domain's environment that may be here? Then c is the

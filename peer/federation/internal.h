@@ -76,12 +76,9 @@ struct federation_host *federation_host_of(const struct daemon *d, const struct 
 /* How the host with this certificate is reached. */
 void federation_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a);
 void federation_drop_host(struct daemon *d, struct federation_host *h);
-bool federation_judge_trust(struct daemon *d, const struct vi_id *key, const struct vi_id *origin,
-                            uint64_t version, const uint8_t *bytes, size_t len);
+bool federation_judge_trust(struct daemon *d, const struct gossip_record *in);
 /* Judges a record that arrived by gossip g, the domain's or the representatives'. */
-bool federation_accept(struct daemon *d, const struct gossip *g, unsigned kind,
-                       const struct vi_id *key, const struct vi_id *origin, uint64_t version,
-                       const uint8_t *bytes, size_t len);
+bool federation_accept(struct daemon *d, const struct gossip *g, const struct gossip_record *in);
 /* Does this host of another domain take part in an environment that is known here and may be in its
  * domain? */
 bool federation_takes_part(struct daemon *d, const struct vi_id *peer);

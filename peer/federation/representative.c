@@ -62,14 +62,20 @@ static bool do_accept(void *arg, uint8_t kind, const struct vi_id *key, const st
                       uint64_t version, const uint8_t *bytes, size_t len)
 {
     struct daemon *d = arg;
+    struct gossip_record in = {.kind = kind,
+                               .key = *key,
+                               .origin = *origin,
+                               .version = version,
+                               .bytes = bytes,
+                               .len = len};
     if (kind == ENV_RECORD_DEFINITION)
-        return envs_good_definition(d, d->federation->gossip, key, origin, version, bytes, len);
+        return envs_good_definition(d, d->federation->gossip, &in);
     if (kind == ENV_RECORD_RULES)
-        return envs_good_rules(d, key, origin, version, bytes, len);
+        return envs_good_rules(d, &in);
     if (kind == ENV_RECORD_MIGRATION)
-        return envs_good_migration(d, key, origin, version, bytes, len);
+        return envs_good_migration(d, &in);
     return kind != FEDERATION_RECORD_TRUST && kind != FEDERATION_RECORD_VIEW &&
-           federation_accept(d, d->federation->gossip, kind, key, origin, version, bytes, len);
+           federation_accept(d, d->federation->gossip, &in);
 }
 
 static int put(struct gossip *g, unsigned kind, const struct vi_id *key, const struct vi_id *origin,
@@ -243,17 +249,12 @@ static void redirect(struct daemon *d, const struct vi_id *to)
         mesh_io_forget(d->mesh, to); /* it has no other reason for a session */
 }
 
-static bool is_seed(const struct seed *s, const struct vi_id *host)
-{
-    return identity_is_key_of(s->ed, host);
-}
-
 /* Is it a host at which this one looks for that domain's representative? */
 static bool leads_to(const struct federation_domain *f, const struct vi_id *host)
 {
-    bool does = f->view.version && is_seed(&f->view.rep, host);
+    bool does = f->view.version && identity_is_key_of(f->view.rep.ed, host);
     for (unsigned k = 0; k < f->trust.with.seeds; k++)
-        does |= is_seed(&f->trust.with.seed[k], host);
+        does |= identity_is_key_of(f->trust.with.seed[k].ed, host);
     return does;
 }
 

@@ -423,7 +423,9 @@ void federation_publish_trust(struct daemon *d)
             cert_decode(&c, t.cert, t.cert_len))
             continue;
         cert_peer_id(&id, c.ed);
-        if (federation_judge_trust(d, &r.key, &id, t.version, r.value, r.len))
+        struct gossip_record in = {
+            .key = r.key, .origin = id, .version = t.version, .bytes = r.value, .len = r.len};
+        if (federation_judge_trust(d, &in))
             (void)net_gossip_record(d, FEDERATION_RECORD_TRUST, &r.key, &id, t.version, r.value,
                                     r.len);
     }

@@ -43,15 +43,14 @@ void remote_mode_load(struct daemon *d)
     (void)spread(d, &r, b, len);
 }
 
-bool remote_mode_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
-                        const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                        size_t len)
+bool remote_mode_accept(struct daemon *d, const struct gossip_record *in)
 {
     struct mode_record r;
-    if (kind != MODE_RECORD || !vi_id_equal(key, &the_key) || mode_record_read(&r, bytes, len))
+    if (in->kind != MODE_RECORD || !vi_id_equal(&in->key, &the_key) ||
+        mode_record_read(&r, in->bytes, in->len))
         return false;
 
-    return identity_is_key_of(r.signer, origin) && r.version == version &&
+    return identity_is_key_of(r.signer, &in->origin) && r.version == in->version &&
            !strcmp(r.domain, d->me.cert.domain) && remote_may_operate(d, r.signer);
 }
 

@@ -48,9 +48,7 @@ void remote_tunnels_close(struct daemon *d);
 /* mode.c */
 void remote_do_domain_mode(struct daemon *d, struct rpc_call *call);
 void remote_mode_load(struct daemon *d);
-bool remote_mode_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
-                        const struct vi_id *origin, uint64_t version, const uint8_t *bytes,
-                        size_t len);
+bool remote_mode_accept(struct daemon *d, const struct gossip_record *in);
 void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key);
 
 #endif

@@ -17,24 +17,23 @@ void sleep_publish(struct daemon *d)
                                                        r.note.version, bytes, (size_t)n);
 }
 
-bool sleep_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
-                  const struct vi_id *origin, uint64_t version, const uint8_t *bytes, size_t len)
+bool sleep_accept(struct daemon *d, const struct gossip_record *in)
 {
     struct sleep_record r;
     struct gossip_member m;
     struct cert c;
 
-    if (kind != SLEEP_RECORD_NOTE || !vi_id_equal(key, origin) ||
-        sleep_record_decode(&r, bytes, len) || r.note.version != version)
+    if (in->kind != SLEEP_RECORD_NOTE || !vi_id_equal(&in->key, &in->origin) ||
+        sleep_record_decode(&r, in->bytes, in->len) || r.note.version != in->version)
         return false;
-    if (sleep_host_at(d->sleep->core, SLEEP_HOSTS - 1) && !sleep_host_of(d->sleep->core, key))
+    if (sleep_host_at(d->sleep->core, SLEEP_HOSTS - 1) && !sleep_host_of(d->sleep->core, &in->key))
         return false;
-    if (gossip_member_find(d->gossip, key, &m))
-        return sleep_record_verify(bytes, len, m.key);
+    if (gossip_member_find(d->gossip, &in->key, &m))
+        return sleep_record_verify(in->bytes, in->len, m.key);
     if (r.note.state != SLEEP_ASLEEP || !keyring_reads(d->keyring, r.cert, r.cert_len, &c))
         return false;
 
-    return identity_is_key_of(c.ed, key) && sleep_record_verify(bytes, len, c.ed);
+    return identity_is_key_of(c.ed, &in->key) && sleep_record_verify(in->bytes, in->len, c.ed);
 }
 
 bool sleep_announced(const struct daemon *d, const struct vi_id *host)

@@ -14,8 +14,7 @@ void sleep_end(struct daemon *d);
 /* Reads the notes of sleeping hosts from the store. */
 void sleep_load(struct daemon *d);
 /* As `accept`, `record` and `member` of struct net_hooks. */
-bool sleep_accept(struct daemon *d, unsigned kind, const struct vi_id *key,
-                  const struct vi_id *origin, uint64_t version, const uint8_t *bytes, size_t len);
+bool sleep_accept(struct daemon *d, const struct gossip_record *in);
 void sleep_record(struct daemon *d, unsigned kind, const struct vi_id *key);
 void sleep_member(struct daemon *d, const struct gossip_effect *fx);
 /* The host is gone for good. */
