@@ -101,7 +101,7 @@ static void write_place(struct daemon *d, struct vi_writer *w, const struct swit
     put_bool(w, "learned", p->learned);
     if (!p->learned) {
         put_uuid(w, "guest", &p->guest);
-        put_text(w, "name", name ? name : uuid);
+        put_text(w, "name", name ? name : vi_uuid_format(&p->guest, uuid));
         put_uint(w, "epoch", p->epoch);
         put_bool(w, "pinned", p->pinned);
     }
