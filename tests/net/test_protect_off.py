@@ -4,9 +4,10 @@ import glob
 import os
 import re
 import threading
+from pathlib import Path
 
 from harness import main, part, test
-from lab import Lab, run, wait_for
+from lab import Lab, call, run, wait_for
 from mortal import events, guests_of, kill, running_on, stays
 
 TENURE = 8
@@ -140,6 +141,7 @@ def an_operators_own_guest():
 
     lab.guest(h1, "mine", bridge=h1.json("env", "create", "own")["bridge"])
     h1.violin("env", "protect", "own", "--wait", timeout=180)
+    wait_for("its host has a record of it", lambda: "on_crash" in call(h1.socket, "guest.show", {"guest": "mine"}))
     for order in ("start", "forget"):
         h1.sim("shutdown mine")
         wait_for("it counts as off", lambda: any(g["state"] == "off" for g in h1.json("guests", "--off")), 120)
@@ -154,8 +156,7 @@ part("site", protect)
 @test
 def the_site_shuts_down():
     """all hosts shut down at once, and the guest's never returns: nothing is lost, and `env start` starts it"""
-    owner = roles()[0]
-    writes_a_while(owner)
+    writes_a_while(roles()[0])
 
     def shut_down(h):
         h.violin("clear", "--within", "120s", timeout=180)
@@ -165,6 +166,8 @@ def the_site_shuts_down():
         t.start()
     for t in threads:
         t.join()
+    # It may have migrated to a host that got its order a moment later.
+    (owner,) = [h for h in lab.hosts if "shop-1 is asked to power off" in Path(h.dir, "log").read_text()]
     for h in lab.hosts:
         power_cut(h)
 
