@@ -5,9 +5,8 @@
 
 #include "overlay/session/noise.h"
 
-#define KEYSTREAM_MAX                                                                              \
-    (17 << 10) /* bytes of a message: four blocks of a disk, and their headers                     \
-                */
+/* Bytes of a message: four blocks of a disk, and their headers. */
+#define KEYSTREAM_MAX (17 << 10)
 
 /* One key in one direction, which one thread at a time may use. */
 struct keystream;
