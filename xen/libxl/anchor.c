@@ -147,7 +147,7 @@ static void sweep(struct backend_op *op)
 void backend_anchor_sweep(struct backend *lx)
 {
     for (const struct backend_op *op = lx->ops; op; op = op->next)
-        if (op->step == sweep)
+        if (op->step == sweep || op->step == sweep_done)
             return;
     (void)backend_op_new(lx, sweep);
 }
