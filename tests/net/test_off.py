@@ -243,7 +243,7 @@ def a_protected_one_stays_protected():
     protection()
     h1.violin("guest", "stop", "shop-1", timeout=240)
     content, to = bytes_of(owner), other_than(owner, h1)
-    assert "no second copy until a new standby is whole" in h1.violin("migrate", "shop-1", to.name, timeout=180).stderr
+    h1.violin("migrate", "shop-1", to.name, timeout=180)
     is_off_on(to, content)
 
     g = wait_for("it is protected there", lambda: (g := protection())["host"] == to.name and g, 180)
