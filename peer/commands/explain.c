@@ -405,10 +405,10 @@ static int do_todo(struct cli_client *c, struct args *a)
         return err;
     list = cli_get(&r, "suggestions");
     if (!cli_length(list)) {
-        printf("%s\n", cli_guests_unknown(c) ? CLI_NO_HYPERVISOR
-                       : !cli_text_is(&r, "mode", "auto")
-                           ? "nothing to do"
-                           : "nothing to do: in mode auto the policy acts by itself");
+        const char *nothing = cli_text_is(&r, "mode", "auto")
+                                  ? "nothing to do: in mode auto the policy acts by itself"
+                                  : "nothing to do";
+        printf("%s\n", cli_guests_unknown(c) ? CLI_NO_HYPERVISOR : nothing);
         return 0;
     }
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
