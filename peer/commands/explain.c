@@ -356,7 +356,7 @@ static int do_explain(struct cli_client *c, struct args *a)
         cli_json(&r, true);
     else if (cli_get(&r, "on"))
         print_why_not(&r);
-    else if (cli_get(&r, "guest")) {
+    else if (!a->host && cli_get(&r, "guest")) {
         print_guest(&r);
         cli_print_obstacles(&r, 1, "guest");
         cli_print_guest_protection(cli_get(&r, "protection"));
