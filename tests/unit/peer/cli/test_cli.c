@@ -606,6 +606,10 @@ static void test_migrate(void **unused)
     says(out, "\"state\":\"done\"");
     assert_int_equal(run("migrate g", failing), CLI_FAILED);
     says(err, "violin: the guest was not moved: no room at south\n");
+
+    const char *exposed = "{'handover': '0123', 'state': 'done', 'no_second_copy': 'for a while'}";
+    assert_int_equal(run("migrate g", always(exposed)), CLI_OK);
+    says(err, "its disks have no second copy for a while\n");
 }
 
 /* However many guests: a line of progress fits a terminal's, and says how many it leaves out. */
