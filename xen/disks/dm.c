@@ -101,14 +101,16 @@ static int suspend_apart(struct request *r, char *why, size_t cap)
     return child < 0 ? control(DM_DEV_SUSPEND, r, why, cap) : result(a.error, r, why, cap);
 }
 
-void dm_await_suspensions(void)
+bool dm_is_suspending(void)
 {
     int fd = open_control(NULL, 0);
     if (fd < 0)
-        return;
-    while (flock(fd, LOCK_EX) && errno == EINTR)
-        ;
+        return false;
+
+    bool is = flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK;
+    (void)flock(fd, LOCK_UN);
     close(fd);
+    return is;
 }
 
 static bool begin(struct request *r, const char *name)

@@ -185,3 +185,16 @@ void hold_end(struct hold *h)
     look(h, true);
     destroy(h);
 }
+
+void hold_unblock(const char *name, uint64_t sectors)
+{
+    char below[DISK_PATH], why[WHY];
+    struct hold left = {.routes = {name, below, sectors}, .file = -1};
+    enum disk_hold is;
+
+    if (disk_holds(name, &is, why, sizeof why) || is == DISK_FREE ||
+        disk_below(name, below, why, sizeof why))
+        return;
+    (void)routes_untap(&left.routes, why, sizeof why);
+    look_in_switch(&left, true);
+}

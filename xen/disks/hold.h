@@ -24,4 +24,8 @@ int hold_flush(struct hold *h, char *why, size_t cap);
 /* Cuts the stream and frees h. The device goes on holding until disk_settle(). */
 void hold_end(struct hold *h);
 
+/* For a hold that an earlier agent has left. A mirror can't be suspended while one below it holds a
+ * request back, so this ends those below. It does nothing to a device that doesn't hold. */
+void hold_unblock(const char *name, uint64_t sectors);
+
 #endif

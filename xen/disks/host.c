@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
+#include "xen/disks/hold.h"
 #include "xen/disks/host_internal.h"
-#include "xen/disks/routes.h"
 
 #define TICK_MS 1000
 
@@ -706,6 +706,22 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
     return check_folder(h->folder, why, cap);
 }
 
+/* Those that an earlier agent has begun. Its guards would have helped them to their end. */
+static void await_suspensions(const struct disk_host *h)
+{
+    const useconds_t look_again = 50 * VI_MSEC;
+
+    for (; dm_is_suspending(); usleep(look_again))
+        for (unsigned i = 0; i < disk_store_count(h->store); i++) {
+            const struct disk_record *r = disk_store_at(h->store, i);
+            char name[DISK_NAME];
+
+            disk_device_name(r->name, name);
+            if (disk_has_device(r))
+                hold_unblock(name, r->sectors);
+        }
+}
+
 /* Makes the devices. If an earlier agent has left a mirror, its other end is lost, so it is
  * ended. One that holds stays: its standby copy may still count as whole. */
 static void open_devices(struct disk_host *h)
@@ -713,7 +729,7 @@ static void open_devices(struct disk_host *h)
     if (h->files)
         disk_store_plain_files(h->store);
     else
-        dm_await_suspensions();
+        await_suspensions(h);
     disk_store_set_users(h->store, h->users);
     disk_store_tidy(h->store);
     look_at_store(h);

@@ -53,8 +53,8 @@ int dm_clear(const char *name, char *why, size_t cap);
  * `flush`, and otherwise waits like new I/O. */
 int dm_suspend(const char *name, bool flush, char *why, size_t cap);
 int dm_resume(const char *name, char *why, size_t cap);
-/* Waits for the suspensions that an earlier agent has begun. */
-void dm_await_suspensions(void);
+/* Is a mirror being suspended? That goes on when the agent that has begun it dies. */
+bool dm_is_suspending(void);
 /* The status of the device's table, without the part that names the target. With `table`, the
  * target's parameters instead. */
 int dm_status(const char *name, bool table, char *out, size_t size, char *why, size_t cap);

@@ -390,6 +390,38 @@ static void flush_fails_after_standby_is_lost(void)
     demand(guest.told, "both flushes have succeeded");
 }
 
+static void *stop_flushes(void *unused)
+{
+    DO(route_stop(GUESTS, ROUTE_FLUSHES, WHY));
+    return unused;
+}
+
+/* An agent that dies in the switch to a successor leaves such a suspension behind. */
+static void suspension_waits_for_failed_flush(void)
+{
+    pthread_t flusher, suspender;
+
+    begin_case(ON_VOLUME, false, 1);
+    hold(false);
+    host_close(SOURCE);
+    UNTIL(copy.serve.done);
+
+    int fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
+    begin_fault(SOURCE, FAILED_FLUSH, false);
+    pthread_create(&flusher, NULL, flush_once, &fd);
+    UNTIL(guest.own->flush_failed);
+    pthread_create(&suspender, NULL, stop_flushes, NULL);
+    UNTIL(dm_is_suspending());
+
+    host_open(SOURCE);
+    pthread_join(suspender, NULL);
+    UNTIL(listed(SOURCE).hold == DISK_OWN_FAILED);
+    give_copy_up();
+    pthread_join(flusher, NULL);
+    close(fd);
+    demand(guest.told, "the flush has succeeded");
+}
+
 static void failure_outlasts_agent(void)
 {
     begin_case(IN_FILE, false, 1);
@@ -583,6 +615,8 @@ static const struct {
     {"without standby and agent, a failed flush isn't forgotten",
      flush_fails_after_standby_is_lost},
     {"without its standby, one failed write fails no other", write_fails_after_standby_is_lost},
+    {"a suspension waits for a failed flush, and the next agent starts",
+     suspension_waits_for_failed_flush},
     {"a failed flush under a hold outlasts the agent", failure_outlasts_agent},
     {"a destination that stands still is given up without an order", destination_stands_still},
     {"without its standby, one bad sector fails only its own reads",

@@ -21,6 +21,7 @@
 #define SOME_WRITES 24
 #define HASHES      (SIZE / DISK_REGION_BYTES * DISK_HASH)
 #define CASE_S      240
+#define STILL_S     1
 #define NOTE        "/run/violin-d1000000000000000000000000000000.note"
 #define BYTES(host) "/run/disks/" host "/d1000000000000000000000000000000.img"
 #define OWN         BYTES("host-a")
@@ -182,7 +183,7 @@ static void serve(void)
     DO(b->ops->standby_serve(b, &copy, &disk, data.there, signs.there, on_done, &served));
 }
 
-static void mirror_and_replace(void)
+static void mirror_and_fill(void)
 {
     struct disks *a = hosts[OWNER];
     struct result r;
@@ -191,6 +192,11 @@ static void mirror_and_replace(void)
     report();
     DO(ASK(r, a->ops->standby_mirror(a, &next_copy, &disk, next_data.here, next_signs.here, NULL,
                                      on_done, &r)));
+}
+
+static void mirror_and_replace(void)
+{
+    mirror_and_fill();
     report();
     DO(step(OWNER, &next_copy, &disk, DISK_STEP_HOLD));
     report();
@@ -357,23 +363,38 @@ static void hold_with_another(void)
     DO(system("cp /run/note " NOTE " && cp /run/bytes " STANDBYS " && rm /run/bytes"));
 }
 
-enum replacement { FILLING, FREEZING, SWITCHING, REPLACED };
-
-/* All agents are killed in that step. The successor would take the standby's note away, since they
- * share a kernel. */
-static void replace_until(enum replacement last)
+/* The successor would take the standby's note away, since they share a kernel. */
+static void begin_replacement(void (*work)(void))
 {
     kill_owner();
     next_copy.b[1]++;
     line_open(&next_data, false);
     line_open(&next_signs, false);
-    begin_mirror_by(mirror_and_replace, 0);
+    begin_mirror_by(work, 0);
     await_report();
     DO(system("cp " NOTE " /run/note && mkdir -p -m 700 /run/third"));
 
     guest.allowed = UINT_MAX;
     spawn(SUCCESSOR, serve_as_successor);
-    for (enum replacement begun = FILLING; begun <= last; begun++)
+    await_report();
+}
+
+static void end_replacement(void)
+{
+    end_agents();
+    line_close(&next_data, false);
+    line_close(&next_signs, false);
+    DO(system("cp /run/note " NOTE));
+    go_on_alone();
+}
+
+enum replacement { FILLING, FREEZING, SWITCHING, REPLACED };
+
+/* All agents are killed in that step. */
+static void replace_until(enum replacement last)
+{
+    begin_replacement(mirror_and_replace);
+    for (enum replacement done = FILLING; done < last; done++)
         await_report();
     if (last == REPLACED)
         guest_writes(SOME_WRITES, SOME_WRITES);
@@ -381,11 +402,26 @@ static void replace_until(enum replacement last)
         nap(vi_rng_below(&rng, last == FILLING ? 300 : 30) / 1000.0);
 
     kill_and_cut();
-    end_agents();
-    line_close(&next_data, false);
-    line_close(&next_signs, false);
-    DO(system("cp /run/note " NOTE));
-    go_on_alone();
+    end_replacement();
+}
+
+/* Writes wait for the successor's line, and the loss of the standby begins a suspension that waits
+ * for them. When the agent dies, the successor's mirror holds them back. */
+static void kill_in_suspension(void)
+{
+    unsigned done;
+
+    begin_replacement(mirror_and_fill);
+    await_report();
+    next_data.stalled = true;
+    do {
+        done = guest.done;
+        nap(STILL_S);
+    } while (guest.done != done);
+
+    cut_lines();
+    nap(STILL_S);
+    end_replacement();
 }
 
 static void kill_in_replacement(void)
@@ -440,6 +476,7 @@ static const struct play {
     {"resuming: killed again while it catches up", kill_while_catching_up, LITTLE, 2},
     {"resuming: killed again and again, at any time", kill_at_any_time, ANY, 3},
     {"resuming: killed while a successor takes the place", kill_in_replacement, ANY, 3},
+    {"resuming: killed while a suspension waits for a successor", kill_in_suspension, ANY, 1},
     {"not resuming: a successor has taken the place", replace, ALL, 1},
     {"not resuming: the standby has rebooted", reboot_standby, ALL, 1},
     {"not resuming: the owner has rebooted", reboot_owner, ALL, 1},
