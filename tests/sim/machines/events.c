@@ -4,6 +4,8 @@
 
 #include "tests/sim/machines/week.h"
 
+#define CLOCK_WRONG_MOST (3000 * VI_HOUR)
+
 /* The spare machine may have the same keys, and hear only now that there is another one. */
 static void came_back(struct week *w, const struct machine *m)
 {
@@ -67,18 +69,23 @@ static void moves(struct week *w, struct machine *m)
     week_disturbed(w, m);
 }
 
+static void set_clock(struct week *w, struct machine *m, vi_time wrong, vi_time span)
+{
+    m->wall = wrong;
+    m->clock_kept = false;
+    w->host[m->n].clock_at = world_now(w->all->w) + span;
+    week_say(w, "the clock of %s is wrong by %.2f h", m->name, (double)wrong / (double)VI_HOUR);
+    week_disturbed(w, m);
+}
+
 /* The clock of the machine's board is wrong at boot, until NTP puts it right. */
 static void wrong_clock(struct week *w, struct machine *m)
 {
     vi_time wrong = week_chance(w, .5) ? week_between(w, -50 * VI_MIN, 50 * VI_MIN)
-                                       : week_between(w, -3000 * VI_HOUR, 3000 * VI_HOUR);
-    m->wall = wrong;
-    m->clock_kept = false;
-    w->host[m->n].clock_at = world_now(w->all->w) + week_between(w, VI_MIN, 15 * VI_MIN);
-    week_say(w, "the clock of %s is wrong by %.2f h", m->name, (double)wrong / (double)VI_HOUR);
+                                       : week_between(w, -CLOCK_WRONG_MOST, CLOCK_WRONG_MOST);
+    set_clock(w, m, wrong, week_between(w, VI_MIN, 15 * VI_MIN));
     if (week_chance(w, .7))
         reboot(w, m);
-    week_disturbed(w, m);
 }
 
 static void reinstalled(struct week *w, struct machine *m)
@@ -205,6 +212,21 @@ void week_event(struct week *w)
     if (!m)
         return;
     kinds[k].begins(w, m);
+}
+
+/* A host with a wrong clock refuses only certificates from after the last time that it has seen. If
+ * it is switched off then, no new session ends the warning. Chance seldom brings this about. */
+void week_leave_with_wrong_clock(struct week *w)
+{
+    struct machine *m = &w->all->m[0], *newcomer = &w->all->m[w->hosts - 1];
+
+    if (!m->powered || !newcomer->powered)
+        return;
+    set_clock(w, m, -CLOCK_WRONG_MOST, 3 * CERT_SKEW + 2 * WEEK_SETTLED);
+    week_sleep(w, 3 * CERT_SKEW);
+    reinstalled(w, newcomer);
+    week_pass(w, WEEK_SETTLED);
+    away(w, m);
 }
 
 void week_tend(struct week *w)

@@ -87,6 +87,7 @@ struct machine *week_any(struct week *w, bool powered); /* without the spare one
 
 /* events.c */
 void week_event(struct week *w);
+void week_leave_with_wrong_clock(struct week *w);
 void week_tend(struct week *w); /* what events have begun ends */
 bool week_pending(const struct week *w);
 bool week_is_settled(const struct week *w, const struct machine *m);

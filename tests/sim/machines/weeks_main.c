@@ -139,6 +139,10 @@ static uint64_t play_seed(unsigned seed)
     play(w, span);
     if ((span > DAY && seed % YEARS_EVERY == 1) || getenv("YEARS"))
         play_years(w, (vi_time)(number("YEARS", 2) * 365 * (double)DAY));
+    settle(w);
+    if (!w->failed[0])
+        week_leave_with_wrong_clock(w);
+    settle(w);
 
     if (w->failed[0])
         print_events(w);
