@@ -94,10 +94,13 @@ mutants: need $(SIMS)
 .PHONY: check-upgrade check-upgrade-first check-upgrade-protected
 FIRST      := f6a4215
 PROTECTING := 7f67843
-$(BUILD)/released/%/violin: | need-upgrade
+define build_release
 	$(Q)mkdir -p $(@D)/source
 	$(Q)git archive $* | tar x -C $(@D)/source
-	$(Q)$(MAKE) -C $(@D)/source BUILD=$(abspath $(@D)) CFLAGS="-O0 -w" all
+	+$(Q)$(MAKE) -C $(@D)/source BUILD=$(abspath $(@D)) CFLAGS="$(1) -w" all
+endef
+$(BUILD)/released/%/violin: | need-upgrade
+	$(call build_release,-O0)
 # A release's program, if this clone has the commit; and the commands that run checks of tests/net/ with it.
 released = $(shell git cat-file -e $(1) 2>/dev/null && echo $(BUILD)/released/$(1)/violin)
 upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py", \

@@ -14,12 +14,15 @@ bench-overlay: $(BUILD)/tests/overlay_probe
 TRACES ?= $(wildcard ../shared/traces/*.csv.gz)
 bench-policy: export TRACES := $(TRACES)
 # The release that migrations are compared with, and where the dumps of real guests are kept.
-LAST_RELEASE ?= $(BUILD)/$(PROTECTING)/violin
+LAST_RELEASE ?= $(BUILD)/optimised/$(PROTECTING)/violin
 SAMPLES      ?= $(BUILD)/samples
 bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
 bench-migrate: export SAMPLES := $(SAMPLES)
 bench-migrate: export VIOLIN := $(abspath $(BUILD)/violin)
+# The build of check-upgrade isn't optimised, and would be too easy to beat.
+$(BUILD)/optimised/%/violin: | need-upgrade
+	$(call build_release,$(CFLAGS))
 $(BUILD)/tests/xl_stream: $(BUILD)/obj/tests/bench/xl_stream.o $(BUILD)/libviolin.a
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
