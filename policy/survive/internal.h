@@ -83,7 +83,7 @@ struct invitation {
 };
 
 /* The destination of a migration, while it becomes the standby. */
-struct heir {
+struct destination {
     struct survive_copy of; /* with the handover's id; zero: there is none */
     vi_time since;          /* it has been without a mirror */
     vi_time next_word;      /* to the handover */
@@ -148,8 +148,8 @@ struct replica {
     bool offers_to_stay, cannot_stay;
     bool has_disks; /* the incoming handover has made its disks the true ones */
 
-    /* heir.c */
-    struct heir heir;
+    /* destination.c */
+    struct destination destination;
 
     /* taker.c */
     vi_time owner_heard;
@@ -374,14 +374,14 @@ bool successor_lets_go(struct survive *s, struct replica *r, const struct invita
 bool successor_may_switch(const struct replica *r);
 void successor_switched(struct survive *s, struct replica *r, int err);
 
-/* heir.c */
-bool heir_is_awaited(const struct replica *r);
-bool heir_is(const struct replica *r, const struct vi_id *host);
+/* destination.c */
+bool destination_is_awaited(const struct replica *r);
+bool destination_is(const struct replica *r, const struct vi_id *host);
 /* Must that handover, which waits to offer the guest, wait for another standby first? */
-bool heir_holds_back(struct survive *s, struct replica *r, const struct handover_view *v);
-void heir_failed(struct replica *r, const char *why);
-/* Forgets an heir whose handover has ended. */
-void heir_tend(struct survive *s, struct replica *r);
+bool destination_holds_back(struct survive *s, struct replica *r, const struct handover_view *v);
+void destination_failed(struct replica *r, const char *why);
+/* Forgets a destination whose handover has ended. */
+void destination_tend(struct survive *s, struct replica *r);
 
 /* taker.c */
 void taker_invited(struct survive *s, const struct vi_id *from, const struct survive_item *q);

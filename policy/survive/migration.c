@@ -119,7 +119,7 @@ static void name_target(struct survive *s, struct replica *r)
     if (r->waits && r->note.role == SURVIVE_OWNER && r->chosen &&
         r->note.entry.state == SURVIVE_RUNS && r->note.entry.epoch >= r->facts.epoch &&
         !owner_parks(s, r) && state_of(s, &r->waiter, &v) == HANDOVER_SOURCE_OFFERED &&
-        !heir_holds_back(s, r, &v)) {
+        !destination_holds_back(s, r, &v)) {
         set_target(s, r, &(struct survive_copy){v.peer, v.id});
         swap_plan(s, r, &v);
     }
@@ -252,7 +252,7 @@ static void tend_incoming(struct survive *s, struct replica *r)
 
 void migration_tend(struct survive *s, struct replica *r)
 {
-    heir_tend(s, r);
+    destination_tend(s, r);
     if (!vi_id_is_zero(&r->note.incoming))
         tend_incoming(s, r);
     else if (vi_id_is_zero(&r->note.target.id))

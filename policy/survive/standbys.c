@@ -43,7 +43,7 @@ void invitation_repeat(struct survive *s, struct replica *r, struct invitation *
                              .leaves = off_is_awaited(s, r, s->now),
                              .rides = v == &r->target && !vi_id_is_zero(&r->ridden),
                              .swaps = v == &r->target && r->offers_to_stay,
-                             .awaited = heir_is(r, &v->copy.host),
+                             .awaited = destination_is(r, &v->copy.host),
                              .relieved = successor_of(r) && successor_of(r) != v};
 
     if (v->sent == q.stamp.serial && v->sent_off == q.off && !is_due(s, v->next))
@@ -123,8 +123,8 @@ static void fail(struct survive *s, struct replica *r, struct invitation *v, con
 {
     r->refused_by = v->copy.host;
     snprintf(r->why, sizeof r->why, "%.*s", SURVIVE_WHY - 1, why);
-    if (heir_is(r, &v->copy.host))
-        heir_failed(r, why);
+    if (destination_is(r, &v->copy.host))
+        destination_failed(r, why);
     standbys_doom(s, r, v,
                   v->whole ? 0 : s->cfg.tenure); /* a copy that was whole catches up quickly */
 }
@@ -201,7 +201,7 @@ struct invitation *standbys_of_host(struct replica *r, const struct vi_id *host)
 /* An invitation makes a host give up its copy, so the entry must not list that any more. */
 static bool may_invite(const struct survive *s, struct replica *r, const struct vi_id *host)
 {
-    for (unsigned i = 0; i < SURVIVE_CANDIDATES && !heir_is(r, host); i++)
+    for (unsigned i = 0; i < SURVIVE_CANDIDATES && !destination_is(r, host); i++)
         if (r->shunned[i].until > s->now && vi_id_equal(&r->shunned[i].host, host))
             return false;
     for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
@@ -212,8 +212,8 @@ static bool may_invite(const struct survive *s, struct replica *r, const struct 
 
 static void invite(struct survive *s, struct replica *r)
 {
-    struct vi_id hosts[SURVIVE_CANDIDATES] = {r->heir.of.host};
-    unsigned n = heir_is_awaited(r)
+    struct vi_id hosts[SURVIVE_CANDIDATES] = {r->destination.of.host};
+    unsigned n = destination_is_awaited(r)
                      ? 1
                      : s->cfg.hooks.standbys(s->cfg.hooks.arg, &r->note.entry.guest, hosts);
     struct invitation *v = standbys_of_host(r, &(struct vi_id){0});
@@ -284,20 +284,21 @@ static void keep_enough(struct survive *s, struct replica *r)
         invite(s, r);
 }
 
-static void keep_heir(struct survive *s, struct replica *r)
+static void keep_destination(struct survive *s, struct replica *r)
 {
-    bool has_failed = r->heir.why[0];
-    struct invitation *heir = standbys_of_host(r, &r->heir.of.host);
+    bool has_failed = r->destination.why[0];
+    struct invitation *destination = standbys_of_host(r, &r->destination.of.host);
 
     for (struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
-        if (is_used(v) && !v->doomed && !heir_is(r, &v->copy.host) && v != standbys_holder(r))
+        if (is_used(v) && !v->doomed && !destination_is(r, &v->copy.host) &&
+            v != standbys_holder(r))
             standbys_doom(s, r, v, 0);
 
-    if (!heir && !has_failed)
+    if (!destination && !has_failed)
         invite(s, r);
-    else if (heir && !heir->doomed && !heir->mirrored && heir->swaps &&
-             heir->fitness == SURVIVE_FIT)
-        successor_begin(s, r, heir);
+    else if (destination && !destination->doomed && !destination->mirrored && destination->swaps &&
+             destination->fitness == SURVIVE_FIT)
+        successor_begin(s, r, destination);
 }
 
 bool standbys_mirrored(const struct replica *r)
@@ -357,7 +358,7 @@ void standbys_tend(struct survive *s, struct replica *r, bool wanted)
     }
 
     if (grows && !r->mirror_left && !successor_is_frozen(r))
-        (heir_is_awaited(r) ? keep_heir : keep_enough)(s, r);
+        (destination_is_awaited(r) ? keep_destination : keep_enough)(s, r);
 }
 
 void standbys_wish(const struct replica *r, struct survive_entry *e)

@@ -23,7 +23,7 @@ const char *const survive_fault_points[] = {
     /* a migration's source that is the standby now, and the new owner when its mirror holds */
     "survive.stayed", "survive.swapped",
     /* an owner that replaces the standby of disks */
-    "survive.heir.named", "survive.successor.mirrored", "survive.successor.frozen",
+    "survive.destination.named", "survive.successor.mirrored", "survive.successor.frozen",
     "survive.successor.listed", "survive.successor.switched", NULL};
 
 struct survive *survive_new(const struct survive_config *cfg, struct vi_rng *rng)

@@ -75,8 +75,8 @@ static void remove_veth(const char *uuid)
 }
 
 /* Resets the host if its timer is over. No agent has the guests in its memory then. If the timer
- * still runs, it belongs to `heir` from now on, unless that is 0; then this returns true. */
-static bool reset_if_due(const char *dir, pid_t heir)
+ * still runs, it belongs to `next_agent` from now on, unless that is 0; then this returns true. */
+static bool reset_if_due(const char *dir, pid_t next_agent)
 {
     char path[PATH_SIZE];
     struct timer t;
@@ -93,8 +93,8 @@ static bool reset_if_due(const char *dir, pid_t heir)
         unlink(path_of(dir, "watchdog", path));
         set = false;
     }
-    t.agent = heir;
-    set = set && heir && !write_timer(dir, &t);
+    t.agent = next_agent;
+    set = set && next_agent && !write_timer(dir, &t);
     closedir(guests);
     return set;
 }
