@@ -14,7 +14,6 @@
  *
  * A guest that uses its disk directly has no such device. Its disk is copied in passes (passes.h),
  * or by its own QEMU (qemu_job.h). */
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -151,17 +150,6 @@ static int barrier(void *arg, char *why, size_t cap)
     return err ? err : dm_resume(device, why, cap);
 }
 
-/* The kernel must never wait for room in the relay's socket. It holds a lock meanwhile, without
- * which a killed agent can't end (sock_shutdown() in Linux's nbd.c), so nobody would ever close the
- * socket. The 128 requests that an nbd device may have under way bound the memory. */
-static bool open_pair(int pair[2])
-{
-    const int unbounded = INT_MAX / 2;
-
-    return !socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) &&
-           !setsockopt(pair[KERNEL_END], SOL_SOCKET, SO_SNDBUFFORCE, &unbounded, sizeof unbounded);
-}
-
 static int route_writes(struct disk_copy *c, char *why, size_t cap)
 {
     struct relay_config cfg = {.sender = c->sender,
@@ -171,7 +159,7 @@ static int route_writes(struct disk_copy *c, char *why, size_t cap)
                                .arg = c};
     int err;
     snprintf(why, cap, "the agent has no memory, thread or descriptor left");
-    if (!open_pair(c->pair))
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, c->pair))
         return VI_ENOMEM;
     cfg.fd = c->pair[RELAY_END];
     if (!(c->relay = relay_start(&cfg)))

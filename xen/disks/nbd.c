@@ -1,6 +1,7 @@
 /* The kernel's nbd client, over any connected stream socket: the second leg of a mirror. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <linux/nbd.h>
 #include <poll.h>
@@ -151,14 +152,28 @@ static int connect_device(struct nbd **out, int fd, uint64_t sectors, enum nbd_u
     return 0;
 }
 
+/* The kernel must never wait for room in the socket. It holds a lock meanwhile, without which a
+ * killed agent can't end (sock_shutdown() in Linux's nbd.c). The 128 requests that a device may
+ * have under way bound the memory. */
+static bool never_fills(int socket)
+{
+    const int unbounded = INT_MAX / 2;
+    return !setsockopt(socket, SOL_SOCKET, SO_SNDBUFFORCE, &unbounded, sizeof unbounded);
+}
+
 /* A device looks free until it has come up. A second thread would change its size meanwhile. */
 static pthread_mutex_t choosing = PTHREAD_MUTEX_INITIALIZER;
 
 int nbd_open(struct nbd **out, int fd, uint64_t sectors, enum nbd_use use, char *why, size_t cap)
 {
-    int err;
+    if (!never_fills(fd)) {
+        snprintf(why, cap, "nbd's socket can't be enlarged, which needs CAP_NET_ADMIN: %s",
+                 strerror(errno));
+        return VI_EIO;
+    }
+
     pthread_mutex_lock(&choosing);
-    err = connect_device(out, fd, sectors, use, why, cap);
+    int err = connect_device(out, fd, sectors, use, why, cap);
     pthread_mutex_unlock(&choosing);
     return err;
 }

@@ -240,13 +240,11 @@ static void cut_lines(void)
     line_close(&signs, false);
 }
 
-/* An agent can't end while the kernel's nbd waits for room in a line that stands still. */
+/* The agent must end although its line stands still. */
 static void kill_and_cut(void)
 {
-    if (agents[OWNER] > 0)
-        kill(agents[OWNER], SIGKILL);
-    cut_lines();
     end_agent(OWNER);
+    cut_lines();
 }
 
 static void end_agents(void)
