@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 
 #define AGAIN         (1 * VI_SEC)    /* between two operations */
@@ -45,6 +46,9 @@ const struct keeper_effect *keeper_effect(struct keeper *k)
 
 static void operate(const struct step *s, enum keeper_op op)
 {
+    bool starts = op == KEEPER_OP_CREATE || op == KEEPER_OP_RUN;
+    VI_ASSERT(!starts || (keeper_owns(s->k, &s->g->is.uuid) && !s->view.migrating));
+
     struct keeper_effect *fx = push(s, KEEPER_FX_OPERATE);
     s->g->again = s->now + AGAIN;
     if (!fx)
