@@ -30,6 +30,11 @@ static void json_string(FILE *out, const char *s, size_t n)
     fputc('"', out);
 }
 
+void cli_json_text(const char *text)
+{
+    json_string(stdout, text, strlen(text));
+}
+
 /* Is `key` the name of a point in time? Then *name is what its text is called: "time" beside "at",
  * "used_time" beside "used_at", "until_time" beside "until". */
 static bool time_name(const char *key, char *name, size_t cap)

@@ -68,5 +68,6 @@ void cli_warn(const char *text);
 void cli_json_write(FILE *out, const msgpack_object *v);
 /* The same on standard output, at once. */
 void cli_json(const msgpack_object *v, bool newline);
+void cli_json_text(const char *text); /* with its quotes */
 
 #endif

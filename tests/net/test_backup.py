@@ -161,6 +161,7 @@ def to_a_file():
     assert os.listdir(OUT) == ["web.tar"]
     of_one_instant(TAR)
     assert "is a whole backup of web" in h1.violin("guest", "restore", "--check", TAR).stdout
+    assert h1.json("guest", "restore", "--check", TAR) == {"name": "web", "whole": True}
     assert "no guest `nobody`" in fails(h1, "guest", "backup", "nobody", f"{OUT}/x")
 
 

@@ -236,10 +236,13 @@ static int only_check(struct restoring *s)
     int err = take_images(s);
     if (!err)
         err = take_disks(s);
-    if (!err && s->a->json)
-        printf("{\"name\":\"%s\",\"whole\":true}\n", s->m.guest.name);
-    else if (!err)
+    if (!err && s->a->json) {
+        printf("{\"name\":");
+        cli_json_text(s->m.guest.name);
+        printf(",\"whole\":true}\n");
+    } else if (!err) {
         printf("%s is a whole backup of %s\n", s->a->arg[0], s->m.guest.name);
+    }
     return err;
 }
 

@@ -152,10 +152,15 @@ static int attach_again(struct cli_client *c, const struct args *a)
     for (const msgpack_object *item = NULL; cli_each(cli_get(r, "attached"), &item);)
         if (cli_text_is(item, "interface", a->arg[1]) &&
             (!a->spare || cli_is_true(item, "spare"))) {
-            if (a->json)
-                printf("{\"environment\":\"%s\",\"interface\":\"%s\"}\n", a->arg[0], a->arg[1]);
-            else
+            if (a->json) {
+                printf("{\"environment\":");
+                cli_json_text(a->arg[0]);
+                printf(",\"interface\":");
+                cli_json_text(a->arg[1]);
+                printf("}\n");
+            } else {
                 printf("%s is attached to %s already\n", a->arg[1], a->arg[0]);
+            }
             return CLI_OK;
         }
     return cli_print_error(c);
