@@ -72,7 +72,9 @@ static void run(struct agent_job *j, const char *line)
     struct command *c = j->a->commands < COMMANDS_MOST ? calloc(1, sizeof *c) : NULL;
     int err;
     if (!c) {
-        agent_answer(j, VI_EAGAIN, "too many commands are running already");
+        agent_answer(j, VI_EAGAIN,
+                     j->a->commands < COMMANDS_MOST ? "out of memory"
+                                                    : "too many commands are running already");
         return;
     }
     snprintf(host, sizeof host, "VIOLIN_HOST=%s", j->q.host);
