@@ -110,7 +110,7 @@ void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAM
 /* A hash of what a guest is made of, to find out whether it differs from a spec. It leaves out the
  * UUID, the present memory, the weight, the content of writable disks, disks that were attached
  * later, a disc, and which GRUB boots a cloud image. */
-uint64_t provision_print(const struct hv_description *d, const struct guest_disks *disks);
+uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_disks *disks);
 
 /* ---- what the core asks of its owner ---- */
 

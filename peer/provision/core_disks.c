@@ -59,7 +59,7 @@ bool provision_disks_fit(const struct guest_disks *k, const struct hv_descriptio
     return true;
 }
 
-uint64_t provision_print(const struct hv_description *d, const struct guest_disks *k)
+uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_disks *k)
 {
     struct hv_description c = *d;
     uint8_t b[HV_DESCRIPTION_MAX];

@@ -121,7 +121,7 @@ static bool is_made_by(const struct provision_job *j, const struct provision_spe
 
     provision_disks_of_spec(s, &disks);
     return !provision_describe(s, &j->id, &j->env, j->name, l->number, &d) &&
-           provision_print(&d, &disks) == l->print;
+           provision_spec_hash(&d, &disks) == l->print;
 }
 
 static bool differs(const struct provision_job *j, const struct provision_listed *l)

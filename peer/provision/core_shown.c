@@ -73,7 +73,7 @@ static enum provision_state state_of(const struct provision *m, const struct wri
 static uint64_t print_of(const struct guest_record *r)
 {
     struct hv_description d;
-    return guest_described(r, &d) ? provision_print(&d, &r->disks) : 0;
+    return guest_described(r, &d) ? provision_spec_hash(&d, &r->disks) : 0;
 }
 
 /* The environment's guest with the lowest number from `least` on. */

@@ -134,14 +134,14 @@ static void a_cloud_image_as_pvh(void **state)
 
     describe(&s, &d);
     assert_true(d.type == HV_PVH && d.has_kernel && seed_belongs_to(&d));
-    uint64_t print = provision_print(&d, &disks);
+    uint64_t print = provision_spec_hash(&d, &disks);
 
     s.kernel[0]++;
     describe(&s, &d);
-    assert_true(provision_print(&d, &disks) == print);
+    assert_true(provision_spec_hash(&d, &disks) == print);
     s.disk[1][0]++;
     describe(&s, &d);
-    assert_true(provision_print(&d, &disks) != print);
+    assert_true(provision_spec_hash(&d, &disks) != print);
 }
 
 int main(void)

@@ -430,9 +430,9 @@ static void test_disks_move_and_change(void **state)
     assert_int_equal(provision_attached(a->core, &guest, &data, "xvdd"), 0);
     assert_true(is_kept(a, &guest, &now) && now.n_disks == 3 &&
                 vi_id_equal(&now.disks[2].id, &data));
-    print = provision_print(&made, &(struct guest_disks){.sectors = {0, 2048}});
-    assert_true(provision_print(&now, &(struct guest_disks){.sectors = {0, 2048}}) == print);
-    assert_true(provision_print(&now, &(struct guest_disks){.sectors = {0, 4096}}) != print);
+    print = provision_spec_hash(&made, &(struct guest_disks){.sectors = {0, 2048}});
+    assert_true(provision_spec_hash(&now, &(struct guest_disks){.sectors = {0, 2048}}) == print);
+    assert_true(provision_spec_hash(&now, &(struct guest_disks){.sectors = {0, 4096}}) != print);
     assert_int_equal(provision_detached(a->core, &guest, &data), 0);
     assert_true(is_kept(a, &guest, &now) && now.n_disks == 2);
     assert_int_equal(provision_attached(a->core, &data, &data, "xvdd"), VI_ENOTFOUND);

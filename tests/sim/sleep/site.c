@@ -1,5 +1,5 @@
-/* Sleep cores and their machines. See dorm.h. */
-#include "tests/sim/sleep/dorm.h"
+/* Sleep cores and their machines. See site.h. */
+#include "tests/sim/sleep/site.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,23 +7,23 @@
 #include "peer/config/config.h"
 #include "tests/sim/engine/tools.h"
 
-struct vi_id dorm_id(unsigned host)
+struct vi_id site_id(unsigned host)
 {
     return (struct vi_id){.b = {'s', [VI_ID_SIZE - 1] = (uint8_t)host}};
 }
 
-static bool seems_alive(const struct dorm_host *h)
+static bool seems_alive(const struct site_host *h)
 {
-    return h->power == DORM_ON || h->silent;
+    return h->power == SITE_ON || h->silent;
 }
 
 static bool next_load(void *arg, size_t *pos, struct policy_peer *out)
 {
-    const struct dorm_host *reader = arg;
-    const struct dorm *d = reader->dorm;
+    const struct site_host *reader = arg;
+    const struct site *d = reader->site;
     while (*pos < d->n) {
         unsigned of = (unsigned)(*pos)++;
-        out->id = dorm_id(of);
+        out->id = site_id(of);
         if (seems_alive(&d->host[of]) &&
             d->load(d->arg, (unsigned)(reader - d->host), of, &out->load))
             return true;
@@ -33,21 +33,21 @@ static bool next_load(void *arg, size_t *pos, struct policy_peer *out)
 
 /* ---- gossip ---- */
 
-static void spread(struct dorm_host *h)
+static void spread(struct site_host *h)
 {
     memset(h->unheard, true, sizeof h->unheard);
-    h->unheard[h - h->dorm->host] = false;
+    h->unheard[h - h->site->host] = false;
     h->spreading = true;
 }
 
-static void deliver(struct dorm *d, unsigned of)
+static void deliver(struct site *d, unsigned of)
 {
-    struct dorm_host *h = &d->host[of];
+    struct site_host *h = &d->host[of];
     struct sleep_event ev = {
-        .kind = SLEEP_EV_NOTE, .host = dorm_id(of), .alive = seems_alive(h), .note = &h->said};
+        .kind = SLEEP_EV_NOTE, .host = site_id(of), .alive = seems_alive(h), .note = &h->said};
     h->spreading = false;
     for (unsigned i = 0; h->said.version && i < d->n; i++) {
-        if (!h->unheard[i] || d->host[i].power != DORM_ON)
+        if (!h->unheard[i] || d->host[i].power != SITE_ON)
             continue;
         h->unheard[i] = vi_rng_below(&d->rng, 3) != 0;
         h->spreading |= h->unheard[i];
@@ -56,7 +56,7 @@ static void deliver(struct dorm *d, unsigned of)
     }
 }
 
-static void publish(struct dorm_host *h)
+static void publish(struct site_host *h)
 {
     uint8_t bytes[SLEEP_NOTE];
     int n = sleep_note_encode(sleep_own_note(h->core), bytes, sizeof bytes);
@@ -67,62 +67,62 @@ static void publish(struct dorm_host *h)
 
 /* ---- machines ---- */
 
-static void set_power(struct dorm_host *h, enum dorm_power power, vi_time lasts)
+static void set_power(struct site_host *h, enum site_power power, vi_time lasts)
 {
-    struct dorm *d = h->dorm;
+    struct site *d = h->site;
     h->power = power;
     h->until = d->now + lasts;
     spread(h);
-    for (unsigned i = 0; power == DORM_ON && i < d->n; i++)
+    for (unsigned i = 0; power == SITE_ON && i < d->n; i++)
         if (&d->host[i] != h)
             d->host[i].spreading = d->host[i].unheard[h - d->host] = true;
 }
 
-static void start(struct dorm *d, unsigned host)
+static void start(struct site *d, unsigned host)
 {
-    struct dorm_host *h = &d->host[host];
-    struct vi_id id = dorm_id(host);
-    h->dorm = d;
+    struct site_host *h = &d->host[host];
+    struct vi_id id = site_id(host);
+    h->site = d;
     if (!d->cfg.suspends || !h->closed) {
         sleep_free(h->core);
         h->core = must_have(sleep_new(&d->cfg, &id, d->now));
         h->closed = false;
     }
-    set_power(h, DORM_ON, 0);
+    set_power(h, SITE_ON, 0);
 }
 
-void dorm_switch_on(struct dorm *d, unsigned host)
+void site_switch_on(struct site *d, unsigned host)
 {
-    set_power(&d->host[host], DORM_BOOTING, (120 + vi_rng_below(&d->rng, 121)) * VI_SEC);
+    set_power(&d->host[host], SITE_BOOTING, (120 + vi_rng_below(&d->rng, 121)) * VI_SEC);
 }
 
-void dorm_kill(struct dorm *d, unsigned host)
+void site_kill(struct site *d, unsigned host)
 {
-    d->host[host].power = DORM_DEAD;
+    d->host[host].power = SITE_DEAD;
     d->host[host].silent = d->now + 10 * VI_SEC;
 }
 
-static void perform(struct dorm *d, struct dorm_host *h, const struct sleep_effect *fx)
+static void perform(struct site *d, struct site_host *h, const struct sleep_effect *fx)
 {
     unsigned number = fx->host.b[VI_ID_SIZE - 1];
-    struct dorm_host *other = &d->host[number];
+    struct site_host *other = &d->host[number];
     switch (fx->kind) {
     case SLEEP_FX_PUBLISH: publish(h); break;
     case SLEEP_FX_CLOSE: h->closed = true; break;
     case SLEEP_FX_OPEN: h->closed = false; break;
-    case SLEEP_FX_BACK: set_power(h, DORM_ON, 0); break;
+    case SLEEP_FX_BACK: set_power(h, SITE_ON, 0); break;
     case SLEEP_FX_DOWN:
         if (h->facts.needed || !h->closed)
             abort();
         h->slept++;
-        set_power(h, DORM_GOING, h->stubborn ? VI_HOUR : 30 * VI_SEC);
+        set_power(h, SITE_GOING, h->stubborn ? VI_HOUR : 30 * VI_SEC);
         break;
     case SLEEP_FX_PACKET:
     case SLEEP_FX_COMMAND:
-        if (other->power == DORM_OFF && !other->deaf && vi_rng_below(&d->rng, 10) &&
+        if (other->power == SITE_OFF && !other->deaf && vi_rng_below(&d->rng, 10) &&
             (fx->kind == SLEEP_FX_COMMAND ||
              h->facts.ways.network[0] == other->facts.ways.network[0]))
-            dorm_switch_on(d, number);
+            site_switch_on(d, number);
         break;
     case SLEEP_FX_CALLED:
         other->reported += fx->why == SLEEP_CALL_FAILED;
@@ -132,11 +132,11 @@ static void perform(struct dorm *d, struct dorm_host *h, const struct sleep_effe
     }
 }
 
-static void tick(struct dorm *d, struct dorm_host *h)
+static void tick(struct site *d, struct site_host *h)
 {
     struct sleep_event ev = {.kind = SLEEP_EV_TICK, .facts = &h->facts};
     struct sleep_effect fx;
-    h->facts.wall_s = DORM_EPOCH + (uint32_t)(d->now / VI_SEC);
+    h->facts.wall_s = SITE_EPOCH + (uint32_t)(d->now / VI_SEC);
     d->cfg.arg = h;
     sleep_configure(h->core, &d->cfg);
     (void)sleep_step(h->core, d->now, &ev);
@@ -144,27 +144,27 @@ static void tick(struct dorm *d, struct dorm_host *h)
         perform(d, h, &fx);
 }
 
-void dorm_second(struct dorm *d)
+void site_second(struct site *d)
 {
     d->now += VI_SEC;
     for (unsigned i = 0; i < d->n; i++) {
-        struct dorm_host *h = &d->host[i];
-        if (h->power == DORM_GOING && d->now >= h->until)
-            h->power = DORM_OFF;
-        if (h->power == DORM_BOOTING && d->now >= h->until)
+        struct site_host *h = &d->host[i];
+        if (h->power == SITE_GOING && d->now >= h->until)
+            h->power = SITE_OFF;
+        if (h->power == SITE_BOOTING && d->now >= h->until)
             start(d, i);
         if (h->silent && d->now >= h->silent) {
             h->silent = 0;
             spread(h);
         }
-        if (h->power == DORM_ON || h->power == DORM_GOING)
+        if (h->power == SITE_ON || h->power == SITE_GOING)
             tick(d, h);
         if (h->spreading)
             deliver(d, i);
     }
 }
 
-unsigned dorm_count(const struct dorm *d, enum dorm_power power)
+unsigned site_count(const struct site *d, enum site_power power)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < d->n; i++)
@@ -172,11 +172,11 @@ unsigned dorm_count(const struct dorm *d, enum dorm_power power)
     return n;
 }
 
-struct dorm *dorm_new(unsigned hosts, uint64_t seed)
+struct site *site_new(unsigned hosts, uint64_t seed)
 {
-    struct dorm *d = zeroed(1, sizeof *d);
+    struct site *d = zeroed(1, sizeof *d);
     struct config c;
-    if (hosts > DORM_HOSTS)
+    if (hosts > SITE_HOSTS)
         abort();
     config_defaults(&c);
     d->cfg = (struct sleep_config){.on = true,
@@ -196,7 +196,7 @@ struct dorm *dorm_new(unsigned hosts, uint64_t seed)
     return d;
 }
 
-void dorm_free(struct dorm *d)
+void site_free(struct site *d)
 {
     for (unsigned i = 0; i < d->n; i++)
         sleep_free(d->host[i].core);
