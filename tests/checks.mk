@@ -122,28 +122,34 @@ check-many: faults
 check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 	$(Q)CROWD_TOOL=$(BUILD)/tests/crowd VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 crowd \
 	    "$(PYTHON) tests/net/check_crowd.py"
+LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guests xen-pause xen)
+.PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
 	    check-disk-backup check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
-	    check-disks check-disk-homes check-cloud check-shutdown check-xen-as-is long-sim long-net long-faults long-xen
-.PHONY: long-sim long-net long-faults long-xen
+	    check-disks check-disk-homes check-cloud check-shutdown check-xen-as-is $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
-	$(Q)$(MAKE) $(BUILD)/tests/weeks $(BUILD)/tests/survive
+long-survive: need $(BUILD)/tests/survive
 	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
+long-weeks: need $(BUILD)/tests/weeks
 	$(Q)$(RUN) --timeout 43200 weeks "env SEEDS=100 DAYS=7 $(BUILD)/tests/weeks"
 long-net: faults
-	$(Q)CUT=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --timeout 1800 federation "$(PYTHON) tests/net/test_federation.py"
-	$(Q)BYTES=1e9 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 transfer "$(PYTHON) tests/net/test_transfer.py"
-	$(Q)SIZE=300 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 images "$(PYTHON) tests/net/test_images.py"
-	$(Q)LONG=1 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 standby "$(PYTHON) tests/net/test_standby.py"
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 long-net \
+	    "env CUT=300 $(PYTHON) tests/net/test_federation.py" "env BYTES=1e9 $(PYTHON) tests/net/test_transfer.py" \
+	    "env SIZE=300 $(PYTHON) tests/net/test_images.py" "env LONG=1 $(PYTHON) tests/net/test_standby.py"
 long-faults:
 	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
+long-fuzz:
 	$(Q)$(MAKE) fuzz SECONDS=600
-long-xen: need-xen faults
+long-xen-memory: need-xen faults
 	$(Q)MOVES=20 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 xen-memory "$(PYTHON) tests/xen/check_xen.py $(BUILD)/faults/violin starts joins grows"
+long-xen-guests:
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
+long-xen-pause:
+	$(Q)RELEASE=13 $(MAKE) check-xen-pause
+long-xen:
 	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-pause check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 
 # The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
