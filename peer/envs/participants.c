@@ -95,6 +95,19 @@ static bool is_stored(struct daemon *d, const struct vi_id *key)
     return store_get(d->store, STORE_TAKES_PART, key, NULL, 0, &len) != VI_ENOTFOUND;
 }
 
+/* A list from before a restart may come back with a greater version, if the clock was ahead then.
+ * It would replace the present one for good, and cut this host's guests off. */
+static void outbid_former_list(struct daemon *d, const struct gossip_record *r)
+{
+    struct vi_id key;
+
+    for (unsigned list = 0; list < ENV_LISTS; list++) {
+        env_list_key(&key, &d->me.id, list);
+        if (vi_id_equal(&key, &r->key) && r->version > d->envs->published[list].list.version)
+            d->envs->published[list].told = false;
+    }
+}
+
 /* Stores the list of another host that has an environment in common with this one. So after a
  * restart its frames are accepted at once, not only when its list arrives by gossip again. In a
  * large domain only environments count in which this host takes part. */
@@ -103,6 +116,8 @@ void envs_list_came(struct daemon *d, const struct gossip_record *r)
     struct env_takes_part t;
     struct tags tags;
     bool common = false;
+    if (vi_id_equal(&r->origin, &d->me.id))
+        outbid_former_list(d, r);
     read_tags(d, &tags);
     if (decode_signed(env_takes_part, &t, r->bytes, r->len))
         return;

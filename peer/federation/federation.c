@@ -309,6 +309,7 @@ unsigned federation_participants(struct daemon *d, const struct env *e, struct v
 static void federation_say_presence(struct daemon *d, vi_time now)
 {
     struct federation_presence p = {.addr = *net_own_address(d)};
+    struct gossip_record former;
     uint8_t b[FEDERATION_RECORD_MAX];
     size_t len;
     int n;
@@ -323,6 +324,10 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     p.version = (uint64_t)vi_clock_wall();
     if (p.version <= d->federation->presence.version)
         p.version = d->federation->presence.version + 1;
+    /* from before a restart, when the clock was ahead */
+    if (gossip_record_get(d->gossip, FEDERATION_RECORD_PRESENCE, &d->me.id, &former) &&
+        p.version <= former.version)
+        p.version = former.version + 1;
     if (cert_encode(&d->me.cert, p.cert, sizeof p.cert, &len))
         return;
     p.cert_len = (unsigned)len;

@@ -50,6 +50,31 @@ def started_on_both_sides():
     later.sim("destroy db")
 
 
+part("clock")
+
+
+@test
+def clock_was_ahead():
+    """another host still has what this one said with a clock that was ahead: its new guest is reached all the same"""
+    bridge = h1.json("env", "create", "bank")["bridge"]
+    lab.guest(h1, "first", "10.8.0.1", bridge, memory=64, maxmem=64, used=32)
+    h2.stop()
+    h2.start({"VIOLIN_CLOCK": "3000"})
+    h1.json("env", "create", "later")
+    wait_for("they have exchanged their records", lambda: len(h2.json("env", "list")) == len(h1.json("env", "list")))
+    time.sleep(3)  # nothing shows that host2's empty list has come
+    h2.link(False)
+    h2.stop()
+    h2.start()
+    wait_for("the bridge is there", lambda: run("ip", "-n", h2.ns, "link", "show", bridge))
+    lab.guest(h2, "second", "10.8.0.2", bridge, memory=64, maxmem=64, used=32)
+    wait_for("it runs", lambda: state(h2, "second") == ["running"], 30)
+    h2.link(True)
+    wait_for("it is reached", lambda: run("ip", "netns", "exec", f"{lab.prefix}g-first", "ping", "-c1", "-W1", "10.8.0.2"), 120)
+    h1.sim("destroy first")
+    h2.sim("destroy second")
+
+
 part("members")
 
 
