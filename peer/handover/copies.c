@@ -409,7 +409,7 @@ static void look_at(struct daemon *d, const struct hv_guest *g)
     struct vi_id peer;
     uint8_t mac[6];
     bool first = false, has;
-    if (g->incoming || handover_has_guest(d->handovers, &g->uuid) ||
+    if (g->incoming || handover_has_domain(d->handovers, &g->uuid) ||
         (!c && (g->state != HV_RUNNING || !host_owns(d, &g->uuid))))
         return;
     has = find_claimant(d, g, mac, &peer, &first);

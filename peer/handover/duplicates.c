@@ -60,7 +60,7 @@ void handover_guests(struct daemon *d)
                         "%s was run here before %s gave it to this host: this copy is paused",
                         g->name, net_member_name(d, giver));
         else if (!o || vi_id_equal(&o->host, &d->me.id) || host_copy(d, &g->uuid) ||
-                 handover_has_guest(d->handovers, &g->uuid) || handover_copy_given(d, g, &o->host))
+                 handover_has_domain(d->handovers, &g->uuid) || handover_copy_given(d, g, &o->host))
             continue;
         else /* there are too many copies already */
             daemon_warn(d, WARN_GIVEN, "%s runs here, but it migrated to %s: this copy is paused",

@@ -581,12 +581,26 @@ bool handover_find(const struct handovers *s, const struct vi_id *id, struct han
     return false;
 }
 
+static bool has_guest(const struct handover *h, const struct vi_id *uuid)
+{
+    return h->used && !h->over && vi_id_equal(&h->guest.uuid, uuid) &&
+           h->state != HANDOVER_SOURCE_ABORTED && h->state != HANDOVER_DEST_ABORTED &&
+           h->state != HANDOVER_DEST_RUNNING;
+}
+
 bool handover_has_guest(const struct handovers *s, const struct vi_id *uuid)
 {
     for (unsigned i = 0; i < HANDOVERS_MAX; i++)
-        if (s->h[i].used && !s->h[i].over && vi_id_equal(&s->h[i].guest.uuid, uuid) &&
-            s->h[i].state != HANDOVER_SOURCE_ABORTED && s->h[i].state != HANDOVER_DEST_ABORTED &&
-            s->h[i].state != HANDOVER_DEST_RUNNING)
+        if (has_guest(&s->h[i], uuid))
+            return true;
+    return false;
+}
+
+bool handover_has_domain(const struct handovers *s, const struct vi_id *uuid)
+{
+    for (const struct handover *h = s->h; h < s->h + HANDOVERS_MAX; h++)
+        if (has_guest(h, uuid) && h->state != HANDOVER_DEST_PREPARING &&
+            (h->state != HANDOVER_DEST_ABORTING || h->domid))
             return true;
     return false;
 }

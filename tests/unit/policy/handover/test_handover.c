@@ -560,6 +560,26 @@ static void a_decision_says_whose_it_is(void **state)
     }
 }
 
+static void a_destination_with_a_full_disk_has_no_domain(void **state)
+{
+    (void)state;
+    assert_int_equal(begin(1), 0);
+    pass(0, 1); /* OFFER */
+    tell(1, HANDOVER_EV_ADMITTED, 0);
+    pass(1, 0); /* RESERVE */
+    pass(0, 1); /* MEMORY, ACCEPT */
+    tell(1, HANDOVER_EV_PERSISTED, VI_EIO);
+    assert_true(handover_has_domain(core[0], &guest.uuid));
+    assert_false(handover_has_domain(core[1], &guest.uuid));
+
+    pass(1, 0); /* UNABLE */
+    pass(0, 1); /* ABORT */
+    tell(1, HANDOVER_EV_PERSISTED, VI_EIO);
+    assert_int_equal(state_of(1, 1), HANDOVER_DEST_ABORTING);
+    assert_true(handover_has_guest(core[1], &guest.uuid));
+    assert_false(handover_has_domain(core[1], &guest.uuid));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -580,6 +600,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_suspend_outlives_two_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(messages_are_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(records_there_and_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_destination_with_a_full_disk_has_no_domain, set_up,
+                                        tear_down),
     };
     if (sodium_init() < 0)
         return 1;
