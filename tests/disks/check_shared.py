@@ -13,7 +13,9 @@ PACKAGES = ["drbd-utils", "lvm2", "nfs-kernel-server", "libaio1", "libdevmapper-
             "libevent-core-2.1-7", "libwrap0"]
 SECONDS = 900
 SCRIPT = """exec 2>&1
-cp -a /etc /run/etc; mount --bind /run/etc /etc; mount -t tmpfs var /var
+cp -a /etc /run/etc; mount --bind /run/etc /etc
+for folder in {needed}; do mkdir -p "/run/seen$folder"; mount --bind "$folder" "/run/seen$folder"; done
+mkdir -p /run/seen/var; mount --rbind /run/seen/var /var  # empty, but for a clone that lies there
 mount -t tmpfs tools /usr/local/sbin
 mkdir -p /var/lib/drbd /var/lib/nfs/v4recovery /var/lock /var/run /etc/lvm
 export PATH=/usr/local/sbin:$PATH:{tools}/sbin:{tools}/usr/sbin:{tools}/lib/drbd
@@ -32,7 +34,8 @@ def main(build, *chosen):
     build = os.path.abspath(build)
     cases = os.path.join(os.path.dirname(os.path.abspath(__file__)), "shared_cases.py")
     command = ["env", f"PROBE={build}/tests/shared_probe", sys.executable, "-B", cases, *chosen]
-    script = SCRIPT.format(tools=uml.unpack(build + "/uml", PACKAGES), cases=shlex.join(command))
+    script = SCRIPT.format(tools=uml.unpack(build + "/uml", PACKAGES), cases=shlex.join(command),
+                           needed=shlex.join([os.path.dirname(os.path.dirname(cases)), build]))
 
     def is_last(line):
         return line.startswith("shared_cases: ")
