@@ -200,7 +200,8 @@ def moves():
     figures = measure(move, lambda: copies("mover") == ["host2"])
     happened = events(h1, "moved", "mover", seq)
     assert happened, events(h1, "failed", "mover", seq)
-    states = {e["text"].rsplit(": ", 1)[1].split(",")[0]: e["at"] for e in events(h1, "handover", "mover", seq)}
+    states = {e["text"].rsplit(": ", 1)[1].split(",")[0]: e["at"] for e in events(h1, "handover", "mover", seq)
+              if e["text"].startswith("mover to ")}  # a long pause is announced among them
     figures["noticed_and_moved_s"] = figures["whole_s"]
     figures["whole_s"] = round(states["done"] - states["offered"], 1)
     figures["mib_sent"] = round(happened[-1]["numbers"].get("bytes", 0) / 1048576, 1)
