@@ -7,16 +7,23 @@ sample = SAMPLE=$(if $(WHOLE),1,$(1))
 
 # Side by side: the net tests mostly wait, so they begin first, and what computes without waiting is nice to them.
 check: need
-	$(Q)$(MAKE) -k -j3 check-net check-unit check-sim all
+	$(Q)$(MAKE) -k -j3 BRIEF=$(if $(WHOLE),,1) check-net check-unit check-sim all
+# Each of these computes for about a minute. `make check` leaves them to check-slow, but for the handover's single faults.
+SLOW  := $(addprefix $(BUILD)/,tests/handover tests/oom tests/trace unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
+brief  = $(filter-out $(if $(BRIEF),$(SLOW)),$(1))
+.PHONY: check-slow
+check-slow: need $(SLOW)
+	$(Q)$(call sample,4) PAIRS=plain $(RUN) --jobs 2 --timeout 3600 slow $(SLOW)
 # DIR=policy/host: only the tests of that folder.
 CHOSEN := $(filter $(BUILD)/unit/$(if $(DIR),$(DIR:/=)/)%,$(UNIT))
 check-unit: need $(BUILD)/violin $(CHOSEN) $(TOOLS)
 	$(if $(CHOSEN),,$(error there are no tests in tests/unit/$(DIR)))
-	$(Q)$(call sample,4) $(RUN) --jobs 3 unit $(CHOSEN)
+	$(Q)$(call sample,4) $(RUN) --jobs 3 unit $(call brief,$(CHOSEN))
 	$(Q)$(if $(DIR),true,$(RUN)) vectors "$(BUILD)/tests/noise_vectors $(VECTORS)" \
 	    "$(PYTHON) tests/unit/overlay/session/test_noise_json.py $(BUILD)/tests/noise_vectors $(VECTORS)"
 check-sim: need $(SIMS)
-	$(Q)$(call sample,4) PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs 2 sim $(SIMS)
+	$(Q)$(call sample,4) PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs 2 sim $(call brief,$(SIMS)) \
+	    $(if $(BRIEF),"env PAIRS=0 SAMPLE=1 $(BUILD)/tests/handover")
 # Pairs of faults during a migration with disks, which `make check` leaves out because they take a CPU for a minute.
 .PHONY: check-pairs
 check-pairs: need $(BUILD)/tests/handover
