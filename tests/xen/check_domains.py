@@ -156,7 +156,7 @@ class Move:
         at = {}
         for h in hosts:
             for e in facts.events(h, "handover", name, self.seq[h]):
-                at.setdefault(e["text"].rsplit(": ", 1)[1].split(",")[0], []).append(e["at"])
+                at.setdefault(e["text"].rsplit(": ", 1)[-1].split(",")[0], []).append(e["at"])
         return at
 
     def figures(self, sources):
