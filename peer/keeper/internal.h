@@ -19,6 +19,7 @@ struct keeper {
 
 /* Writes all of the record but its owner. */
 int keeper_write(struct keeper *k, struct kept_guest *g);
+int keeper_write_owner(struct keeper *k, struct kept_guest *g);
 void keeper_fault(const struct keeper *k, const char *name);
 void keeper_say(struct kept_guest *g, const char *why);
 

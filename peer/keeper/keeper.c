@@ -231,6 +231,16 @@ void keeper_booted(struct keeper *k, const struct vi_id *boot)
 
 /* ---- changes ---- */
 
+int keeper_write_owner(struct keeper *k, struct kept_guest *g)
+{
+    int err = save_row(k, g, ROW_OWNER);
+
+    g->owner_unsaved = err != 0;
+    if (err)
+        k->due = 0;
+    return err;
+}
+
 int keeper_set_owner(struct keeper *k, vi_time wall, const struct vi_id *guest,
                      const struct vi_id *owner, uint64_t epoch)
 {
@@ -239,7 +249,7 @@ int keeper_set_owner(struct keeper *k, vi_time wall, const struct vi_id *guest,
         return VI_EFULL;
 
     g->is.owner = (struct guest_owner){.known = true, .host = *owner, .epoch = epoch, .at = wall};
-    return save_row(k, g, ROW_OWNER);
+    return keeper_write_owner(k, g);
 }
 
 int keeper_made(struct keeper *k, const struct guest_record *made)

@@ -110,6 +110,7 @@ struct kept_guest {
     /* The core's own. */
     bool used;
     unsigned rows; /* that the store has, as a mask */
+    bool owner_unsaved;
     bool busy, wiped;
     bool ordered;  /* an operator waits for this start of a migrated guest */
     vi_time again; /* the next operation may begin */
@@ -145,7 +146,7 @@ void keeper_view(const struct keeper *k, const struct vi_id *guest, struct guest
 
 /* ---- keeper.c: changing records. Each returns 0 or a vi_err. wall: the wall clock. ---- */
 
-/* It holds in memory also if it can't be written. */
+/* It holds in memory also if it can't be written, and the tick tries again. */
 int keeper_set_owner(struct keeper *k, vi_time wall, const struct vi_id *guest,
                      const struct vi_id *owner, uint64_t epoch);
 /* Keeps a guest that has just been made, and starts it. After an error it isn't kept. */

@@ -293,6 +293,8 @@ void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
     vi_time due = VI_NEVER;
     unsigned pos = 0;
     while (k->booted && (s.g = keeper_next(k, &pos))) {
+        if (s.g->owner_unsaved && keeper_write_owner(k, s.g) && due == VI_NEVER)
+            due = now + QUIET_EVERY;
         if (s.g->is.want == WANT_NOTHING)
             continue;
 

@@ -138,6 +138,20 @@ static void test_a_full_disk_does_not_keep_it_off(void **state)
 }
 
 /* xendomains restores it from a file just after Violin's own start has failed. */
+static void test_its_owner_is_written_when_there_is_room(void **state)
+{
+    (void)state;
+    assert_int_equal(keeper_set_owner(h->keeper, w.now, &guest, &w.host[1].id, 3), 0);
+    w.fault = F_DISK;
+    strike(h);
+    assert_int_not_equal(keeper_set_owner(h->keeper, w.now, &guest, &h->id, 4), 0);
+    run_for(5 * VI_MIN);
+
+    comes_back_after(F_REBOOT);
+    assert_true(keeper_owns(h->keeper, &guest));
+    assert_int_equal(domains(true), 1);
+}
+
 static void test_a_domain_of_others_is_left_paused(void **state)
 {
     (void)state;
@@ -186,6 +200,7 @@ int main(void)
                                        TEST(test_another_host_has_it),
                                        TEST(test_a_namesake_is_remembered),
                                        TEST(test_a_full_disk_does_not_keep_it_off),
+                                       TEST(test_its_owner_is_written_when_there_is_room),
                                        TEST(test_a_domain_of_others_is_left_paused),
                                        TEST(test_forgetting_keeps_the_epoch),
                                        TEST(test_a_full_table)};
