@@ -104,11 +104,15 @@ def break_connections():
 
 
 def outlives_a_break(name, **words):
+    """The line stands still halfway, so that the copy can't end before its connections are broken."""
     guest, before = guest_of(name, cached, **words), arrived()
+    nft(h1, "table inet halt { chain out { type filter hook output priority 0; "
+        f"meta l4proto tcp meta length > 1000 quota over {SIZE // 2} bytes drop; }}; }}")
     with guest.arrives_whole(h1, h2):
         command = lab.spawn(h1.ns, h1.program, "-c", h1.conf, "migrate", name, h2.name, "--json", stdout=-1)
         wait_for("it is under way", lambda: arrived() - before > SIZE // 4, every=0.02)
         break_connections()
+        nft(h1, "delete table inet halt")
         command.communicate(timeout=120)
         assert command.returncode == 0
     return (arrived() - before) / SIZE
