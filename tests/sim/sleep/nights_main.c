@@ -1,5 +1,5 @@
 /* Days and nights of a domain that packs its guests: the policy cores of tests/sim/trace/, and
- * beside each a sleep core (site.h). tests/bench/bench_sleep.py defines the figures.
+ * beside each a sleep core (fleet.h). tests/bench/bench_sleep.py defines the figures.
  *
  *   HOSTS=20 DAYS=1 SEED=1
  *   SLEEP=0     all hosts stay on
@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "tests/sim/engine/seeds.h"
-#include "tests/sim/sleep/site.h"
+#include "tests/sim/sleep/fleet.h"
 #include "tests/sim/trace/systems.h"
 #include "tests/sim/engine/tools.h"
 
@@ -30,17 +30,17 @@
 struct nights {
     struct trace trace;
     struct tw world;
-    struct site *site;
+    struct fleet *fleet;
     struct vi_rng rng;
     double surge;
     unsigned deaf;
     struct {
         double size, early_h, noise;
-    } guest[SITE_HOSTS * GUESTS_EACH];
+    } guest[FLEET_HOSTS * GUESTS_EACH];
     struct {
         bool shut;      /* its policy takes no guests */
         vi_time needed; /* since when its room is awaited; 0: it isn't */
-    } host[SITE_HOSTS];
+    } host[FLEET_HOSTS];
     vi_time died_at;
 
     double joules, wanted, unserved, off_s;
@@ -90,16 +90,16 @@ static void kill_fullest(struct nights *n, struct balancers *all)
             worst = h;
     if (worst == TW_NOWHERE)
         return;
-    site_kill(n->site, worst);
+    fleet_kill(n->fleet, worst);
     n->died_at = n->world.now;
     n->deaths++;
 }
 
-static void deafen_next(struct site *d)
+static void deafen_next(struct fleet *d)
 {
-    struct site_host *next = NULL;
-    for (struct site_host *h = d->host; h < d->host + d->n; h++)
-        if (h->power == SITE_OFF && !h->deaf && (!next || h->said.since_s < next->said.since_s))
+    struct fleet_host *next = NULL;
+    for (struct fleet_host *h = d->host; h < d->host + d->n; h++)
+        if (h->power == FLEET_OFF && !h->deaf && (!next || h->said.since_s < next->said.since_s))
             next = h;
     if (next)
         next->deaf = true;
@@ -107,15 +107,15 @@ static void deafen_next(struct site *d)
 
 static void repair(struct nights *n)
 {
-    for (unsigned i = 0; i < n->site->n; i++) {
-        struct site_host *h = &n->site->host[i];
-        if (h->power != SITE_DEAD && !h->deaf)
+    for (unsigned i = 0; i < n->fleet->n; i++) {
+        struct fleet_host *h = &n->fleet->host[i];
+        if (h->power != FLEET_DEAD && !h->deaf)
             continue;
-        n->deaf_called +=
-            h->deaf && n->host[i].needed && n->site->now - n->host[i].needed > n->site->cfg.timeout;
+        n->deaf_called += h->deaf && n->host[i].needed &&
+                          n->fleet->now - n->host[i].needed > n->fleet->cfg.timeout;
         n->host[i].needed = 0;
         h->deaf = false;
-        site_switch_on(n->site, i);
+        fleet_switch_on(n->fleet, i);
     }
 }
 
@@ -138,7 +138,7 @@ static void restart_one(struct nights *n, struct balancers *all, unsigned dead)
 /* A host that is called in place of a deaf one has been needed since that one was called. */
 static void count_wait(struct nights *n, unsigned i)
 {
-    const struct site *d = n->site;
+    const struct fleet *d = n->fleet;
     if (d->host[i].called_at == d->now && d->host[i].called == SLEEP_FOR_RESERVE &&
         !n->host[i].needed) {
         n->host[i].needed = d->now;
@@ -159,19 +159,19 @@ static void count_wait(struct nights *n, unsigned i)
 static bool count_host(struct nights *n, unsigned i)
 {
     const struct tw_host *h = &n->world.host[i];
-    enum site_power power = n->site->host[i].power;
-    double served = power == SITE_ON ? fmin(h->demand, h->capacity) : 0;
+    enum fleet_power power = n->fleet->host[i].power;
+    double served = power == FLEET_ON ? fmin(h->demand, h->capacity) : 0;
     bool is_short = served < h->demand;
-    n->joules += power == SITE_ON ? WATTS_IDLE + (WATTS_FULL - WATTS_IDLE) * served / h->capacity
-                 : power == SITE_OFF || power == SITE_DEAD ? WATTS_OFF
-                                                           : WATTS_FULL;
-    n->off_s += power == SITE_OFF;
+    n->joules += power == FLEET_ON ? WATTS_IDLE + (WATTS_FULL - WATTS_IDLE) * served / h->capacity
+                 : power == FLEET_OFF || power == FLEET_DEAD ? WATTS_OFF
+                                                             : WATTS_FULL;
+    n->off_s += power == FLEET_OFF;
     n->wanted += h->demand;
     n->unserved += h->demand - served;
     for (unsigned k = 0; k < h->n; k++) {
         const struct tw_guest *g = &n->world.guest[h->guest[k]];
         n->starved_s += g->used_kb > g->kb;
-        is_short |= (double)g->used_kb > n->site->cfg.fill * (double)g->kb;
+        is_short |= (double)g->used_kb > n->fleet->cfg.fill * (double)g->kb;
     }
     return is_short;
 }
@@ -187,7 +187,7 @@ static bool has_way_out(const struct nights *n, const struct tw_host *from)
     }
     for (unsigned h = 0; h < w->n_hosts; h++)
         if (!n->host[h].shut &&
-            w->host[h].demand + pct <= n->site->cfg.fill * w->host[h].capacity &&
+            w->host[h].demand + pct <= n->fleet->cfg.fill * w->host[h].capacity &&
             (double)tw_free_kb(w, h) >= kb)
             return true;
     return false;
@@ -195,11 +195,11 @@ static bool has_way_out(const struct nights *n, const struct tw_host *from)
 
 static void count(struct nights *n)
 {
-    unsigned short_hosts = 0, asleep = 0, on = site_count(n->site, SITE_ON);
-    for (unsigned i = 0; i < n->site->n; i++) {
+    unsigned short_hosts = 0, asleep = 0, on = fleet_count(n->fleet, FLEET_ON);
+    for (unsigned i = 0; i < n->fleet->n; i++) {
         count_wait(n, i);
         short_hosts += count_host(n, i) && !has_way_out(n, &n->world.host[i]);
-        asleep += n->site->host[i].closed;
+        asleep += n->fleet->host[i].closed;
     }
     n->blamed_s += asleep ? short_hosts : 0;
     n->fewest_on = on < n->fewest_on ? on : n->fewest_on;
@@ -227,21 +227,21 @@ static void each_second(void *arg, struct balancers *all)
     if (at == 2 * 3600)
         kill_fullest(n, all);
     if (at >= 3 * 3600 && at < 3 * 3600 + n->deaf)
-        deafen_next(n->site);
+        deafen_next(n->fleet);
     if (at == 11 * 3600)
         repair(n);
     for (unsigned i = 0; i < w->n_hosts; i++)
-        n->site->host[i].facts.needed = w->host[i].n || !balancer_is_quiet(all, i);
-    n->site->arg = all;
-    site_second(n->site);
+        n->fleet->host[i].facts.needed = w->host[i].n || !balancer_is_quiet(all, i);
+    n->fleet->arg = all;
+    fleet_second(n->fleet);
     for (unsigned i = 0; i < w->n_hosts; i++) {
-        const struct site_host *h = &n->site->host[i];
-        all->host[i].off = h->power != SITE_ON;
+        const struct fleet_host *h = &n->fleet->host[i];
+        all->host[i].off = h->power != FLEET_ON;
         if (n->host[i].shut != (h->closed || all->host[i].off)) {
             n->host[i].shut = !n->host[i].shut;
             policy_set_draining(all->host[i].core, w->now, n->host[i].shut);
         }
-        if (h->power == SITE_DEAD && w->host[i].n)
+        if (h->power == FLEET_DEAD && w->host[i].n)
             restart_one(n, all, i);
     }
     count(n);
@@ -251,9 +251,9 @@ static void begin(struct nights *n, unsigned hosts, uint64_t seed)
 {
     n->trace.n = hosts * GUESTS_EACH;
     n->trace.guest = zeroed(n->trace.n, sizeof *n->trace.guest);
-    n->site = site_new(hosts, seed + 1);
-    n->site->cfg.on = setting("SLEEP", 1);
-    n->site->load = load;
+    n->fleet = fleet_new(hosts, seed + 1);
+    n->fleet->cfg.on = setting("SLEEP", 1);
+    n->fleet->load = load;
     n->surge = 1 + setting("SURGE", 20) / 100.0;
     n->deaf = setting("DEAF", 2);
     n->fewest_on = hosts;
@@ -261,7 +261,7 @@ static void begin(struct nights *n, unsigned hosts, uint64_t seed)
     tw_open(&n->world, &n->trace, hosts);
     for (unsigned h = 0; h < hosts; h++) {
         n->world.host[h] = (struct tw_host){.capacity = 800, .cpus = 8, .kb = 48 * GIB};
-        n->site->host[h].facts.room = (struct sleep_room){48 * GIB, 800};
+        n->fleet->host[h].facts.room = (struct sleep_room){48 * GIB, 800};
     }
     for (unsigned g = 0; g < n->trace.n; g++) {
         n->guest[g].size = 0.5 + vi_rng_unit(&n->rng);
@@ -276,12 +276,12 @@ static void begin(struct nights *n, unsigned hosts, uint64_t seed)
 
 static void report(struct nights *n, unsigned days)
 {
-    double host_s = (double)n->site->n * days * DAY_S;
+    double host_s = (double)n->fleet->n * days * DAY_S;
     unsigned slept = 0, reported = 0;
-    bool on = n->site->cfg.on;
-    for (unsigned i = 0; i < n->site->n; i++) {
-        slept += n->site->host[i].slept;
-        reported += n->site->host[i].reported;
+    bool on = n->fleet->cfg.on;
+    for (unsigned i = 0; i < n->fleet->n; i++) {
+        slept += n->fleet->host[i].slept;
+        reported += n->fleet->host[i].reported;
     }
     sort_numbers(n->wait_s, n->waits);
     printf("figures: energy_kwh=%.1f asleep_pct=%.1f fewest_on=%u sleeps=%u moves=%llu "
@@ -292,7 +292,8 @@ static void report(struct nights *n, unsigned days)
            n->blamed_s, n->wait_s[n->waits / 2], n->wait_s[n->waits ? n->waits - 1 : 0],
            n->deaf_called, reported, n->deaths, n->orphaned_s);
     tally(on ? n->off_s > host_s / 5 : !slept, "FAILED: hosts sleep if that is switched on");
-    tally(slept <= 2 * n->site->n * days, "FAILED: hosts are not switched off and on all the time");
+    tally(slept <= 2 * n->fleet->n * days,
+          "FAILED: hosts are not switched off and on all the time");
     tally(n->blamed_s <= 0, "FAILED: an awake host has room whenever a guest is short");
     tally(reported == n->deaf_called && (reported || !on),
           "FAILED: just the deaf hosts are reported");
@@ -303,18 +304,18 @@ static void report(struct nights *n, unsigned days)
 int main(void)
 {
     unsigned hosts = setting("HOSTS", 20), days = setting("DAYS", 1), seed = setting("SEED", 1);
-    struct nights *n = hosts >= 4 && hosts <= SITE_HOSTS && days ? zeroed(1, sizeof *n) : NULL;
+    struct nights *n = hosts >= 4 && hosts <= FLEET_HOSTS && days ? zeroed(1, sizeof *n) : NULL;
     struct ts_config c = {
         .seed = seed, .pack = true, .more_days = days - 1, .each_second = each_second, .arg = n};
     if (!n) {
-        fprintf(stderr, "nights: HOSTS must be 4 to %d, and DAYS at least 1\n", SITE_HOSTS);
+        fprintf(stderr, "nights: HOSTS must be 4 to %d, and DAYS at least 1\n", FLEET_HOSTS);
         return 2;
     }
     printf("HOSTS=%u DAYS=%u SEED=%u\n", hosts, days, seed);
     begin(n, hosts, seed);
     ts_violin(&n->world, &c);
     report(n, days);
-    site_free(n->site);
+    fleet_free(n->fleet);
     tw_close(&n->world);
     trace_free(&n->trace);
     free(n);

@@ -1,14 +1,14 @@
-/* Who sleeps and who is woken, in a domain whose loads the test sets (tests/sim/sleep/site.h). */
+/* Who sleeps and who is woken, in a domain whose loads the test sets (tests/sim/sleep/fleet.h). */
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "tests/sim/sleep/site.h"
+#include "tests/sim/sleep/fleet.h"
 #include "tests/unit/unit.h"
 
 #define HOSTS 10
 #define GIB   (UINT64_C(1) << 20)
 
-static struct site *d;
+static struct fleet *d;
 static struct sleep_room used[HOSTS];
 static bool drains[HOSTS];
 
@@ -35,11 +35,11 @@ static void use(unsigned host, uint64_t gib, double pct)
 static unsigned on_after(unsigned minutes)
 {
     for (unsigned s = 0; s < minutes * 60; s++)
-        site_second(d);
-    return site_count(d, SITE_ON);
+        fleet_second(d);
+    return fleet_count(d, FLEET_ON);
 }
 
-static unsigned first(enum site_power power)
+static unsigned first(enum fleet_power power)
 {
     unsigned i = 2;
     while (i < HOSTS && d->host[i].power != power)
@@ -51,12 +51,12 @@ static unsigned first(enum site_power power)
 static int order(unsigned at, unsigned host)
 {
     return sleep_step(d->host[at].core, d->now,
-                      &(struct sleep_event){.kind = SLEEP_EV_WAKE, .host = site_id(host)});
+                      &(struct sleep_event){.kind = SLEEP_EV_WAKE, .host = fleet_id(host)});
 }
 
-static struct site_host *first_to_close(void)
+static struct fleet_host *first_to_close(void)
 {
-    for (unsigned s = 0; s < 3600; s++, site_second(d))
+    for (unsigned s = 0; s < 3600; s++, fleet_second(d))
         for (unsigned i = 0; i < HOSTS; i++)
             if (d->host[i].closed)
                 return &d->host[i];
@@ -68,7 +68,7 @@ static struct site_host *first_to_close(void)
 static int begin(void **state)
 {
     (void)state;
-    d = site_new(HOSTS, 1);
+    d = fleet_new(HOSTS, 1);
     d->load = load;
     for (unsigned i = 0; i < HOSTS; i++) {
         d->host[i].facts.room = (struct sleep_room){16 * GIB, 400};
@@ -81,7 +81,7 @@ static int begin(void **state)
 static int end(void **state)
 {
     (void)state;
-    site_free(d);
+    fleet_free(d);
     return 0;
 }
 
@@ -102,7 +102,7 @@ static void the_largest_empty_host_stays(void **state)
     d->host[4].facts.room.kb *= 2;
     assert_int_equal(on_after(29), HOSTS);
     assert_int_equal(on_after(10), 3);
-    assert_int_equal(first(SITE_ON), 4);
+    assert_int_equal(first(FLEET_ON), 4);
     assert_non_null(strstr(sleep_why_awake(d->host[4].core, d->now), "reserve"));
 }
 
@@ -134,8 +134,8 @@ static void another_host_plans_when_the_planner_dies(void **state)
 {
     (void)state;
     assert_int_equal(on_after(40), 3);
-    site_kill(d, 0);
-    use(first(SITE_ON), 8, 200);
+    fleet_kill(d, 0);
+    use(first(FLEET_ON), 8, 200);
     assert_int_equal(on_after(6), 3);
 }
 
@@ -144,19 +144,19 @@ static void deaf_hosts_are_reported_and_tried_again(void **state)
     unsigned good;
     (void)state;
     assert_int_equal(on_after(40), 3);
-    good = first(SITE_OFF);
+    good = first(FLEET_OFF);
     for (unsigned i = 0; i < HOSTS; i++)
         d->host[i].deaf = true;
     use(0, 8, 380);
     assert_int_equal(on_after(45), 3);
     for (unsigned i = 0; i < HOSTS; i++)
-        assert_int_equal(d->host[i].reported, d->host[i].power == SITE_OFF);
+        assert_int_equal(d->host[i].reported, d->host[i].power == FLEET_OFF);
     assert_true(sleep_host_at(d->host[1].core, good)->failed);
     d->host[good].deaf = false;
     assert_int_equal(on_after(70), 4);
     assert_int_equal(d->host[good].called, SLEEP_FOR_RETRY);
     assert_false(sleep_host_at(d->host[1].core, good)->failed);
-    assert_int_equal(d->host[first(SITE_OFF)].reported, 1);
+    assert_int_equal(d->host[first(FLEET_OFF)].reported, 1);
 }
 
 static void each_lan_keeps_two_wakers(void **state)
@@ -166,13 +166,13 @@ static void each_lan_keeps_two_wakers(void **state)
         d->host[i].facts.ways =
             (struct sleep_ways){.mac = {2}, .family = 4, .prefix = 8, .network = {i < 5 ? 10 : 11}};
     assert_int_equal(on_after(40), 4);
-    assert_true(first(SITE_ON) >= 5);
-    site_kill(d, first(SITE_ON));
+    assert_true(first(FLEET_ON) >= 5);
+    fleet_kill(d, first(FLEET_ON));
     assert_int_equal(on_after(6), 4);
-    site_kill(d, 0);
-    site_kill(d, 1);
+    fleet_kill(d, 0);
+    fleet_kill(d, 1);
     (void)on_after(1);
-    assert_int_equal(order(first(SITE_ON), 2), VI_EUNSUPPORTED);
+    assert_int_equal(order(first(FLEET_ON), 2), VI_EUNSUPPORTED);
 }
 
 static void enough_hosts_are_awake_for_witnesses(void **state)
@@ -180,7 +180,7 @@ static void enough_hosts_are_awake_for_witnesses(void **state)
     (void)state;
     d->host[0].facts.witnesses = 5;
     assert_int_equal(on_after(40), 5);
-    site_kill(d, first(SITE_ON));
+    fleet_kill(d, first(FLEET_ON));
     assert_int_equal(on_after(6), 5);
 }
 
@@ -194,7 +194,7 @@ static void a_host_that_nobody_can_wake_stays(void **state)
 
 static void a_guest_or_an_order_stops_a_closed_host(void **state)
 {
-    struct site_host *h = first_to_close();
+    struct fleet_host *h = first_to_close();
     (void)state;
     h->facts.needed = true;
     (void)on_after(10);
@@ -204,29 +204,29 @@ static void a_guest_or_an_order_stops_a_closed_host(void **state)
     assert_int_equal(on_after(8), HOSTS);
     h = first_to_close();
     while (order(0, (unsigned)(h - d->host)))
-        site_second(d);
+        fleet_second(d);
     (void)on_after(1);
     assert_false(h->closed);
 }
 
 static void nobody_goes_down_unconfirmed(void **state)
 {
-    struct site_host *h = first_to_close();
+    struct fleet_host *h = first_to_close();
     (void)state;
     for (unsigned i = 0; i < HOSTS; i++)
         if (&d->host[i] != h)
-            site_kill(d, i);
+            fleet_kill(d, i);
     assert_int_equal(on_after(5), 1);
     assert_false(h->closed);
 }
 
 static void a_host_that_stays_up_comes_back_and_rests(void **state)
 {
-    struct site_host *h = first_to_close();
+    struct fleet_host *h = first_to_close();
     (void)state;
     h->stubborn = true;
     (void)on_after(65);
-    assert_true(h->power == SITE_ON && !h->closed && h->slept == 1);
+    assert_true(h->power == FLEET_ON && !h->closed && h->slept == 1);
 }
 
 static const char *unsuited(void *arg, const struct vi_id *guest, const struct vi_id *host,
@@ -256,7 +256,7 @@ static void hosts_wake_for_certificates_and_for_good(void **state)
 {
     (void)state;
     d->host[9].facts.needed = true; /* it is the reserve */
-    d->host[3].facts.until_s = SITE_EPOCH + 7200;
+    d->host[3].facts.until_s = FLEET_EPOCH + 7200;
     assert_int_equal(on_after(119), 3);
     assert_int_equal(on_after(7), 4);
     assert_int_equal(d->host[3].called, SLEEP_FOR_CERTIFICATE);
@@ -267,11 +267,11 @@ static void hosts_wake_for_certificates_and_for_good(void **state)
 static void a_note_of_an_earlier_run_is_replaced(void **state)
 {
     struct sleep_note old = {.version = UINT64_C(1) << 40, .state = SLEEP_ASLEEP};
-    struct sleep_event ev = {.kind = SLEEP_EV_NOTE, .host = site_id(3), .note = &old};
+    struct sleep_event ev = {.kind = SLEEP_EV_NOTE, .host = fleet_id(3), .note = &old};
     (void)state;
     d->cfg.on = false;
     assert_int_equal(sleep_step(d->host[3].core, d->now, &ev), 0);
-    site_second(d);
+    fleet_second(d);
     assert_true(d->host[3].said.version > old.version && d->host[3].said.state == SLEEP_AWAKE);
 }
 

@@ -3,34 +3,34 @@
  * Each second, a host hears of each note and each change of membership that it lacks with a chance
  * of one in three. A machine takes 30 s to go down, ignores signals meanwhile, and takes 2 to 4
  * minutes to boot. One signal in ten is lost. A host that boots knows nothing. */
-#ifndef TESTS_SIM_SLEEP_SITE_H
-#define TESTS_SIM_SLEEP_SITE_H
+#ifndef TESTS_SIM_SLEEP_FLEET_H
+#define TESTS_SIM_SLEEP_FLEET_H
 
 #include "policy/policy.h"
 
-#define SITE_HOSTS 128
-#define SITE_EPOCH 1700000000U /* the wall clock when the run begins */
+#define FLEET_HOSTS 128
+#define FLEET_EPOCH 1700000000U /* the wall clock when the run begins */
 
-enum site_power { SITE_ON, SITE_GOING, SITE_OFF, SITE_BOOTING, SITE_DEAD };
+enum fleet_power { FLEET_ON, FLEET_GOING, FLEET_OFF, FLEET_BOOTING, FLEET_DEAD };
 
-struct site_host {
-    struct site *site;
+struct fleet_host {
+    struct fleet *fleet;
     struct sleep *core;
     struct sleep_facts facts; /* the test sets them */
     bool deaf;                /* no signal wakes it */
     bool stubborn;            /* it ignores the command to go down */
     bool closed;
-    enum site_power power;
+    enum fleet_power power;
     vi_time until;  /* of GOING and BOOTING */
     vi_time silent; /* DEAD: when the others notice; 0: they have */
     struct sleep_note said;
-    bool spreading, unheard[SITE_HOSTS];
+    bool spreading, unheard[FLEET_HOSTS];
     unsigned slept, reported;    /* how often; reported: that it did not wake */
     enum sleep_call_kind called; /* the latest reason */
     vi_time called_at;
 };
 
-struct site {
+struct fleet {
     struct sleep_config cfg; /* of all hosts; a test may change it at any time */
     /* The summary of a host that is on, as the reader has it. False: it has none. */
     bool (*load)(void *arg, unsigned reader, unsigned of, struct policy_load *out);
@@ -38,18 +38,18 @@ struct site {
     vi_time now;
     struct vi_rng rng;
     unsigned n;
-    struct site_host host[SITE_HOSTS];
+    struct fleet_host host[FLEET_HOSTS];
 };
 
 /* With the program's default settings, and `power-on` on all hosts. Aborts if there is no memory.
  */
-struct site *site_new(unsigned hosts, uint64_t seed);
-void site_free(struct site *d);
-void site_second(struct site *d);
-struct vi_id site_id(unsigned host);
-void site_kill(struct site *d, unsigned host);
+struct fleet *fleet_new(unsigned hosts, uint64_t seed);
+void fleet_free(struct fleet *d);
+void fleet_second(struct fleet *d);
+struct vi_id fleet_id(unsigned host);
+void fleet_kill(struct fleet *d, unsigned host);
 /* Somebody presses its button. */
-void site_switch_on(struct site *d, unsigned host);
-unsigned site_count(const struct site *d, enum site_power power);
+void fleet_switch_on(struct fleet *d, unsigned host);
+unsigned fleet_count(const struct fleet *d, enum fleet_power power);
 
 #endif
