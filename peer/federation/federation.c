@@ -324,7 +324,7 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     p.version = (uint64_t)vi_clock_wall();
     if (p.version <= d->federation->presence.version)
         p.version = d->federation->presence.version + 1;
-    /* from before a restart, when the clock was ahead */
+    /* A record from before a restart has a greater version if the clock was ahead then. */
     if (gossip_record_get(d->gossip, FEDERATION_RECORD_PRESENCE, &d->me.id, &former) &&
         p.version <= former.version)
         p.version = former.version + 1;

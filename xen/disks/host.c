@@ -706,7 +706,7 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
     return check_folder(h->folder, why, cap);
 }
 
-/* Those that an earlier agent has begun. Its guards would have helped them to their end. */
+/* Waits for the suspensions that an earlier agent has begun, and frees what they wait for. */
 static void await_suspensions(const struct disk_host *h)
 {
     const useconds_t look_again = 50 * VI_MSEC;
