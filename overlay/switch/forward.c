@@ -1,4 +1,5 @@
 /* Decides where one frame goes, within the rates. See switch.h. */
+#include <float.h>
 #include <string.h>
 
 #include "overlay/switch/switch.h"
@@ -17,6 +18,10 @@
 /* Programs repeat a broadcast a few times at once, but only a loop goes on with it. */
 #define SAME_FRAMES 3
 #define SAME_WITHIN (50 * VI_MSEC)
+/* A burst may have the frames of so many seconds. */
+#define BURST_S 2
+/* So many places are tried for a guest's rate. */
+#define PLACES 8
 
 const struct forward_limits forward_defaults = {.all = 10000, .guest = 5000, .unknown = 1000};
 const struct forward_limits forward_least = {.all = 2000, .guest = 500, .unknown = 200};
@@ -57,7 +62,7 @@ static bool allowed(const struct switch_env_table *t, struct forward_rate *r, vi
     double rate = t->n_peers > FORWARD_CHEAP ? per_s * FORWARD_CHEAP / t->n_peers : per_s;
     if (rate < least)
         rate = per_s < least ? per_s : least;
-    return spend(r, now, rate, 2 * rate, 1);
+    return spend(r, now, rate, BURST_S * rate, 1);
 }
 
 /* Is the frame within the environment's bandwidth, or this host's limit for each, whichever is
@@ -161,12 +166,36 @@ static bool goes_round(struct forward_rates *r, vi_time now, const uint8_t *fram
     return ++r->sent[at].times > SAME_FRAMES;
 }
 
+/* A guest without a rate takes the one that has the most left. So it isn't held back by a guest
+ * that floods. */
+static struct forward_rate *rate_of(struct forward_rates *r, vi_time now, const uint8_t mac[6])
+{
+    uint64_t first = vi_bucket(mac, 6);
+    struct forward_sender *best = NULL;
+    double most = 0;
+
+    for (unsigned i = 0; i < PLACES; i++) {
+        struct forward_sender *s = &r->guest[(first + i) % ARRAY_SIZE(r->guest)];
+        bool is_full = !s->rate.at || now - s->rate.at >= BURST_S * VI_SEC;
+        double left = is_full ? DBL_MAX : s->rate.tokens;
+
+        if (!memcmp(s->mac, mac, 6))
+            return &s->rate;
+        if (!best || left > most) {
+            best = s;
+            most = left;
+        }
+    }
+    memcpy(best->mac, mac, 6);
+    return &best->rate;
+}
+
 /* A broadcast, or a frame to an unknown address. Each guest has its own rate, and all guests share
  * one. */
 static enum forward_why flood(const struct switch_env_table *t, struct forward_rates *r,
                               const struct forward_limits *l, vi_time now, const uint8_t *frame)
 {
-    struct forward_rate *guest = &r->guest[vi_bucket(frame + 6, 6) % (ARRAY_SIZE(r->guest))];
+    struct forward_rate *guest = rate_of(r, now, frame + 6);
     if (!to_many(frame) && !allowed(t, &r->unknown, now, l->unknown, forward_least.unknown))
         return FORWARD_UNKNOWN;
     if (!allowed(t, guest, now, l->guest, forward_least.guest))

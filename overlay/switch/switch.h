@@ -171,7 +171,10 @@ extern const struct forward_limits forward_defaults, forward_least;
 struct forward_rates {
     const struct forward_limits *limits; /* NULL: forward_defaults */
     struct forward_rate all, unknown, bytes;
-    struct forward_rate guest[64]; /* by the MAC address's hash, so two guests may share one */
+    struct forward_sender { /* guests that have flooded lately: see rate_of() in forward.c */
+        uint8_t mac[6];
+        struct forward_rate rate;
+    } guest[64];
     struct { /* addresses that were asked for lately: see answerer() in forward.c */
         uint64_t key;
         vi_time at;

@@ -138,6 +138,22 @@ static void broadcasts_are_bounded(void **state)
     assert_int_not_equal(why, 0);
 }
 
+/* There are more guests than places for their rates. */
+static void a_flood_holds_no_other_guest_back(void **state)
+{
+    static struct forward_rates r;
+    uint8_t f[64], g[64];
+    (void)state;
+
+    frame(f, all, here);
+    assert_int_equal(through(&r, VI_SEC, f, 11000), (unsigned)(2 * forward_defaults.guest));
+    for (unsigned i = 0; i < 2000; i++) {
+        frame(g, all, (uint8_t[6]){2, 0, 0, 1, (uint8_t)(i >> 8), (uint8_t)i});
+        assert_int_equal(through(&r, VI_SEC, g, 1), 1);
+        assert_int_equal(through(&r, VI_SEC, f, 1), 0);
+    }
+}
+
 static void unknown_macs_are_bounded(void **state)
 {
     static struct forward_rates r;
@@ -417,6 +433,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(from_a_peer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(from_a_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(broadcasts_are_bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_flood_holds_no_other_guest_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(unknown_macs_are_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(questions_go_to_who_can_answer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(strict, set_up, tear_down),
