@@ -98,9 +98,25 @@ static inline void host_open(int i)
     must(hosts[i] ? 0 : VI_EIO, "host", why);
 }
 
+static inline void note_handle(uv_handle_t *handle, void *is_open)
+{
+    for (int i = 0; i < 2; i++)
+        ((bool *)is_open)[i] |= handle->data == hosts[i];
+}
+
+static inline bool has_handles(int i)
+{
+    bool is_open[2] = {false};
+    uv_walk(&loop, note_handle, is_open);
+    return is_open[i];
+}
+
+/* Waits for the agent's end: until then its threads still change the devices. */
 static inline void host_close(int i)
 {
     hosts[i]->ops->close(hosts[i]);
+    while (has_handles(i))
+        wait_for(NULL, 0.005);
     hosts[i] = NULL;
 }
 

@@ -31,7 +31,6 @@ static void hold(bool base)
 static void restart_agent(int host)
 {
     host_close(host);
-    wait_for(NULL, 0.1);
     host_open(host);
 }
 
@@ -338,7 +337,6 @@ static void agent_is_killed(void)
         pid_t agents;
         host_close(SOURCE);
         host_close(DESTINATION);
-        wait_for(NULL, 0.05);
         DO(posix_spawn(&agents, "/proc/self/exe", NULL, NULL, words, environ));
         UNTIL(has_table("delay"));
         for (double until = now() + vi_rng_unit(&rng); now() < until; wait_for(NULL, 0.06))
@@ -372,7 +370,6 @@ static void flush_fails_after_standby_is_lost(void)
     hold(false);
     host_close(SOURCE);
     UNTIL(copy.serve.done);
-    wait_for(NULL, 0.1);
 
     fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
     pthread_create(&first, NULL, flush_once, &fd);
@@ -549,7 +546,6 @@ static void agent_dies_in_growth(void)
     guest_start();
     for (int suspended = 0; suspended < 2; suspended++) {
         host_close(SOURCE);
-        wait_for(NULL, 0.1);
         struct disk_store *s = disk_store_open(in_folder(SOURCE, "").is, WHY);
         DO(!s);
         disk_store_plain_files(s);
