@@ -120,7 +120,7 @@ static void wait_for_more(struct carrier *c, vi_time now, vi_time again)
 {
     struct packed *p = c->packed;
     bool pending = carrier_has_pending(c), unsent = p->outbox.sent < p->outbox.added;
-    bool for_line = pending || unsent || packer_waits(p->packer);
+    bool for_line = pending || !is_hungry(c);
     vi_time span = again && again - now < VI_SEC ? again - now : VI_SEC;
     int ms = span > 0 ? (int)((span + VI_MSEC - 1) / VI_MSEC) : 0;
 

@@ -1,5 +1,7 @@
 #include "overlay/pack/effort.h"
 
+#include <math.h>
+
 #include "peer/base/array.h"
 
 #define FAR         (2 * VI_MSEC) /* with such a round trip, a line is probably slow */
@@ -7,19 +9,26 @@
 #define SLOW_LEVEL  (EFFORT_STRONG + 1)
 #define QUICK_LOOK  (15 * VI_MSEC) /* below EFFORT_STRONG, where a mistake costs most */
 #define STEADY_LOOK (100 * VI_MSEC)
+#define LASTING     (1 * VI_SEC) /* of spare time, before a level above SLOW_LEVEL is taken */
+#define FAST_LEAVES 0.43         /* of a guest's memory */
 /* shares of the time */
 #define LINE_IS_FULL 0.05
 #define MUCH         0.3
 #define SPARE        0.9
 #define RATE_FADES   0.8
-#define LINE_DOUBLES (500 * VI_MSEC) /* a line that isn't full any more may have become faster */
+/* A line that isn't full any more may have become faster. It is assumed to double in so many
+ * seconds, and the longer it was full, the more slowly. */
+#define DOUBLES_LEAST 0.5
+#define DOUBLES_MOST  8.0
+#define TRUST         50 /* more seconds, for each in which it was full */
+#define MUCH_FASTER   2  /* such a rate ends that trust */
 
 /* cost: the sender's time for a byte of a guest's memory, with its cipher. */
 static const struct {
     enum pack_method method;
     int strength;
     double cost;
-} levels[] = {{PACK_STORED, 0, 1}, {PACK_LZ4, 1, 3},   {PACK_ZSTD, 1, 6},
+} levels[] = {{PACK_STORED, 0, 1}, {PACK_LZ4, 3, 3},   {PACK_ZSTD, 1, 6},
               {PACK_ZSTD, 3, 8},   {PACK_ZSTD, 6, 17}, {PACK_ZSTD, 9, 25}};
 
 void effort_init(struct effort *e, vi_time now, vi_time round_trip, double limit)
@@ -28,6 +37,7 @@ void effort_init(struct effort *e, vi_time now, vi_time round_trip, double limit
     *e = (struct effort){.level = slow ? SLOW_LEVEL : EFFORT_RAW,
                          .round_trip = round_trip,
                          .starving = slow,
+                         .doubles = DOUBLES_LEAST,
                          .since = now};
 }
 
@@ -42,6 +52,11 @@ void effort_delivered(struct effort *e, uint64_t bytes, double starving)
     e->starving = starving;
 }
 
+static double faded(double before, double now)
+{
+    return RATE_FADES * before + (1 - RATE_FADES) * now;
+}
+
 static void measure(struct effort *e, double seconds, double busy, double full)
 {
     double rate = (double)e->delivered / seconds;
@@ -49,21 +64,53 @@ static void measure(struct effort *e, double seconds, double busy, double full)
     if (rate > e->rate)
         e->rate = rate;
     else if (busy + full > MUCH)
-        e->rate = RATE_FADES * e->rate + (1 - RATE_FADES) * rate;
+        e->rate = faded(e->rate, rate);
 
-    if (full > LINE_IS_FULL)
-        e->line = e->rate;
-    else
-        e->line *= 1 + busy * seconds * VI_SEC / LINE_DOUBLES;
+    if (rate > MUCH_FASTER * e->line) {
+        e->doubles = DOUBLES_LEAST;
+        e->line = e->line > 0 ? rate : 0;
+    }
+    if (full > LINE_IS_FULL) {
+        e->line = e->line > 0 ? faded(e->line, rate) : e->rate;
+        e->doubles = fmin(e->doubles + TRUST * full * seconds, DOUBLES_MOST);
+    } else {
+        e->line *= 1 + busy * seconds / e->doubles;
+    }
+
+    double stream = (double)e->packed / seconds;
+    e->stream = e->stream > 0 ? faded(e->stream, stream) : stream;
 }
 
-/* A level is taken if the sender would be no slower with it, even if it saved nothing. */
-static void raise_level(struct effort *e, double busy, double full)
+/* The highest level with which the sender would be no slower, even if it saved nothing. */
+static unsigned affordable(const struct effort *e, double busy, double full)
 {
     double most = levels[e->level].cost * SPARE * (busy + full);
+    unsigned level = e->level;
 
-    while (e->level + 1 < ARRAY_SIZE(levels) && levels[e->level + 1].cost * busy < most)
+    while (full > MUCH && level + 1 < ARRAY_SIZE(levels) && levels[level + 1].cost * busy < most)
+        level++;
+    return level;
+}
+
+/* The highest levels save little and cost much. TCP's slow start is no reason for them, nor are a
+ * few pages that can't be packed. */
+static void raise_level(struct effort *e, unsigned most, vi_time span)
+{
+    e->spare = most > e->level && e->level >= SLOW_LEVEL ? e->spare + span : 0;
+    if (e->level < SLOW_LEVEL) {
+        e->level = most < SLOW_LEVEL ? most : SLOW_LEVEL;
+    } else if (e->spare >= LASTING) {
         e->level++;
+        e->spare = 0;
+    }
+}
+
+/* Below this level, the line would carry less of the stream than it does now. */
+static unsigned lowest_useful(const struct effort *e)
+{
+    if (e->line <= 0 || e->stream <= e->line)
+        return EFFORT_RAW;
+    return e->stream * FAST_LEAVES > e->line ? EFFORT_STRONG : EFFORT_FAST;
 }
 
 void effort_packed(struct effort *e, vi_time now, size_t bytes)
@@ -80,12 +127,12 @@ void effort_packed(struct effort *e, vi_time now, size_t bytes)
         full = e->starving;
     measure(e, seconds, busy, full);
 
-    bool beats_raw = (double)e->packed / seconds > e->line && e->line > 0;
-    if (full > MUCH)
-        raise_level(e, busy, full);
-    else if (full < LINE_IS_FULL && busy > MUCH &&
-             e->level > (beats_raw ? EFFORT_FAST : EFFORT_RAW))
+    unsigned before = e->level;
+    raise_level(e, affordable(e, busy, full), span);
+    if (full < LINE_IS_FULL && busy > MUCH && e->level > lowest_useful(e))
         e->level--;
+    if (e->level != before)
+        e->stream = 0;
 
     e->since = now;
     e->for_line = e->for_input = 0;

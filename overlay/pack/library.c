@@ -20,8 +20,10 @@
 #define ON_ITS_WAY                                                                                 \
     (3 * VI_SEC)               /* so long, a question waits for blocks that another stream brings */
 #define SCANS_FOR (2 * VI_SEC) /* after the last question */
-/* The first question waits until so much is scanned. A new connection is slow meanwhile anyway. */
+/* Until so much is scanned, one question is answered after each step. That is enough for a new
+ * connection to gain its speed. */
 #define HEAD_START      ((uint64_t)128 << 20)
+#define HEAD_START_STEP ((uint64_t)24 << 20)
 #define HEAD_START_TIME (1 * VI_SEC)
 #define LOOK_AGAIN      (100 * VI_MSEC)
 /* Reading a block must take less time than sending it. Time that was saved may be lost again. */
@@ -270,16 +272,23 @@ static void wait_for_change(struct library *l)
     (void)pthread_cond_clockwait(&l->changed, &l->mutex, CLOCK_MONOTONIC, &t);
 }
 
+static void scan_ahead(struct library *l)
+{
+    vi_time until = vi_clock_boottime() + HEAD_START_TIME;
+    uint64_t serves_at = HEAD_START_STEP;
+
+    while (l->holders && l->scanned_all < HEAD_START && vi_clock_boottime() < until && scan_some(l))
+        if (l->scanned_all >= serves_at && serve_one(l))
+            serves_at += HEAD_START_STEP;
+}
+
 static void *run(void *arg)
 {
     struct library *l = arg;
-    vi_time serves_at = vi_clock_boottime() + HEAD_START_TIME;
 
     vi_thread_background("violin-library");
     pthread_mutex_lock(&l->mutex);
-    while (l->holders && l->scanned_all < HEAD_START && vi_clock_boottime() < serves_at &&
-           scan_some(l))
-        ;
+    scan_ahead(l);
     while (l->holders) {
         bool served = serve_one(l);
         if (!scan_some(l) && !served)

@@ -7,11 +7,11 @@
 #include "overlay/pack/frame.h"
 #include "peer/base/err.h"
 
-#define LINGER       (2 * VI_MSEC)  /* a frame waits so long for more, while the line is busy */
-#define LINGER_BLOCK (50 * VI_MSEC) /* and so long for the rest of a block */
-#define FRAMES_FREE  3              /* that may wait for answers without the budget */
-#define ANSWER_TIME  (25 * VI_MSEC) /* that a receiver may need, beside the round trip */
-#define SLOW_RATE    1e6            /* bytes a second, while the line's isn't known */
+#define LINGER       (2 * VI_MSEC)   /* a frame waits so long for more, while the line is busy */
+#define LINGER_BLOCK (50 * VI_MSEC)  /* and so long for the rest of a block */
+#define FRAMES_FREE  3               /* that may wait for answers without the budget */
+#define ANSWER_TIME  (100 * VI_MSEC) /* in queues and at the receiver, beside the round trip */
+#define SLOW_RATE    1e6             /* bytes a second, while the line's isn't known */
 #define WORTH_MAX    1e6
 #define LATELY       0.1  /* the weight of one frame in an average */
 #define MANY_KNOWN   0.25 /* with such a share, names are worth their time at any level */
@@ -30,6 +30,7 @@ struct packer {
     struct frame *first, **last;
     unsigned n_frames, n_asking;
     size_t waiting; /* their bytes */
+    bool starves;   /* the line would take the first one, which has no answer yet */
     struct pack_message *question, **last_question;
     /* the receiver */
     struct pack_reader reader;
@@ -187,7 +188,7 @@ static bool may_read_ahead(struct packer *p)
         return true;
     if (!p->n_asking || p->n_frames >= PACK_ASKS)
         return false;
-    return p->n_frames < FRAMES_FREE || (double)p->waiting * p->ratio < ahead;
+    return p->n_frames < FRAMES_FREE || p->starves || (double)p->waiting * p->ratio < ahead;
 }
 
 uint8_t *packer_room(struct packer *p, size_t *len)
@@ -330,11 +331,12 @@ struct pack_message *packer_next(struct packer *p, vi_time now, bool hungry)
 
     if (p->err)
         return NULL;
+    p->starves = hungry && p->first && p->first->n_asked && !p->first->answered;
     if (m) {
         p->question = m->next;
         if (!p->question)
             p->last_question = &p->question;
-    } else if (hungry && p->first && (!p->first->n_asked || p->first->answered)) {
+    } else if (hungry && p->first && !p->starves) {
         m = next_frame(p, now);
     }
 
@@ -343,11 +345,6 @@ struct pack_message *packer_next(struct packer *p, vi_time now, bool hungry)
         m->brings = p->brought;
     }
     return m;
-}
-
-bool packer_waits(const struct packer *p)
-{
-    return p->first != NULL;
 }
 
 bool packer_is_done(const struct packer *p)

@@ -34,8 +34,6 @@ void packer_hear(struct packer *p, const uint8_t *data, size_t len);
 /* The next message, which the caller frees; NULL: there is none yet. Questions don't wait for the
  * line to be hungry. */
 struct pack_message *packer_next(struct packer *p, vi_time now, bool hungry);
-/* Do closed frames wait, for the line or for an answer? */
-bool packer_waits(const struct packer *p);
 /* Has the stream ended, and is every message taken? */
 bool packer_is_done(const struct packer *p);
 

@@ -18,12 +18,13 @@ static double through(unsigned level, double line, double receiver)
     return rate < receiver ? rate : receiver;
 }
 
-/* Returns the bytes a second of a stream of 1,000 frames. */
-static double send(struct effort *e, vi_time *now, double line, double receiver)
+/* Returns the bytes a second of a stream of so many frames. */
+static double send_some(struct effort *e, vi_time *now, double line, double receiver,
+                        unsigned frames)
 {
     vi_time began = *now;
 
-    for (unsigned i = 0; i < 1000; i++) {
+    for (unsigned i = 0; i < frames; i++) {
         double rate = through(e->level, line, receiver), took = PACK_FRAME / rate;
 
         *now += (vi_time)(took * VI_SEC);
@@ -31,7 +32,12 @@ static double send(struct effort *e, vi_time *now, double line, double receiver)
         effort_delivered(e, (uint64_t)(PACK_FRAME * left[e->level]), 1 - rate / receiver);
         effort_packed(e, *now, PACK_FRAME);
     }
-    return 1000.0 * PACK_FRAME * VI_SEC / (double)(*now - began);
+    return (double)frames * PACK_FRAME * VI_SEC / (double)(*now - began);
+}
+
+static double send(struct effort *e, vi_time *now, double line, double receiver)
+{
+    return send_some(e, now, line, receiver, 1000);
 }
 
 static double best(double line, double receiver)
@@ -103,6 +109,37 @@ static void a_pause_of_the_stream_changes_nothing(void **state)
     assert_int_equal(e.level, level);
 }
 
+static void a_slow_start_is_no_reason_for_the_highest_levels(void **state)
+{
+    struct effort e;
+    vi_time now = 0;
+    (void)state;
+
+    effort_init(&e, now, 40 * VI_MSEC, 0);
+    unsigned level = e.level;
+    (void)send_some(&e, &now, 2e6, 4000e6, 3);
+    assert_int_equal(e.level, level);
+    (void)send_some(&e, &now, 2e6, 4000e6, 30);
+    assert_int_equal(e.level, ARRAY_SIZE(speed) - 1);
+}
+
+/* The sender only hashes for three seconds, and the line rests. */
+static void known_pages_dont_make_a_slow_line_look_fast(void **state)
+{
+    struct effort e;
+    vi_time now = 0;
+    (void)state;
+
+    effort_init(&e, now, 40 * VI_MSEC, 0);
+    (void)send_some(&e, &now, 12e6, 4000e6, 30);
+    for (unsigned i = 0; i < 750; i++) {
+        now += 4 * VI_MSEC;
+        effort_delivered(&e, VI_BLOCK, 0.5);
+        effort_packed(&e, now, PACK_FRAME);
+        assert_true(e.level >= EFFORT_STRONG);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -110,6 +147,8 @@ int main(void)
         cmocka_unit_test(a_slow_receiver_is_no_reason_to_pack),
         cmocka_unit_test(it_follows_a_line_that_changes),
         cmocka_unit_test(a_pause_of_the_stream_changes_nothing),
+        cmocka_unit_test(a_slow_start_is_no_reason_for_the_highest_levels),
+        cmocka_unit_test(known_pages_dont_make_a_slow_line_look_fast),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
