@@ -7,8 +7,9 @@
 
 #include "xen/libxl/guest_memory.h"
 
-#define DEFAULT_WEIGHT 256
-#define FIRST_DOMID    1
+#define DEFAULT_WEIGHT  256
+#define FIRST_DOMID     1
+#define SKIPPED_REPORTS 600
 
 struct sim_model {
     struct sim_host_config host;
@@ -166,6 +167,16 @@ static void report(struct sim_guest *g)
     g->report.steal_ms = g->steal_ns / 1000000;
 }
 
+/* Nobody sees the reports before the last one, and a simulator may leap over months. */
+static void skip_reports(struct sim_guest *g, vi_time until)
+{
+    if (until - g->next_report <= SKIPPED_REPORTS * SIM_REPORT_EVERY)
+        return;
+    g->next_report += SKIPPED_REPORTS * SIM_REPORT_EVERY;
+    if (g->cfg.load.reporter == SIM_REPORTS)
+        g->report.sequence += SKIPPED_REPORTS;
+}
+
 void sim_model_advance(struct sim_model *m, vi_time now)
 {
     while (m->now < now) {
@@ -189,6 +200,7 @@ void sim_model_advance(struct sim_model *m, vi_time now)
             if (g->state == HV_RUNNING && g->next_report <= m->now) {
                 report(g);
                 g->next_report = m->now + SIM_REPORT_EVERY;
+                skip_reports(g, now);
             }
         }
     }
