@@ -10,7 +10,7 @@ size_t checkup_write(const struct checkup *c, uint8_t out[CHECKUP_ANSWER_MAX])
     char to[MESH_ADDR_TEXT] = "";
     struct vi_writer w;
     vi_writer_init(&w, out, CHECKUP_ANSWER_MAX);
-    vi_write_map(&w, 5);
+    vi_open_map(&w);
     vi_write_str(&w, "version");
     vi_write_str(&w, c->version);
     vi_write_str(&w, "wall");
@@ -21,6 +21,7 @@ size_t checkup_write(const struct checkup *c, uint8_t out[CHECKUP_ANSWER_MAX])
     vi_write_str(&w, c->to.family ? mesh_addr_format(&c->to, to) : "");
     vi_write_str(&w, "tcp");
     vi_write_uint(&w, c->tcp);
+    vi_close(&w);
     return w.len;
 }
 

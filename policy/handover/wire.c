@@ -42,7 +42,7 @@ enum { KEY_BOOT = 1, KEY_WANTED = 2, KEY_OPTIONS = 3, KEY_OFF = 4, KEYS_MOST = 3
 static void write_memory(struct vi_writer *w, const void *guest)
 {
     const struct handover_guest *g = guest;
-    vi_write_map(w, 2U + (g->options[0] != '\0') + (g->off != HANDOVER_LIVE));
+    vi_open_map(w);
     vi_write_uint(w, KEY_BOOT);
     vi_write_uint(w, g->boot_kb);
     vi_write_uint(w, KEY_WANTED);
@@ -55,6 +55,7 @@ static void write_memory(struct vi_writer *w, const void *guest)
         vi_write_uint(w, KEY_OFF);
         vi_write_uint(w, g->off);
     }
+    vi_close(w);
 }
 
 /* A later release may send more than there is room for. The guest can do without all of it. */
