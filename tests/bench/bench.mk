@@ -11,7 +11,7 @@ bench-disk: need-xen $(BUILD)/tests/copy_cost
 bench-sleep: $(BUILD)/tests/nights
 bench-overlay: $(BUILD)/tests/overlay_probe
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
-TRACES ?= $(wildcard ../shared/traces/*.csv.gz)
+TRACES ?=
 bench-policy: export TRACES := $(TRACES)
 # The release that migrations are compared with, and where the dumps of real guests are kept.
 LAST_RELEASE ?= $(BUILD)/optimised/$(PROTECTING)/violin

@@ -18,6 +18,7 @@ Metrics:
   pause_s  from the suspend until the guest runs at the destination, looked at every 5 ms; of several, the longest.
            For ssh and zstd it ends with the last byte, without the round trip in which `xl` hands the guest over.
   sent_mb  10^6 bytes that the line carried in both directions
+  cpu_s    what the whole machine has computed meanwhile: both hosts and the line. Only of peers that go alone.
   orders   only in wan-cut: 2 if the migration failed and was ordered again; the other metrics count both
 
 Cases (migrate_cases.py): `wan` has 100 Mbit/s, a round trip of 40 ms and a queue of 40 ms; `lan` has 1 Gbit/s,
@@ -28,10 +29,11 @@ wan-environment have disks of 1 GiB, to which each writes 5 blocks a second; the
 `lines` has what a ping and a plain TCP stream make of each line.
 
 Runs that mostly wait for a `wan` line go side by side, each on a line of its own; so do the siblings of the systems
-that send them independently. Then the others go alone.
+that send them independently. What packs needs the CPUs, and goes alone.
 A row says `busy_machine` if other work kept the CPUs busy between the runs.
-RUNS (3) is how often each is run; QUICK=1: once. CASES=wan-guest,lan-guest and SYSTEMS=violin,ssh run only those, and
-keep the other rows of the last report. SAMPLES is the samples' folder; they are made if they are missing."""
+RUNS (3) is how often each is run. QUICK=1: once, and without long runs that no aim needs: far-random, and the siblings
+by ssh and zstd. CASES=wan-guest,lan-guest and SYSTEMS=violin,ssh run only those, and keep the other rows of the last
+report. SAMPLES is the samples' folder; they are made if they are missing."""
 import dataclasses
 import itertools
 import json
@@ -51,9 +53,11 @@ from migrate_samples import provide  # noqa: E402
 from report import ROOT, Report  # noqa: E402
 from sshd import install_ssh  # noqa: E402
 
-RUNS = int(os.environ.get("RUNS", "1" if os.environ.get("QUICK") == "1" else "3"))
+QUICK = os.environ.get("QUICK") == "1"
+RUNS = int(os.environ.get("RUNS", "1" if QUICK else "3"))
+NOT_QUICK = {("wan-environment", "ssh"), ("wan-environment", "zstd"), *(("far-random", s) for s in SYSTEMS)}
 SAMPLES = os.path.abspath(os.environ.get("SAMPLES") or os.path.join(ROOT, "build", "samples"))
-SIDE_BY_SIDE = 4  # beside one of zstd; each takes about a fifth of a core
+SIDE_BY_SIDE = 4  # each takes about a fifth of a core
 BUSY_CORES = 0.3  # if other work takes more, the figures say little
 
 
@@ -84,7 +88,7 @@ class Job:
 
     def mostly_waits(self):
         case = CASES[self.cases[0]]
-        return case.line is WAN and (self.system != "violin" or RANDOM in case.guests[0].dumps)
+        return case.line is WAN and (self.system not in ("violin", "zstd") or RANDOM in case.guests[0].dumps)
 
 
 def jobs_of(cases, systems):
@@ -92,6 +96,8 @@ def jobs_of(cases, systems):
     for case in (c for c in cases if not CASES[c].cut_half_of):
         chain = [case, *(cut for cut in cases if CASES[cut].cut_half_of == case)]
         for system in systems:
+            if QUICK and (case, system) in NOT_QUICK and not os.environ.get("CASES"):
+                continue
             if system == "violin":
                 yield Job(system, chain)
             else:
@@ -115,7 +121,7 @@ class Bench:
             return None
 
         figures = json.loads(done.stdout.splitlines()[-1])
-        said = ", ".join(f"{k} {v:.2f}" for k, v in figures.items() if k != "orders")
+        said = ", ".join(f"{k} {v:.2f}" for k, v in figures.items() if k not in ("orders", "cpu_s"))
         print(f"{time.monotonic() - self.began:5.0f} s  {name}: {said}", flush=True)
         return figures
 
@@ -128,9 +134,10 @@ class Bench:
 
     def run_all(self, jobs):
         waiting = sorted((job for job in jobs if job.mostly_waits()), key=lambda job: -len(job.cases))
-        with ThreadPoolExecutor(SIDE_BY_SIDE) as plain, ThreadPoolExecutor(1) as packing:  # zstd takes half a core
-            futures = [(packing if job.system == "zstd" else plain).submit(self.run_job, job) for job in waiting]
-        results = [future.result() for future in futures]
+        with ThreadPoolExecutor(SIDE_BY_SIDE) as pool:
+            results = list(pool.map(self.run_job, waiting))
+        for _, figures in itertools.chain(*results):
+            (figures or {}).pop("cpu_s", None)
         self.other_work.append(cores_in_use())
 
         results += [self.run_job(job) for job in jobs if not job.mostly_waits()]
@@ -168,7 +175,8 @@ def write(bench, asked, lines):
     report = Report("migrate")
     for (case, system), runs in bench.runs.items():
         for metric, unit in {**METRICS, **({"orders": ""} if CASES[case].cut_half_of else {})}.items():
-            report.add(case, system, metric, unit, [figures[metric] for figures in runs])
+            if metric in runs[0]:
+                report.add(case, system, metric, unit, [figures[metric] for figures in runs])
     for row in report.rows:
         row["busy_machine"] = statistics.median(bench.other_work) > BUSY_CORES
     report.rows += earlier_rows(but=asked)
@@ -185,16 +193,17 @@ def write(bench, asked, lines):
 def main():
     names, systems = chosen("CASES", CASES), chosen("SYSTEMS", SYSTEMS)
     cases = [c for c in CASES if c in names or c in {CASES[name].cut_half_of for name in names}]
+    jobs = list(jobs_of(cases, systems))
     if {"ssh", "zstd"} & set(systems):
         install_ssh()
 
     with tempfile.TemporaryDirectory(prefix="violin-samples-") as samples:
         provide([CASES[c] for c in cases], SAMPLES, samples)
         bench = Bench(samples)
-        one_case_of = {CASES[c].line.name: c for c in reversed(cases)}
+        one_case_of = {CASES[job.cases[0]].line.name: job.cases[0] for job in reversed(jobs)}
         lines = {line: bench.run_once(case, "line") for line, case in one_case_of.items()}
         for _ in range(RUNS):
-            bench.run_all(list(jobs_of(cases, systems)))
+            bench.run_all(jobs)
 
     write(bench, {(c, s) for c in cases for s in systems}, lines)
     if bench.failed:

@@ -5,7 +5,7 @@ from line import FAR, FAST, LAN, WAN, Shape
 
 RELEASED = "violin-7f67843"
 SYSTEMS = ["violin", RELEASED, "ssh", "zstd"]
-METRICS = {"whole_s": "s", "pause_s": "s", "sent_mb": "MB"}
+METRICS = {"whole_s": "s", "pause_s": "s", "sent_mb": "MB", "cpu_s": "s"}
 RANDOM, TOPPED_UP = "random", "topped-up"  # dumps that migrate_samples.py derives
 BUSY_BYTES = 50_000_000
 

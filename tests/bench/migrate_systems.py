@@ -48,6 +48,13 @@ def meanwhile(look):
         thread.join()
 
 
+def cpu_seconds():
+    """All that isn't idle, also what a hypervisor has kept from this machine."""
+    with open("/proc/stat") as f:
+        user, nice, system, _, _, irq, softirq, steal = map(int, f.readline().split()[1:9])
+    return (user + nice + system + irq + softirq + steal) / os.sysconf("SC_CLK_TCK")
+
+
 def copy_into(source, target):
     """The target keeps its inode, and is written to the disk before anything is measured."""
     run("dd", f"if={source}", f"of={target}", "bs=64k", "conv=sparse,notrunc,fsync")
@@ -219,6 +226,7 @@ class Violin(System):
         """One attempt. Returns why it failed, or None."""
         wait_for("no handover is left", lambda: not any(h.status()["handovers"]["active"] for h in self.lab.hosts), 300)
         last_here = began = time.monotonic()
+        cpu_before = cpu_seconds()
 
         def look():
             nonlocal last_here
@@ -232,6 +240,7 @@ class Violin(System):
         with meanwhile(look):
             done = self.source.violin("migrate", guest.name, self.destination.name, check=False, timeout=LONGEST)
             self.figures["whole_s"] += time.monotonic() - began
+            self.figures["cpu_s"] = self.figures.get("cpu_s", 0) + cpu_seconds() - cpu_before
             time.sleep(2 * LOOK_EVERY)
         if done.returncode:
             return done.stdout + done.stderr
