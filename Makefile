@@ -52,7 +52,7 @@ help:
 	@echo 'make check      unit tests, simulator, real peers in network namespaces; WHOLE=1: all seeds and cases of long tests'
 	@echo 'make check-unit DIR=FOLDER  the unit tests of one folder'
 	@echo 'make check-sim, make check-net  only the simulators, or only the real peers'
-	@echo 'make check-slow  the simulations that make check leaves out (some minutes)'
+	@echo 'make check-slow, make check-net-slow  the simulations and the real peers that make check leaves out (some minutes)'
 	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 45 minutes); FACTS="NAMES" plays only those'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
@@ -151,6 +151,8 @@ $(BUILD)/obj/%.o: %.c
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(VCFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
+# Optimising a unit test takes longer than running it.
+$(UNIT:$(BUILD)/unit/%=$(BUILD)/obj/tests/unit/%.o): override CFLAGS += -Og
 $(UNIT): $(BUILD)/unit/%: $(BUILD)/obj/tests/unit/%.o $(BUILD)/libsim.a $(BUILD)/libviolin.a
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)

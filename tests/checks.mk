@@ -9,8 +9,11 @@ sample = SAMPLE=$(if $(WHOLE),1,$(1))
 check: need
 	$(Q)$(MAKE) -k -j3 BRIEF=$(if $(WHOLE),,1) check-net check-unit check-sim all
 # Each of these computes for about a minute. `make check` leaves them to check-slow, but for the handover's single faults.
-SLOW  := $(addprefix $(BUILD)/,tests/handover tests/oom tests/trace unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
-brief  = $(filter-out $(if $(BRIEF),$(SLOW)),$(1))
+SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace \
+    unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
+# These have many hosts, or wait for minutes. It leaves them to check-net-slow.
+NET_SLOW := $(patsubst %,tests/net/test_%.py,absent advice copies federation images isolation many nat protect_off quota rules same_env sleep)
+brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
 	$(Q)$(call sample,4) PAIRS=plain $(RUN) --jobs 2 --timeout 3600 slow $(SLOW)
@@ -29,11 +32,13 @@ check-sim: need $(SIMS)
 check-pairs: need $(BUILD)/tests/handover
 	$(Q)$(RUN) pairs "env ONLY=disk $(BUILD)/tests/handover" "env ONLY=back $(BUILD)/tests/handover"
 # Long files begin first, and before them these short ones, which take long.
-NET_FIRST := $(patsubst %,tests/net/test_%.py,apart bridges_guests demo images_foreign protect_changes quota same_env unmanaged years)
-net_parts  = $(shell $(PYTHON) tests/net/harness.py $(1))
+NET_FIRST := $(patsubst %,tests/net/test_%.py,apart bridges_guests demo images_foreign manual protect_changes quota same_env unmanaged years)
+net_parts  = $(shell $(PYTHON) tests/net/harness.py $(call brief,$(1)))
 NETTESTS   = $(call net_parts,$(NET_FIRST)) $(call net_parts,$(filter-out $(NET_FIRST),$(sort $(wildcard tests/net/test_*.py))))
-check-net: need $(BUILD)/faults/violin
-	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 20 --timeout 900 net $(NETTESTS)
+.PHONY: check-net-slow
+check-net-slow: NETTESTS = $(call net_parts,$(NET_SLOW))
+check-net check-net-slow: need $(BUILD)/faults/violin
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 20 --timeout 900 $(@:check-%=%) $(NETTESTS)
 
 # Seeds of random mixed faults for as long as asked; one that fails is printed with what replays it.
 soak: need $(BUILD)/violin-sim $(BUILD)/tests/envmove $(BUILD)/tests/hostile
