@@ -134,6 +134,8 @@ static void read_line(const struct transit *t, struct rounds_line *line)
     int unread = 0;
 
     *line = t->copying.rounds.line;
+    if (!t->dial && t->copying.written_at) /* it is whole, or its error ends the handover */
+        line->delivered = line->written;
     if (!t->dial)
         return;
 

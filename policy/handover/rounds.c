@@ -66,8 +66,7 @@ void rounds_suspended(struct rounds *r, vi_time now)
 
 void rounds_written(struct rounds *r)
 {
-    if (r->stopped || r->cfg.copy_only)
-        rounds_end(r);
+    r->written = true;
 }
 
 void rounds_end(struct rounds *r)
@@ -210,6 +209,9 @@ enum rounds_order rounds_step(struct rounds *r, vi_time now, const struct rounds
     if (r->stage == ROUNDS_COUNTED)
         return decide(r, now);
 
+    /* The last bytes may wait in the socket while the line stands still. */
+    if (r->written && line->delivered >= line->written && (r->stopped || r->cfg.copy_only))
+        rounds_end(r);
     if (r->stage == ROUNDS_SUSPENDED && now >= overrun_at(r)) {
         rounds_end(r);
         return ROUNDS_OVERRUN;

@@ -67,6 +67,7 @@ struct rounds {
     unsigned number; /* of the present round, from 1 */
     uint32_t cap;    /* in percent of one CPU; 0: the guest isn't slowed */
     bool stopped;    /* this core has ordered the suspend */
+    bool written;    /* the hypervisor has written all of the guest */
     vi_time began;   /* the present round; 0: no byte has come yet */
     vi_time looked_at, counted_at, suspended_at;
     struct rounds_line line, from; /* now, and when the round began */

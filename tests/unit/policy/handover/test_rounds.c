@@ -202,6 +202,25 @@ static void test_a_pause_that_runs_over(void **unused)
     assert_int_equal(rounds_deadline(&r), VI_NEVER);
 }
 
+static void test_the_line_stalls_with_the_last_bytes(void **unused)
+{
+    struct world w = busy(VI_SEC);
+    struct rounds r = play(&w).core, arrives;
+    struct rounds_line line = r.line;
+    (void)unused;
+
+    line.written = line.delivered + 4096;
+    rounds_suspended(&r, 100 * VI_SEC);
+    rounds_written(&r);
+    assert_int_equal(rounds_step(&r, 101 * VI_SEC, &line), ROUNDS_WAIT);
+    arrives = r;
+    assert_int_equal(rounds_step(&r, rounds_deadline(&r), &line), ROUNDS_OVERRUN);
+
+    line.delivered = line.written; /* the other host may then take its time */
+    assert_int_equal(rounds_step(&arrives, rounds_deadline(&arrives), &line), ROUNDS_WAIT);
+    assert_int_equal(rounds_deadline(&arrives), VI_NEVER);
+}
+
 /* The hypervisor has written a small first round into the socket before the stream is open. */
 static void test_a_round_is_counted_before_its_first_byte_is_taken(void **unused)
 {
@@ -265,6 +284,7 @@ int main(void)
         cmocka_unit_test(test_a_cheap_first_round_promises_nothing),
         cmocka_unit_test(test_given_up_if_slowing_does_not_help),
         cmocka_unit_test(test_a_pause_that_runs_over),
+        cmocka_unit_test(test_the_line_stalls_with_the_last_bytes),
         cmocka_unit_test(test_a_round_is_counted_before_its_first_byte_is_taken),
         cmocka_unit_test(test_any_guest_on_any_line)};
     return cmocka_run_group_tests(tests, NULL, NULL);
