@@ -353,16 +353,19 @@ def stayed(source, lines, mib):
 
 @fact
 def stream_cut():
-    """the connection that carries the disk is cut midway: it goes on at the source"""
+    """the connection that carries the disk is cut midway: the copy goes on over a new one, and the guest arrives"""
     source, target = fresh_way()
-    lines = len(writes(source))
+    before, at_first = handovers(source), sent(source)
     begins(source, target)
     went = midway(source)
     listed = source.sh(f"modprobe -a inet_diag tcp_diag; ss -tinHO state established dst {target.ip}")
     most = max((int(m.group(2)), m.group(1)) for m in re.finditer(r"\S+:(\d+)\s+\S+:\d+.*?bytes_sent:(\d+)", listed))
     killed = source.sh(f"ss -KtnH state established sport = :{most[1]}")
     assert most[1] in killed and most[0] > MIB * 2**20 // 4, (listed, killed)
-    return stayed(source, lines, went)
+    wait_for("the migration has ended", lambda: {"done", "aborted"} & set(states(source, before)), 900)
+    assert states(source, before).count("done") == 1 and sound() is target, source.sh("cat /root/migrate.log")
+    nothing_under_way(source)
+    return {"mib_when_cut": round(went / 2**20, 1), "sent_mib": round((sent(source) - at_first) / 2**20, 1)}
 
 
 @fact
@@ -488,7 +491,7 @@ def main():
     global lab, h1, h2
     lab = XenLab(sys.argv[1], 2)
     h1, h2 = lab.hosts
-    failed = facts.run(lab, "disks.json", sys.argv[2:] and ["starts", *sys.argv[2:]])
+    failed = facts.run(lab, "disks.json", sys.argv[2:])
     table()
     facts.ends("check_xen_disks", failed)
 
