@@ -172,6 +172,7 @@ def creates():
 
 
 @fact
+@facts.needs(creates)
 def roots_are_the_image():
     """root: the image, read-only, in memory what is written; the device takes no writes; two guests share one file"""
     guests = alone()
@@ -189,6 +190,7 @@ def roots_are_the_image():
 
 
 @fact
+@facts.needs(roots_are_the_image)
 def moves():
     """one moves live to the other host, with what it wrote; it reads its root from that host's copy"""
     source = next(h for h in (h1, h2) if len(domains(h)) == 2)
@@ -209,6 +211,7 @@ def moves():
 
 
 @fact
+@facts.needs(creates)
 def stops_and_starts():
     """stop asks them to power off, the head last; start brings them back, without what they wrote"""
     began = time.monotonic()
@@ -228,6 +231,7 @@ def stops_and_starts():
 
 
 @fact
+@facts.needs(creates)
 def survives_power():
     """the power of a host is cut: after its boot violin starts what that host owns, and only that"""
     there = {n: v[0].name for n, v in where().items()}
@@ -251,6 +255,7 @@ def survives_power():
 
 
 @fact
+@facts.needs(creates)
 def removes():
     """remove leaves nothing: domains, devices, bridges, files, records; the image can be removed then, not before"""
     r = h1.violin("env remove web", check=False, timeout=300)

@@ -239,6 +239,7 @@ def talks():
 
 
 @fact
+@facts.needs(talks)
 def xl_baseline():
     """one of the guests by `xl migrate` within its domain, there and back, for comparison"""
     figures = {}
@@ -261,6 +262,7 @@ def xl_baseline():
 
 
 @fact
+@facts.needs(talks)
 def limits():
     """a domain that takes in one guest doesn't take in two, and says so; nothing moves"""
     both_represented()
@@ -278,6 +280,7 @@ def limits():
 
 
 @fact
+@facts.needs(talks)
 def moves():
     """the environment moves to the other domain, its head stays, and all connections go on"""
     lead, asked = (representative(d).name for d in (mars, venus) if both_represented())
@@ -308,6 +311,7 @@ def begun(host, lead):
 
 
 @fact
+@facts.needs(moves)
 def representative_killed():
     """on the way back the leading representative is killed midway: another goes on, nothing lost or doubled"""
     both_represented()
@@ -334,6 +338,7 @@ def representative_killed():
 
 
 @fact
+@facts.needs(talks)
 def given_away():
     """`xl migrate` brings a guest back to a host that gave it away: it is paused there, and said; the manual's way out works"""
     source = next(h for h in mars if state_of(h, "node1"))

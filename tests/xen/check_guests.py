@@ -113,12 +113,14 @@ def hvm_made():
 
 
 @fact
+@facts.needs(hvm_made)
 def hvm_moves_by_xl():
     """the HVM guest by `xl migrate`, there and back, for comparison"""
     return there_and_back("hvm", xl_migrate)
 
 
 @fact
+@facts.needs(hvm_made)
 def hvm_moves():
     """it moves live to the other host and back with its device model, and its TCP connection goes on"""
     booted(h1, "hvm")
@@ -126,6 +128,7 @@ def hvm_moves():
 
 
 @fact
+@facts.needs(hvm_made)
 def hvm_hangs():
     """while its device model hangs, its host goes on, and doesn't send it"""
     host = where("hvm")
@@ -151,6 +154,7 @@ def hvm_hangs():
 
 
 @fact
+@facts.needs(hvm_made)
 def empty_stream():
     """a migration is given up before its first byte, since the balloon doesn't rest: the destination's agent goes on"""
     name, mib = "hvm", 136
@@ -166,6 +170,7 @@ def empty_stream():
 
 
 @fact
+@facts.needs(hvm_made)
 def hvm_reboots():
     """at the other host it reboots, is started again by violin, and is in its network again"""
     if where("hvm") is h1:
@@ -184,6 +189,7 @@ def reboot():
 
 
 @fact
+@facts.needs(hvm_made)
 def hvm_ends():
     """it powers off, and is gone from every host"""
     where("hvm").type("hvm", "poweroff -f")
@@ -214,6 +220,7 @@ def writer_moves(source, target):
 
 
 @fact
+@facts.needs(hvm_disks_move)
 def hvm_disks_boot():
     """its BIOS boots it from the disk that has moved, it finds all that it wrote, and it moves back"""
     table = blocks.rests(h2, "writer", "xvdb")
@@ -301,6 +308,7 @@ def newer_xen():
 
 
 @fact
+@facts.needs(newer_xen)
 def hvm_moves_to_newer_xen():
     """an HVM guest moves live from Debian 12 to Debian 13, and keeps the PIRQs that new guests don't get there"""
     make_hvm()
@@ -314,6 +322,7 @@ def hvm_moves_to_newer_xen():
 
 
 @fact
+@facts.needs(newer_xen)
 def moves_to_newer_xen():
     """a guest moves live from Debian 12 to Debian 13, and its TCP connection goes on"""
     serves()
@@ -330,6 +339,7 @@ def to_newer_xen():
 
 
 @fact
+@facts.needs(moves_to_newer_xen)
 def no_way_back():
     """no guest is sent to an older Xen: explain, plan and migrate say why before anything is copied"""
     older = "Xen there is 4.17"
@@ -347,7 +357,7 @@ def no_way_back():
 
 def main():
     global lab, h1, h2, h3
-    only = sys.argv[2:]
+    only = facts.chosen(sys.argv[2:])
     newer = not only or newer_xen.__name__ in only  # the program must be built for it first
     lab = XenLab(sys.argv[1], (12, 12, 13) if newer else 2, "guests", calm=True, mtu=JUMBO)
     h1, h2, h3 = lab.hosts if newer else (*lab.hosts, None)

@@ -117,6 +117,7 @@ def suspends_late():
 
 
 @fact
+@facts.needs(suspends_late)
 def reads_images():
     """a destination that still reads a large image says so, and isn't taken for one that doesn't answer"""
     h2.sh(f"truncate -s 100G {LARGE}/image")
@@ -135,6 +136,7 @@ def receiving_interrupted(signal):
 
 
 @fact
+@facts.needs(suspends_late)
 def stopped_while_receiving():
     """the destination's agent is stopped just when it begins the copy: it ends in order"""
     said = receiving_interrupted("TERM")
@@ -142,6 +144,7 @@ def stopped_while_receiving():
 
 
 @fact
+@facts.needs(suspends_late)
 def killed_while_receiving():
     """it is killed then: the next agent destroys the half-built copy"""
     said = receiving_interrupted("KILL")
@@ -153,6 +156,7 @@ def cards(host):
 
 
 @fact
+@facts.needs(suspends_late)
 def killed_while_destroying():
     """it moves, and the source's agent is killed when the old copy has lost its card: the next agent destroys the rest"""
     said = interrupted(h1, "KILL", lambda: h1.violin("migrate frail host2 --force", check=False), cards(h1))
@@ -162,6 +166,7 @@ def killed_while_destroying():
 
 
 @fact
+@facts.needs(killed_while_destroying)
 def killed_while_rebooting():
     """it reboots, and the agent is killed when the old domain has lost its card: it comes back with it"""
     old = h2.domid("frail")
@@ -173,6 +178,7 @@ def killed_while_rebooting():
 
 
 @fact
+@facts.needs(killed_while_destroying)
 def killed_before_unpausing():
     """it reboots, and the agent is killed when the new domain is whole but paused: the next agent lets it run"""
     new = h2.domid("frail") + 1
@@ -185,6 +191,7 @@ def killed_before_unpausing():
 
 
 @fact
+@facts.needs(suspends_late)
 def crashes():
     """it crashes: its memory goes to a file, as `on_crash` says, and it is started again even if that is cut short"""
     if h1.domid("frail") is not None:  # the facts before this one were left out
@@ -200,6 +207,7 @@ def crashes():
 
 
 @fact
+@facts.needs(crashes)
 def hangs():
     """its watchdog runs out, and it is started again, as `on_watchdog` says"""
     said = starts_again(h2, "frail", "modprobe xen_wdt timeout=5; echo >/dev/watchdog")

@@ -36,10 +36,10 @@ def main(program, *chosen):
 
     failed = 0
     for module, own in modules.items():
-        if any(f.__name__ in (chosen or names) for f in own):
+        if played := [f.__name__ for f in own if f.__name__ in (chosen or names)]:
             facts.facts[:] = own
             with contextlib.closing(module.make_lab(program)) as lab:
-                failed += facts.run(lab, "operate.json", chosen, resumed=getattr(module, "resumed", lambda: None))
+                failed += facts.run(lab, "operate.json", played, resumed=getattr(module, "resumed", lambda: None))
     facts.ends("check_operate", failed)
 
 

@@ -332,6 +332,7 @@ def plain():
 
 
 @fact
+@facts.needs(settings, screen, bare, plain)
 def after_a_power_cut():
     """their new host loses its power, and starts them again with all their settings"""
     h2.kill()
@@ -371,6 +372,7 @@ def explains():
 
 
 @fact
+@facts.needs(decides, settings, screen, bare, plain)
 def nothing_lost():
     """each option is carried by a guest that moved, harmless, or refused by its name"""
     print(f"{'OPTION':34}{'FATE':10}WHY")

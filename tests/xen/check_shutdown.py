@@ -198,6 +198,7 @@ def a_restart_touches_none():
 
 
 @fact
+@facts.needs(one_moves_away)
 def one_host_goes():
     """host1 shuts down and starts: Violin's guest migrates, xendomains saves and restores the other; the old file starts nothing"""
     before = {g: boot_id(g) for g in GUESTS}
@@ -214,6 +215,7 @@ def one_host_goes():
 
 
 @fact
+@facts.needs(one_host_goes)
 def nobody_takes_them():
     """both hosts shut down, one after the other: Violin's guests power off, and start where they were"""
     for g in GUESTS:

@@ -138,6 +138,7 @@ def power_cut():
 
 
 @fact
+@facts.needs(power_cut)
 def returns():
     """the dead host comes back: it starts nothing, and becomes the standby"""
     before = len(lives())
@@ -218,7 +219,7 @@ def main():
     global lab, h1, h2, h3
     lab = XenLab(sys.argv[1], 3, "survive")
     h1, h2, h3 = lab.hosts
-    facts.ends("check_survive", facts.run(lab, "survive.json", sys.argv[2:] and ["starts", *sys.argv[2:]]))
+    facts.ends("check_survive", facts.run(lab, "survive.json", sys.argv[2:]))
 
 
 if __name__ == "__main__":

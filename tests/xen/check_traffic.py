@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_traffic.py PROGRAM: one real Xen host measures its own network and disk traffic, and a guest's."""
+"""check_traffic.py PROGRAM [FACT…]: one real Xen host measures its own network and disk traffic, and a guest's."""
 import sys
 
 sys.dont_write_bytecode = True
@@ -43,4 +43,4 @@ def of_the_host():
 
 
 if __name__ == "__main__":
-    facts.ends("check_traffic", facts.run(lab, "traffic.json"))
+    facts.ends("check_traffic", facts.run(lab, "traffic.json", sys.argv[2:]))

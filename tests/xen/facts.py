@@ -3,7 +3,8 @@
 A program's facts run in the order in which they stand there. Each returns its figures; one that fails doesn't keep
 the next from being tried, except the first and others that all the rest needs.
 
-A fact with @follows(other) finds the hosts as the other has left them, whatever ran in between, and so can run alone."""
+A fact with @follows(other) finds the hosts as the other has left them, whatever ran in between, and so can run alone.
+Any other one that is named alone runs after the first fact, and after those that it @needs."""
 import inspect, json, os, re, sys, time, traceback
 
 from saved import Saved
@@ -23,6 +24,23 @@ def follows(earlier):
         f.earlier, f.source = earlier, inspect.getsource(f)  # read now: its file may be edited while it runs
         return f
     return mark
+
+
+def needs(*earlier):
+    """For facts that can't start from saved hosts, since the program itself remembers what the earlier ones did."""
+    def mark(f):
+        f.needs = earlier
+        return f
+    return mark
+
+
+def chosen(names):
+    """The names of these facts, and of all that they need."""
+    found = set(names)
+    for f in reversed(facts):
+        if f.__name__ in found and not hasattr(f, "earlier"):
+            found |= {other.__name__ for other in (facts[0], *getattr(f, "needs", ()))}
+    return found
 
 
 PATIENCE = 2  # emulation is several times slower on some machines than on others
@@ -261,6 +279,10 @@ def run(lab, file, only=(), needed=(), resumed=lambda: None):
     without the first, there is nothing to try. resumed: waits until saved hosts are ready. If XEN_UNTIL is set, no fact
     begins after that time (seconds since 1970)."""
     failed, hopeless, until, scenes = 0, None, float(os.environ.get("XEN_UNTIL", "inf")), Scenes(lab, resumed)
+    names, only = [f.__name__ for f in facts], chosen(only)
+    for name in only - set(names):
+        sys.exit(f"`{name}` is not a fact: use {', '.join(names)}")
+
     for f in facts:
         if only and f.__name__ not in only:
             continue
