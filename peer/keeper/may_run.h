@@ -1,6 +1,7 @@
 /* Decides whether a guest may be started on this host. Whoever starts one asks here first. Pure.
  *
- * A migration starts nothing: its guest goes on, where policy/handover/ has decided. */
+ * A migration starts nothing: its guest goes on, where policy/handover/ has decided. Nor does the
+ * end of a conflict, after which a copy that peer/handover/copies.c has paused goes on. */
 #ifndef PEER_KEEPER_MAY_RUN_H
 #define PEER_KEEPER_MAY_RUN_H
 
