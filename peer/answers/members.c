@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "gossip/member_meta.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/rpc_fields.h"
@@ -46,7 +47,7 @@ static bool all_found(const struct daemon *d, struct rpc_call *call, const struc
 static void write_member(struct daemon *d, struct vi_writer *w, const struct gossip_member *m)
 {
     struct mesh_addr a;
-    char text[MESH_ADDR_TEXT];
+    char text[MESH_ADDR_TEXT], version[MEMBER_VERSION_MAX + 1];
     bool why = m->why.reason != GOSSIP_WHY_NONE, accused = why && !vi_id_is_zero(&m->why.accuser);
     bool witness = host_member_witness_only(d, &m->id);
     net_gossip_addr(&a, &m->addr);
@@ -59,6 +60,8 @@ static void write_member(struct daemon *d, struct vi_writer *w, const struct gos
     put_flag(w, "represents", federation_is_representative(m));
     if (a.family)
         put_text(w, "address", mesh_addr_format(&a, text));
+    if (member_meta_version(m, version))
+        put_text(w, "version", version);
     if (why)
         put_text(w, "reason", gossip_reason_text(m->why.reason));
     if (accused)

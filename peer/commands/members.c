@@ -31,6 +31,7 @@ static const struct cli_field member_fields[] = {{"name", "NAME", CLI_TEXT},
                                                  {"ordered", "ORDERED", CLI_TEXT},
                                                  {"saturated", "SATURATED", CLI_TEXT | CLI_SPARE},
                                                  {"sleep.for_s", "ASLEEP", CLI_SECONDS},
+                                                 {"version", "VERSION", CLI_TEXT | CLI_SPARE},
                                                  {NULL, NULL, CLI_TEXT}};
 
 /* "accused by host1 (a member said so), heard from host1 itself" */

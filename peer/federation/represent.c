@@ -49,7 +49,7 @@ bool represent_say(const struct representative *r, vi_time now, struct gossip *d
     own->degraded = g.aside;
     if (!gossip_member_next(domain, &pos, &me) || me.meta_len < REPRESENTATIVE_META)
         me.meta_len = REPRESENTATIVE_META;
-    memcpy(b, me.meta, sizeof b); /* something else of this host may follow: net/twins.c */
+    memcpy(b, me.meta, sizeof b); /* more of this host follows: gossip/member_meta.h */
     representative_meta_encode(own, b);
     ev.self.meta = b;
     ev.self.meta_len = me.meta_len;

@@ -9,8 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "gossip/member_meta.h"
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/base/version.h"
 
 /* ---- addresses: family, port, IP ---- */
 
@@ -97,7 +99,7 @@ int net_gossip_open(struct daemon *d, char *why, size_t cap)
     if (net_gossip_identify(d, &c))
         return vi_fail(VI_EINVAL, why, cap, "this host's certificate can't be encoded");
     d->net->hooks->foreign.own_word(d, c.meta);
-    c.meta_len = REPRESENTATIVE_META;
+    c.meta_len = member_meta_put_version(c.meta, violin_version());
     c.initial_incarnation = (uint64_t)store_number(d->store, "incarnation", 0);
     c.probe_interval = d->cfg.probe_interval * VI_MSEC;
     c.mortal_kind = d->net->hooks->foreign.mortal_kind;

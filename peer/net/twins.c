@@ -18,8 +18,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "gossip/member_meta.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/base/version.h"
 
 #define FILE_NAME  "copy-of"
 #define ASK_EVERY  (10 * VI_SEC) /* a copy tells the original that it is there */
@@ -193,8 +195,7 @@ void net_twins_spoke(struct daemon *d)
 
 /* ---- what the operators of the domain should know ---- */
 
-/* Behind what the members say of themselves for the choice of a representative stands the address
- * of a copy: its length and the address. */
+/* Puts the address of a copy into this host's statement, or its version if there is no copy. */
 static void tell_all(struct daemon *d, const struct mesh_addr *copy)
 {
     struct gossip_event ev = {.kind = GOSSIP_EV_SET_SELF};
@@ -207,23 +208,18 @@ static void tell_all(struct daemon *d, const struct mesh_addr *copy)
     if (!gossip_member_next(d->gossip, &pos, &me) || me.meta_len < REPRESENTATIVE_META)
         return;
     memcpy(meta, me.meta, REPRESENTATIVE_META);
-    meta[REPRESENTATIVE_META] = a.len;
-    memcpy(meta + REPRESENTATIVE_META + 1, a.b, a.len);
     ev.self.meta = meta;
-    ev.self.meta_len = (uint8_t)(REPRESENTATIVE_META + (a.len ? 1 + a.len : 0));
+    ev.self.meta_len =
+        a.len ? member_meta_put_copy(meta, &a) : member_meta_put_version(meta, violin_version());
     if (ev.self.meta_len != me.meta_len || memcmp(meta, me.meta, ev.self.meta_len) != 0)
         (void)gossip_step(d->gossip, daemon_now(), &ev);
 }
 
 static bool copy_of_member(const struct gossip_member *m, struct mesh_addr *at)
 {
-    struct gossip_addr a = {0};
-    if (m->meta_len <= REPRESENTATIVE_META ||
-        m->meta_len - REPRESENTATIVE_META - 1 != m->meta[REPRESENTATIVE_META] ||
-        m->meta[REPRESENTATIVE_META] > GOSSIP_ADDR_MAX || m->state != GOSSIP_ALIVE)
+    struct gossip_addr a;
+    if (m->state != GOSSIP_ALIVE || !member_meta_copy(m, &a))
         return false;
-    a.len = m->meta[REPRESENTATIVE_META];
-    memcpy(a.b, m->meta + REPRESENTATIVE_META + 1, a.len);
     net_gossip_addr(at, &a);
     return at->family != 0;
 }

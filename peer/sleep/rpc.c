@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "gossip/member_meta.h"
 #include "peer/base/err.h"
 
 #define MINUTES_FROM_S 120 /* shorter times are told in seconds */
@@ -52,7 +53,7 @@ void sleep_write_member(struct daemon *d, struct vi_writer *w, const struct goss
 {
     const struct sleep_host *h = sleep_host_of(d->sleep->core, &m->id);
     vi_time since = vi_clock_wall() / VI_SEC - h->note.since_s;
-    char reason[120];
+    char reason[120], version[MEMBER_VERSION_MAX + 1];
 
     vi_open_map(w);
     put_id(w, "id", &m->id);
@@ -60,6 +61,8 @@ void sleep_write_member(struct daemon *d, struct vi_writer *w, const struct goss
     put_text(w, "state", "asleep");
     put_uint(w, "incarnation", m->incarnation);
     put_bool(w, "self", false);
+    if (member_meta_version(m, version))
+        put_text(w, "version", version);
     put_text(w, "reason", reason_of(h, reason, sizeof reason));
     put_map(w, "sleep");
     put_number(w, "since", h->note.since_s);

@@ -203,6 +203,9 @@ def upgraded(h, other):
         h.program = lab.program
         h.start()
         lab.wait_members(3, domain)
+        new = {x.name for x in domain if x.program == lab.program}
+        wait_for("only the upgraded hosts have a version",
+                 lambda: {m["name"] for m in h.json("members") if "version" in m} == new, 30)
         assert running() == ran, running()
         talks()
         writes("mover")

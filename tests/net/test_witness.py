@@ -38,6 +38,16 @@ def shown():
 
 
 @test
+def versions():
+    """all hosts know the release and commit of each member, also of the witness; the table has them last"""
+    version = h1.violin("--version").stdout.split()[1]
+    for h in lab.hosts:
+        assert [m.get("version") for m in h.json("members")] == [version] * 3, h.json("members")
+    table = witness.violin("members").stdout.splitlines()
+    assert [line.split()[-1] for line in table[:4]] == ["VERSION"] + [version] * 3, table
+
+
+@test
 def no_destination():
     """no guest goes there by an order, a plan or a drain"""
     lab.guest(h1, "one", bridge=bridge)
