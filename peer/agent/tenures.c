@@ -2,14 +2,14 @@
 #include "peer/agent/tenures.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "peer/link/request.h"
 #include "peer/link/wire.h"
 #include "xen/storage_id.h"
 
-#define RECORD_FIELDS 4
-#define SET_TRIES     3
-#define FLUSH_AGAIN   VI_SEC
+#define SET_TRIES   3
+#define FLUSH_AGAIN VI_SEC
 
 static struct tenure *find(struct tenures *t, const struct vi_id *guest)
 {
@@ -368,42 +368,35 @@ void tenures_keep_paused(struct tenures *t, const struct vi_id *guest)
 /* ---- the record ------------------------------------------------------------------------------ */
 
 /* clang-format off */
-static const struct codec tenure_codec = CODEC(tenure, CODEC_UNBOUNDED, F_TUPLE(
-    F_STRUCT(tenure, times, link_tenure),
-    F_UINT(tenure, kind, TENURE_LEAVING),
-    F_ANY(tenure, paused),
-    F_BOOL(tenure, stopped),
-    F_BOOL(tenure, ours),
-    F_OPTIONAL(F_BOOL(tenure, shared))));
+static const struct codec tenures_codec = CODEC(tenures, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(tenures, boot_id),
+    F_ANY(tenures, life),
+    F_UINT(tenures, timer, UINT8_MAX),
+    F_LIST(tenures, of, n, F_TUPLE(
+        F_STRUCT(tenures, of[0].times, link_tenure),
+        F_UINT(tenures, of[0].kind, TENURE_LEAVING),
+        F_ANY(tenures, of[0].paused),
+        F_BOOL(tenures, of[0].stopped),
+        F_BOOL(tenures, of[0].ours),
+        F_OPTIONAL(F_BOOL(tenures, of[0].shared))))));
 /* clang-format on */
 
 size_t tenures_encode(const struct tenures *t, uint8_t out[TENURES_RECORD_MAX])
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, TENURES_RECORD_MAX);
-    vi_write_array(&w, RECORD_FIELDS);
-    vi_write_id(&w, &t->boot_id);
-    vi_write_uint(&w, t->life);
-    vi_write_uint(&w, t->timer);
-    vi_write_array(&w, t->n);
-    for (const struct tenure *e = t->of; e < t->of + t->n; e++)
-        codec_write(&w, &tenure_codec, e);
-    return w.len;
+    size_t len;
+    (void)codec_encode_len(&tenures_codec, t, out, TENURES_RECORD_MAX, &len);
+    return len;
 }
 
 int tenures_decode(struct tenures *t, const uint8_t *data, size_t len)
 {
-    struct vi_reader r;
-    vi_reader_init(&r, data, len);
-    bool whole = vi_read_array(&r, RECORD_FIELDS) == RECORD_FIELDS;
-    vi_read_id(&r, &t->boot_id);
-    t->life = vi_read_uint(&r, UINT64_MAX);
-    t->timer = (unsigned)vi_read_uint(&r, UINT8_MAX);
-    t->n = vi_read_array(&r, TENURES_MAX);
-    for (struct tenure *e = t->of; e < t->of + t->n; e++)
-        codec_read(&r, &tenure_codec, e);
-    if (whole && !vi_read_end(&r))
-        return 0;
-    t->n = t->timer = 0;
-    return VI_EPROTO;
+    struct tenures saved; /* decoding zeroes it, and `t` must keep what its caller has filled in */
+    int err = decode_as(tenures, &saved, data, len);
+
+    t->boot_id = saved.boot_id;
+    t->life = saved.life;
+    t->timer = saved.timer;
+    t->n = saved.n;
+    memcpy(t->of, saved.of, saved.n * sizeof *saved.of);
+    return err;
 }

@@ -5,11 +5,31 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 /* The other host forgets an order that it has carried out, and would do it again. */
 #define ORDER_STALE (10 * VI_SEC)
+
+#define WHAT_MOST 1000 /* beyond every method and error code */
+
+enum message_kind { QUESTION, ANSWER };
+
+struct message {
+    enum message_kind kind;
+    uint64_t id;
+    int64_t what; /* a question's method, or an answer's error */
+    const uint8_t *body;
+    size_t len;
+};
+
+/* clang-format off */
+static const struct codec message_codec = CODEC(message, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(message, kind, ANSWER),
+    F_ANY(message, id),
+    F_RANGE(message, what, -WHAT_MOST, WHAT_MOST),
+    F_VIEW(message, body, len, CALL_BODY_MAX)));
+/* clang-format on */
 
 struct one {
     bool used, is_order;
@@ -44,17 +64,12 @@ void calls_free(struct calls *c)
     free(c);
 }
 
-static size_t encode(uint8_t *out, size_t cap, unsigned kind, uint64_t id, int64_t what,
+static size_t encode(uint8_t *out, size_t cap, enum message_kind kind, uint64_t id, int64_t what,
                      const uint8_t *body, size_t len)
 {
-    struct vi_writer w;
-    vi_writer_init(&w, out, cap);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, kind);
-    vi_write_uint(&w, id);
-    vi_write_int(&w, what);
-    vi_write_bin(&w, body, len);
-    return w.err ? 0 : w.len;
+    struct message m = {kind, id, what, body, len};
+    int n = encode_as(message, &m, out, cap);
+    return n < 0 ? 0 : (size_t)n;
 }
 
 int calls_ask(struct calls *c, vi_time now, const struct vi_id *peer, unsigned method,
@@ -74,7 +89,7 @@ int calls_ask(struct calls *c, vi_time now, const struct vi_id *peer, unsigned m
         o->again = now + CALL_RETRY;
         o->done = done;
         o->done_arg = done_arg;
-        o->len = encode(o->bytes, sizeof o->bytes, 0, o->id, method, body, len);
+        o->len = encode(o->bytes, sizeof o->bytes, QUESTION, o->id, method, body, len);
         c->hooks.send(c->hooks.arg, peer, o->bytes, o->len);
         return 0;
     }
@@ -95,7 +110,7 @@ void calls_tell(struct calls *c, const struct vi_id *peer, unsigned method, cons
     uint8_t bytes[CALL_BODY_MAX + 40];
     size_t n = len > CALL_BODY_MAX
                    ? 0
-                   : encode(bytes, sizeof bytes, 0, vi_rng_u64(c->rng), method, body, len);
+                   : encode(bytes, sizeof bytes, QUESTION, vi_rng_u64(c->rng), method, body, len);
     if (n)
         c->hooks.send(c->hooks.arg, peer, bytes, n);
 }
@@ -116,37 +131,27 @@ static void answer(struct calls *c, const struct vi_id *from, uint64_t id, unsig
     size_t used;
     if (n == CALL_LATER)
         return;
-    used = encode(bytes, sizeof bytes, 1, id, n < 0 ? n : 0, out, n < 0 ? 0 : (size_t)n);
+    used = encode(bytes, sizeof bytes, ANSWER, id, n < 0 ? n : 0, out, n < 0 ? 0 : (size_t)n);
     c->hooks.send(c->hooks.arg, from, bytes, used);
 }
 
 void calls_message(struct calls *c, vi_time now, const struct vi_id *from, const uint8_t *data,
                    size_t len)
 {
-    struct vi_reader r;
-    uint64_t kind, id;
-    int64_t what;
-    const uint8_t *body;
-    size_t n;
+    struct message m;
     (void)now;
-    vi_reader_init(&r, data, len);
-    if (vi_read_array(&r, 4) != 4)
+    if (decode_as(message, &m, data, len))
         return;
-    kind = vi_read_uint(&r, 1);
-    id = vi_read_uint(&r, UINT64_MAX);
-    what = vi_read_int(&r, -1000, 1000);
-    body = vi_read_bin(&r, CALL_BODY_MAX, &n);
-    if (vi_read_end(&r))
-        return;
-    if (kind == 0) {
-        if (what >= 0)
-            answer(c, from, id, (unsigned)what, body, n);
+
+    if (m.kind == QUESTION) {
+        if (m.what >= 0)
+            answer(c, from, m.id, (unsigned)m.what, m.body, m.len);
         return;
     }
     for (unsigned i = 0; i < CALLS_MAX; i++) {
         struct one *o = &c->one[i];
-        if (o->used && o->id == id && vi_id_equal(&o->peer, from)) {
-            finish(o, what < 0 ? (int)what : 0, body, n);
+        if (o->used && o->id == m.id && vi_id_equal(&o->peer, from)) {
+            finish(o, m.what < 0 ? (int)m.what : 0, m.body, m.len);
             return;
         }
     }

@@ -1,8 +1,6 @@
 /* Encodes and decodes recipes, and the question for one. See recipe.h. */
 #include "peer/protect/recipe.h"
 
-#include <string.h>
-
 #include "peer/base/codec.h"
 #include "peer/base/wire.h"
 #include "xen/disks/store.h"
@@ -10,66 +8,70 @@
 #define VERSION 1
 #define KB_MOST (UINT64_C(1) << 40)
 
-int recipe_encode(const struct recipe *r, uint8_t out[RECIPE_MAX])
+static void write_description(struct vi_writer *w, const void *description)
 {
-    uint8_t description[HV_DESCRIPTION_MAX];
-    int len = hv_description_encode(&r->description, description, sizeof description);
-    struct vi_writer w;
+    uint8_t bytes[HV_DESCRIPTION_MAX];
+    int len = hv_description_encode(description, bytes, sizeof bytes);
 
     if (len < 0)
-        return len;
-
-    vi_writer_init(&w, out, RECIPE_MAX);
-    vi_write_uint(&w, VERSION);
-    vi_write_bin(&w, description, (size_t)len);
-    vi_write_uint(&w, r->kb);
-    vi_write_uint(&w, r->made_of);
-
-    for (unsigned i = 0; i < r->n_disks; i++) {
-        vi_write_str(&w, r->disk[i].name);
-        vi_write_uint(&w, r->disk[i].sectors);
-        vi_write_uint(&w, r->disk[i].generation);
-    }
-    return w.err ? w.err : (int)w.len;
+        w->err = len;
+    else
+        vi_write_bin(w, bytes, (size_t)len);
 }
 
-static bool read_disk(struct vi_reader *in, const struct vi_id *id, struct recipe *r)
+static void read_description(struct vi_reader *r, void *description)
 {
-    struct handover_disk *k;
+    size_t len;
+    const uint8_t *bytes = vi_read_bin(r, HV_DESCRIPTION_MAX, &len);
 
-    if (r->n_disks == HANDOVER_DISKS)
-        return false;
+    if (!r->err && hv_description_decode(description, bytes, len))
+        r->err = VI_EPROTO;
+}
 
-    k = &r->disk[r->n_disks++];
-    k->id = *id;
-    vi_read_cstr(in, k->name, sizeof k->name);
-    k->sectors = vi_read_uint(in, DISK_SECTORS_MAX);
-    k->generation = vi_read_uint(in, INT64_MAX);
-    return disk_name_ok(k->name) && k->sectors && k->generation;
+/* clang-format off */
+static const struct codec recipe_codec = CODEC(recipe, CODEC_UNBOUNDED,
+    F_VERSION(VERSION),
+    F_CUSTOM(recipe, description, write_description, read_description),
+    F_UINT(recipe, kb, KB_MOST),
+    F_ANY(recipe, made_of),
+    F_REST(recipe, disk, n_disks,
+        F_NAME(recipe, disk[0].name, disk_name_ok),
+        F_RANGE(recipe, disk[0].sectors, 1, DISK_SECTORS_MAX),
+        F_RANGE(recipe, disk[0].generation, 1, INT64_MAX)));
+/* clang-format on */
+
+int recipe_encode(const struct recipe *r, uint8_t out[RECIPE_MAX])
+{
+    return encode_as(recipe, r, out, RECIPE_MAX);
+}
+
+/* The disks' ids stand only in the description. False: it has another number of movable disks. */
+static bool take_disk_ids(struct recipe *r)
+{
+    const struct hv_description *desc = &r->description;
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < desc->n_disks; i++) {
+        if (desc->disks[i].kind != HV_DISK_MOVABLE)
+            continue;
+        if (n == r->n_disks)
+            return false;
+        r->disk[n++].id = desc->disks[i].id;
+    }
+    return n == r->n_disks;
 }
 
 int recipe_decode(struct recipe *r, const uint8_t *data, size_t len)
 {
     const struct hv_description *desc = &r->description;
-    const uint8_t *description;
-    struct vi_reader in;
+    int err = decode_as(recipe, r, data, len);
 
-    memset(r, 0, sizeof *r);
-    vi_reader_init(&in, data, len);
-    if (vi_read_uint(&in, UINT8_MAX) != VERSION)
-        return VI_EVERSION;
-
-    description = vi_read_bin(&in, HV_DESCRIPTION_MAX, &len);
-    if (in.err || hv_description_decode(&r->description, description, len) ||
-        (!desc->n_vifs && vi_id_is_zero(&desc->vifs[0].environment)))
-        return VI_EPROTO;
-
-    r->kb = vi_read_uint(&in, KB_MOST);
-    r->made_of = vi_read_uint(&in, UINT64_MAX);
-    for (unsigned i = 0; i < desc->n_disks; i++)
-        if (desc->disks[i].kind == HV_DISK_MOVABLE && !read_disk(&in, &desc->disks[i].id, r))
-            return VI_EPROTO;
-    return r->kb < desc->target_kb ? VI_EPROTO : vi_read_end(&in);
+    if (err)
+        return err;
+    if ((!desc->n_vifs && vi_id_is_zero(&desc->vifs[0].environment)) || r->kb < desc->target_kb ||
+        !take_disk_ids(r))
+        return codec_refuse(&recipe_codec, r, VI_EPROTO);
+    return 0;
 }
 
 uint64_t recipe_hash(const uint8_t *data, size_t len)

@@ -4,12 +4,39 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "peer/base/codec.h"
 #include "peer/base/err.h"
-#include "peer/base/wire.h"
 
 #define LABEL      "violin sleep note" /* keeps the signature from fitting anything else */
 #define SIGNED_MAX (sizeof LABEL + GOSSIP_RECORD_MAX)
-#define FIELDS     3 /* note, name and certificate */
+
+static void write_note(struct vi_writer *w, const void *note)
+{
+    uint8_t bytes[SLEEP_NOTE];
+    int len = sleep_note_encode(note, bytes, sizeof bytes);
+
+    if (len < 0)
+        w->err = len;
+    else
+        vi_write_bin(w, bytes, (size_t)len);
+}
+
+static void read_note(struct vi_reader *r, void *note)
+{
+    size_t len;
+    const uint8_t *bytes = vi_read_bin(r, SLEEP_NOTE, &len);
+
+    if (!r->err)
+        r->err = sleep_note_decode(note, bytes, len);
+}
+
+/* clang-format off */
+static const struct codec sleep_record_codec = CODEC(sleep_record, GOSSIP_RECORD_MAX - GOSSIP_SIG,
+    F_TUPLE(
+        F_CUSTOM(sleep_record, note, write_note, read_note),
+        F_TEXT(sleep_record, name),
+        F_VIEW(sleep_record, cert, cert_len, CERT_MAX)));
+/* clang-format on */
 
 static size_t to_sign(uint8_t out[SIGNED_MAX], const uint8_t *body, size_t len)
 {
@@ -26,43 +53,21 @@ static bool length_ok(size_t len)
 int sleep_record_sign(const struct sleep_record *r, const uint8_t secret[64],
                       uint8_t out[GOSSIP_RECORD_MAX])
 {
-    uint8_t note[SLEEP_NOTE], text[SIGNED_MAX];
-    bool asleep = r->note.state == SLEEP_ASLEEP;
-    int n = sleep_note_encode(&r->note, note, sizeof note);
-    struct vi_writer w;
+    struct sleep_record awake = {.note = r->note};
+    uint8_t text[SIGNED_MAX];
+    int len =
+        encode_as(sleep_record, r->note.state == SLEEP_ASLEEP ? r : &awake, out, GOSSIP_RECORD_MAX);
 
-    if (n < 0)
-        return n;
+    if (len < 0)
+        return len;
 
-    vi_writer_init(&w, out, GOSSIP_RECORD_MAX - GOSSIP_SIG);
-    vi_write_array(&w, FIELDS);
-    vi_write_bin(&w, note, (size_t)n);
-    vi_write_str(&w, asleep ? r->name : "");
-    vi_write_bin(&w, r->cert, asleep ? r->cert_len : 0);
-    if (w.err)
-        return w.err;
-
-    crypto_sign_detached(out + w.len, NULL, text, to_sign(text, out, w.len), secret);
-    return (int)w.len + GOSSIP_SIG;
+    crypto_sign_detached(out + len, NULL, text, to_sign(text, out, (size_t)len), secret);
+    return len + GOSSIP_SIG;
 }
 
 int sleep_record_decode(struct sleep_record *r, const uint8_t *bytes, size_t len)
 {
-    struct vi_reader in;
-    const uint8_t *note;
-    size_t n;
-
-    if (!length_ok(len))
-        return VI_EPROTO;
-
-    vi_reader_init(&in, bytes, len - GOSSIP_SIG);
-    if (vi_read_array(&in, FIELDS) != FIELDS)
-        return VI_EPROTO;
-
-    note = vi_read_bin(&in, SLEEP_NOTE, &n);
-    vi_read_cstr(&in, r->name, sizeof r->name);
-    r->cert = vi_read_bin(&in, CERT_MAX, &r->cert_len);
-    if (vi_read_end(&in) || sleep_note_decode(&r->note, note, n))
+    if (decode_as(sleep_record, r, bytes, codec_without(len, GOSSIP_SIG)))
         return VI_EPROTO;
     return (r->note.state == SLEEP_ASLEEP ? cert_name_ok(r->name) : !r->name[0]) ? 0 : VI_EPROTO;
 }
