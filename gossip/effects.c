@@ -37,6 +37,14 @@ void gossip_fx_push(struct gossip *g, const struct gossip_effect *fx)
     g->fx[(g->fx_head + g->fx_len++) % g->fx_cap] = *fx;
 }
 
+void gossip_fx_add(struct gossip *g, const struct gossip_effect *fx)
+{
+    if (gossip_fx_reserve(g, 1))
+        queue_refuse(&g->fx_refused, "gossip");
+    else
+        gossip_fx_push(g, fx);
+}
+
 static void drop_taken(struct gossip *g)
 {
     struct gossip_effect *fx = &g->fx[g->fx_head];

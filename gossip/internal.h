@@ -186,12 +186,15 @@ struct gossip {
     struct gossip_effect *fx; /* a ring buffer */
     size_t fx_cap, fx_head, fx_len, fx_sends;
     bool fx_taken; /* the oldest one was handed out */
+    uint64_t fx_refused;
 };
 
 /* effects.c */
 int gossip_fx_reserve(struct gossip *g, size_t n); /* makes room for n effects other than SEND */
 /* needs room that was reserved before */
 void gossip_fx_push(struct gossip *g, const struct gossip_effect *fx);
+/* Both at once. Without memory the effect is dropped, and that is logged. */
+void gossip_fx_add(struct gossip *g, const struct gossip_effect *fx);
 void gossip_fx_free(struct gossip *g);
 /* Sends to a peer; addr may be NULL. */
 void gossip_send(struct gossip *g, const struct vi_id *to, const struct gossip_addr *addr,

@@ -195,8 +195,7 @@ void gossip_member_effect(struct gossip *g, uint32_t i, enum gossip_state was,
                                .why = *why};
 
     fx.why.at = g->now;
-    if (!gossip_fx_reserve(g, 1))
-        gossip_fx_push(g, &fx);
+    gossip_fx_add(g, &fx);
 }
 
 int gossip_member_state(struct gossip *g, uint32_t i, enum gossip_state to,

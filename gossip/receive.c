@@ -89,8 +89,7 @@ static void say_foreign(struct gossip *g, const struct gossip_statement *st)
 {
     struct gossip_effect fx = {.kind = GOSSIP_FX_FOREIGN, .id = st->id, .addr = st->addr};
 
-    if (!gossip_fx_reserve(g, 1))
-        gossip_fx_push(g, &fx);
+    gossip_fx_add(g, &fx);
 }
 
 /* Somebody has a statement with our signature that is newer than we know of: this peer has lost its

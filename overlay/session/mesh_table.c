@@ -197,6 +197,7 @@ int mesh_say_bytes(struct mesh *m, const struct mesh_effect *fx, const void *dat
     n = malloc(sizeof *n + len);
     if (!n) {
         m->n.no_memory++;
+        queue_refuse(&m->n.effects_full, "mesh");
         return VI_ENOMEM;
     }
     n->fx = *fx;
