@@ -34,7 +34,7 @@ static void send_probe(struct pmtu *p, vi_time now, unsigned size)
         p->tries = 0;
         p->id++;
     }
-    p->at = now + (PMTU_TIMEOUT << p->tries);
+    p->at = now + vi_backoff(p->tries, PMTU_TIMEOUT, VI_NEVER);
     p->tries++;
 }
 

@@ -5,14 +5,6 @@
 #define WAIT_MOST  (5 * VI_MIN)
 #define STABLE     (10 * VI_MIN) /* after so long without a crash, the next one is a first one */
 
-static vi_time wait_after(unsigned crashes)
-{
-    vi_time wait = WAIT_FIRST;
-    while (--crashes && wait < WAIT_MOST)
-        wait *= 2;
-    return wait < WAIT_MOST ? wait : WAIT_MOST;
-}
-
 void keeper_crashed(struct keeper *k, vi_time now, struct kept_guest *g, uint32_t domid,
                     bool restart)
 {
@@ -25,7 +17,7 @@ void keeper_crashed(struct keeper *k, vi_time now, struct kept_guest *g, uint32_
 
     /* One that is still starting has crashed before it was seen running. */
     g->starting = true;
-    g->again = now + wait_after(g->crashes.n);
+    g->again = now + vi_backoff(g->crashes.n - 1, WAIT_FIRST, WAIT_MOST);
     k->due = now;
     (void)keeper_start_later(k, g); /* so that the next process goes on with it */
 }

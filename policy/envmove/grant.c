@@ -581,7 +581,8 @@ void envmove_grant_moved(struct envmoves *s, vi_time now, const struct envmove_e
         }
         g->plan.g[i].state = ENVMOVE_WAITS;
         x->silent_since = now;
-        x->next = now + (2 * VI_SEC << x->tries) + (vi_time)vi_rng_below(s->rng, 1000) * VI_MSEC;
+        x->next = now + vi_backoff(x->tries, 2 * VI_SEC, VI_NEVER) +
+                  (vi_time)vi_rng_below(s->rng, 1000) * VI_MSEC;
         if (++x->tries >= ENVMOVE_TRIES)
             stuck(s, g, i, ev->why ? ev->why : "it can't migrate");
     }

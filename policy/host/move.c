@@ -628,7 +628,7 @@ void policy_moved(struct policy *p, vi_time now, const struct policy_event *ev)
     }
     if (g->failures < 8 && !ev->soon)
         g->failures++;
-    g->back_off_until = now + (ev->soon ? SOON : BACK_OFF << g->failures);
+    g->back_off_until = now + (ev->soon ? SOON : vi_backoff(g->failures, BACK_OFF, VI_NEVER));
     g->asked_in_vain = false;
     struct policy_decision *d = policy_decide(p, now, g, POLICY_FAILED, "%s did not migrate: %s",
                                               g->in.name, ev->why ? ev->why : vi_strerror(ev->err));

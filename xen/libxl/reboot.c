@@ -34,7 +34,8 @@
 #define REFUSED 3
 /* attempts, 14 s in all, that wait until the host has all of the guest's memory */
 #define PATIENCE    3
-#define LATEST_S    60 /* longest time between two attempts */
+#define WAIT_FIRST  (2 * VI_SEC) /* between two attempts */
+#define WAIT_MOST   VI_MIN
 #define CONFIG_MAX  (1 << 20)
 #define FILE_PREFIX "reboot-"
 
@@ -153,10 +154,10 @@ static void created(struct backend_op *op)
 
 static void later(struct backend_op *op)
 {
-    uint64_t s = op->attempts < 5 ? (uint64_t)2 << op->attempts : LATEST_S;
+    vi_time wait = vi_backoff(op->attempts, WAIT_FIRST, WAIT_MOST);
 
     op->attempts++;
-    backend_queue_after(op, s * 1000, create);
+    backend_queue_after(op, (uint64_t)(wait / VI_MSEC), create);
 }
 
 /* Sets the memory that the guest starts with. False: the host has too little now, so wait. */
