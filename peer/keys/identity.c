@@ -40,7 +40,7 @@ int identity_read_file(const char *dir, const char *name, void *data, size_t cap
 {
     char path[512];
     ssize_t n;
-    size_t have = 0;
+    size_t have;
     int fd;
     uint8_t extra;
     if ((size_t)snprintf(path, sizeof path, "%s/%s", dir, name) >= sizeof path)
@@ -48,15 +48,15 @@ int identity_read_file(const char *dir, const char *name, void *data, size_t cap
     fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return errno == ENOENT ? VI_ENOTFOUND : VI_EIO;
-    while ((n = read(fd, (uint8_t *)data + have, cap - have)) > 0)
-        have += (size_t)n;
-    if (n == 0 && have == cap && read(fd, &extra, 1) == 1) {
-        close(fd);
-        return VI_EFULL;
-    }
+
+    have = file_read(fd, data, cap);
+    n = read(fd, &extra, 1); /* tells the file's end from an error, and from a longer file */
     close(fd);
+    if (n > 0 && have == cap)
+        return VI_EFULL;
+
     *len = have;
-    return n < 0 ? VI_EIO : 0;
+    return n ? VI_EIO : 0;
 }
 
 /* Returns 0, or errno of access(). */

@@ -172,6 +172,12 @@ int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const
 void disk_host_lost_device(struct disk_host *h, const struct vi_id *id);
 void disk_host_entries(struct disk_host *h, struct home_entries *out);
 
+/* ---- host_socket.c */
+/* Sends or receives all bytes on a socket. Before each wait, which lasts look_ms at most, may_wait
+ * is told how long no byte has moved. Returns 0, VI_ECANCELED if it says no, or VI_EIO. */
+int disk_socket_pass(int fd, bool sends, void *data, size_t len, int look_ms,
+                     bool (*may_wait)(void *arg, vi_time silence), void *arg);
+
 /* ---- host_found.c; any thread may call these */
 bool disk_found_get(struct disk_host *h, const struct vi_id *id, struct disk_record *out);
 void disk_found_forget(struct disk_host *h, const struct vi_id *id);

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/blocks.h"
@@ -52,30 +51,21 @@ static bool read_blocks(struct disk_host *h, const struct disk_loan *q, uint8_t 
     return whole;
 }
 
+static bool is_open(void *host, vi_time silence)
+{
+    struct disk_host *h = host;
+    (void)silence;
+
+    pthread_mutex_lock(&h->lock);
+    bool end = h->end;
+    pthread_mutex_unlock(&h->lock);
+    return !end;
+}
+
 /* Sends or receives all of it, unless the host is closed meanwhile. */
 static bool pass(struct disk_job *j, short direction, void *data, size_t len)
 {
-    struct pollfd p = {.fd = j->fd, .events = direction};
-    uint8_t *at = data;
-    bool end = false;
-
-    while (len && !end) {
-        ssize_t n = direction == POLLIN ? recv(j->fd, at, len, MSG_DONTWAIT)
-                                        : send(j->fd, at, len, MSG_DONTWAIT | MSG_NOSIGNAL);
-        if (n > 0) {
-            at += n;
-            len -= (size_t)n;
-            continue;
-        }
-        if (n == 0 || (errno != EAGAIN && errno != EINTR))
-            return false;
-
-        (void)poll(&p, 1, LOOK_MS);
-        pthread_mutex_lock(&j->host->lock);
-        end = j->host->end;
-        pthread_mutex_unlock(&j->host->lock);
-    }
-    return !end;
+    return !disk_socket_pass(j->fd, direction == POLLOUT, data, len, LOOK_MS, is_open, j->host);
 }
 
 /* The answer's first byte is the last one before the blocks, which are aligned for O_DIRECT. */

@@ -98,17 +98,14 @@ static int copy_bytes(struct disk_job *j, int from, int to, uint64_t size)
     int err = data ? 0 : VI_ENOMEM;
     crypto_generichash_init(&state, NULL, 0, sizeof hash);
     while (!err && at < size) {
-        ssize_t n = read(from, data, size - at < CHUNK ? (size_t)(size - at) : CHUNK);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0) {
+        size_t n = size - at < CHUNK ? (size_t)(size - at) : CHUNK;
+        if (!file_read_all(from, data, n)) {
             err = said(j, VI_EIO, "the image can't be read");
         } else {
-            crypto_generichash_update(&state, data, (size_t)n);
-            err = put(to, data, (size_t)n, at)
-                      ? 0
-                      : said(j, VI_EIO, "the image can't be written to the disk");
-            at += (uint64_t)n;
+            crypto_generichash_update(&state, data, n);
+            err = put(to, data, n, at) ? 0
+                                       : said(j, VI_EIO, "the image can't be written to the disk");
+            at += n;
         }
         if (!err && !go_on(j, at, size))
             err = VI_ECANCELED;

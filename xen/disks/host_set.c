@@ -2,11 +2,9 @@
 #include "xen/disks/host_set.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 #include "xen/disks/written.h"
 
@@ -152,30 +150,28 @@ bool disk_set_agent_stays(struct disk_set_work *w)
            disk_set_fail(w, VI_ECANCELED, "Violin is being stopped on the guest's host");
 }
 
+struct waiting {
+    struct disk_set_work *w;
+    bool (*go_on)(struct disk_set_work *w);
+};
+
+static bool may_wait(void *arg, vi_time silence)
+{
+    const struct waiting *x = arg;
+
+    if (silence > SILENCE_MOST)
+        return disk_set_fail(x->w, VI_ETIMEDOUT, "the command has stood still for %d minutes",
+                             (int)(SILENCE_MOST / VI_MIN));
+    return x->go_on(x->w);
+}
+
 bool disk_set_transfer(struct disk_set_work *w, bool sends, void *data, size_t len,
                        bool (*go_on)(struct disk_set_work *w))
 {
-    struct pollfd p = {.fd = w->fd, .events = sends ? POLLOUT : POLLIN};
-    vi_time moved_at = vi_clock_boottime();
+    struct waiting x = {w, go_on};
+    int err = disk_socket_pass(w->fd, sends, data, len, LOOK_MS, may_wait, &x);
 
-    for (uint8_t *at = data; len;) {
-        ssize_t n = sends ? send(w->fd, at, len, MSG_DONTWAIT | MSG_NOSIGNAL)
-                          : recv(w->fd, at, len, MSG_DONTWAIT);
-        if (n > 0) {
-            at += n;
-            len -= (size_t)n;
-            moved_at = vi_clock_boottime();
-            continue;
-        }
-
-        if (n == 0 || errno != EAGAIN)
-            return disk_set_fail(w, VI_ECANCELED, "the command has ended, or can't be reached");
-        if (vi_clock_boottime() - moved_at > SILENCE_MOST)
-            return disk_set_fail(w, VI_ETIMEDOUT, "the command has stood still for %d minutes",
-                                 (int)(SILENCE_MOST / VI_MIN));
-        if (!go_on(w))
-            return false;
-        (void)poll(&p, 1, LOOK_MS);
-    }
-    return true;
+    if (err == VI_EIO)
+        return disk_set_fail(w, VI_ECANCELED, "the command has ended, or can't be reached");
+    return !err;
 }
