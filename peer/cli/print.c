@@ -135,16 +135,15 @@ static void format_text(const msgpack_object *v, char *out, size_t cap)
     case MSGPACK_OBJECT_NEGATIVE_INTEGER: snprintf(out, cap, "%" PRId64, v->via.i64); break;
     case MSGPACK_OBJECT_FLOAT32:
     case MSGPACK_OBJECT_FLOAT64: snprintf(out, cap, "%.6g", v->via.f64); break;
-    case MSGPACK_OBJECT_ARRAY: {
-        size_t at = 0;
+    case MSGPACK_OBJECT_ARRAY:
         snprintf(out, cap, "%s", v->via.array.size ? "" : "-");
-        for (uint32_t i = 0; i < v->via.array.size && at + 4 < cap; i++) {
+        for (uint32_t i = 0; i < v->via.array.size && strlen(out) + 4 < cap; i++) {
             char one[CELL];
             format_text(&v->via.array.ptr[i], one, sizeof one);
-            at += (size_t)snprintf(out + at, cap - at, "%s%s", i ? ", " : "", one);
+            if (!vi_text_add(out, cap, "%s%s", i ? ", " : "", one))
+                break;
         }
         break;
-    }
     default: snprintf(out, cap, "-");
     }
 }

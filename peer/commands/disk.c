@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
 
@@ -254,14 +255,13 @@ static void print_detached(const msgpack_object *r)
 /* Lists the hosts that have a copy: "host1, host2, ..." */
 static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
 {
-    size_t at = 0;
     out[0] = '\0';
     for (const msgpack_object *copy = NULL; cli_each(cli_get(r, "copies"), &copy);) {
         const char *host = cli_text(copy, "host");
-        if (at + strlen(host) + 8 < cap)
-            at += (size_t)snprintf(out + at, cap - at, "%s%s", at ? ", " : "", host);
-        else if (strcmp(out + at - 3, "..."))
-            at += (size_t)snprintf(out + at, cap - at, ", ...");
+        if (strlen(out) + strlen(host) + 8 < cap)
+            vi_text_item(out, cap, ", ", "%s", host);
+        else if (!vi_text_ending(out, "..."))
+            vi_text_add(out, cap, ", ...");
     }
 }
 

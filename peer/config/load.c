@@ -69,9 +69,8 @@ struct reading {
 static void note(void *arg, const char *sentence)
 {
     struct reading *r = arg;
-    size_t n = strlen(r->c->doubts);
-    if (n + strlen(sentence) + 2 <= sizeof r->c->doubts)
-        snprintf(r->c->doubts + n, sizeof r->c->doubts - n, "%s\n", sentence);
+    if (strlen(r->c->doubts) + strlen(sentence) + 2 <= sizeof r->c->doubts)
+        vi_text_add(r->c->doubts, sizeof r->c->doubts, "%s\n", sentence);
 }
 
 static void wrong(void *arg, const char *sentence)
@@ -85,12 +84,12 @@ static void doubt(struct reading *r, const struct config_value *v, const char *f
     __attribute__((format(printf, 3, 4)));
 static void doubt(struct reading *r, const struct config_value *v, const char *fmt, ...)
 {
-    char sentence[600];
-    size_t n = (size_t)snprintf(sentence, sizeof sentence, "%.200s:%u: ", r->name, v->line);
+    char what[600], sentence[sizeof what] = "";
     va_list ap;
     va_start(ap, fmt);
-    vsnprintf(sentence + n, sizeof sentence - n, fmt, ap);
+    vsnprintf(what, sizeof what, fmt, ap);
     va_end(ap);
+    vi_text_add(sentence, sizeof sentence, "%.200s:%u: %s", r->name, v->line, what);
     note(r, sentence);
 }
 

@@ -2,8 +2,9 @@
  * crashes again and again. */
 #include "peer/guests/internal.h"
 
-#include <stdio.h>
 #include <string.h>
+
+#include "peer/base/text.h"
 
 #define CRASHES_OFTEN 3
 
@@ -38,12 +39,12 @@ static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)
     const struct env *e = envs_by_id(d, &g->is.env);
     bool made = g->is.origin == ORIGIN_MADE && e;
     const char *name = g->is.name, *kind = made ? "env" : "guest", *of = made ? e->def.name : name;
-    char what[HV_NAME_MAX + 80];
-    int n = snprintf(what, sizeof what, "%s has crashed", name);
+    char what[HV_NAME_MAX + 80] = "";
+    vi_text_add(what, sizeof what, "%s has crashed", name);
     if (g->crashes.n > 1)
-        n += snprintf(what + n, sizeof what - (size_t)n, " %u times in a row", g->crashes.n);
+        vi_text_add(what, sizeof what, " %u times in a row", g->crashes.n);
     if (more)
-        snprintf(what + n, sizeof what - (size_t)n, " (and %u more guests have)", more);
+        vi_text_add(what, sizeof what, " (and %u more guests have)", more);
 
     if (g->crashes.down && !g->starting && !made && host_guest(d, &g->is.uuid))
         daemon_warn(d, WARN_CRASHED,

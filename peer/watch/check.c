@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/watch/watch.h"
 
 enum check { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
@@ -15,7 +16,7 @@ enum check { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 static void add(char *line, const char *text)
 {
     size_t at = strlen(line);
-    snprintf(line + at, LINE - at, "%s%s", at ? "; " : "", text);
+    vi_text_item(line, LINE, "; ", "%s", text);
     for (char *p = line + at; *p; p++)
         if (*p == '|' || *p == '\n')
             *p = '/';
