@@ -157,6 +157,19 @@ def one_guest_cannot_flood():
     assert counter(h1, "physics", "dropped_unknown") > before[1]
 
 
+def is_dropped(e, a, b, source, to):
+    """Does host1 drop a frame from its guest a to host2's guest b for this source address? It waits for the frame's
+    fate, so that no counter moves afterwards."""
+    def dropped():
+        return counter(h1, e["name"], "dropped_address") > before
+
+    before = counter(h1, e["name"], "dropped_address")
+    with Watch(e, h2) as w:
+        send(a, udp(macs[a], macs[b], source, to, b"trial"))
+        wait_for("the frame is dropped or arrives", lambda: dropped() or w.count(h2, b"trial"), 20)
+    return dropped()
+
+
 @test
 def strict():
     """a guest of a strict environment speaks with its own MAC and address only; what else it says is counted"""
@@ -169,7 +182,7 @@ def strict():
     guest(h2, "s2", "10.7.0.2", e)
     wait_for("s2", lambda: reaches("s1", "10.7.0.2"), 40)
     wait_for("s2's address", lambda: address_known(h1, "bank", macs["s2"], "10.7.0.2", "host2"), 30)
-    time.sleep(3)  # the data path's table has it with the switch's next tick
+    wait_for("host1's data path has s2's address", lambda: is_dropped(e, "s1", "s2", "10.7.0.2", "10.7.0.1"), 30)
     wrong = {"another's address": udp(macs["s1"], macs["s2"], "10.7.0.2", "10.7.0.1", b"lie-1"),
              "a MAC nobody has": udp("02:00:00:00:00:77", macs["s2"], "10.7.0.1", "10.7.0.2", b"lie-3"),
              "ARP for another MAC": raw(EVERYBODY) + raw(macs["s1"]) + b"\x08\x06\0\x01\x08\0\x06\x04\0\x02" + raw(macs["p1"])

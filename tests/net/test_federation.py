@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """Two domains and a stranger's: representatives, federation, an environment across both, cuts that heal, a
 revoked and an unfederated host. CUT=300 makes the cut last as long (default 25 s)."""
-import os, subprocess, sys, time
+import contextlib, os, sqlite3, subprocess, sys, time
 
 from harness import main, part, test
 from lab import Lab, empty, run, wait_for
 from mortal import kill
 
 CUT = int(os.environ.get("CUT", "25"))
+STORE_FEDERATION, STORE_FEDERATION_KEYS = 20, 22  # peer/base/store.h
+KEY_RECORD_ROLLOVER = 18  # peer/keys/statements.h
 lab = Lab(hosts=7)
 earth, venus, mars = lab.hosts[:3], lab.hosts[3:6], lab.hosts[6]
 
@@ -42,6 +44,17 @@ def settled(hosts):
 
 def federated(hosts, name):
     return all((domain(h, name) or {}).get("state") == "federated" for h in hosts)
+
+
+def stored(h, kind):
+    """The records of that kind in h's store, for what no command shows."""
+    with contextlib.closing(sqlite3.connect(f"file:{h.dir}/state/violin.db?mode=ro", uri=True, timeout=30)) as db:
+        return [value for value, in db.execute("SELECT value FROM records WHERE kind = ?", (kind,))]
+
+
+def signed_trust(signer, h):
+    """Is signer's certificate in a trust record that h has?"""
+    return any(signer.name.encode() in record for record in stored(h, STORE_FEDERATION))
 
 
 def sessions(h):
@@ -302,7 +315,9 @@ def new_authority_there():
     for h in two:
         wait_for(f"{h.name} has gone over", lambda: h.json("cert")["authority"] != old, 90)
     wait_for("earth has heard of it", lambda: federated(earth, "venus") and federated(two, "earth"), 60)
-    time.sleep(15)  # the statement crosses with the next exchange of the representatives
+    for h in earth:
+        wait_for(f"{h.name} has the statement",
+                 lambda: any(s[0] == KEY_RECORD_ROLLOVER for s in stored(h, STORE_FEDERATION_KEYS)), 120)
     venus[0].violin("authority", "retire", "--force")
     new = venus[0].json("cert")["authority"]
     for h in earth:
@@ -323,8 +338,9 @@ def signer_revoked():
     wait_for("host5 may", lambda: "federate" in (venus[1].json("cert").get("capabilities") or ""), 60)
     venus[1].violin("federate", card(earth[0]), "--guests", "5")
     wait_for("said by host5", lambda: domain(venus[0], "earth")["limit_guests"] == 5, 30)
+    assert signed_trust(venus[1], venus[0])
     venus[0].violin("revoke", venus[1].name)
-    time.sleep(20)  # FED_TIDY and some
+    wait_for("said again by host4", lambda: not signed_trust(venus[1], venus[0]), 120)
     venus[2].stop()
     state = os.path.join(venus[2].dir, "state")
     empty(state)
