@@ -111,28 +111,34 @@ static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
 static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *r)
 {
     struct hv_description *desc = &r->description;
+
     guests_describe(d, &g->uuid, desc);
     if (desc->boot_kb) /* its present memory may be too little to boot with */
         desc->target_kb = desc->boot_kb;
     desc->boot_kb = desc->wanted_kb = 0;
     guest_settings_apply(desc);
     memset(desc->cpu_features, 0, sizeof desc->cpu_features); /* only a migration needs them */
+
     r->kb = desc->target_kb + g->extra_kb;
     r->made_of = made_of(d, g);
+
     if (!g->n_vifs && envs_of_guest(d, g))
         desc->vifs[0].environment = envs_of_guest(d, g)->def.id;
     for (unsigned i = 0; i < desc->n_vifs && i < g->n_vifs; i++) {
         const struct env *e = envs_by_bridge(d, g->vifs[i].bridge);
         desc->vifs[i].environment = e ? e->def.id : (struct vi_id){0};
     }
+
     for (unsigned i = 0; i < desc->n_disks; i++) {
         const struct disk_info *disk = host_disk(d, &desc->disks[i].id);
         struct handover_disk *k = &r->disk[r->n_disks];
+
         storage_set_proof(&desc->disks[i], 0); /* each standby asks for its own */
         if (desc->disks[i].kind != HV_DISK_MOVABLE)
             continue;
         if (!disk || disk->record.kind != DISK_TRUE || r->n_disks++ == HANDOVER_DISKS)
             return false;
+
         snprintf(k->name, sizeof k->name, "%s", disk->record.name);
         k->id = disk->record.id;
         k->sectors = disk->record.sectors;
