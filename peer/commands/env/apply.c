@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/array.h"
 #include "peer/base/text.h"
 #include "peer/commands/env/file.h"
 #include "peer/commands/internal.h"
@@ -114,45 +113,21 @@ static bool changes(const struct plan *n)
            n->shares || n->strict || n->priority || n->protection || n->migration;
 }
 
-static msgpack_object json_text(const char *text)
-{
-    return (msgpack_object){MSGPACK_OBJECT_STR, {.str = {(uint32_t)strlen(text), text}}};
-}
-
-static msgpack_object json_bool(bool value)
-{
-    return (msgpack_object){MSGPACK_OBJECT_BOOLEAN, {.boolean = value}};
-}
-
-static msgpack_object json_count(unsigned value)
-{
-    return (msgpack_object){MSGPACK_OBJECT_POSITIVE_INTEGER, {.u64 = value}};
-}
-
-static void print_plan_json(const struct plan *n, const struct envfile *f, bool did)
-{
-    msgpack_object_kv fields[] = {{json_text("environment"), json_text(f->name)},
-                                  {json_text("create"), json_bool(n->create)},
-                                  {json_text("head"), json_bool(n->head)},
-                                  {json_text("make"), json_count(n->missing)},
-                                  {json_text("remove"), json_count(n->extra)},
-                                  {json_text("differ"), json_count(n->differ)},
-                                  {json_text("shares_differ"), json_bool(n->shares)},
-                                  {json_text("strict_differs"), json_bool(n->strict)},
-                                  {json_text("priority_differs"), json_bool(n->priority)},
-                                  {json_text("protection_differs"), json_bool(n->protection)},
-                                  {json_text("migration_differs"), json_bool(n->migration)},
-                                  {json_text("as_it_says"), json_bool(!changes(n))},
-                                  {json_text("done"), json_bool(did)}};
-
-    cli_json(&(msgpack_object){MSGPACK_OBJECT_MAP, {.map = {ARRAY_SIZE(fields), fields}}}, true);
-}
-
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
 {
     const char *would = did ? "" : "would be ";
     if (json) {
-        print_plan_json(n, f, did);
+        printf("{\"environment\": ");
+        cli_json_text(f->name);
+        printf(", \"create\": %s, \"head\": %s, \"make\": %u, \"remove\": %u, \"differ\": %u, "
+               "\"shares_differ\": %s, \"strict_differs\": %s, \"priority_differs\": %s, "
+               "\"protection_differs\": %s, \"migration_differs\": %s, \"as_it_says\": %s, "
+               "\"done\": %s}\n",
+               n->create ? "true" : "false", n->head ? "true" : "false", n->missing, n->extra,
+               n->differ, n->shares ? "true" : "false", n->strict ? "true" : "false",
+               n->priority ? "true" : "false", n->protection ? "true" : "false",
+               n->migration ? "true" : "false", changes(n) ? "false" : "true",
+               did ? "true" : "false");
         return;
     }
     if (n->create)
