@@ -326,8 +326,7 @@ static void persist(struct daemon *d, const struct envmove_effect *fx)
 
 static void hand_over(struct daemon *d, const struct envmove_effect *fx)
 {
-    /* Only the lead knows who has begun the move. A host that observes begins none by itself. */
-    struct handover_wish wish = {.ordered = !fx->shift && strcmp(d->cfg.mode, "auto") != 0};
+    struct handover_wish wish = {.ordered = fx->ordered};
     char why[HANDOVER_WHY] = "";
     int err = handover_start(d, &fx->guest, &fx->peer,
                              fx->shift ? "it makes room for an environment of another domain"

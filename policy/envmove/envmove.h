@@ -198,7 +198,8 @@ enum envmove_effect_kind {
     ENVMOVE_FX_SEND,    /* send `data` to `peer` */
     ENVMOVE_FX_PERSIST, /* write the record with the key `id`; answer with PERSISTED */
     ENVMOVE_FX_FORGET,  /* remove the record with the key `id` */
-    /* Migrate `guest` to `peer`; answer with MOVED. `shift`: it makes room within the domain. */
+    /* Migrate `guest` to `peer`; answer with MOVED. `shift`: it makes room within the domain.
+     * `ordered`: the move began with ENVMOVE_EV_START, or a released version began it. */
     ENVMOVE_FX_MOVE,
     /* A guest of env will come here, so prepare to take part in env (on), or it won't come any
      * more. */
@@ -211,7 +212,7 @@ enum envmove_effect_kind {
 struct envmove_effect {
     enum envmove_effect_kind kind;
     struct vi_id id, env, guest, peer;
-    bool shift, on;
+    bool shift, ordered, on;
     char why[ENVMOVE_WHY];
     size_t len;
     uint8_t data[ENVMOVE_RECORD_MAX];

@@ -80,7 +80,7 @@ void envmove_going_begin(struct envmoves *s, vi_time now, struct envmove_lead *l
 static void follow(struct envmoves *s, vi_time now, const struct envmove_lead *l)
 {
     struct vi_id id, env = l->plan.env, domain = l->plan.domain;
-    bool by_operator = l->by_operator;
+    bool by_operator = envmove_is_ordered(l->ballot);
     vi_rng_id(s->rng, &id);
     if (envmove_lead_start(s, now, &id, &env, &domain, 1, by_operator) == 0)
         envmove_tell(s, &id, &env, "its other guests follow in another move");

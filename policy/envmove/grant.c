@@ -434,6 +434,7 @@ static void hand_over(struct envmoves *s, struct envmove_grant *g, unsigned i)
     fx->env = g->plan.env;
     fx->guest = g->plan.g[i].uuid;
     fx->peer = g->plan.g[i].to;
+    fx->ordered = envmove_is_ordered(g->ballot);
     g->plan.g[i].state = ENVMOVE_MOVES;
 }
 

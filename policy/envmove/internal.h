@@ -50,6 +50,17 @@
 #define ENVMOVE_SHOWN_FOR   (10 * VI_MIN)
 #define ENVMOVE_SPLIT_SHOWN (24 * VI_HOUR) /* unless its place is needed */
 
+/* A ballot is a round above 16 bits of its lead's id. The ballots of a move that nobody has ordered
+ * begin here, and the others at round 1. A move's ballots only grow, and all versions pass them on
+ * and write them down. So every host of the move knows its kind, also after a restart or a
+ * takeover. */
+#define ENVMOVE_UNORDERED (UINT64_C(1) << 31)
+
+static inline bool envmove_is_ordered(uint64_t ballot)
+{
+    return ballot < ENVMOVE_UNORDERED;
+}
+
 enum envmove_kind {
     ENVMOVE_MSG_LOOK = 1,
     ENVMOVE_MSG_SEEN,

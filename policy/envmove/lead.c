@@ -83,7 +83,8 @@ int envmove_lead_start(struct envmoves *s, vi_time now, const struct vi_id *id,
     l->used = true;
     l->by_operator = by_operator;
     l->id = *id;
-    l->ballot = (uint64_t)1 << 16 | (uint64_t)(s->cfg.self.b[0] << 8 | s->cfg.self.b[1]);
+    l->ballot = by_operator ? (uint64_t)1 << 16 : ENVMOVE_UNORDERED;
+    l->ballot |= (uint64_t)(s->cfg.self.b[0] << 8 | s->cfg.self.b[1]);
     l->plan.env = *env;
     l->plan.lead = s->cfg.self;
     l->n_domains = n < ENVMOVE_DOMAINS ? n : ENVMOVE_DOMAINS;

@@ -427,6 +427,128 @@ static void test_takes_over_after_go(void **state)
     assert_int_equal(l->phase, LEAD_GOING);
 }
 
+/* ---- who has begun a move ---- */
+
+static const struct envmove_effect *effect_of(enum envmove_effect_kind kind)
+{
+    for (unsigned i = 0; i < t.n_fx; i++)
+        if (t.fx[i].kind == kind)
+            return &t.fx[i];
+    return NULL;
+}
+
+/* Confirms the record that the last step has asked for, and returns it. */
+static struct envmove_effect written(void)
+{
+    struct envmove_effect record;
+    assert_non_null(effect_of(ENVMOVE_FX_PERSIST));
+    record = *effect_of(ENVMOVE_FX_PERSIST);
+    step(&(struct envmove_event){.kind = ENVMOVE_EV_PERSISTED, .id = record.id});
+    return record;
+}
+
+static void anew(void)
+{
+    tear_down(NULL);
+    set_up(NULL);
+}
+
+static struct envmove_msg with_one_guest(enum envmove_kind kind, uint64_t ballot, unsigned host)
+{
+    struct envmove_msg m = {.kind = kind, .move = {{5}}, .n = ballot, .round = 1, .flag = true};
+    m.plan = (struct envmove_places){
+        .env = t.env[0], .domain = t.domain, .lead = t.host[5], .version = 1, .n = 1};
+    m.plan.g[0] = (struct envmove_moving){{{2}}, t.host[host], t.foreign, .kb = (uint64_t)GIB};
+    return m;
+}
+
+/* Time passes, and the destination renews the lease. Returns the migration that begins, or NULL. */
+static const struct envmove_effect *next_migration(void)
+{
+    static struct envmove_msg m;
+    for (unsigned seconds = 0; seconds < 60; seconds++) {
+        t.now += VI_SEC;
+        tick();
+        for (unsigned i = 0; !effect_of(ENVMOVE_FX_MOVE) && i < t.n_fx; i++)
+            if (t.fx[i].kind == ENVMOVE_FX_SEND && !envmove_decode(&m, t.fx[i].data, t.fx[i].len) &&
+                m.kind == ENVMOVE_MSG_RENEW_LEASE) {
+                m.kind = ENVMOVE_MSG_LEASED;
+                say(&t.foreign, &m);
+            }
+        if (effect_of(ENVMOVE_FX_MOVE))
+            return effect_of(ENVMOVE_FX_MOVE);
+    }
+    return NULL;
+}
+
+/* A new host gets a grant and GO with this ballot. Returns its record. */
+static struct envmove_effect gets_go(uint64_t ballot)
+{
+    struct envmove_msg m = with_one_guest(ENVMOVE_MSG_GRANT, ballot, HOSTS - 1);
+    anew();
+    t.here = true;
+    say(&t.host[5], &m);
+    written();
+    m.kind = ENVMOVE_MSG_GO;
+    say(&t.host[5], &m);
+    return written();
+}
+
+static uint64_t taken_over(uint64_t ballot)
+{
+    struct envmove_msg held = with_one_guest(ENVMOVE_MSG_HELD, ballot, 0);
+    anew();
+    step(&(struct envmove_event){.kind = ENVMOVE_EV_REPRESENT, .on = true});
+    say(&t.host[0], &held);
+    assert_true(t.s->lead[0].ballot > ballot);
+    return t.s->lead[0].ballot;
+}
+
+/* It holds under the first lead and under the next one, and also after the host's restart. */
+static void assert_ordered(uint64_t first_ballot, bool ordered)
+{
+    const uint64_t ballots[] = {first_ballot, taken_over(first_ballot)};
+    for (unsigned i = 0; i < 4; i++) {
+        struct envmove_effect record = gets_go(ballots[i / 2]);
+        const struct envmove_effect *fx;
+        if (i % 2) {
+            anew();
+            t.here = true;
+            step(&(struct envmove_event){.kind = ENVMOVE_EV_RECORD,
+                                         .id = record.id,
+                                         .data = record.data,
+                                         .len = record.len});
+        }
+        fx = next_migration();
+        assert_non_null(fx);
+        assert_int_equal(fx->ordered, ordered);
+    }
+}
+
+static uint64_t ballot_of_an_order(void)
+{
+    anew();
+    step(&(struct envmove_event){.kind = ENVMOVE_EV_REPRESENT, .on = true});
+    step(&(struct envmove_event){
+        .kind = ENVMOVE_EV_START, .id = {{5}}, .env = t.env[0], .domain = t.domain});
+    return t.s->lead[0].ballot;
+}
+
+static uint64_t ballot_of_a_decision(void)
+{
+    anew();
+    assert_int_equal(decided(), 0);
+    return t.s->lead[0].ballot;
+}
+
+static void test_hosts_know_whether_it_was_ordered(void **state)
+{
+    (void)state;
+    assert_ordered(ballot_of_an_order(), true);
+    assert_ordered(ballot_of_a_decision(), false);
+    assert_ordered(1 << 16 | 0xffff, true); /* a released version leads */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -435,6 +557,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_guests_that_cant_be_counted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_takes_over_after_go, set_up, tear_down)};
+        cmocka_unit_test_setup_teardown(test_takes_over_after_go, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_hosts_know_whether_it_was_ordered, set_up, tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
