@@ -371,7 +371,7 @@ static uint32_t cap_of(const struct daemon *d, const struct vi_id *guest)
 
 static void perform(struct daemon *d, vi_time now, const struct policy_effect *fx)
 {
-    struct handover_wish wish = {.ordered = d->orders->drain_until != 0};
+    struct handover_wish wish = {.ordered = host_draining(d)}; /* also for a shutdown */
     char why[HANDOVER_WHY] = "";
     switch (fx->kind) {
     case POLICY_FX_MEMORY:

@@ -148,5 +148,20 @@ def defaults():
     assert h["max_pause_s"] == 5 and "slowed_pct" not in h, h
 
 
+@test
+def a_shutdown_is_an_order():
+    """a host that shuts down migrates its guests without a limit to their pause"""
+    h1.violin("mode", "observe")
+    guest("late", HOPELESS)
+    for source in (h1, h2):  # a guest that has migrated is Violin's
+        wait_for("it migrates", lambda: migrate(source, "late").returncode == 0, 60)
+    unharmed_on(h1, "late")
+    before = {h["id"] for h in h1.json("handover", "list")}
+    h1.violin("clear", "--within", "120s", timeout=150)
+    h = [h for h in h1.json("handover", "list") if h["guest"] == "late" and h["id"] not in before]
+    assert h and not any("max_pause_s" in x for x in h), h
+    unharmed_on(h2, "late")
+
+
 with lab:
     main()
