@@ -157,6 +157,12 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
     return *busy && !arriving(arg, uuid);
 }
 
+static bool too_busy(void *arg, const struct vi_id *uuid)
+{
+    struct daemon *d = arg;
+    return policy_pace(d->policy, uuid, NULL).too_busy;
+}
+
 static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home,
                  struct envmove_seen *out)
 {
@@ -230,6 +236,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
                                      .domains = domains,
                                      .look = look,
                                      .guest = guest,
+                                     .too_busy = too_busy,
                                      .arriving = arriving,
                                      .can_take = can_take,
                                      .rules = places_rules_all};

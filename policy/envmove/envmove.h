@@ -74,7 +74,7 @@ struct envmove_guest {
     /* how long it has been on that host; told in steps of 10 s, to hosts that understand it */
     vi_time age;
     /* Only an operator may move it: its environment changed domains recently, or has no migration
-     * left in this hour, or the guest would stand still for too long. */
+     * left in this hour, or a guest of it would stand still for too long. */
     bool stays;
     bool movable; /* it isn't pinned, and nothing else prevents its migration */
     bool running;
@@ -120,6 +120,8 @@ struct envmove_hooks {
                  struct envmove_seen *out);
     /* Is this guest here, and not just arriving? `busy`: it is in a handover. */
     bool (*guest)(void *arg, const struct vi_id *uuid, bool *busy);
+    /* Was its migration given up for its pause a short while ago? NULL: no guest's was. */
+    bool (*too_busy)(void *arg, const struct vi_id *uuid);
     /* Is a handover bringing this guest here, with its needs reserved? */
     bool (*arriving)(void *arg, const struct vi_id *uuid);
     /* Is there room for this, beside everything that is promised and what leases reserve? */

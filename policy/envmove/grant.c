@@ -438,6 +438,11 @@ static void hand_over(struct envmoves *s, struct envmove_grant *g, unsigned i)
     g->plan.g[i].state = ENVMOVE_MOVES;
 }
 
+static bool is_too_busy(const struct envmoves *s, const struct vi_id *guest)
+{
+    return s->cfg.hooks.too_busy && s->cfg.hooks.too_busy(s->cfg.hooks.arg, guest);
+}
+
 /* Continues with one of our guests: has it left, does it have its lease, is it its turn? */
 static void turn(struct envmoves *s, vi_time now, struct envmove_grant *g, unsigned i,
                  unsigned *moving)
@@ -449,6 +454,12 @@ static void turn(struct envmoves *s, vi_time now, struct envmove_grant *g, unsig
     if (!here(s, &p->uuid, &busy)) {
         /* or it has ended: in both cases it isn't ours to migrate any more */
         p->state = ENVMOVE_MOVED;
+        return;
+    }
+    if (!busy && !envmove_is_ordered(g->ballot) && is_too_busy(s, &p->uuid)) {
+        p->state = ENVMOVE_LEFT;
+        envmove_tell(s, &g->move, &g->plan.env,
+                     "a guest stays where it is: it changes its memory too fast");
         return;
     }
     if (p->state == ENVMOVE_STUCK) {

@@ -85,6 +85,11 @@ void survey_add(struct survey_total *t, const struct policy_load *l)
 
 /* ---- this host ---- */
 
+static bool needs_order(const struct policy *p, const struct survey_guest *g)
+{
+    return g->by_order || policy_pace(p, &g->uuid, NULL).too_busy;
+}
+
 static struct envmove_guest of_guest(const struct policy *p, vi_time now,
                                      const struct survey_guest *g)
 {
@@ -98,7 +103,7 @@ static struct envmove_guest of_guest(const struct policy *p, vi_time now,
     out.kb = needs.kb > out.size_kb ? needs.kb : out.size_kb;
     out.pct = needs.pct;
     out.age = policy_age(p, now, &g->uuid);
-    out.stays = g->by_order || policy_moves_left(p, now, &g->env) == 0;
+    out.stays = policy_moves_left(p, now, &g->env) == 0;
     return out;
 }
 
@@ -117,11 +122,19 @@ static void tell_of(struct envmove_seen *out, const struct envmove_guest *g)
     out->guest[at] = *g;
 }
 
+/* All listed guests of the environment say so, because the one that keeps it may not be listed. */
+static void keep_environment(struct envmove_seen *out, const struct vi_id *env)
+{
+    for (unsigned i = 0; i < out->n; i++)
+        out->guest[i].stays |= vi_id_equal(&out->guest[i].env, env);
+}
+
 void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double promised_pct,
                  const struct survey_guest *guests, unsigned n, const struct vi_id *env,
                  const struct vi_id *home, struct envmove_seen *out)
 {
     const struct policy_load *l = policy_own_load(p);
+    bool for_room = !vi_id_is_zero(home); /* nobody orders the migrations that make room */
     memset(out, 0, sizeof *out);
     out->total_kb = l->total_kb;
     out->capacity_pct = l->capacity_pct;
@@ -129,6 +142,8 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
     out->free_pct = l->capacity_pct - promised_pct;
     for (unsigned i = 0; i < n; i++) {
         struct envmove_guest x = of_guest(p, now, &guests[i]);
+        if (for_room && needs_order(p, &guests[i]))
+            x.movable = false;
         out->free_kb -= (int64_t)(x.kb - x.size_kb);
         out->free_pct -= x.pct;
         if (vi_id_equal(&guests[i].home, home)) {
@@ -139,6 +154,9 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
         if (vi_id_is_zero(env) || vi_id_equal(env, &guests[i].env))
             tell_of(out, &x);
     }
+    for (unsigned i = 0; i < n; i++)
+        if (needs_order(p, &guests[i]))
+            keep_environment(out, &guests[i].env);
 }
 
 int survey_admit(const struct envmoves *moves, vi_time now, const struct vi_id *guest,

@@ -16,7 +16,7 @@ static struct {
     struct envmoves *s;
     struct vi_rng rng;
     vi_time now;
-    bool arriving, here, abroad;
+    bool arriving, here, abroad, too_busy;
     unsigned foreign_here; /* guests of that home on each host */
     struct vi_id counted;  /* whose guests were asked about */
     int stays;             /* of which environment a host says so; -1: none */
@@ -98,6 +98,12 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
     return t.here;
 }
 
+static bool too_busy(void *arg, const struct vi_id *uuid)
+{
+    (void)arg, (void)uuid;
+    return t.too_busy;
+}
+
 static bool arriving(void *arg, const struct vi_id *uuid)
 {
     (void)arg, (void)uuid;
@@ -134,6 +140,7 @@ static int set_up(void **state)
                                      .domains = domains,
                                      .look = look,
                                      .guest = guest,
+                                     .too_busy = too_busy,
                                      .arriving = arriving,
                                      .can_take = can_take};
     t.s = envmoves_new(&c, &t.rng, t.now);
@@ -549,6 +556,29 @@ static void test_hosts_know_whether_it_was_ordered(void **state)
     assert_ordered(1 << 16 | 0xffff, true); /* a released version leads */
 }
 
+static bool is_tried_again(uint64_t ballot)
+{
+    const struct envmove_effect *fx;
+    gets_go(ballot);
+    fx = next_migration();
+    assert_non_null(fx);
+    t.too_busy = true;
+    step(&(struct envmove_event){.kind = ENVMOVE_EV_MOVED,
+                                 .guest = fx->guest,
+                                 .peer = fx->peer,
+                                 .err = VI_ECANCELED,
+                                 .why = "too busy"});
+    return next_migration() != NULL;
+}
+
+static void test_only_an_order_tries_a_too_busy_guest_again(void **state)
+{
+    (void)state;
+    assert_true(is_tried_again(ballot_of_an_order()));
+    assert_false(is_tried_again(ballot_of_a_decision()));
+    assert_int_equal(t.s->last.plan.g[0].state, ENVMOVE_LEFT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -558,6 +588,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_takes_over_after_go, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_hosts_know_whether_it_was_ordered, set_up, tear_down)};
+        cmocka_unit_test_setup_teardown(test_hosts_know_whether_it_was_ordered, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_an_order_tries_a_too_busy_guest_again, set_up,
+                                        tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

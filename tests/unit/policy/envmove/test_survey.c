@@ -108,11 +108,57 @@ static void test_this_host(void **unused)
     ph_close(&h);
 }
 
+static struct vi_id busy_guest;
+
+static void measured(void *arg, const struct vi_id *guest, const struct vi_id *to,
+                     struct policy_pace *pace)
+{
+    (void)arg, (void)to;
+    pace->too_busy = guest && vi_id_equal(guest, &busy_guest);
+}
+
+/* Its environment stays, even if the guest is too large to be listed, and it makes no room for
+ * another one. An order still finds it movable. */
+static void test_a_guest_that_was_too_busy(void **unused)
+{
+    static struct survey_guest g[ENVMOVE_SEEN + 1];
+    const struct vi_id none = {{0}}, home = ph_id('d', 1);
+    struct envmove_seen seen;
+    (void)unused;
+    ph_init(&h);
+    h.cfg.pace = measured;
+    for (unsigned i = 0; i <= ENVMOVE_SEEN; i++) {
+        unsigned k = ph_guest(&h, 100 + i, 60, 100 + i);
+        g[i] = (struct survey_guest){.uuid = h.guest[k].uuid,
+                                     .env = ph_id('e', i % 2),
+                                     .current_kb = h.guest[k].current_kb,
+                                     .movable = true,
+                                     .running = true};
+    }
+    ph_open(&h);
+    ph_run(&h, 4);
+
+    for (unsigned busy = 0; busy <= ENVMOVE_SEEN; busy += ENVMOVE_SEEN) {
+        busy_guest = g[busy].uuid;
+        survey_look(h.p, h.now, 0, 0, g, ENVMOVE_SEEN + 1, &none, &none, &seen);
+        for (unsigned i = 0; i < ENVMOVE_SEEN; i++)
+            assert_true(seen.guest[i].movable && seen.guest[i].stays == (i % 2 == 0));
+        survey_look(h.p, h.now, 0, 0, g, ENVMOVE_SEEN + 1, &none, &home, &seen);
+        for (unsigned i = 0; i < ENVMOVE_SEEN; i++)
+            assert_int_equal(seen.guest[i].movable, i != busy);
+        survey_look(h.p, h.now, 0, 0, g, ENVMOVE_SEEN + 1, &g[busy].env, &none, &seen);
+        assert_int_equal(seen.n, ENVMOVE_SEEN / 2 + 1);
+        for (unsigned i = 0; i < seen.n; i++)
+            assert_true(seen.guest[i].movable);
+    }
+    ph_close(&h);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_hosts_by_what_is_scarcer),
-                                       cmocka_unit_test(test_domains_that_might_have_room),
-                                       cmocka_unit_test(test_a_domain_in_sum),
-                                       cmocka_unit_test(test_this_host)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_hosts_by_what_is_scarcer),
+        cmocka_unit_test(test_domains_that_might_have_room), cmocka_unit_test(test_a_domain_in_sum),
+        cmocka_unit_test(test_this_host), cmocka_unit_test(test_a_guest_that_was_too_busy)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
