@@ -1,6 +1,6 @@
 /* The first byte's lowest bit chooses the side; the rest arrives on the connection, in two pieces.
  * An authentic stream is altered: the other side is real, and the input is XORed over what it
- * sends. */
+ * sends. Bits 2 and 3 of the first byte choose the form that the initiator wishes. */
 #include <sodium.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -58,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     b = stream_new(&cfg[1], &rng, NULL, NULL, NULL, 0, 0);
     if (!a || !b)
         abort();
+    stream_wish(a, (enum stream_form)((data[0] >> 2 & 3) % (STREAM_RESUMABLE + 1)));
     to = data[0] & 1 ? a : b;
     if (data[0] & 2) {
         feed(to, data + 1, (size - 1) / 2);
@@ -69,6 +70,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             carry(a, b, &data, &size);
             carry(b, a, &data, &size);
             stream_write(a, "some plaintext", 14, &used);
+            stream_note(a, "a note", 6);
+            stream_note(b, "a note", 6);
         }
         stream_end(a);
         carry(a, b, &data, &size);
