@@ -1,5 +1,5 @@
-/* A request of another host's nbd, the kernel's word on a mirror or a table, a disk's record, a
- * wish. */
+/* A request of another host's nbd, the kernel's word on a mirror, a table or its statistics, a
+ * disk's record, a wish. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -30,6 +30,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)disk_table_below("mirror", text, &major_is, &minor_is);
     (void)disk_table_below("delay", text, &major_is, &minor_is);
     (void)disk_area_parse(text, &handle, &handle);
+    struct disk_counts c;
+    if (!disk_counts_parse(&c, text) &&
+        (c.id < 0 || !c.sectors || !c.step || !strstr(text, DISK_COUNTER)))
+        abort();
     struct home_wish wish;
     if (home_wish_decode(&wish, text) &&
         (wish.home.path[0] != '/' || strstr(wish.home.path, "/../")))

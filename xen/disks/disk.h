@@ -107,6 +107,20 @@ int disk_mirror_status_parse(struct disk_mirror_status *s, const char *text);
  * is read, or the first leg. VI_EPROTO: it is no such table. */
 int disk_table_below(const char *target, const char *table, unsigned *major_is, unsigned *minor_is);
 
+/* Violin's name in the device mapper's statistics: dmstats leaves those of other programs alone. */
+#define DISK_COUNTER "violin"
+
+struct disk_counts {
+    int id;
+    uint64_t sectors, step; /* of the device, and of one area; never 0 */
+    /* the label */
+    uint64_t token;
+    uint64_t sectors_before; /* that the device had written when the counts were cleared */
+    int confirmed;
+};
+/* Reads the first line of the answer to `@stats_list`. VI_EPROTO: it has no counts of Violin. */
+int disk_counts_parse(struct disk_counts *c, const char *text);
+
 /* A line of the device mapper's statistics: an area's first sector, and how many sectors were
  * written to it. VI_EPROTO: it is no such line. */
 int disk_area_parse(const char *line, uint64_t *first, uint64_t *written);

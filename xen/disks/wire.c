@@ -151,6 +151,15 @@ int disk_table_below(const char *target, const char *table, unsigned *major_is, 
     return table && sscanf(table, "%9u:%9u", major_is, minor_is) == 2 ? 0 : VI_EPROTO;
 }
 
+/* For example "0: 0+2097152 128 violin 1f2e:4096:1". */
+int disk_counts_parse(struct disk_counts *c, const char *text)
+{
+    int got =
+        sscanf(text, "%9d: 0+%" SCNu64 " %" SCNu64 " " DISK_COUNTER " %" SCNx64 ":%" SCNu64 ":%1d",
+               &c->id, &c->sectors, &c->step, &c->token, &c->sectors_before, &c->confirmed);
+    return got == 6 && c->id >= 0 && c->sectors && c->step ? 0 : VI_EPROTO;
+}
+
 /* For example "128+64 1 0 8 0 2 0 16 4 0 4 4 0 4". The counts are those of a block device's `stat`,
  * and discards count as writes. */
 int disk_area_parse(const char *line, uint64_t *first, uint64_t *written)

@@ -16,8 +16,7 @@
 
 #include "xen/disks/routes.h"
 
-#define PROGRAM "violin" /* dmstats leaves the statistics of other programs alone */
-#define LABEL   "%" PRIx64 ":%" PRIu64 ":%d"
+#define LABEL "%" PRIx64 ":%" PRIu64 ":%d" /* disk_counts_parse() reads it */
 
 /* The kernel's memory for one disk, and what an area takes of it: Linux's dm-stats.c. */
 #define MEMORY           (4 << 20)
@@ -26,32 +25,23 @@
 #define AREAS_LEAST      1024
 #define AREAS_AT_ONCE    64 /* their lines fit into DM_ANSWER */
 
-struct counts {
-    int id;
-    uint64_t sectors, step;
-    /* the label */
-    uint64_t token;
-    uint64_t sectors_before; /* that the device had written when the counts were cleared */
-    int confirmed;
-};
-
 /* ---- the kernel's statistics */
 
-static bool find(const char *device, struct counts *c)
+static bool find(const char *device, struct disk_counts *c)
 {
     char text[DM_TEXT];
-    return !dm_message(device, text, sizeof text, "@stats_list " PROGRAM) &&
-           sscanf(text, "%d: 0+%" SCNu64 " %" SCNu64 " " PROGRAM " %" SCNx64 ":%" SCNu64 ":%d",
-                  &c->id, &c->sectors, &c->step, &c->token, &c->sectors_before, &c->confirmed) == 6;
+    return !dm_message(device, text, sizeof text, "@stats_list " DISK_COUNTER) &&
+           !disk_counts_parse(c, text);
 }
 
 static void create(const char *device, uint64_t sectors, uint64_t step, uint64_t token)
 {
-    (void)dm_message(device, NULL, 0, "@stats_create 0+%" PRIu64 " %" PRIu64 " " PROGRAM " " LABEL,
-                     sectors, step, token, (uint64_t)0, 0);
+    (void)dm_message(device, NULL, 0,
+                     "@stats_create 0+%" PRIu64 " %" PRIu64 " " DISK_COUNTER " " LABEL, sectors,
+                     step, token, (uint64_t)0, 0);
 }
 
-static bool label(const char *device, const struct counts *c)
+static bool label(const char *device, const struct disk_counts *c)
 {
     return !dm_message(device, NULL, 0, "@stats_set_aux %d " LABEL, c->id, c->token,
                        c->sectors_before, c->confirmed);
@@ -71,7 +61,7 @@ static uint64_t area_sectors(uint64_t sectors)
 
 void written_count(const char *device, uint64_t sectors)
 {
-    struct counts c;
+    struct disk_counts c;
 
     if (find(device, &c) &&
         (c.sectors == sectors || dm_message(device, NULL, 0, "@stats_delete %d", c.id)))
@@ -87,7 +77,7 @@ void written_name_hold(const char *device, uint64_t token)
 bool written_rename_hold(const char *device, uint64_t token)
 {
     struct route_name nowhere = route_name(device, ROUTE_NOWHERE);
-    struct counts hold;
+    struct disk_counts hold;
 
     if (find(nowhere.name, &hold))
         (void)dm_message(nowhere.name, NULL, 0, "@stats_delete %d", hold.id);
@@ -106,7 +96,7 @@ static bool has_held_all(const char *device)
            !disk_holds(device, &hold, NULL, 0) && hold == DISK_HELD;
 }
 
-static bool forget(const char *device, struct counts *c)
+static bool forget(const char *device, struct disk_counts *c)
 {
     if (!find(device, c))
         return false;
@@ -117,14 +107,14 @@ static bool forget(const char *device, struct counts *c)
 
 void written_forget(const char *device)
 {
-    struct counts c;
+    struct disk_counts c;
     (void)forget(device, &c);
 }
 
 uint64_t written_restart(const char *device, uint64_t sectors)
 {
     struct dm_writes before;
-    struct counts c, hold;
+    struct disk_counts c, hold;
 
     if (!forget(device, &c) || c.sectors != sectors ||
         !find(route_name(device, ROUTE_NOWHERE).name, &hold))
@@ -141,7 +131,7 @@ uint64_t written_restart(const char *device, uint64_t sectors)
 
 void written_confirm(const char *device, uint64_t token)
 {
-    struct counts c;
+    struct disk_counts c;
 
     if (!find(device, &c) || c.token != token)
         return;
@@ -154,7 +144,7 @@ void written_confirm(const char *device, uint64_t token)
 struct written written_since(const char *device, uint64_t sectors)
 {
     struct dm_writes now;
-    struct counts c;
+    struct disk_counts c;
 
     if (!find(device, &c) || !c.confirmed || c.sectors != sectors || !dm_writes_of(device, &now))
         return (struct written){0};
@@ -162,7 +152,7 @@ struct written written_since(const char *device, uint64_t sectors)
 }
 
 struct walk {
-    const struct counts *counts;
+    const struct disk_counts *counts;
     uint64_t next, counted; /* sectors */
     written_area *each;
     void *arg;
@@ -190,10 +180,10 @@ static bool walk_on(struct walk *w, char *lines)
 bool written_each(const char *device, const struct written *since, written_area *each, void *arg)
 {
     char lines[DM_ANSWER];
-    struct counts c;
+    struct disk_counts c;
     struct walk w = {.counts = &c, .each = each, .arg = arg};
 
-    if (!find(device, &c) || c.token != since->token || !c.step)
+    if (!find(device, &c) || c.token != since->token)
         return false;
     while (w.next < c.sectors)
         if (dm_message(device, lines, sizeof lines, "@stats_print %d %" PRIu64 " %d", c.id,

@@ -192,6 +192,32 @@ static void any_area_gives_its_written_sectors(void **state)
     }
 }
 
+static void any_list_of_statistics_gives_its_label(void **state)
+{
+    const uint64_t seed = 31;
+    struct disk_counts c;
+    struct vi_rng rng;
+    (void)state;
+    print_message("seed %llu\n", (unsigned long long)seed);
+    vi_rng_seed(&rng, seed);
+
+    for (int i = 0; i < 2000; i++) {
+        unsigned long long sectors = vi_rng_u64(&rng) >> i % 64 | 1, step = sectors / 3 + 1,
+                           token = vi_rng_u64(&rng), before = vi_rng_u64(&rng) >> i % 61;
+        char line[160];
+        int n = snprintf(line, sizeof line, "%d: 0+%llu %llu violin %llx:%llu:%d\n", i, sectors,
+                         step, token, before, i % 2);
+
+        assert_int_equal(disk_counts_parse(&c, line), 0);
+        assert_true(c.id == i && c.sectors == sectors && c.step == step && c.token == token &&
+                    c.sectors_before == before && c.confirmed == i % 2);
+        line[vi_rng_below(&rng, (uint32_t)n - 1)] = '\0';
+        assert_int_equal(disk_counts_parse(&c, line), VI_EPROTO);
+    }
+    assert_int_equal(disk_counts_parse(&c, "0: 0+8 8 dmstats 1:0:1\n"), VI_EPROTO);
+    assert_int_equal(disk_counts_parse(&c, "0: 0+8 0 violin 1:0:1\n"), VI_EPROTO);
+}
+
 static void only_real_sector_sizes_are_taken(void **state)
 {
     struct disk_request q;
@@ -378,6 +404,7 @@ int main(void)
         cmocka_unit_test(the_device_below_is_not_the_log),
         cmocka_unit_test(any_table_gives_its_first_leg),
         cmocka_unit_test(any_area_gives_its_written_sectors),
+        cmocka_unit_test(any_list_of_statistics_gives_its_label),
         cmocka_unit_test(only_real_sector_sizes_are_taken),
         cmocka_unit_test(zeros_and_questions_stay_inside_of_the_disk),
         cmocka_unit_test(damage_is_what_was_added),
