@@ -4,6 +4,7 @@
  *
  *   struck by                      what must have come of it
  *   a crash, a cut, a full disk    exactly one copy runs
+ *   a cancel, on either side       exactly one copy runs; the source's, if that was still copying
  *   a cut for good                 one runs; or none, and it is shown as open or undecided
  *   xl reboot, on either side      exactly one copy runs, in whatever domain
  *   xl rename, on either side      exactly one copy runs, it moved, and it has the right name
@@ -36,7 +37,8 @@
  *
  * CASE="a fault b fault" repeats one case (what a failure prints). PAIRS=0 leaves the pairs out,
  * PAIRS=plain those with disks. ONLY=plain, disk, back, stale, stuck or large leaves out the other
- * parts. ALL=1: all pairs on the way back, too, and for the large guest. */
+ * parts. ALL=1: all pairs on the way back, too, for the large guest, and with the source's cancel.
+ */
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,6 +87,7 @@ static void judge_copies(void)
 {
     hw_never(hw_running() && hw->gone && !host_died(), "it runs again though somebody ended it");
     hw_never(!hw_running() && !hw->gone && !hw->may_be_gone, "no copy runs");
+    hw_never(hw->cancelled && hw_state(1) == COPY_RUNS, "it moved though it was cancelled in time");
     for (int n = 0; n < 2; n++)
         hw_never(hw_state(n) == COPY_PAUSED || hw_state(n) == COPY_SUSPENDED,
                  n ? "a copy is left at the destination" : "a copy is left at the source");
@@ -217,6 +220,22 @@ static bool in_pairs(int f)
     return !hw_options.back || getenv("ALL") || f <= HW_DISK_D || f >= HW_FAULTS_DISKLESS;
 }
 
+static bool is_crash(int f)
+{
+    return f == HW_CRASH_S || f == HW_CRASH_D;
+}
+
+/* To save time, the source's cancel is paired only with a crash after it. The destination's isn't
+ * paired: it gives that copy up, which taken() in world.c doesn't count. */
+static bool is_pair(int fa, int fb)
+{
+    if (fa == HW_CANCEL_D || fb == HW_CANCEL_D)
+        return false;
+    if (!getenv("ALL") && (fa == HW_CANCEL_S || fb == HW_CANCEL_S))
+        return is_crash(fb);
+    return in_pairs(fa) && in_pairs(fb);
+}
+
 /* Messages that are repeated pass fault points again, so some seeds meet more than others. */
 #define UNDISTURBED 4
 
@@ -251,7 +270,7 @@ static void all_cases(const char *name, bool pairs)
         for (b = a; b <= points + 6; b++)
             for (int fa = HW_CRASH_S; fa < faults(); fa++)
                 for (int fb = HW_CRASH_S; fb < faults(); fb++)
-                    if (in_pairs(fa) && in_pairs(fb) && in_sample())
+                    if (is_pair(fa, fb) && in_sample())
                         run_case(a, (enum hw_fault)fa, b, (enum hw_fault)fb);
     printf("%s: %u fault points in one handover, %d faults\n", name, points, faults() - 1);
 }

@@ -9,8 +9,9 @@
 #include "tests/sim/handover/disks.h"
 
 #define INCOMING "--incoming"
-#define GUEST    0 /* its number */
-#define DOMID    7 /* at the source */
+#define GUEST    0    /* its number */
+#define DOMID    7    /* at the source */
+#define MOVE_ID  0x77 /* each byte of the handover's id */
 
 const char *const hw_fault_names[HW_FAULTS] = {
     "none",
@@ -32,6 +33,8 @@ const char *const hw_fault_names[HW_FAULTS] = {
     "guest panics at destination, its domain is preserved",
     "xl rename at source",
     "xl rename at destination",
+    "cancelled at source",
+    "cancelled at destination",
     "the disks' stream is cut",
     "the disks' stream stalls",
     "storage of destination is full for 20 s"};
@@ -212,6 +215,28 @@ static void panic(int n)
     }
 }
 
+static bool is_copying(void)
+{
+    struct handover_view v;
+    unsigned pos = 0;
+
+    while (hw_host(0)->handovers && handover_next(hw_host(0)->handovers, &pos, &v))
+        if (!v.over &&
+            (v.state == HANDOVER_SOURCE_MIRRORING || v.state == HANDOVER_SOURCE_STREAMING))
+            return true;
+    return false;
+}
+
+/* A guest is too busy, or its pause runs over the limit. */
+static void cancel(int n)
+{
+    struct handover_event ev = {.kind = HANDOVER_EV_CANCEL};
+
+    memset(ev.id.b, MOVE_ID, sizeof ev.id.b);
+    hw->cancelled |= n == 0 && is_copying();
+    (void)simhost_tell(hw_host(n), &ev);
+}
+
 static void strike(struct simhost *at, int fault)
 {
     (void)at;
@@ -235,6 +260,8 @@ static void strike(struct simhost *at, int fault)
     case HW_PANIC_D: panic(1); break;
     case HW_XL_RENAME_S: xl_rename(0); break;
     case HW_XL_RENAME_D: xl_rename(1); break;
+    case HW_CANCEL_S: cancel(0); break;
+    case HW_CANCEL_D: cancel(1); break;
     case HW_DISKS_CUT: hwd_cut(); break;
     case HW_DISKS_STALL: hwd->stalled = true; break;
     case HW_STORAGE_D: hwd->full_until = now() + 20 * VI_SEC; break;
@@ -460,7 +487,7 @@ void hw_begin(uint64_t seed, bool older, unsigned a, enum hw_fault fa, unsigned 
     simhost_start(hw_host(1));
     if (older)
         site_run(&hw->site, VI_SEC);
-    memset(ev.id.b, 0x77, sizeof ev.id.b);
+    memset(ev.id.b, MOVE_ID, sizeof ev.id.b);
     ev.peer = hw_host(1)->who->id;
     (void)simhost_tell(hw_host(0), &ev);
 }

@@ -26,6 +26,8 @@ enum hw_fault {
     HW_PANIC_D,
     HW_XL_RENAME_S,
     HW_XL_RENAME_D,
+    HW_CANCEL_S,
+    HW_CANCEL_D,
     HW_FAULTS_DISKLESS, /* those before strike every guest, those after one whose disk moves with it
                          */
     HW_DISKS_CUT = HW_FAULTS_DISKLESS,
@@ -55,6 +57,7 @@ struct hw {
     struct hw_host h[2];
     vi_time cut_until;
     bool gone;        /* somebody ended the guest: no copy may run in the end */
+    bool cancelled;   /* while it could still be: the guest must not move */
     bool mended;      /* the destination can unpause the guest again */
     bool may_be_gone; /* a host died with what may have been the only copy */
 };
