@@ -226,7 +226,8 @@ static bool is_crash(int f)
 }
 
 /* To save time, the source's cancel is paired only with a crash after it. The destination's isn't
- * paired: it gives that copy up, which taken() in world.c doesn't count. */
+ * paired, because it gives a copy up even after GO. The daemon sends it only for a disk that has
+ * failed to arrive, and then no GO comes. */
 static bool is_pair(int fa, int fb)
 {
     if (fa == HW_CANCEL_D || fb == HW_CANCEL_D)
