@@ -62,6 +62,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_GUEST_FILE: return guests_file_answer(d, from, body, len, out);
     case CALL_WHOSE: return guests_whose(d, from, body, len, out);
     case CALL_RECIPE: return protect_recipe_answer(d, body, len, out);
+    case CALL_HOME: return protect_home_answer(d, body, len, out);
     case CALL_PROOFS: return shared_proofs_answer(d, from, body, len, out);
     case CALL_WRITERS: return shared_writers_answer(d, from, body, len, out);
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);

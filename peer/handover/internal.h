@@ -23,7 +23,6 @@ struct copying {
 enum copy_gap {
     GAP_NONE,
     GAP_NOT_WHOLE, /* for those below, the destination can't be made the standby first */
-    GAP_KEEPS_PLACE,
     GAP_CANNOT_STAY,
     GAP_OLDER,
     GAP_SALVAGE,

@@ -6,8 +6,6 @@
 
 static const char *const gap_texts[] = {
     [GAP_NOT_WHOLE] = "until they are at the destination, because its standby isn't ready",
-    [GAP_KEEPS_PLACE] = "until they are at the destination, because they go to volumes or files "
-                        "like their own",
     [GAP_CANNOT_STAY] = "until a new standby is whole, because a qcow2 file or a partition can't "
                         "stay behind as one",
     [GAP_OLDER] = "until a new standby is whole, because the destination has an older Violin",
@@ -22,23 +20,6 @@ static bool can_stay(struct daemon *d, const struct handover_guest *g)
             return false;
     }
     return true;
-}
-
-/* A new standby copy is always a file in `disk-folder`. */
-static bool has_wishes(const struct handover_guest *g)
-{
-    for (unsigned i = 0; i < g->n_disks; i++)
-        if (g->disks[i].wish[0])
-            return true;
-    return false;
-}
-
-static bool stands_by(const struct survive_entry *e, const struct vi_id *host)
-{
-    for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
-        if (vi_id_equal(&e->standby[i].host, host))
-            return true;
-    return false;
 }
 
 void second_copy_judge(struct daemon *d, const struct vi_id *id, bool to_older)
@@ -61,8 +42,6 @@ void second_copy_judge(struct daemon *d, const struct vi_id *id, bool to_older)
         t->gap = GAP_CANNOT_STAY;
     else if (!survive_has_standby(replica.entry))
         t->gap = GAP_NOT_WHOLE;
-    else if (has_wishes(v.guest) && !stands_by(replica.entry, &v.peer))
-        t->gap = GAP_KEEPS_PLACE;
 }
 
 const char *second_copy_gap(const struct daemon *d, const struct vi_id *id)

@@ -198,15 +198,15 @@ static int op_make(struct disks *s, const struct vi_id *handover, const struct v
 }
 
 static int op_standby_make(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
-                           const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
-                           void *arg)
+                           const char *name, uint64_t sectors, uint64_t generation,
+                           const char *wish, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_STANDBY_MAKE,
                               .handover = *standby,
                               .disk = *id,
                               .sectors = sectors,
                               .generation = generation};
-    if (!SET_TEXT(q.name, name))
+    if (!SET_TEXT(q.name, name) || !SET_TEXT(q.wish, wish))
         return VI_EINVAL;
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }

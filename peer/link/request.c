@@ -192,7 +192,8 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_DISCARD] = {"disk.discard", STEP, PARAMS(DISK_OF)},
 
     [AGENT_DISK_STANDBY_MAKE] = {"disk.standby.make", STEP, PARAMS(DISK_OF, NAME, SECTORS,
-        GENERATION)},
+        GENERATION,
+        F_TEXT(agent_request, wish))},
     [AGENT_DISK_STANDBY_MIRROR] = COPY("disk.standby.mirror"),
     [AGENT_DISK_STANDBY_SERVE] = COPY("disk.standby.serve"),
     [AGENT_DISK_STANDBY_STEP] = {"disk.standby.step", STEP, PARAMS(DISK_OF,

@@ -96,7 +96,7 @@ struct agent_request {
     struct vi_id disk;            /* of a disk */
     struct vi_id handover;        /* the handover that asks, or a standby copy */
     char name[DISK_NAME];         /* a valid name */
-    char wish[HOME_WISH];         /* MAKE: another host wrote it */
+    char wish[HOME_WISH];         /* MAKE, STANDBY_MAKE: another host wrote it */
     char path[DISK_PATH];         /* ADOPT: absolute, without `..` */
     uint64_t sectors, generation; /* never 0 */
     bool base, hashes, has_image, converts;

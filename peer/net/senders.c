@@ -60,6 +60,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_NEWS:
     case CALL_DETAILS:
     case CALL_RECIPE:
+    case CALL_HOME:
     case CALL_PROTECTION:
     case CALL_PROOFS:
     case CALL_WRITERS:

@@ -10,9 +10,6 @@
 
 #include "peer/base/text.h"
 
-/* If the agent needs longer for a step, another host should stand by. */
-#define STEP_MOST (30 * VI_SEC)
-
 static enum survive_fitness say(char why[SURVIVE_WHY], enum survive_fitness is, const char *text)
 {
     snprintf(why, SURVIVE_WHY, "%.*s", SURVIVE_WHY - 1, text);
@@ -55,7 +52,7 @@ void protected_check(struct protected_guest *pg, struct hv_description *desc)
     if (pg->recipe.n_disks)
         hv_description_drop_movable(desc);
     pg->busy = h->ops->can_create(h, desc, on_checked, pg) == 0;
-    pg->step_due = pg->busy ? daemon_now() + STEP_MOST : 0;
+    pg->step_due = pg->busy ? daemon_now() + PROTECT_STEP_MOST : 0;
 }
 
 static void check(struct protected_guest *pg)
@@ -65,23 +62,6 @@ static void check(struct protected_guest *pg)
         protected_prove(pg);
     else
         protected_check(pg, &desc);
-}
-
-static void on_prepared(void *arg, int err, const char *detail)
-{
-    struct protected_guest *pg = arg;
-    pg->step_due = 0;
-    pg->prepared = !err;
-    host_disks_changed(pg->d);
-    protected_step_ended(pg, err, detail);
-}
-
-static void prepare(struct protected_guest *pg)
-{
-    struct standby_disks disks = protected_disks(pg);
-    pg->step_due = daemon_now() + STEP_MOST;
-    pg->busy = true;
-    standby_prepare(pg->d, &disks, &pg->copy, &pg->owner, on_prepared, pg);
 }
 
 static bool may_step(const struct protected_guest *pg)
@@ -105,7 +85,7 @@ static enum survive_fitness has_disks(struct protected_guest *pg, bool listed,
 
     if (!listed && !pg->inherited) {
         if (!pg->prepared && may_step(pg) && !protected_shares_disk(pg))
-            prepare(pg);
+            protected_prepare(pg);
         if (!pg->prepared || !standby_has(pg->d, &disks, &pg->copy))
             return under_way(pg, why, "it makes room for the disks");
     }
@@ -252,6 +232,8 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
     pg->owner = v->entry->owner.host;
     pg->order = v->entry->order;
     pg->fits = pg->ends = false;
+    if (v->awaited) /* only the answer to an invitation knows it */
+        pg->awaited = v->copy;
     if (pg->step_due && daemon_now() > pg->step_due)
         return say(why, SURVIVE_UNFIT, "its agent doesn't answer");
 

@@ -10,6 +10,9 @@
 #include "peer/standby/standby.h"
 #include "xen/storage_id.h"
 
+/* If the agent needs longer for a step, another host should stand by. */
+#define PROTECT_STEP_MOST (30 * VI_SEC)
+
 /* A guest that this host protects, is about to, or stands by for. Callbacks get a pointer to it, so
  * it stays while `busy` or `working`. */
 struct protected_guest {
@@ -41,6 +44,11 @@ struct protected_guest {
     bool fits;
     vi_time proved_at; /* when this host has last confirmed its shared disks; 0: never */
     bool expected;     /* this host takes part in the guest's environments, because it may come */
+
+    /* prepare.c */
+    struct vi_id awaited; /* the copy to which the guest migrates as soon as that is whole */
+    unsigned n_wishes;
+    char wishes[HANDOVER_DISKS][HOME_WISH];
 
     /* work.c */
     bool working;
@@ -113,6 +121,9 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v,
 
 /* A step: asks the hypervisor whether it could start a guest with this description. */
 void protected_check(struct protected_guest *pg, struct hv_description *desc);
+
+/* prepare.c. A step: makes the standby copy pg->copy. */
+void protected_prepare(struct protected_guest *pg);
 
 /* proof.c */
 bool protected_has_shared_disks(const struct protected_guest *pg);

@@ -33,6 +33,8 @@ void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsi
 bool protect_has_standby(struct daemon *d, const struct vi_id *disk);
 /* Answers CALL_RECIPE. Returns the answer's length or an error. */
 int protect_recipe_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+/* The same for CALL_HOME. */
+int protect_home_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* The name of a guest that this host may have to start from that image, or NULL. */
 const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE_HASH]);
 /* Memory for guests that this host is taking over. */

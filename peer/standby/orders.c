@@ -150,7 +150,8 @@ void standby_discard(struct daemon *d, const struct standby_disks *disks, hv_don
     step_all(d, disks, NULL, DISK_STEP_DISCARD, done, arg);
 }
 
-/* The agent doesn't know which room is promised to guests that are on their way. */
+/* The agent doesn't know which room is promised to guests that are on their way. It finds out
+ * itself whether a disk's home has room. */
 static void check_room(struct order *o, const struct standby_disks *disks)
 {
     uint64_t needed = 0, room = host_disks(o->d)->room,
@@ -159,7 +160,7 @@ static void check_room(struct order *o, const struct standby_disks *disks)
 
     for (unsigned i = 0; i < disks->n; i++) {
         const struct disk_info *k = host_disk(o->d, &disks->disk[i].id);
-        if (!k || (k->record.kind == DISK_OLD && !k->record.below[0]))
+        if (k ? k->record.kind == DISK_OLD && !k->record.below[0] : !disks->disk[i].wish[0])
             needed += disks->disk[i].sectors;
     }
 
@@ -191,7 +192,7 @@ void standby_prepare(struct daemon *d, const struct standby_disks *disks, const 
     check_room(o, disks);
     for (unsigned i = 0; i < disks->n && !o->err; i++) {
         const struct handover_disk *k = &disks->disk[i];
-        asked(o, s->ops->standby_make(s, copy, &k->id, k->name, k->sectors, k->generation,
+        asked(o, s->ops->standby_make(s, copy, &k->id, k->name, k->sectors, k->generation, k->wish,
                                       on_answer, o));
     }
     on_answer(o, 0, "");

@@ -6,6 +6,7 @@ import os
 
 from harness import main, test
 from lab import Lab, wait_for
+from mortal import events
 
 SIZE = 2 << 20
 lab = Lab(hosts=3, settings={"mode": "observe"})
@@ -121,6 +122,32 @@ def qcow2_is_not_taken_for_raw():
         said = h1.violin("disk", *words, check=False)
         assert said.returncode == 1 and "qemu-img convert -f qcow2 -O raw" in said.stderr, said
     assert h1.json("disk", "list")["disks"] == []
+
+
+def standby():
+    """Of the guest on host3, once it is protected."""
+    holding = [g for g in h3.json("env", "protection")["guests"] if g["holds"]]
+    return holding and next(h for h in (h1, h2) if [h.name] == holding[0]["standbys"])
+
+
+def aside_on(host):
+    return set(filter(is_aside, files_on(host)))
+
+
+@test
+def a_protected_guest_keeps_its_second_copy():
+    """its destination becomes the standby first, with a file that takes the disk's name when the guest has come"""
+    before = {h: aside_on(h) for h in (h1, h2)}
+    h3.violin("env", "protect", "e", "--disks")
+    former = wait_for("it is protected", standby, 180)
+    to = h2 if former is h1 else h1
+    assert aside_on(former) == before[former], "an ordinary standby copy lies in disk-folder"
+
+    said = migrate(h3, to)
+    assert "second copy" not in said.stderr and "disk-folder" not in said.stderr, said
+    assert any(f"is in sync on {to.name}" in line for line in events(h3)), events(h3)
+    wait_for("it has its name", lambda: set(files_on(to)) == before[to] | {"web/root.img"}, 30)
+    assert [d["kind"] for d in h3.json("disk", "list")["disks"]] == ["standby"]
 
 
 with lab:

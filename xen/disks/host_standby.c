@@ -19,9 +19,15 @@ static unsigned other_copies(const struct disk_job *j)
 
 static void make_work(struct disk_job *j)
 {
+    struct home_entries entries;
+    struct disk_placing placing = {.entries = &entries};
+    bool wishes = home_wish_decode(&placing.wish, j->wish);
+
+    disk_host_entries(j->host, &entries);
     if (other_copies(j) < DISK_STANDBYS_MAX) {
-        j->err = disk_store_stand_by(j->host->store, &j->handover, &j->id, j->name, j->sectors,
-                                     j->generation, j->why, sizeof j->why);
+        j->err =
+            disk_store_stand_by(j->host->store, &j->handover, &j->id, j->name, j->sectors,
+                                j->generation, wishes ? &placing : NULL, j->why, sizeof j->why);
         return;
     }
     j->err = VI_EFULL;
@@ -30,8 +36,8 @@ static void make_work(struct disk_job *j)
 }
 
 int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
-                      void *arg)
+                      const char *name, uint64_t sectors, uint64_t generation, const char *wish,
+                      hv_done *done, void *arg)
 {
     int err;
     struct disk_job *j = disk_job_of(s, copy, id, done, arg, &err);
@@ -41,6 +47,7 @@ int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi
     j->generation = generation;
     j->sectors = sectors;
     snprintf(j->name, sizeof j->name, "%s", name);
+    snprintf(j->wish, sizeof j->wish, "%s", wish);
     disk_job_make(j);
     return 0;
 }

@@ -647,18 +647,23 @@ static bool has_bytes(const struct disk_store *s, const struct disk_record *r)
 }
 
 int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
-                        const char *name, uint64_t sectors, uint64_t generation, char *why,
-                        size_t cap)
+                        const char *name, uint64_t sectors, uint64_t generation,
+                        const struct disk_placing *placing, char *why, size_t cap)
 {
     const struct disk_record as = {
         .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
     const struct disk_record *r = disk_store_find(s, id);
     struct note note;
     uint64_t token = r ? store_pass_note_on(s, r, copy, &note) : 0;
+    bool is_new = !r;
 
-    int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), NULL, why, cap);
+    if (placing && placing->wish.home.kind == HOME_QCOW2) /* see store_home_reuse() */
+        placing = NULL;
+
+    int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), placing, why, cap);
     r = disk_store_find(s, id);
-    if (err && r && r->kind == DISK_STANDBY && !has_bytes(s, r))
+    if (err && r && r->kind == DISK_STANDBY &&
+        (is_new && r->made ? !home_exists(r->home.kind, r->below) : !has_bytes(s, r)))
         store_forget(s, r);
     if (!err && token)
         note_write(&note, token);

@@ -119,7 +119,7 @@ const struct sv_story sv_stories[] = {
     {"target ceases to be ready", 4, SV_KEEPS_MEMORY, 0,
      {{SV_AT_POINT, 0, 0}, {SV_UNREADY_TARGET, 3, 0}, {SV_MIGRATE, 3, 45}},
      .point = {"handover.reserve.sent", "handover.reserve.sent"}, .spared = true, .homes = true},
-    {"migrate to a volume", 4, SV_UNDISTURBED, 3, {{SV_MIGRATE, 3, 15}}, .homes = true,
+    {"migrate with qcow2", 4, SV_UNDISTURBED, 3, {{SV_MIGRATE, 3, 15}}, .homes = true,
      .covered_from = "handover.complete.sent"},
     {"drain", 4, SV_UNDISTURBED, 1, {{SV_DRAIN, 0, 0}, {SV_MIGRATE, 1, 20}},
      .covered_from = "the story begins"},

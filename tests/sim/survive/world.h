@@ -134,7 +134,7 @@ struct sv_world {
     uint8_t public_key[32], secret_key[64];
     unsigned resets;
     uint64_t datagrams;
-    bool homes; /* disks are on volumes, so a migration makes no standby copy for them */
+    bool homes; /* disks are qcow2 files, so a migration makes no standby copy for them */
     bool trace, lives_apart;   /* each guest is an environment, with witnesses of its own */
     char broken[FAILURE_TEXT]; /* the first promise that was broken */
     void *arg;

@@ -134,6 +134,49 @@ static void a_wish_leads_nowhere_that_root_has_not_allowed(void **state)
     }
 }
 
+static int stand_by(const char *kind, const char *folder)
+{
+    char wish[HOME_WISH];
+    struct result r;
+
+    snprintf(wish, sizeof wish, "%s 1 %.100s/a.img", kind, folder);
+    return ASK(
+        r, hosts[1]->ops->standby_make(hosts[1], &out, &disk, "a", SECTORS, 1, wish, on_done, &r));
+}
+
+static void standby_step(enum disk_step step)
+{
+    struct result r;
+    assert_int_equal(ASK(r, hosts[1]->ops->standby_step(hosts[1], &out, &disk, step, on_done, &r)),
+                     0);
+}
+
+static void a_standby_copy_follows_a_wish(void **state)
+{
+    const char *const in_vain[][2] = {{"file", images_dir}, {"qcow2", adopt_dir}};
+    char path[DISK_PATH];
+    struct result r;
+    (void)state;
+
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(stand_by(in_vain[i][0], in_vain[i][1]), 0);
+        assert_string_equal(record_at(1).below, "");
+        standby_step(DISK_STEP_DISCARD);
+        assert_int_equal(ASK(r, hosts[1]->ops->remove(hosts[1], &disk, on_done, &r)), 0);
+    }
+
+    snprintf(path, sizeof path, "%s/a.img", adopt_dir);
+    assert_int_equal(mkdir(path, 0700), 0);
+    assert_int_equal(stand_by("file", adopt_dir), VI_EEXIST);
+    assert_int_equal(rmdir(path), 0);
+
+    assert_int_equal(stand_by("file", adopt_dir), 0);
+    assert_int_equal(access(record_at(1).below, F_OK), 0);
+    assert_int_not_equal(access(path, F_OK), 0);
+    standby_step(DISK_STEP_PROMOTE);
+    assert_string_equal(record_at(1).below, path);
+}
+
 /* The agent ends after the record has its new kind: before the renaming, or just after it. */
 static void a_renaming_is_finished_after_a_crash(void **state)
 {
@@ -235,6 +278,7 @@ int main(void)
         cmocka_unit_test(any_home_is_the_same_after_a_wish_and_a_record),
         cmocka_unit_test_setup_teardown(a_wish_leads_nowhere_that_root_has_not_allowed, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_standby_copy_follows_a_wish, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_renaming_is_finished_after_a_crash, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_file_arrives_as_sparse_as_it_is, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_disk_that_is_only_met_leaves_no_trace, set_up,

@@ -341,7 +341,8 @@ static void a_disk_whose_record_is_unreadable_keeps_its_bytes(void **state)
 
     assert_int_equal(disk_store_create(s, &a, "web", 128, why, sizeof why), VI_EEXIST);
     assert_int_equal(disk_store_make(s, &out, &a, "web", 128, false, why, sizeof why), VI_EEXIST);
-    assert_int_equal(disk_store_stand_by(s, &out, &a, "web", 128, 1, why, sizeof why), VI_EEXIST);
+    assert_int_equal(disk_store_stand_by(s, &out, &a, "web", 128, 1, NULL, why, sizeof why),
+                     VI_EEXIST);
     assert_int_equal(size_of(&a), 64 * 512);
     assert_int_equal(rename(kept, record), 0);
     again();
@@ -420,9 +421,9 @@ static void smaller_copies_are_built_on(void **state)
     (void)state;
     create_marked();
     assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
-    assert_int_equal(disk_store_stand_by(s, &b, &a, "web", 128, 2, why, sizeof why), 0);
+    assert_int_equal(disk_store_stand_by(s, &b, &a, "web", 128, 2, NULL, why, sizeof why), 0);
     has_mark_and_size(128);
-    assert_int_equal(disk_store_stand_by(s, &c, &a, "web", 192, 2, why, sizeof why), 0);
+    assert_int_equal(disk_store_stand_by(s, &c, &a, "web", 192, 2, NULL, why, sizeof why), 0);
     has_mark_and_size(192);
     assert_int_equal(disk_store_promote(s, &b, &a, why, sizeof why), VI_ENOTFOUND);
 
