@@ -3,7 +3,6 @@
 #include "overlay/pack/spares.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 void outbox_add(struct outbox *b, struct pack_message *m)
 {
@@ -16,23 +15,18 @@ void outbox_add(struct outbox *b, struct pack_message *m)
     b->added += m->len;
 }
 
-size_t outbox_take(struct outbox *b, uint8_t *into, size_t most)
+const uint8_t *outbox_take(struct outbox *b, size_t most, size_t *len)
 {
-    size_t n = 0;
+    const struct pack_message *m = b->sending;
+    size_t at = (size_t)(b->sent - b->sending_at), left = m->len - at;
 
-    while (b->sending && n < most) {
-        size_t at = (size_t)(b->sent - b->sending_at), left = b->sending->len - at,
-               part = left < most - n ? left : most - n;
-
-        memcpy(into + n, b->sending->bytes + at, part);
-        n += part;
-        b->sent += part;
-        if (part == left) {
-            b->sending = b->sending->next;
-            b->sending_at = b->sent;
-        }
+    *len = left < most ? left : most;
+    b->sent += *len;
+    if (*len == left) {
+        b->sending = m->next;
+        b->sending_at = b->sent;
     }
-    return n;
+    return m->bytes + at;
 }
 
 static void drop_first(struct outbox *b)

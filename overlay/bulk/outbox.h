@@ -16,8 +16,9 @@ struct outbox {
 
 /* Takes the message. */
 void outbox_add(struct outbox *b, struct pack_message *m);
-/* Copies the next bytes to send, and returns how many. */
-size_t outbox_take(struct outbox *b, uint8_t *into, size_t most);
+/* Returns the next bytes of one message, which count as sent and stay until they are confirmed.
+ * Some must be unsent. */
+const uint8_t *outbox_take(struct outbox *b, size_t most, size_t *len);
 /* The other end has so many. False: it can't, or it had more before. */
 bool outbox_confirm(struct outbox *b, uint64_t count);
 /* What isn't confirmed is sent again. */

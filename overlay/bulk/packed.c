@@ -126,14 +126,13 @@ void packed_tell(struct carrier *c, vi_time now)
 bool packed_put(struct carrier *c)
 {
     struct outbox *b = &c->packed->outbox;
-    uint8_t *place;
-    size_t n;
+    const uint8_t *bytes;
+    size_t n, used;
 
     if (c->resuming || b->sent == b->added)
         return false;
-    place = stream_place(c->stream);
-    n = place ? outbox_take(b, place, STREAM_RECORD) : 0;
-    if (!place || stream_put(c->stream, n))
+    bytes = outbox_take(b, STREAM_RECORD, &n);
+    if (stream_write(c->stream, bytes, n, &used))
         carrier_finish(c, VI_ENOMEM, "the stream can't be encrypted");
 
     c->tokens -= (double)n;

@@ -15,6 +15,8 @@
 #define UNSENT_LEAST    (256U << 10)
 #define UNSENT_TIME     0.06 /* seconds of the line; packing a frame must take less than half */
 #define LISTEN          (1 * VI_MSEC) /* while it is busy */
+#define BATCH_RECORDS   4
+#define BATCH_TIME      0.001 /* seconds of the line */
 #define TELL_BYTES      4096
 #define SILENCE         (8 * VI_SEC) /* the receiver says something each second */
 
@@ -50,6 +52,19 @@ static bool take_message(struct carrier *c, vi_time now)
     return true;
 }
 
+/* On a fast line several records share a system call, and fill the kernel's large packets. On a
+ * slow one they would only wait in front of a suspended guest's last pages. */
+static bool put_some(struct carrier *c)
+{
+    double bytes = c->packed->effort.rate * BATCH_TIME;
+    unsigned n = 0;
+
+    while (!c->done && carrier_may_send(c) && packed_put(c))
+        if (++n == BATCH_RECORDS || (double)n * STREAM_RECORD > bytes)
+            break;
+    return n > 0;
+}
+
 static bool send_some(struct carrier *c, vi_time now)
 {
     struct packed *p = c->packed;
@@ -63,7 +78,7 @@ static bool send_some(struct carrier *c, vi_time now)
     if (c->resuming || p->end_sent)
         return false;
     if (!packer_is_done(p->packer) || p->outbox.sent < p->outbox.added)
-        return carrier_may_send(c) && packed_put(c);
+        return put_some(c);
 
     p->end_sent = true;
     if (stream_end(c->stream))

@@ -137,8 +137,8 @@ static int rekey(struct direction *d, enum noise_cipher c, bool seal)
     return err;
 }
 
-/* Encrypts the record whose `len` bytes are at p + 4. It isn't among what waits to be sent yet. */
-static int seal(struct stream *s, uint8_t *p, int kind, size_t len)
+/* Makes a record at p of `plain`, which may be p + 4. It isn't among what waits to be sent yet. */
+static int seal(struct stream *s, uint8_t *p, int kind, const uint8_t *plain, size_t len)
 {
     uint64_t n = count_record(&s->tx, len);
     int err;
@@ -147,8 +147,14 @@ static int seal(struct stream *s, uint8_t *p, int kind, size_t len)
     p[1] = (uint8_t)(len >> 8);
     p[2] = (uint8_t)(len >> 16);
     p[3] = (uint8_t)kind;
-    err = keystream_covers(s->tx.ahead, n, len) ? keystream_seal(s->tx.ahead, n, p, 4, p + 4, len)
-                                                : aead_seal(&s->tx.aead, n, p, 4, p + 4, len);
+    if (keystream_covers(s->tx.ahead, n, len)) {
+        if (plain != p + 4)
+            memcpy(p + 4, plain, len);
+        err = keystream_seal(s->tx.ahead, n, p, 4, p + 4, len);
+    } else {
+        err = aead_seal_from(&s->tx.aead, n, p, 4, plain, p + 4, len);
+    }
+
     if (!err && s->tx.n == STREAM_REKEY)
         err = rekey(&s->tx, s->cipher, true);
     if (err) /* what can't be encrypted must not be sent, and no number is used twice */
@@ -166,9 +172,7 @@ static int record(struct stream *s, int kind, const void *data, size_t len)
     p = more(s, 4 + len + NOISE_TAG);
     if (!p)
         return VI_ENOMEM;
-    if (len)
-        memcpy(p + 4, data, len);
-    err = seal(s, p, kind, len);
+    err = seal(s, p, kind, len ? data : p + 4, len);
     if (err)
         s->out_to -= 4 + len + NOISE_TAG;
     return err;
@@ -212,7 +216,7 @@ int stream_put(struct stream *s, size_t len)
     if (s->state != OPEN || s->tx.ended || !len || len > STREAM_RECORD ||
         s->out_cap - s->out_to < 4 + len + NOISE_TAG)
         return VI_ESTATE;
-    err = seal(s, s->out + s->out_to, REC_DATA, len);
+    err = seal(s, s->out + s->out_to, REC_DATA, s->out + s->out_to + 4, len);
     if (!err)
         s->out_to += 4 + len + NOISE_TAG;
     return err;

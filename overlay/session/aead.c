@@ -37,19 +37,25 @@ void aead_clear(struct aead_key *k)
 #endif
 }
 
-int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
-              size_t len)
+int aead_seal_from(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len,
+                   const uint8_t *from, uint8_t *to, size_t len)
 {
     uint8_t nonce[AEAD_NONCE];
     int out;
     noise_nonce(k->cipher, n, nonce);
     if (EVP_EncryptInit_ex(k->ctx, NULL, NULL, NULL, nonce) != 1 ||
         EVP_EncryptUpdate(k->ctx, NULL, &out, ad, (int)ad_len) != 1 ||
-        EVP_EncryptUpdate(k->ctx, data, &out, data, (int)len) != 1 ||
-        EVP_EncryptFinal_ex(k->ctx, data + len, &out) != 1 ||
-        EVP_CIPHER_CTX_ctrl(k->ctx, EVP_CTRL_AEAD_GET_TAG, NOISE_TAG, data + len) != 1)
+        EVP_EncryptUpdate(k->ctx, to, &out, from, (int)len) != 1 ||
+        EVP_EncryptFinal_ex(k->ctx, to + len, &out) != 1 ||
+        EVP_CIPHER_CTX_ctrl(k->ctx, EVP_CTRL_AEAD_GET_TAG, NOISE_TAG, to + len) != 1)
         return VI_EIO;
     return 0;
+}
+
+int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
+              size_t len)
+{
+    return aead_seal_from(k, n, ad, ad_len, data, data, len);
 }
 
 int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,

@@ -28,6 +28,9 @@ void aead_clear(struct aead_key *k);
  * Returns 0, or VI_EIO; then there is nothing to send. */
 int aead_seal(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
               size_t len);
+/* The same for a plaintext that stays as it is, and doesn't overlap `to`. */
+int aead_seal_from(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len,
+                   const uint8_t *from, uint8_t *to, size_t len);
 /* Decrypts in place: `len` bytes, with the tag, become len - NOISE_TAG. Returns 0 or VI_EAUTH; then
  * the data is destroyed. */
 int aead_open(const struct aead_key *k, uint64_t n, const void *ad, size_t ad_len, uint8_t *data,
