@@ -81,13 +81,24 @@ static bool has_ended(const msgpack_object *h)
            cli_get_number(h, "undecided", 0) > 0;
 }
 
-#define LOOK_MS 50
+/* A short migration's end is seen soon, and a long one costs few questions. */
+#define LOOK_LEAST (10 * VI_MSEC)
+#define LOOK_MOST  (50 * VI_MSEC)
+#define LOOK_PART  100 /* of the time so far */
+
+static unsigned look_ms(vi_time began)
+{
+    vi_time rest = vi_rest((vi_clock_boottime() - began) / LOOK_PART, 1, LOOK_LEAST, LOOK_MOST);
+    return (unsigned)(rest / VI_MSEC);
+}
 
 int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
                         msgpack_object *h)
 {
     struct cli_migration shown = cli_migration_new();
-    for (;; cli_pause(LOOK_MS)) {
+    vi_time began = vi_clock_boottime();
+
+    for (;; cli_pause(look_ms(began))) {
         int err = cli_call(c, "handover.show", CLI_PARAM("id", id), h);
         if (err)
             return err;
