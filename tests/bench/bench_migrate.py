@@ -31,8 +31,9 @@ wan-environment have disks of 1 GiB, to which each writes 5 blocks a second; the
 Runs that mostly wait for a `wan` line go side by side, each on a line of its own; so do the siblings of the systems
 that send them independently. What packs needs the CPUs, and goes alone.
 A row says `busy_machine` if other work kept the CPUs busy between the runs.
-RUNS (3) is how often each is run. QUICK=1: once, and without long runs that no aim needs: far-random, and the siblings
-by ssh and zstd. CASES=wan-guest,lan-guest and SYSTEMS=violin,ssh run only those, and keep the other rows of the last
+RUNS (3) is how often each is run, and fast-guest runs at least 5 times.
+QUICK=1: RUNS is 1, and long runs that no aim needs are left out: far-random, and the siblings by ssh and zstd.
+CASES=wan-guest,lan-guest and SYSTEMS=violin,ssh run only those, and keep the other rows of the last
 report. SAMPLES is the samples' folder; they are made if they are missing."""
 import dataclasses
 import itertools
@@ -47,7 +48,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "net"))
-from line import WAN  # noqa: E402
+from line import FAST, WAN  # noqa: E402
 from migrate_cases import AIMS, CASES, METRICS, RANDOM, SYSTEMS  # noqa: E402
 from migrate_samples import provide  # noqa: E402
 from report import ROOT, Report  # noqa: E402
@@ -55,6 +56,7 @@ from sshd import install_ssh  # noqa: E402
 
 QUICK = os.environ.get("QUICK") == "1"
 RUNS = int(os.environ.get("RUNS", "1" if QUICK else "3"))
+FAST_RUNS = max(RUNS, 5)  # without a limit a run is so short that chance decides its time
 NOT_QUICK = {("wan-environment", "ssh"), ("wan-environment", "zstd"), *(("far-random", s) for s in SYSTEMS)}
 SAMPLES = os.path.abspath(os.environ.get("SAMPLES") or os.path.join(ROOT, "build", "samples"))
 SIDE_BY_SIDE = 4  # each takes about a fifth of a core
@@ -204,6 +206,9 @@ def main():
         lines = {line: bench.run_once(case, "line") for line, case in one_case_of.items()}
         for _ in range(RUNS):
             bench.run_all(jobs)
+        fast = [job for job in jobs if CASES[job.cases[0]].line is FAST]
+        for _ in range(FAST_RUNS - RUNS if fast else 0):
+            bench.run_all(fast)
 
     write(bench, {(c, s) for c in cases for s in systems}, lines)
     if bench.failed:
