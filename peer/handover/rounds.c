@@ -65,7 +65,8 @@ static void give_up(struct daemon *d, struct transit *t, const char *why)
 {
     struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = t->id, .why = why};
 
-    t->copying.too_busy = true;
+    /* If the prediction fitted and all is written, it is the line that has failed. */
+    t->copying.too_busy = !(t->copying.rounds.stopped && t->copying.rounds.written);
     (void)handovers_step(d->handovers, daemon_now(), &ev);
 }
 
