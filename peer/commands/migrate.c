@@ -37,7 +37,7 @@ static void say_if_displaced(struct cli_client *c, const char *disk)
         if (cli_is_true(copy, "displaced") && cli_get(copy, "host") && cli_get(r, "name"))
             fprintf(stderr,
                     "disk %s is now a file in the `disk-folder` of %s: its `disk-adopt` allows no "
-                    "place like the disk's own\n",
+                    "place like the disk's own, or the disk's standby copy was there\n",
                     cli_text(r, "name"), cli_text(copy, "host"));
 }
 

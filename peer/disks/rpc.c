@@ -172,6 +172,10 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         snprintf(out, cap, "old copy that couldn't be renamed: start no guest from it");
         return out;
     }
+    if (k->record.kind == DISK_TRUE && disk_is_misnamed(&k->record)) {
+        snprintf(out, cap, "true copy that couldn't be renamed: don't delete it");
+        return out;
+    }
     if (went(d, k, out, cap))
         return with_new_name(k, out, cap);
     disks_kind_text(k->record.kind, k->since, k->record.below[0] != '\0', out, cap);

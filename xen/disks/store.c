@@ -480,8 +480,7 @@ static int check_there(struct disk_store *s, const struct disk_record *there,
                           "the old copy here is gone, or larger than the disk");
 
     if (there && as->kind == DISK_ARRIVING && store_home_is_taken(there))
-        return store_said(why, cap, VI_EEXIST, there,
-                          "something else has taken its name there; rename that");
+        return store_said(why, cap, VI_EEXIST, there, NAME_IS_TAKEN);
 
     /* Its guest has migrated, but may still be here. */
     return there && there->kind == DISK_OLD ? store_let_go(s, there, why, cap) : 0;
@@ -659,12 +658,16 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
 
     if (placing && placing->wish.home.kind == HOME_QCOW2) /* see store_home_reuse() */
         placing = NULL;
+    if (placing && r && store_home_is_taken(r))
+        return store_said(why, cap, VI_EEXIST, r, NAME_IS_TAKEN);
 
     int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), placing, why, cap);
     r = disk_store_find(s, id);
     if (err && r && r->kind == DISK_STANDBY &&
         (is_new && r->made ? !home_exists(r->home.kind, r->below) : !has_bytes(s, r)))
         store_forget(s, r);
+    if (!err && is_new && r->made)
+        s->disks[r - s->disks].swap = DISK_IS_NEW;
     if (!err && token)
         note_write(&note, token);
     return err;
@@ -704,6 +707,17 @@ int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const str
     return err ? err : store_put_record(s, &r, why, cap);
 }
 
+/* A copy gets its note when it is whole. */
+static bool was_made_in_vain(const struct disk_store *s, const struct disk_record *r)
+{
+    struct note note;
+
+    if (r->swap != DISK_IS_NEW)
+        return false;
+    disk_store_note_of(s, r, &note);
+    return note.subject[0] && !note_read(&note);
+}
+
 int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,
                       size_t cap)
 {
@@ -712,6 +726,9 @@ int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_ki
     int err;
     if (!there || (there->kind != from && there->kind != DISK_OLD))
         return 0;
+    if (was_made_in_vain(s, there))
+        return store_home_discard(s, there, why, cap);
+
     r = *there;
     r.kind = DISK_OLD;
     if (from == DISK_TRUE) /* no handover took it away, and an old copy needs an id here */

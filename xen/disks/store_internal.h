@@ -86,6 +86,7 @@ int store_home_choose(struct disk_store *s, struct disk_record *r, const struct 
                       char *why, size_t cap);
 /* Has something else the name that a copy which is set aside would get back? */
 bool store_home_is_taken(const struct disk_record *r);
+#define NAME_IS_TAKEN "something else has taken its name there; rename that"
 /* Can the old copy at a home be built on? If not, the record gives it up. */
 bool store_home_reuse(struct disk_record *r);
 /* Makes the volume or file if it is missing. */

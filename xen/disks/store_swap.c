@@ -47,8 +47,7 @@ int store_await_guest(struct disk_store *s, const struct disk_record *there, uin
         return store_said(why, cap, VI_EINVAL, &r,
                           "its copy there is given up, or has another size");
     if (store_home_is_taken(&r))
-        return store_said(why, cap, VI_EEXIST, &r,
-                          "something else has taken its name there; rename that");
+        return store_said(why, cap, VI_EEXIST, &r, NAME_IS_TAKEN);
 
     if (placing && !r.below[0]) { /* the next host may have a place for it */
         r.home = placing->wish.home;

@@ -171,10 +171,23 @@ static void a_standby_copy_follows_a_wish(void **state)
     assert_int_equal(rmdir(path), 0);
 
     assert_int_equal(stand_by("file", adopt_dir), 0);
-    assert_int_equal(access(record_at(1).below, F_OK), 0);
+    struct disk_record unfilled = record_at(1);
+    assert_int_equal(access(unfilled.below, F_OK), 0);
     assert_int_not_equal(access(path, F_OK), 0);
+    standby_step(DISK_STEP_DISCARD);
+    assert_int_not_equal(access(unfilled.below, F_OK), 0);
+
+    assert_int_equal(stand_by("file", adopt_dir), 0);
     standby_step(DISK_STEP_PROMOTE);
     assert_string_equal(record_at(1).below, path);
+
+    /* It has been the true one, so it stays. Then something else takes its name. */
+    standby_step(DISK_STEP_RETIRE);
+    assert_int_equal(stand_by("file", adopt_dir), 0);
+    standby_step(DISK_STEP_DISCARD);
+    assert_int_equal(access(record_at(1).below, F_OK), 0);
+    assert_int_equal(mkdir(path, 0700), 0);
+    assert_int_equal(stand_by("file", adopt_dir), VI_EEXIST);
 }
 
 /* The agent ends after the record has its new kind: before the renaming, or just after it. */
