@@ -130,18 +130,14 @@ def standby():
     return holding and next(h for h in (h1, h2) if [h.name] == holding[0]["standbys"])
 
 
-def aside_on(host):
-    return set(filter(is_aside, files_on(host)))
-
-
 @test
 def a_protected_guest_keeps_its_second_copy():
     """its destination becomes the standby first, with a file that takes the disk's name when the guest has come"""
-    before = {h: aside_on(h) for h in (h1, h2)}
+    before = {h: set(files_on(h)) for h in (h1, h2)}
     h3.violin("env", "protect", "e", "--disks")
     former = wait_for("it is protected", standby, 180)
     to = h2 if former is h1 else h1
-    assert aside_on(former) == before[former], "an ordinary standby copy lies in disk-folder"
+    assert set(files_on(former)) == before[former], "an ordinary standby copy lies in disk-folder"
 
     said = migrate(h3, to)
     assert "second copy" not in said.stderr and "disk-folder" not in said.stderr, said
