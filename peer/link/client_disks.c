@@ -197,9 +197,9 @@ static int op_make(struct disks *s, const struct vi_id *handover, const struct v
     return op_place(s, handover, id, name, sectors, base, "", done, arg);
 }
 
-static int op_standby_make(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
-                           const char *name, uint64_t sectors, uint64_t generation,
-                           const char *wish, hv_done *done, void *arg)
+static int op_standby_place(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
+                            const char *name, uint64_t sectors, uint64_t generation,
+                            const char *wish, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_STANDBY_MAKE,
                               .handover = *standby,
@@ -209,6 +209,13 @@ static int op_standby_make(struct disks *s, const struct vi_id *standby, const s
     if (!SET_TEXT(q.name, name) || !SET_TEXT(q.wish, wish))
         return VI_EINVAL;
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
+static int op_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                           const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                           void *arg)
+{
+    return op_standby_place(s, copy, id, name, sectors, generation, "", done, arg);
 }
 
 static int op_standby_mirror(struct disks *s, const struct vi_id *standby, const struct vi_id *id,
@@ -258,6 +265,7 @@ const struct disks_ops agent_disks_ops = {
     .discard = op_discard,
     .lend = op_lend,
     .standby_make = op_standby_make,
+    .standby_place = op_standby_place,
     .standby_mirror = op_standby_mirror,
     .standby_serve = op_standby_serve,
     .standby_step = op_standby_step,

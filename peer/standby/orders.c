@@ -192,8 +192,8 @@ void standby_prepare(struct daemon *d, const struct standby_disks *disks, const 
     check_room(o, disks);
     for (unsigned i = 0; i < disks->n && !o->err; i++) {
         const struct handover_disk *k = &disks->disk[i];
-        asked(o, s->ops->standby_make(s, copy, &k->id, k->name, k->sectors, k->generation, k->wish,
-                                      on_answer, o));
+        asked(o, s->ops->standby_place(s, copy, &k->id, k->name, k->sectors, k->generation, k->wish,
+                                       on_answer, o));
     }
     on_answer(o, 0, "");
 }

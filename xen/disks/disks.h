@@ -192,11 +192,14 @@ struct disks_ops {
 
     /* ---- standby copies; `copy` is the id that the standby has given its copy */
 
-    /* See disk_store_stand_by(). It cuts the stream of another standby copy of the disk. `wish`
-     * is as for place(). */
+    /* See disk_store_stand_by(). It cuts the stream of another standby copy of the disk. */
     int (*standby_make)(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                        const char *name, uint64_t sectors, uint64_t generation, const char *wish,
-                        hv_done *done, void *arg);
+                        const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                        void *arg);
+    /* The same for a guest that is about to migrate to this copy. `wish` is as for place(). */
+    int (*standby_place)(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                         const char *name, uint64_t sectors, uint64_t generation, const char *wish,
+                         hv_done *done, void *arg);
     /* As mirror(), with `signs` from standby_serve(). The caller must cut the streams when nothing
      * has come over either for some seconds. Both kinds of mirror get VI_ESTATE while the disk
      * holds. But beside a mirror that still runs and holds, this one becomes its successor. */

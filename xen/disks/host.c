@@ -648,6 +648,7 @@ static const struct disks_ops ops = {
     .discard = op_discard,
     .lend = disk_lend,
     .standby_make = disk_standby_make,
+    .standby_place = disk_standby_place,
     .standby_mirror = disk_way_standby_mirror,
     .standby_serve = disk_way_standby_serve,
     .standby_step = disk_standby_step,

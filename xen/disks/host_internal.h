@@ -234,8 +234,11 @@ void disk_ways_free(struct disk_host *h);
 
 /* ---- host_standby.c */
 int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                      const char *name, uint64_t sectors, uint64_t generation, const char *wish,
-                      hv_done *done, void *arg);
+                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                      void *arg);
+int disk_standby_place(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                       const char *name, uint64_t sectors, uint64_t generation, const char *wish,
+                       hv_done *done, void *arg);
 int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                       enum disk_step step, hv_done *done, void *arg);
 /* Makes the standby copy of a serve whose disk has failed an old one, and then answers its job. */

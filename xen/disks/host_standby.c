@@ -35,9 +35,9 @@ static void make_work(struct disk_job *j)
              DISK_STANDBYS_MAX);
 }
 
-int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
-                      const char *name, uint64_t sectors, uint64_t generation, const char *wish,
-                      hv_done *done, void *arg)
+int disk_standby_place(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                       const char *name, uint64_t sectors, uint64_t generation, const char *wish,
+                       hv_done *done, void *arg)
 {
     int err;
     struct disk_job *j = disk_job_of(s, copy, id, done, arg, &err);
@@ -50,6 +50,13 @@ int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi
     snprintf(j->wish, sizeof j->wish, "%s", wish);
     disk_job_make(j);
     return 0;
+}
+
+int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                      void *arg)
+{
+    return disk_standby_place(s, copy, id, name, sectors, generation, "", done, arg);
 }
 
 /* The file is opened first, so that it hears of each write that is lost from the release on. */

@@ -141,7 +141,7 @@ static int stand_by(const char *kind, const char *folder)
 
     snprintf(wish, sizeof wish, "%s 1 %.100s/a.img", kind, folder);
     return ASK(
-        r, hosts[1]->ops->standby_make(hosts[1], &out, &disk, "a", SECTORS, 1, wish, on_done, &r));
+        r, hosts[1]->ops->standby_place(hosts[1], &out, &disk, "a", SECTORS, 1, wish, on_done, &r));
 }
 
 static void standby_step(enum disk_step step)

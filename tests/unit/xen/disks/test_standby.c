@@ -20,8 +20,8 @@ static int step(int host, const struct vi_id *copy, enum disk_step which)
 static int stand_by(int host, const struct vi_id *copy, const struct vi_id *id, uint64_t sectors)
 {
     struct result r;
-    return ASK(r, hosts[host]->ops->standby_make(hosts[host], copy, id, "data", sectors, 1, "",
-                                                 on_done, &r));
+    return ASK(
+        r, hosts[host]->ops->standby_make(hosts[host], copy, id, "data", sectors, 1, on_done, &r));
 }
 
 static void create(const struct vi_id *id, uint64_t sectors)
