@@ -22,6 +22,7 @@
 #include <time.h>
 
 #include "overlay/overlay.h"
+#include "overlay/datapath/internal.h"
 #include "overlay/datapath/vnet.h"
 #include "tests/unit/overlay/loopback.h"
 
@@ -161,6 +162,15 @@ static inline bool readable(int fd, int ms)
     return poll(&p, 1, ms) == 1;
 }
 
+/* A thread keeps the tables and keys with which its batch began. So what comes next would meet the
+ * old ones, if that thread has to wait for a CPU. */
+static inline void await_batches(const struct side *s)
+{
+    pthread_mutex_lock(&s->d->owner);
+    datapath_synchronize(s->d);
+    pthread_mutex_unlock(&s->d->owner);
+}
+
 /* A frame from one side's guest to the other's, of len bytes that tell their place. */
 static inline void write_frame(struct side *from, const struct side *to, size_t len)
 {
@@ -169,6 +179,7 @@ static inline void write_frame(struct side *from, const struct side *to, size_t 
     memcpy(f + DATAPATH_VNET_HDR + 6, from->mac, 6);
     for (size_t i = 14; i < len; i++)
         f[DATAPATH_VNET_HDR + i] = (uint8_t)(i * 7 + len);
+    await_batches(from);
     assert_int_equal(send(from->tap, f, DATAPATH_VNET_HDR + len, 0),
                      (ssize_t)(DATAPATH_VNET_HDR + len));
 }
@@ -186,6 +197,7 @@ static inline void take_packet(void)
 static inline void pass_packet(const struct side *to)
 {
     struct sockaddr_in at = loopback(to->port);
+    await_batches(to);
     assert_int_equal(sendto(relay, packet, packet_len, 0, (struct sockaddr *)&at, sizeof at),
                      (ssize_t)packet_len);
 }
