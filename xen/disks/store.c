@@ -653,7 +653,6 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
         .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
     const struct disk_record *r = disk_store_find(s, id);
     struct note note;
-    uint64_t token = r ? store_pass_note_on(s, r, copy, &note) : 0;
     bool is_new = !r;
 
     if (placing && placing->wish.home.kind == HOME_QCOW2) /* see store_home_reuse() */
@@ -661,6 +660,7 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     if (placing && r && store_home_is_taken(r))
         return store_said(why, cap, VI_EEXIST, r, NAME_IS_TAKEN);
 
+    uint64_t token = r ? store_pass_note_on(s, r, copy, &note) : 0;
     int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), placing, why, cap);
     r = disk_store_find(s, id);
     if (err && r && r->kind == DISK_STANDBY &&
