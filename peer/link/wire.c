@@ -16,7 +16,7 @@ static void read_tsc(struct vi_reader *r, void *tsc)
     *(struct hv_tsc *)tsc = hv_tsc_unpack(vi_read_uint(r, HV_TSC_PACKED_MOST));
 }
 
-static void write_description(struct vi_writer *w, const void *d)
+void link_write_description(struct vi_writer *w, const void *d)
 {
     uint8_t bytes[HV_DESCRIPTION_MAX];
     int n = hv_description_encode(d, bytes, sizeof bytes);
@@ -26,7 +26,7 @@ static void write_description(struct vi_writer *w, const void *d)
         vi_write_bin(w, bytes, (size_t)n);
 }
 
-static void read_description(struct vi_reader *r, void *d)
+void link_read_description(struct vi_reader *r, void *d)
 {
     size_t len;
     const uint8_t *bytes = vi_read_bin(r, HV_DESCRIPTION_MAX, &len);
@@ -109,7 +109,7 @@ const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
     F_OPTIONAL(F_UINT(hv_event, changed_kb, UINT64_C(1) << 40))));
 
 const struct codec link_description = CODEC(hv_description, CODEC_UNBOUNDED,
-    F_CUSTOM_ALL(write_description, read_description));
+    F_CUSTOM_ALL(link_write_description, link_read_description));
 
 const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(disk_info, record.id),

@@ -61,4 +61,8 @@ struct link_lost {
     struct disk_damage damage;
 };
 
+/* For F_CUSTOM: a struct hv_description as one value of another message. */
+void link_write_description(struct vi_writer *w, const void *d);
+void link_read_description(struct vi_reader *r, void *d);
+
 #endif

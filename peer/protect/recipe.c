@@ -2,36 +2,16 @@
 #include "peer/protect/recipe.h"
 
 #include "peer/base/codec.h"
-#include "peer/base/wire.h"
+#include "peer/link/wire.h"
 #include "xen/disks/store.h"
 
 #define VERSION 1
 #define KB_MOST (UINT64_C(1) << 40)
 
-static void write_description(struct vi_writer *w, const void *description)
-{
-    uint8_t bytes[HV_DESCRIPTION_MAX];
-    int len = hv_description_encode(description, bytes, sizeof bytes);
-
-    if (len < 0)
-        w->err = len;
-    else
-        vi_write_bin(w, bytes, (size_t)len);
-}
-
-static void read_description(struct vi_reader *r, void *description)
-{
-    size_t len;
-    const uint8_t *bytes = vi_read_bin(r, HV_DESCRIPTION_MAX, &len);
-
-    if (!r->err && hv_description_decode(description, bytes, len))
-        r->err = VI_EPROTO;
-}
-
 /* clang-format off */
 static const struct codec recipe_codec = CODEC(recipe, CODEC_UNBOUNDED,
     F_VERSION(VERSION),
-    F_CUSTOM(recipe, description, write_description, read_description),
+    F_CUSTOM(recipe, description, link_write_description, link_read_description),
     F_UINT(recipe, kb, KB_MOST),
     F_ANY(recipe, made_of),
     F_REST(recipe, disk, n_disks,
