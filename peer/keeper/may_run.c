@@ -15,7 +15,7 @@ static enum run_verdict by_writers(const struct run_facts *f)
 enum run_verdict may_run_here(const struct run_facts *f)
 {
     /* The witnesses have given the guest to this host, and have waited for the old one's fence.
-     * No other host may have its disks, so it starts even on one that is about to shut down. */
+     * This may be the only host with its disks, so it starts even during a shutdown. */
     if (f->takeover)
         return f->leased ? by_writers(f) : RUN_NO_LEASE;
 

@@ -177,8 +177,8 @@ int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const
 /* For standby copies. stand_by makes the standby copy `copy`, from the old or standby copy that is
  * here, if any; placing is as for disk_store_place(), but leads to no qcow2 file. promote syncs
  * that copy and makes it the true one, unless the true one is here. demote makes an old copy of one
- * of the kind `from`, and leaves any other alone. A new volume or file
- * that has never been whole is removed instead. */
+ * of the kind `from`, and leaves any other alone. A new volume or file that has never been whole is
+ * removed instead. */
 int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
                         const char *name, uint64_t sectors, uint64_t generation,
                         const struct disk_placing *placing, char *why, size_t cap);
