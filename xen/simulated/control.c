@@ -374,6 +374,12 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
 
 #define STALL_MOST 600 /* seconds */
 
+static void do_late(struct connection *c, vi_time *late, const char *ms)
+{
+    *late = (vi_time)(strtoul(ms, NULL, 10) % (STALL_MOST * 1000UL)) * VI_MSEC;
+    say(c, "ok");
+}
+
 static void on_line(struct connection *c, char *line)
 {
     static const char *const with_guest[] = {"load",    "destroy",   "shutdown", "reboot",
@@ -395,6 +401,10 @@ static void on_line(struct connection *c, char *line)
     } else if (!strcmp(line, "stall")) {
         sleep((unsigned)strtoul(rest, NULL, 10) % STALL_MOST);
         say(c, "ok");
+    } else if (!strcmp(line, "late-lists")) {
+        do_late(c, &s->late_list, rest);
+    } else if (!strcmp(line, "late-domains")) {
+        do_late(c, &s->late_domain, rest);
     } else {
         for (size_t i = 0; i < ARRAY_SIZE(with_guest); i++) {
             if (strcmp(line, with_guest[i]))

@@ -97,7 +97,8 @@ struct sim {
     char netns_prefix[32], outside[16];
     uv_timer_t tick, soon; /* soon: answers finished jobs */
     struct sim_job *finished, **finished_last;
-    struct sim_job *resting; /* guests whose balloons come to rest before they are described */
+    struct sim_job *resting; /* they wait for a balloon to come to rest, or are answered late */
+    vi_time late_list, late_domain;
     struct sim_stream *streams;
     struct sim_memory *memories;
     struct sim_control *control;
@@ -129,7 +130,7 @@ struct sim_job {
     struct sim_job *next;
     struct sim *sim;
     struct hv_reply cb;
-    vi_time due; /* while it is in `resting` */
+    vi_time due; /* 0: it was never in `resting` */
     int err;
     char detail[SIM_DETAIL];
     uint32_t domid;
@@ -137,6 +138,8 @@ struct sim_job {
     struct vi_id uuid;
     struct hv_description description;
     struct hv_view view;
+    struct hv_guest *list;
+    unsigned n_listed;
     uint8_t hash[HV_HASH_SIZE];
     uv_work_t work;
 };

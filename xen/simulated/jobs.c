@@ -4,30 +4,35 @@
 
 #include "xen/simulated/internal.h"
 
-static void answer_list(struct sim_job *j)
+static void take_list(struct sim_job *j)
 {
-    unsigned most = sim_model_count(j->sim->model);
-    struct hv_guest *list = calloc(most + 1, sizeof *list);
-    unsigned n = 0;
-    if (!list) {
-        j->cb.list(j->cb.arg, VI_ENOMEM, NULL, 0);
+    struct sim *s = j->sim;
+    unsigned most = sim_model_count(s->model);
+
+    if (!(j->list = calloc(most + 1, sizeof *j->list))) {
+        j->err = VI_ENOMEM;
         return;
     }
-    if (!j->err) {
-        sim_now(j->sim);
-        n = sim_model_list(j->sim->model, list, most);
-        for (unsigned i = 0; i < n; i++) {
-            struct sim_guest *g = sim_model_at(j->sim->model, i);
-            if (g->cfg.netns[0] && !j->sim->net.limbo[0])
-                obstacles_add(&list[i].obstacles, NULL,
-                              "it has a network namespace, and simulated-limbo isn't configured");
-            sim_shared_judge(j->sim, &list[i]);
-            sim_boot_view(j->sim, g, &list[i]);
-            hv_guest_judge(&list[i]);
-        }
+
+    sim_now(s);
+    j->n_listed = sim_model_list(s->model, j->list, most);
+    for (unsigned i = 0; i < j->n_listed; i++) {
+        struct sim_guest *g = sim_model_at(s->model, i);
+        if (g->cfg.netns[0] && !s->net.limbo[0])
+            obstacles_add(&j->list[i].obstacles, NULL,
+                          "it has a network namespace, and simulated-limbo isn't configured");
+        sim_shared_judge(s, &j->list[i]);
+        sim_boot_view(s, g, &j->list[i]);
+        hv_guest_judge(&j->list[i]);
     }
-    j->cb.list(j->cb.arg, j->err, list, n);
-    free(list);
+}
+
+static void answer_list(struct sim_job *j)
+{
+    if (!j->err && !j->list)
+        take_list(j);
+    j->cb.list(j->cb.arg, j->err, j->list, j->err ? 0 : j->n_listed);
+    free(j->list);
 }
 
 void sim_job_answer(struct sim_job *j)
@@ -65,7 +70,16 @@ void sim_jobs_answer(struct sim *s)
 
 static void on_soon(uv_timer_t *t)
 {
-    sim_jobs_answer(t->data);
+    struct sim *s = t->data;
+    vi_time next = VI_NEVER, now = sim_now(s);
+
+    sim_jobs_rested(s, now);
+    for (const struct sim_job *j = s->resting; j; j = j->next)
+        next = j->due < next ? j->due : next;
+    if (next != VI_NEVER)
+        uv_timer_start(t, on_soon, (uint64_t)((next - now) / VI_MSEC) + 1, 0);
+
+    sim_jobs_answer(s);
 }
 
 struct sim_job *sim_job_new(struct hypervisor *h, struct hv_reply reply)
@@ -78,9 +92,28 @@ struct sim_job *sim_job_new(struct hypervisor *h, struct hv_reply reply)
     return j;
 }
 
+/* False: the command `late` doesn't hold this answer back. */
+static bool hold_back(struct sim_job *j)
+{
+    struct sim *s = j->sim;
+    vi_time late = j->cb.kind == REPLY_LIST      ? s->late_list
+                   : j->cb.kind == REPLY_RESTORE ? s->late_domain
+                                                 : 0;
+    if (!late || j->due || s->closing)
+        return false;
+
+    if (j->cb.kind == REPLY_LIST)
+        take_list(j);
+    (void)sim_job_rest(j, late);
+    return true;
+}
+
 void sim_job_later(struct sim_job *j, int err, const char *detail)
 {
     struct sim *s = j->sim;
+    if (!err && hold_back(j))
+        return;
+
     j->err = err;
     if (detail != j->detail)
         snprintf(j->detail, sizeof j->detail, "%s", detail);
@@ -107,6 +140,8 @@ int sim_job_rest(struct sim_job *j, vi_time time)
     j->due = sim_now(s) + time;
     j->next = s->resting;
     s->resting = j;
+    if (!s->closing)
+        uv_timer_start(&s->soon, on_soon, 0, 0);
     return 0;
 }
 

@@ -509,7 +509,7 @@ static void open_disks(struct sim *s)
 static void on_tick(uv_timer_t *t)
 {
     struct sim *s = t->data;
-    sim_jobs_rested(s, sim_now(s));
+    sim_now(s);
     sim_ports_look(s);
     if (++s->ticks % SAVE_EVERY)
         return;
