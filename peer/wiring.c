@@ -199,7 +199,6 @@ static void guests_change(struct daemon *d, const struct hv_guest *now, unsigned
 /* host/ has the new list now. envs/ counts the guests before the switch uses the numbers. */
 static void guests_listed(struct daemon *d)
 {
-    provision_guests_listed(d);
     envs_count_guests(d);
     envs_measure_unmanaged(d);
     ethernet_guests(d);
@@ -272,7 +271,6 @@ static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 }
 
 static const struct host_hooks host_hooks = {
-    .asked = provision_listing,
     .change = guests_change,
     .pin = pin,
     .listed = guests_listed,

@@ -85,6 +85,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     d->host->guests.known = true;
     d->host->guests.at = daemon_now();
     d->host->guests_of = d->host->look;
+    d->host->changes_listed = d->host->changes_asked;
     d->host->hooks->listed(d);
 }
 
@@ -205,10 +206,9 @@ void host_guests_turn(struct daemon *d, vi_time now)
         return;
     d->host->next_list = now + LIST_EVERY;
     d->host->look = now;
+    d->host->changes_asked = d->host->changes;
     if (d->host->hv->ops->list(d->host->hv, on_list, d) == 0)
         d->host->listing = true;
-    if (d->host->listing)
-        d->host->hooks->asked(d);
     if (d->host->hv->ops->host(d->host->hv, on_looked_at_host, d) == 0)
         d->host->machine_asked++;
 }
@@ -255,6 +255,22 @@ const struct survive_entry *host_guest_protected(const struct daemon *d, const s
 void host_look_again(struct daemon *d)
 {
     d->host->next_list = 0;
+}
+
+uint64_t host_guests_changed(struct daemon *d)
+{
+    host_look_again(d);
+    return ++d->host->changes;
+}
+
+bool host_guests_show(const struct daemon *d, uint64_t change)
+{
+    return d->host->changes_listed >= change;
+}
+
+bool host_guests_are_current(const struct daemon *d)
+{
+    return d->host->guests.known && host_guests_show(d, d->host->changes);
 }
 
 vi_time host_figures_of(const struct daemon *d)

@@ -47,8 +47,6 @@ enum {
 
 /* What other folders do when something changes here. peer/wiring.c fills them in. */
 struct host_hooks {
-    /* A list of guests was asked for. It may not show changes that are made from now on. */
-    void (*asked)(struct daemon *d);
     /* A list has come. host_guests() still returns the one before. */
     void (*change)(struct daemon *d, const struct hv_guest *guests, unsigned n);
     /* Marks the guests of the new list that can't migrate. */
@@ -105,6 +103,12 @@ bool host_pinned(const struct daemon *d, const char *name);
 const struct survive_entry *host_guest_protected(const struct daemon *d, const struct vi_id *uuid);
 /* Asks for a new list of guests in the loop's next iteration, since something has changed. */
 void host_look_again(struct daemon *d);
+/* The same after an operation that has made, started or ended a guest, which the present list and
+ * the one on its way may not show. Returns the change's number, from 1. */
+uint64_t host_guests_changed(struct daemon *d);
+/* Does the list show that change? Does it show all of them? */
+bool host_guests_show(const struct daemon *d, uint64_t change);
+bool host_guests_are_current(const struct daemon *d);
 /* The figures of guests and machine are of this time or later. */
 vi_time host_figures_of(const struct daemon *d);
 /* Pauses a guest that must not run here. */

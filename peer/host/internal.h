@@ -19,6 +19,9 @@ struct host {
     unsigned env_guests; /* how many of them belong to environments */
     bool listing;        /* a list of guests is on its way */
     vi_time next_list;
+    /* `changes` counts the calls of host_guests_changed(). The others are its values when the list
+     * that is on its way, and the last one that came, were asked for. */
+    uint64_t changes, changes_asked, changes_listed;
     unsigned slow_lists; /* in a row */
     /* When the latest look at guests and machine was begun, and of which look the figures are. */
     vi_time look, guests_of, machine_of;

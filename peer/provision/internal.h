@@ -26,10 +26,6 @@ struct left_disk {
 
 struct provision_daemon {
     struct provision *core;
-    /* Each operation on a guest outdates the hypervisor's list. `changes` counts the operations;
-     * `listing` and `listed` are its values when the present list, and the last one that came, were
-     * asked for. The list can be trusted if `listed` equals `changes`. */
-    uint64_t changes, listing, listed;
     unsigned next_closing;
     struct env_closing closing[PROVISION_JOBS];
     struct left_disk left[DISKS_MAX];

@@ -41,8 +41,7 @@ void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *
 {
     struct daemon *d = daemon;
     out->migrating = host_is_moving(d, guest);
-    out->known = host_hypervisor_there(d) && host_recovered(d) && host_guests(d)->known &&
-                 d->provision->listed == d->provision->changes;
+    out->known = host_hypervisor_there(d) && host_recovered(d) && host_guests_are_current(d);
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         if (!vi_id_equal(&g->uuid, guest))
             continue;
@@ -300,8 +299,8 @@ static void answer(const struct operation *o, int err, const char *why)
 
 static void ended(struct operation *o, int err, const char *detail)
 {
-    o->d->provision->changes +=
-        o->op != KEEPER_OP_CHECK && o->op != KEEPER_OP_DISKS && o->op != KEEPER_OP_WIPE;
+    if (o->op != KEEPER_OP_CHECK && o->op != KEEPER_OP_DISKS && o->op != KEEPER_OP_WIPE)
+        (void)host_guests_changed(o->d);
     host_look_again(o->d);
     answer(o, err, err && !detail[0] ? vi_strerror(err) : detail);
     free(o);
@@ -545,16 +544,6 @@ int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint
     if (!net_may_run_envs(d, from))
         return VI_EREFUSED;
     return provision_asked(d->provision->core, daemon_now(), from, body, len, out);
-}
-
-void provision_listing(struct daemon *d)
-{
-    d->provision->listing = d->provision->changes;
-}
-
-void provision_guests_listed(struct daemon *d)
-{
-    d->provision->listed = d->provision->listing;
 }
 
 unsigned provision_room_promised(const struct daemon *d, uint64_t *kb, double *pct)

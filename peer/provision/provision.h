@@ -17,9 +17,6 @@ void provision_end(struct daemon *d);
 /* For questions of other folders, and for disks that an operator attaches or detaches. */
 struct provision *provision_core(const struct daemon *d);
 
-/* The hypervisor is being asked for its list of guests, and then: the list has come. */
-void provision_listing(struct daemon *d);
-void provision_guests_listed(struct daemon *d);
 /* Answers a question about guests from another member (CALL_ENVMAKE). Returns the answer's length
  * or an error. */
 int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
