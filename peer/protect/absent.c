@@ -142,9 +142,13 @@ void protect_start_waiting(struct daemon *d, const struct vi_id *env)
     }
 }
 
-static bool is_starting(const struct survive_view *v)
+/* A start lasts until the list of guests shows it, since all later answers come from that list. */
+static bool is_starting(const struct daemon *d, const struct survive_view *v)
 {
-    return v->ordered || v->claiming || v->role == SURVIVE_TAKING;
+    const struct protected_guest *pg = protected_find(d, &v->entry->guest);
+
+    return v->ordered || v->claiming || v->role == SURVIVE_TAKING ||
+           (pg && !host_guests_show(d, pg->started));
 }
 
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out)
@@ -152,7 +156,7 @@ bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_repor
     struct survive_view v;
 
     while (survive_next(d->survive, pos, &v)) {
-        if (!is_starting(&v))
+        if (!is_starting(d, &v))
             continue;
 
         *out = (struct protect_report){.guest = v.entry->guest, .env = v.entry->env};
@@ -168,14 +172,16 @@ bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_repor
 /* False: the name means none of the guests that this host stands by for or is taking over. */
 static bool find_named(struct daemon *d, const char *name, struct survive_view *v)
 {
+    const struct hv_guest *listed = host_guest_named(d, name);
     struct vi_id id;
     bool by_id = !vi_id_parse(&id, name);
 
-    if (host_guest_named(d, name))
-        return false;
+    if (listed) /* a takeover makes its domain paused */
+        return listed->state != HV_RUNNING && !host_is_moving(d, &listed->uuid) &&
+               survive_find(d->survive, &listed->uuid, v) && is_starting(d, v);
 
     for (unsigned pos = 0; survive_next(d->survive, &pos, v);)
-        if ((v->role == SURVIVE_STANDBY || v->role == SURVIVE_TAKING) &&
+        if ((v->role == SURVIVE_STANDBY || is_starting(d, v)) &&
             (by_id ? vi_id_equal(&id, &v->entry->guest)
                    : !strcmp(name, protected_name(d, &v->entry->guest))))
             return true;
@@ -213,7 +219,7 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    err = is_starting(&v) ? 0 : order(d, &v, yes);
+    err = is_starting(d, &v) ? 0 : order(d, &v, yes);
     if (!err)
         answer(d, call, &v, true);
     else if (err == VI_EREFUSED)
@@ -236,7 +242,7 @@ void protect_do_guest_show(struct daemon *d, struct rpc_call *call)
         return;
 
     if (find_named(d, name, &v))
-        answer(d, call, &v, is_starting(&v));
+        answer(d, call, &v, is_starting(d, &v));
     else
         guests_do_show(d, call);
 }

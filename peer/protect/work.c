@@ -121,6 +121,7 @@ static void on_runs(void *arg, int err, const char *detail)
     event_word(ev, "to", pg->d->me.name);
     event_number(ev, "start_s", (double)(daemon_now() - pg->work_began) / VI_SEC);
     daemon_history(pg->d, ev);
+    pg->started = host_guests_changed(pg->d);
     keep(pg);
     on_work_done(pg, 0, "");
 }

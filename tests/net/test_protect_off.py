@@ -183,6 +183,34 @@ def the_site_shuts_down():
     wait_for("nobody misses it", lambda: not any("absent" in warnings(h) for h in left), 120)
 
 
+part("late", protect)
+
+
+@test
+def the_hypervisor_answers_late():
+    """a start on the standby ends when the guest is listed as running, whatever older lists have shown"""
+    def start_on_standby(*words):
+        owner, standby, _ = roles()
+        h1.violin("env", "stop", "shop", timeout=180)
+        wait_for("its host needs no watchdog for it", lambda: not os.path.exists(f"{owner.dir}/sim/watchdog"), 120)
+        roles()
+        power_cut(owner)
+        advice(standby, "shop-1 is off")
+
+        standby.sim("late-lists 1000")
+        standby.sim("late-domains 3000")
+        standby.violin(*words, timeout=180)
+        assert [g["state"] for g in standby.json("guests")] == ["running"]
+        assert not [line for line in events(standby) if "can't" in line]
+
+        standby.sim("late-lists 0")
+        standby.sim("late-domains 0")
+        owner.start()
+
+    start_on_standby("guest", "start", "shop-1")
+    start_on_standby("env", "start", "shop")
+
+
 part("old", protect)
 
 
