@@ -46,6 +46,8 @@ void guests_disowned(struct daemon *d, const struct vi_id *guest);
 bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g);
 /* Is it also certain that it neither reboots nor is being started? */
 bool guests_is_off(const struct daemon *d, const struct kept_guest *g);
+/* What commands show for a guest without a domain: "starting" or "off". */
+const char *guests_unlisted_state(const struct daemon *d, const struct kept_guest *g);
 
 /* ---- crashes.c ---- */
 

@@ -188,6 +188,18 @@ bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g)
 }
 
 /* A guest that Violin made is still wanted to run when it has powered off by itself. */
+static bool may_be_rebooting(const struct daemon *d, const struct kept_guest *g)
+{
+    return g->is.want == WANT_RUN && vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) &&
+           (!g->watch.missing || daemon_now() - g->watch.missing <= GONE_FOR_GOOD);
+}
+
+const char *guests_unlisted_state(const struct daemon *d, const struct kept_guest *g)
+{
+    bool comes = keeper_means_to_run(d->keeper, g) && (g->starting || may_be_rebooting(d, g));
+    return comes ? "starting" : "off";
+}
+
 bool guests_is_off(const struct daemon *d, const struct kept_guest *g)
 {
     struct guest_view v;
@@ -196,8 +208,7 @@ bool guests_is_off(const struct daemon *d, const struct kept_guest *g)
         (g->starting && keeper_means_to_run(d->keeper, g)))
         return false;
 
-    return g->is.want != WANT_RUN || !vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) ||
-           (g->watch.missing && daemon_now() - g->watch.missing > GONE_FOR_GOOD);
+    return !may_be_rebooting(d, g);
 }
 
 static void look_at_made(const struct daemon *d, vi_time now, struct kept_guest *g)

@@ -81,9 +81,7 @@ struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_u
 
 static const char *state_of(struct daemon *d, const struct meant *m)
 {
-    if (m->listed)
-        return hv_state_name(m->listed->state);
-    return keeper_means_to_run(d->keeper, m->kept) ? "starting" : "off";
+    return m->listed ? hv_state_name(m->listed->state) : guests_unlisted_state(d, m->kept);
 }
 
 static void write_guest(struct daemon *d, struct vi_writer *w, const struct meant *m)

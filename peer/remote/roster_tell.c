@@ -46,8 +46,7 @@ static void add_kept(struct daemon *d, const struct roster_question *q, struct r
             continue;
 
         snprintf(e.name, sizeof e.name, "%s", g->is.name);
-        snprintf(e.state, sizeof e.state, "%s",
-                 keeper_means_to_run(d->keeper, g) ? "starting" : "off");
+        snprintf(e.state, sizeof e.state, "%s", guests_unlisted_state(d, g));
         roster_page_add(p, &q->after, &e);
     }
 }

@@ -138,6 +138,12 @@ def one_guest_stops_and_starts():
         h3.violin("guest", "start", "made-1", timeout=240)
         assert lab.where("made-1")
 
+    (home,) = lab.where("made-1")
+    home.sim("shutdown made-1")
+    wait_for("one that has powered off by itself is off, too", lambda: everywhere(h2)["made-1"]["state"] == "off", 120)
+    assert call(home.socket, "guest.show", {"guest": "made-1"})["state"] == "off"
+    h3.violin("guest", "start", "made-1", timeout=240)
+
     for name in "made-2", "db":
         before = call(lab.where(name)[0].socket, "guest.show", {"guest": name})["domid"]
         assert h3.json("guest", "reboot", name)["domid"] > before
