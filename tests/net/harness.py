@@ -2,10 +2,10 @@
 
 A long file says where another part begins: `make check-net` runs the parts side by side, each in a lab of its own.
 
-    test_NAME.py [TEST…]        these tests, or all in one lab
+    test_NAME.py [TEST…]        these tests in one lab, or all parts, one after the other
     test_NAME.py part PART      one part; `first` is what stands before all others
     harness.py FILE…            the commands that run all parts of these files, the longest file's first"""
-import atexit, os, re, sys, time, traceback
+import atexit, os, re, subprocess, sys, time, traceback
 
 tests, parts, now = [], {"first": []}, "first"
 ended, failed_late = False, False
@@ -28,7 +28,9 @@ def part(name, *needed):
 def main():
     global ended
     words = sys.argv[1:]
-    chosen = parts[words[1]] if words[:1] == ["part"] else [f for f in tests if not words or f.__name__ in words]
+    others = [] if words else [p for p in parts if p != "first"]
+    words = words or ["part", "first"]
+    chosen = parts[words[1]] if words[0] == "part" else [f for f in tests if f.__name__ in words]
     name = os.path.basename(sys.argv[0]).rsplit(".", 1)[0]
     passed = failed = 0
     for f in chosen:
@@ -40,9 +42,10 @@ def main():
         except Exception:  # a failing test must not keep the next from running
             failed += 1
             print(f"FAIL  {f.__name__}\n{traceback.format_exc()}", flush=True)
-    print(f"{name}: {passed} passed, {failed} failed")
+    print(f"{name}: {passed} passed, {failed} failed", flush=True)
     ended = True
-    sys.exit(1 if failed or not passed else 0)
+    statuses = [subprocess.run([sys.executable, sys.argv[0], "part", p]).returncode for p in others]
+    sys.exit(1 if failed or not passed or any(statuses) else 0)
 
 
 def fail(what, why):
