@@ -47,7 +47,9 @@ struct rpc_call {
     LIST_ENTRY(rpc_call) link;
     struct client *client; /* NULL once it went away */
     uint32_t id;
+    rpc_method *method;
     struct vi_reader params;
+    uint8_t *own_params; /* a copy of them, for a call that may wait at the gate */
     void *state;
     struct vi_writer w; /* its bytes are mapped, so that only those that are written take memory */
     size_t result_at;
@@ -147,6 +149,7 @@ static void call_free(struct rpc_call *call)
     }
     if (call->w.data)
         munmap(call->w.data, ANSWER_MAX);
+    free(call->own_params);
     free(call->state);
     free(call);
 }
@@ -344,6 +347,39 @@ static const char *takes(const struct rpc_entry *e)
     return e[1].name && !e[1].method ? e[1].name : "";
 }
 
+static rpc_gate *the_gate;
+
+void rpc_calls_pass(rpc_gate *gate)
+{
+    the_gate = gate;
+}
+
+void rpc_go_on(struct rpc_call *call, struct daemon *d)
+{
+    uint8_t *params = call->own_params; /* the method may read them after its answer */
+
+    call->own_params = NULL;
+    call->method(d, call);
+    free(params);
+}
+
+static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemon *d)
+{
+    size_t len = (size_t)(call->params.end - call->params.p);
+
+    call->method = e->method;
+    if (!(call->own_params = malloc(len + 1))) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    call->params.p = memcpy(call->own_params, call->params.p, len);
+    call->params.end = call->params.p + len;
+    /* A client may send its next call without waiting for the answer to RPC_USE. */
+    if (!the_gate || !strcmp(e->name, RPC_USE) || !the_gate(d, call))
+        rpc_go_on(call, d);
+}
+
 void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg)
 {
@@ -363,7 +399,7 @@ void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params,
         rpc_params_find(&call->params, e->name, takes(e), why) != RPC_PARAMS_GOOD)
         rpc_error(call, VI_EINVAL, "%s", why);
     else
-        e->method(d, call);
+        begin(call, e, d);
 }
 
 /* Moves params to the map that the method reads, or answers with an error and returns false. */
@@ -420,7 +456,7 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     if (c->forward && strcmp(e->name, RPC_USE))
         c->forward(c->rpc->d, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
     else
-        e->method(c->rpc->d, call);
+        begin(call, e, c->rpc->d);
 }
 
 /* Takes one complete message. VI_EPROTO: this client doesn't speak the protocol. */

@@ -97,6 +97,12 @@ typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);
 void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg);
 
+/* Each call of this process for one of its own methods passes the gate first. True: the gate has
+ * taken it, and will either answer it or let it go on to its method. */
+typedef bool rpc_gate(struct daemon *d, struct rpc_call *call);
+void rpc_calls_pass(rpc_gate *gate);
+void rpc_go_on(struct rpc_call *call, struct daemon *d);
+
 /* From now on this connection gets the notifications that rpc_notify() sends. */
 void rpc_follow(struct rpc_call *call);
 bool rpc_has_followers(const struct rpc *r);

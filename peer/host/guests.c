@@ -87,6 +87,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     d->host->guests_of = d->host->look;
     d->host->changes_listed = d->host->changes_asked;
     d->host->hooks->listed(d);
+    host_waiting_turn(d);
 }
 
 bool host_dom0_has_all(const struct daemon *d)
@@ -156,7 +157,7 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
     case HV_EV_SHUTDOWN: d->host->hooks->shut_down(d, ev); break;
     default: break; /* the new list shows what has changed */
     }
-    d->host->next_list = 0; /* ask for it at once */
+    host_look_again(d);
 }
 
 static void on_lost(void *arg, const char *why)
@@ -198,6 +199,7 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
 
 void host_guests_turn(struct daemon *d, vi_time now)
 {
+    host_waiting_turn(d);
     if (d->host->listing && now - d->host->look > LIST_HANGS)
         daemon_warn(d, WARN_HYPERVISOR,
                     "the agent doesn't answer: unless it builds a very large guest, use `systemctl "
@@ -255,12 +257,13 @@ const struct survive_entry *host_guest_protected(const struct daemon *d, const s
 void host_look_again(struct daemon *d)
 {
     d->host->next_list = 0;
+    d->host->changes++;
 }
 
 uint64_t host_guests_changed(struct daemon *d)
 {
     host_look_again(d);
-    return ++d->host->changes;
+    return d->host->last_operation = d->host->changes;
 }
 
 bool host_guests_show(const struct daemon *d, uint64_t change)
@@ -270,7 +273,7 @@ bool host_guests_show(const struct daemon *d, uint64_t change)
 
 bool host_guests_are_current(const struct daemon *d)
 {
-    return d->host->guests.known && host_guests_show(d, d->host->changes);
+    return d->host->guests.known && host_guests_show(d, d->host->last_operation);
 }
 
 vi_time host_figures_of(const struct daemon *d)
@@ -332,13 +335,17 @@ void host_set_recovered(struct daemon *d)
 struct host *host_new(const struct host_hooks *hooks)
 {
     struct host *h = calloc(1, sizeof *h);
-    if (h)
-        h->hooks = hooks;
+    if (!h)
+        return NULL;
+
+    h->hooks = hooks;
+    host_waiting_open(h);
     return h;
 }
 
 void host_close(struct daemon *d)
 {
+    host_waiting_close(d->host);
     buffers_are_enlarged_by(NULL, NULL);
     agent_client_close(d->host->agent);
 }

@@ -101,12 +101,13 @@ bool host_pinned(const struct daemon *d, const char *name);
 /* The entry in the witnesses' register, if they decide whether this host may run the guest; else
  * NULL. The pointer is valid until the event loop's next iteration. */
 const struct survive_entry *host_guest_protected(const struct daemon *d, const struct vi_id *uuid);
-/* Asks for a new list of guests in the loop's next iteration, since something has changed. */
+/* Asks for a new list of guests in the loop's next iteration, since something has changed. Calls of
+ * the control socket wait for it. */
 void host_look_again(struct daemon *d);
 /* The same after an operation that has made, started or ended a guest, which the present list and
  * the one on its way may not show. Returns the change's number, from 1. */
 uint64_t host_guests_changed(struct daemon *d);
-/* Does the list show that change? Does it show all of them? */
+/* Does the list show that change? Does it show all such operations? */
 bool host_guests_show(const struct daemon *d, uint64_t change);
 bool host_guests_are_current(const struct daemon *d);
 /* The figures of guests and machine are of this time or later. */

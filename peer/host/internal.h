@@ -2,6 +2,8 @@
 #ifndef PEER_HOST_INTERNAL_H
 #define PEER_HOST_INTERNAL_H
 
+#include <sys/queue.h>
+
 #include "peer/host/ages_record.h"
 #include "peer/host/host.h"
 
@@ -19,9 +21,10 @@ struct host {
     unsigned env_guests; /* how many of them belong to environments */
     bool listing;        /* a list of guests is on its way */
     vi_time next_list;
-    /* `changes` counts the calls of host_guests_changed(). The others are its values when the list
-     * that is on its way, and the last one that came, were asked for. */
-    uint64_t changes, changes_asked, changes_listed;
+    /* `changes` counts the reasons to look again. The others are its values when the list that is
+     * on its way, and the last one that came, were asked for; and after host_guests_changed(). */
+    uint64_t changes, changes_asked, changes_listed, last_operation;
+    STAILQ_HEAD(, waiting_call) waiting;
     unsigned slow_lists; /* in a row */
     /* When the latest look at guests and machine was begun, and of which look the figures are. */
     vi_time look, guests_of, machine_of;
@@ -38,6 +41,11 @@ struct host {
 
 /* ages.c: notes since when the guests of a new list are here, before it replaces the old one. */
 void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n);
+
+/* waiting.c */
+void host_waiting_open(struct host *h);
+void host_waiting_turn(struct daemon *d);
+void host_waiting_close(struct host *h);
 
 /* standstill.c */
 void host_standstill_open(struct daemon *d);

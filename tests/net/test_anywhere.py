@@ -215,6 +215,25 @@ def its_host_is_away():
         h3.start()
 
 
+part("late", form)
+
+
+@test
+def the_next_command_finds_the_guest():
+    """although lists of guests take long; and if they hang, commands are answered all the same"""
+    for h in h1, h2:
+        h.sim("late-lists 700")
+    lab.guest(h1, "new", bridge=bridge, memory=16, maxmem=16, used=8)
+    for source, to in (h1, h2), (h2, h1), (h1, h2):
+        source.violin("migrate", "new", to.name, timeout=120)
+        assert "new" not in [g["name"] for g in source.json("guests")]
+        assert [g["state"] for g in h3.json("-H", to.name, "guests") if g["name"] == "new"] == ["running"]
+
+    h2.sim("late-lists 500000")
+    h2.sim("destroy new")
+    assert "new" in [g["name"] for g in h2.json("guests")]
+
+
 part("mode", form)
 
 
