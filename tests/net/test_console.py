@@ -313,6 +313,7 @@ def while_it_migrates():
     s, port = screen(h3)
     moving = lab.spawn(h3.ns, h3.program, "-c", h3.conf, "migrate", "pc", h2.name, stderr=subprocess.DEVNULL)
     wait_for("its host stands still", lambda: os.path.exists(f"{h1.dir}/state/fault-done"))
+    wait_for("its next host lists it", lambda: "pc" in [g["name"] for g in h2.json("guests")])
     c = Command(h3, "guest", "console", "pc")
     c.type("early\n")
     c.shows("waiting for it")
