@@ -74,7 +74,8 @@ def lower_priority_gives_way():
     for name, h in (("a-low", h1), ("b-low", h2)):
         wait_for(f"{name} has left", lambda name=name, h=h: where(name) and where(name) != [h.name], 300)
     for name, h in (("a-high", h1), ("b-high", h2)):
-        wait_for(f"{name} has grown", lambda name=name, h=h: memory(h, name) == 512, 120)
+        # The policy makes no step of 4 MiB or less, and the one before may have ended anywhere.
+        wait_for(f"{name} has grown", lambda name=name, h=h: (memory(h, name) or 0) >= 512 - 4, 120)
         assert where(name) == [h.name], name
     for name in ("a-low", "b-low"):
         wait_for(f"{name} runs elsewhere", lambda name=name: where(name) in (["host3"], ["host4"]), 60)
