@@ -98,6 +98,7 @@ struct guest_state {
     vi_time peak_at; /* when the time of peak[0] began */
     unsigned peaks;
     vi_time grown_at, moved_at, back_off_until, no_place_until;
+    vi_time ran_at; /* the latest evaluation that found it running */
     /* it backs off because no host had room, not because a migration failed */
     bool asked_in_vain;
     /* came_counted: when it was counted for its environment's budget */

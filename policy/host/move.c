@@ -15,6 +15,8 @@
 #define NO_PLACE     (20 * VI_SEC)
 #define LOOK_AT      64 /* random hosts that are considered first */
 #define LEAVING_MOST 3  /* at the same time, if a shortage can't wait */
+/* After this time a suspended guest's memory isn't waited for: its handover may be undecided. */
+#define LINGERS_MOST VI_MIN
 /* A host that uses less than this part of its CPU takes no precaution: its work may have ended. */
 #define QUIET 0.5
 /* What a destination will leave unserved counts for this long, in seconds. A host that is made too
@@ -568,6 +570,18 @@ void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
         decide_move(p, now);
 }
 
+/* A migrating guest holds its memory after it has stopped running, until its domain is gone. */
+static bool memory_comes_free(const struct policy *p, vi_time now)
+{
+    for (unsigned i = 0; i < p->top; i++) {
+        const struct guest_state *g = &p->guests[i];
+        if (g->used && !g->in.running && (g->in.frozen || g->moved_at) && g->ran_at &&
+            now - g->ran_at < LINGERS_MOST)
+            return true;
+    }
+    return false;
+}
+
 void policy_consider_move(struct policy *p, vi_time now)
 {
     struct guest_state *hungry = hungriest(p), *g;
@@ -591,7 +605,8 @@ void policy_consider_move(struct policy *p, vi_time now)
         policy_consider_pack(p, now);
         return;
     }
-    if (leaving) { /* wait for it, because its leaving may be enough */
+    /* Wait for it, because its leaving may be enough. */
+    if (leaving || (hungry && memory_comes_free(p, now))) {
         if (leaving >= LEAVING_MOST || !cpu_short || !policy_presses(p))
             return;
         hungry = NULL;
