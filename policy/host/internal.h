@@ -98,7 +98,7 @@ struct guest_state {
     vi_time peak_at; /* when the time of peak[0] began */
     unsigned peaks;
     vi_time grown_at, moved_at, back_off_until, no_place_until;
-    vi_time ran_at; /* the latest evaluation that found it running */
+    vi_time stopped_at; /* the first evaluation that found it not running; 0: it runs */
     /* it backs off because no host had room, not because a migration failed */
     bool asked_in_vain;
     /* came_counted: when it was counted for its environment's budget */
@@ -184,6 +184,8 @@ struct policy {
     unsigned glances;     /* how many glances (glance.c) are left until the next full evaluation */
     /* A bit for each look, the latest in bit 0: did guests want more CPU than the host has? */
     uint32_t cpu_short;
+    /* Since when Xen frees the memory of a migrating guest, which it doesn't list then; or 0. */
+    vi_time dying_since;
     double leaving_pct;   /* part of the demand that is about to leave */
     double level_pct;     /* what all guests must be allocated so that each is in its range */
     double unmanaged_pct; /* part of that and of the demand: see struct policy_snapshot */

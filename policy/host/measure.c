@@ -143,8 +143,8 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
             measure_cpu(g, at, in);
     }
     g->seen = true;
-    if (in->running)
-        g->ran_at = now;
+    if (in->running || !g->stopped_at)
+        g->stopped_at = in->running ? 0 : now;
     take_report(p, now, g, in, first);
     g->in = *in;
     measure_memory(p, g, now);

@@ -15,7 +15,7 @@
 #define NO_PLACE     (20 * VI_SEC)
 #define LOOK_AT      64 /* random hosts that are considered first */
 #define LEAVING_MOST 3  /* at the same time, if a shortage can't wait */
-/* After this time a suspended guest's memory isn't waited for: its handover may be undecided. */
+/* Then a leaving guest's memory isn't waited for any more: its handover may be undecided. */
 #define LINGERS_MOST VI_MIN
 /* A host that uses less than this part of its CPU takes no precaution: its work may have ended. */
 #define QUIET 0.5
@@ -570,16 +570,23 @@ void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev)
         decide_move(p, now);
 }
 
-/* A migrating guest holds its memory after it has stopped running, until its domain is gone. */
+static bool is_recent(vi_time at, vi_time now)
+{
+    return at && now - at < LINGERS_MOST;
+}
+
+/* A migrating guest holds its memory while it is suspended and while its domain is destroyed. And
+ * the list may still have it when its migration has ended. */
 static bool memory_comes_free(const struct policy *p, vi_time now)
 {
     for (unsigned i = 0; i < p->top; i++) {
         const struct guest_state *g = &p->guests[i];
-        if (g->used && !g->in.running && (g->in.frozen || g->moved_at) && g->ran_at &&
-            now - g->ran_at < LINGERS_MOST)
+        if (g->used && g->in.frozen && is_recent(g->stopped_at, now))
+            return true;
+        if (g->used && g->moved_at > g->came_at && is_recent(g->moved_at, now))
             return true;
     }
-    return false;
+    return is_recent(p->dying_since, now);
 }
 
 void policy_consider_move(struct policy *p, vi_time now)

@@ -262,6 +262,8 @@ static void take_snapshot(struct policy *p, vi_time now, const struct policy_eve
     for (unsigned i = 0; i < p->top; i++)
         if (p->guests[i].used && !p->guests[i].seen &&
             !(p->guests[i].awaited && now - p->guests[i].came_at < AWAITED_FOR)) {
+            if (p->guests[i].in.frozen)
+                p->dying_since = now;
             policy_history_keep(p, &p->guests[i]);
             memset(&p->guests[i], 0, sizeof p->guests[i]);
         }
@@ -394,6 +396,7 @@ void policy_step(struct policy *p, vi_time now, const struct policy_event *ev)
     case POLICY_EV_EVALUATE: evaluate(p, now, ev); break;
     case POLICY_EV_PROBED: policy_probed(p, now, ev); break;
     case POLICY_EV_MOVED:
+        p->dying_since = 0;
         if (!ev->err)
             left(p, &ev->guest);
         policy_moved(p, now, ev);

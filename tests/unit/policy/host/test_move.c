@@ -353,14 +353,32 @@ static void test_waits_for_the_memory_of_one_that_leaves(void **unused)
     (void)unused;
     other_is_suspended();
     ph_moved(&h, other, 0, 0);
-    h.guest[other].frozen = false; /* the list is from before its end */
-    ph_evaluate(&h);
-    assert_int_equal(h.t.probes, 0);
+    h.guest[other].frozen = false;
+    for (int running = 0; running <= 1; running++) { /* in a list from before its end */
+        h.guest[other].running = running;
+        ph_evaluate(&h);
+        assert_int_equal(h.t.probes, 0);
+    }
 
     h.s.n_guests--;
     ph_run(&h, 30);
     assert_int_equal(h.t.probes, 0);
     assert_true(h.guest[hungry].target_kb > 768 * PH_MIB);
+}
+
+/* Xen doesn't list a domain whose memory it frees. */
+static void test_waits_while_its_domain_is_destroyed(void **unused)
+{
+    (void)unused;
+    other_is_suspended();
+    h.s.n_guests--;
+    h.free_fixed = true;
+    ph_run(&h, 3);
+    assert_int_equal(h.t.probes, 0);
+
+    ph_moved(&h, other, 0, 0);
+    ph_evaluate(&h); /* it wasn't enough */
+    assert_int_equal(h.t.probes, 1);
 }
 
 static void test_an_undecided_handover_is_not_waited_for(void **unused)
@@ -683,6 +701,8 @@ static void test_hourly_budget(void **unused)
     ph_run(&h, 2);
     ph_moved(&h, other, 0, 0);
     ph_moved(&h, other, 0, 0);
+    h.s.n_guests--; /* it is gone, and the host is as full as before */
+    h.s.total_kb -= 768 * PH_MIB;
     ph_evaluate(&h);
     assert_int_equal(h.t.probes, 1);
 }
@@ -771,6 +791,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_pinned_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_frozen_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_waits_for_the_memory_of_one_that_leaves, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_waits_while_its_domain_is_destroyed, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_an_undecided_handover_is_not_waited_for, set_up,
                                         tear_down),
