@@ -1,8 +1,8 @@
 /* The control socket's server: connections, framing and rights.
  *
- * A request's way is on_connection(), on_read(), dispatch() once it is complete, the method, and
- * rpc_end(). If a client leaves while a method is at work, its call stays, with client NULL, and is
- * freed when the method answers. */
+ * A request's way is on_connection(), on_read(), dispatch() once it is complete, the gate, the
+ * method, and rpc_end(). If a client leaves while a method is at work, its call stays, with client
+ * NULL, and is freed when the method answers. */
 #include "peer/daemon/rpc.h"
 
 #include <errno.h>
@@ -375,8 +375,7 @@ static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemo
 
     call->params.p = memcpy(call->own_params, call->params.p, len);
     call->params.end = call->params.p + len;
-    /* A client may send its next call without waiting for the answer to RPC_USE. */
-    if (!the_gate || !strcmp(e->name, RPC_USE) || !the_gate(d, call))
+    if (!the_gate || !the_gate(d, call, e->name))
         rpc_go_on(call, d);
 }
 

@@ -99,7 +99,7 @@ void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params,
 
 /* Each call of this process for one of its own methods passes the gate first. True: the gate has
  * taken it, and will either answer it or let it go on to its method. */
-typedef bool rpc_gate(struct daemon *d, struct rpc_call *call);
+typedef bool rpc_gate(struct daemon *d, struct rpc_call *call, const char *method);
 void rpc_calls_pass(rpc_gate *gate);
 void rpc_go_on(struct rpc_call *call, struct daemon *d);
 

@@ -3,6 +3,7 @@
 #include "peer/host/internal.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "peer/base/err.h"
 
@@ -20,15 +21,22 @@ static bool must_wait(const struct daemon *d, uint64_t change)
     const struct host *h = d->host;
     bool list_comes = h->listing ? daemon_now() - h->look < WAIT_MOST : !h->next_list;
 
-    return list_comes && !d->stopping && !host_guests_show(d, change);
+    return list_comes && !host_guests_show(d, change);
 }
 
-static bool takes(struct daemon *d, struct rpc_call *call)
+/* These change what the connection is, which must hold for the call or event that comes next. */
+static bool never_waits(const char *method)
+{
+    return !strcmp(method, RPC_USE) || !strcmp(method, "events.follow");
+}
+
+static bool takes(struct daemon *d, struct rpc_call *call, const char *method)
 {
     struct waiting_call *w;
 
     host_waiting_turn(d); /* those before it */
-    if (!must_wait(d, d->host->changes) || !(w = malloc(sizeof *w)))
+    if (d->stopping || never_waits(method) || !must_wait(d, d->host->changes) ||
+        !(w = malloc(sizeof *w)))
         return false;
 
     *w = (struct waiting_call){.call = call, .change = d->host->changes};
@@ -50,6 +58,8 @@ void host_waiting_turn(struct daemon *d)
 {
     const struct waiting_call *w;
 
+    if (d->stopping)
+        host_waiting_close(d->host);
     while ((w = STAILQ_FIRST(&d->host->waiting)) && !must_wait(d, w->change))
         rpc_go_on(take_first(d->host), d);
 }

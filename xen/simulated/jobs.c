@@ -92,7 +92,7 @@ struct sim_job *sim_job_new(struct hypervisor *h, struct hv_reply reply)
     return j;
 }
 
-/* False: the command `late` doesn't hold this answer back. */
+/* False: neither `late-lists` nor `late-domains` holds this answer back. */
 static bool hold_back(struct sim_job *j)
 {
     struct sim *s = j->sim;
