@@ -43,6 +43,8 @@ void week_follow_absence(struct week *w, struct machine *m)
     char id[SHORT_ID + 1], why[300];
     if (machine_is_up(m))
         w->host[m->n].id = m->p->d->me.id;
+    if (w->revoking.code)
+        week_fail(w, "an absent host can't be revoked: %s", w->revoking.text);
     if (!missed_by(m) || !week_is_settled(w, m) || net_is_copy(m->p->d) || m->disk_full ||
         !is_gone_for_good(w, missed_by(m)) || w->awake < w->revoked + VI_MIN)
         return;
@@ -55,8 +57,6 @@ void week_follow_absence(struct week *w, struct machine *m)
     if (identity_write_file(m->dir, "authority", w->authority, sizeof w->authority, why,
                             sizeof why))
         week_fail(w, "%s", why);
-    rpc_answer_free(&w->migrating);
-    machine_command(m, &w->migrating, "revoke", "host", id, NULL);
-    if (w->migrating.code)
-        week_fail(w, "%s can't be revoked: %s", id, w->migrating.text);
+    rpc_answer_free(&w->revoking);
+    machine_command(m, &w->revoking, "revoke", "host", id, NULL);
 }

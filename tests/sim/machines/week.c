@@ -171,4 +171,5 @@ void week_end(struct week *w)
 {
     machines_free(w->all);
     rpc_answer_free(&w->migrating);
+    rpc_answer_free(&w->revoking);
 }

@@ -57,6 +57,7 @@ struct week {
     unsigned events;
     char failed[FAILURE_TEXT];
     struct rpc_answer migrating; /* it may come when nobody waits for it any more */
+    struct rpc_answer revoking;  /* likewise */
     unsigned migrated;
     vi_time longest_twice; /* a guest ran on two hosts */
 };
