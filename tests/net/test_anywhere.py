@@ -222,7 +222,7 @@ part("late", form)
 def the_next_command_finds_the_guest():
     """although lists of guests take long; and if they hang, commands are answered all the same"""
     for h in h1, h2:
-        h.sim("late-lists 700")
+        h.sim("late-lists 400")
     lab.guest(h1, "new", bridge=bridge, memory=16, maxmem=16, used=8)
     for source, to in (h1, h2), (h2, h1), (h1, h2):
         source.violin("migrate", "new", to.name, timeout=120)

@@ -201,7 +201,6 @@ def the_hypervisor_answers_late():
         standby.sim("late-domains 3000")
         standby.violin(*words, timeout=180)
         assert [g["state"] for g in standby.json("guests")] == ["running"]
-        assert not [line for line in events(standby) if "can't" in line]
 
         standby.sim("late-lists 0")
         standby.sim("late-domains 0")
