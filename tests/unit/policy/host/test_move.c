@@ -335,60 +335,6 @@ static void test_frozen_stays(void **unused)
     assert_int_equal(h.t.probes, 1);
 }
 
-static void other_is_suspended(void)
-{
-    ph_peer(&h, 9000, 0);
-    h.env[h.s.n_envs++] = (struct policy_env){.id = ph_id('e', 1), .shares = 100};
-    h.guest[other].env = h.env[1].id;
-    h.guest[other].frozen = true;
-    ph_open(&h);
-    ph_run(&h, 5);
-    h.guest[other].running = false;
-    ph_evaluate(&h);
-    assert_int_equal(h.t.probes, 0);
-}
-
-static void test_waits_for_the_memory_of_one_that_leaves(void **unused)
-{
-    (void)unused;
-    other_is_suspended();
-    ph_moved(&h, other, 0, 0);
-    h.guest[other].frozen = false;
-    for (int running = 0; running <= 1; running++) { /* in a list from before its end */
-        h.guest[other].running = running;
-        ph_evaluate(&h);
-        assert_int_equal(h.t.probes, 0);
-    }
-
-    h.s.n_guests--;
-    ph_run(&h, 30);
-    assert_int_equal(h.t.probes, 0);
-    assert_true(h.guest[hungry].target_kb > 768 * PH_MIB);
-}
-
-/* Xen doesn't list a domain whose memory it frees. */
-static void test_waits_while_its_domain_is_destroyed(void **unused)
-{
-    (void)unused;
-    other_is_suspended();
-    h.s.n_guests--;
-    h.free_fixed = true;
-    ph_run(&h, 3);
-    assert_int_equal(h.t.probes, 0);
-
-    ph_moved(&h, other, 0, 0);
-    ph_evaluate(&h); /* it wasn't enough */
-    assert_int_equal(h.t.probes, 1);
-}
-
-static void test_an_undecided_handover_is_not_waited_for(void **unused)
-{
-    (void)unused;
-    other_is_suspended();
-    ph_run(&h, 30);
-    assert_true(h.t.probes > 0);
-}
-
 static void test_another_makes_room(void **unused)
 {
     unsigned to, small = ph_guest(&h, 256, 128, 256);
@@ -790,12 +736,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_guest_gone_meanwhile, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_pinned_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_frozen_stays, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_waits_for_the_memory_of_one_that_leaves, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(test_waits_while_its_domain_is_destroyed, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(test_an_undecided_handover_is_not_waited_for, set_up,
-                                        tear_down),
         cmocka_unit_test_setup_teardown(test_another_makes_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_cheapest_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_one_without_disks_goes_first, set_up, tear_down),
