@@ -97,8 +97,9 @@ typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);
 void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg);
 
-/* Each call of this process for one of its own methods passes the gate first. True: the gate has
- * taken it, and will either answer it or let it go on to its method. */
+/* The gate, one for the whole process, sees each call before its method runs. If it returns true it
+ * holds the call, and must later answer it or pass it to rpc_go_on(). Calls that are forwarded to
+ * another host aren't held here. */
 typedef bool rpc_gate(struct daemon *d, struct rpc_call *call, const char *method);
 void rpc_calls_pass(rpc_gate *gate);
 void rpc_go_on(struct rpc_call *call, struct daemon *d);

@@ -107,8 +107,9 @@ void host_look_again(struct daemon *d);
 /* The same after an operation that has made, started or ended a guest, which the present list and
  * the one on its way may not show. Returns the change's number, from 1. */
 uint64_t host_guests_changed(struct daemon *d);
-/* Does the list show that change? Does it show all such operations? */
+/* Does the list show the change with that number? */
 bool host_guests_show(const struct daemon *d, uint64_t change);
+/* Does it show all changes that host_guests_changed() has numbered? */
 bool host_guests_are_current(const struct daemon *d);
 /* The figures of guests and machine are of this time or later. */
 vi_time host_figures_of(const struct daemon *d);

@@ -21,9 +21,11 @@ struct host {
     unsigned env_guests; /* how many of them belong to environments */
     bool listing;        /* a list of guests is on its way */
     vi_time next_list;
-    /* `changes` counts the reasons to look again. The others are its values when the list that is
-     * on its way, and the last one that came, were asked for; and after host_guests_changed(). */
-    uint64_t changes, changes_asked, changes_listed, last_operation;
+    /* Each call of host_look_again() is a change, and has a number. */
+    uint64_t changes;        /* the latest */
+    uint64_t changes_asked;  /* the latest that the list on its way will show */
+    uint64_t changes_listed; /* the latest that the present list shows */
+    uint64_t last_operation; /* the latest that came from host_guests_changed() */
     STAILQ_HEAD(, waiting_call) waiting;
     unsigned slow_lists; /* in a row */
     /* When the latest look at guests and machine was begun, and of which look the figures are. */

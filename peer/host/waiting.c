@@ -24,7 +24,8 @@ static bool must_wait(const struct daemon *d, uint64_t change)
     return list_comes && !host_guests_show(d, change);
 }
 
-/* These change what the connection is, which must hold for the call or event that comes next. */
+/* While these waited, the client's next call would go to the wrong host, or it would miss events.
+ */
 static bool never_waits(const char *method)
 {
     return !strcmp(method, RPC_USE) || !strcmp(method, "events.follow");

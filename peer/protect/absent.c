@@ -142,7 +142,8 @@ void protect_start_waiting(struct daemon *d, const struct vi_id *env)
     }
 }
 
-/* A start lasts until the list of guests shows it, since all later answers come from that list. */
+/* A start lasts until the list of guests shows it. The wait in host/waiting.c isn't enough for
+ * that: it has a limit, and other hosts' questions don't pass it. */
 static bool is_starting(const struct daemon *d, const struct survive_view *v)
 {
     const struct protected_guest *pg = protected_find(d, &v->entry->guest);

@@ -56,7 +56,7 @@ struct protected_guest {
     enum survive_effect_kind work;
     uint64_t ticket; /* its place in the queue; 0: it has begun */
     vi_time work_began;
-    uint64_t started; /* the change of this host's guests that its start was; 0: none */
+    uint64_t started;              /* what host_guests_changed() returned after its start; or 0 */
     struct vi_id peer, start_from; /* or the copy that stays, or is switched to */
     bool equal;
     uint64_t epoch;

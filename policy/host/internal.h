@@ -184,7 +184,7 @@ struct policy {
     unsigned glances;     /* how many glances (glance.c) are left until the next full evaluation */
     /* A bit for each look, the latest in bit 0: did guests want more CPU than the host has? */
     uint32_t cpu_short;
-    /* Since when Xen frees the memory of a migrating guest, which it doesn't list then; or 0. */
+    /* When a migrating guest vanished from the list, as Xen began to free its memory; or 0. */
     vi_time dying_since;
     double leaving_pct;   /* part of the demand that is about to leave */
     double level_pct;     /* what all guests must be allocated so that each is in its range */

@@ -15,7 +15,7 @@
 #define NO_PLACE     (20 * VI_SEC)
 #define LOOK_AT      64 /* random hosts that are considered first */
 #define LEAVING_MOST 3  /* at the same time, if a shortage can't wait */
-/* Then a leaving guest's memory isn't waited for any more: its handover may be undecided. */
+/* The longest wait for a leaving guest's memory. An undecided handover may hold it for hours. */
 #define LINGERS_MOST VI_MIN
 /* A host that uses less than this part of its CPU takes no precaution: its work may have ended. */
 #define QUIET 0.5
