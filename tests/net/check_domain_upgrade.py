@@ -69,6 +69,15 @@ questions = [line.split() for line in QUESTIONS.split("\n") if line]
 before, ran = {}, {}
 
 
+def lasting(question, answer):
+    """The answer without what chance has put there, and a restart takes away."""
+    if question[:2] == ["env", "show"]:  # a new bridge sends a frame of its own, whose address is learned if it comes late
+        answer["macs"] = [m for m in answer["macs"] if not m["learned"]]
+    if question == ["reachability"]:  # the host that is up for longest talks to mars, and their ids decide within a second
+        answer = [peer for peer in answer if peer["name"] != "red.mars"]
+    return answer
+
+
 def answers(h):
     """By question; a number is the exit status of one that was refused."""
     found = {}
@@ -76,7 +85,7 @@ def answers(h):
         run("ip", "-n", f"{lab.prefix}g-{guest}", "neigh", "flush", "dev", "eth0")
     for q in questions:
         r = h.violin(*q, "--json", check=False, timeout=60)
-        found[" ".join(q)] = json.loads(r.stdout) if r.returncode == 0 else r.returncode
+        found[" ".join(q)] = lasting(q, json.loads(r.stdout)) if r.returncode == 0 else r.returncode
     return found
 
 
@@ -175,7 +184,8 @@ def complete(h):
     a = answers(h)
     whole = all("cert_until" in m and "guests" in m for m in a["members"]) and all(m.get("addresses") or m["name"] == "mover"
                                                                                   for m in a["env show physics"]["macs"])
-    return a if whole else None
+    heard_of_mars = a["explain physics"]["domains"] == [{"domain": "mars", "fits": True}]  # until then it has a `why`
+    return a if whole and heard_of_mars else None
 
 
 @test
