@@ -146,7 +146,7 @@ def explains_why_not_there():
     assert r["there"] == [] and r["rank"] >= 1 and r["of"] >= 1 and 0 < r["utilisation_there"] < 1, r
     lab.guest(other, "big", bridge=bridge, memory=1300, maxmem=1300)
     lab.guest(other, "same", bridge=bridge, memory=64, maxmem=64,
-              mac=at.json("env", "show", "cell")["macs"][0]["mac"])
+              mac=next(m["mac"] for m in at.json("env", "show", "cell")["macs"] if not m["learned"]))
     there(other, "big")
     other.violin("drain", "--within-domain")
     r = wait_for("it says so", lambda: [r for r in [at.json("explain", "g1", "--on", other.name)] if r["there"]], 30)[0]

@@ -119,7 +119,7 @@ def rehearsal():
     r = h1.json("env", "rehearse", "shop", "host2", "--yes")
     (till,) = r["guests"]
     assert r["passed"] and till["host"] != "host2" and [h.name for h in lab.where("till")] == [till["host"]], r
-    wait_for("frames go there", lambda: [m["host"] for m in h1.json("env", "show", "shop")["macs"] if m["guest"] == till["uuid"]] == [till["host"]])
+    wait_for("frames go there", lambda: [m["host"] for m in h1.json("env", "show", "shop")["macs"] if m.get("guest") == till["uuid"]] == [till["host"]])
     stands(h1, "holds")
     assert not [e for h in lab.hosts for e in h.json("events") if "is claimed by" in e["text"]]
     news = wait_for("all tell their news", lambda: [n for n in [call(h2.socket, "domain.news", {})] if len(n["hosts"]) == 3])[0]["hosts"]
