@@ -146,6 +146,7 @@ def made_by_the_release_before():
     gone.stop()
     mars.violin("init", "--domain", "mars", "--host", "red")
     mars.start()
+    lab.guest(mars, "filler", memory=3600, maxmem=3600)  # so that `explain physics` always says why mars has no room
     cards = [h.json("federate", "--card")["card"] for h in (h1, mars)]
     h1.violin("federate", cards[1], "--guests", "4", "--memory", "512")
     mars.violin("federate", cards[0])
@@ -184,7 +185,7 @@ def complete(h):
     a = answers(h)
     whole = all("cert_until" in m and "guests" in m for m in a["members"]) and all(m.get("addresses") or m["name"] == "mover"
                                                                                   for m in a["env show physics"]["macs"])
-    heard_of_mars = a["explain physics"]["domains"] == [{"domain": "mars", "fits": True}]  # until then it has a `why`
+    heard_of_mars = "MiB free" in a["explain physics"]["domains"][0].get("why", "")
     return a if whole and heard_of_mars else None
 
 
