@@ -24,8 +24,7 @@ static bool must_wait(const struct daemon *d, uint64_t change)
     return list_comes && !host_guests_show(d, change);
 }
 
-/* While these waited, the client's next call would go to the wrong host, or it would miss events.
- */
+/* If these waited, the client's next call could go to the wrong host, or it could miss events. */
 static bool never_waits(const char *method)
 {
     return !strcmp(method, RPC_USE) || !strcmp(method, "events.follow");

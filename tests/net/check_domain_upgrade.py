@@ -70,10 +70,10 @@ before, ran = {}, {}
 
 
 def lasting(question, answer):
-    """The answer without what chance has put there, and a restart takes away."""
-    if question[:2] == ["env", "show"]:  # a new bridge sends a frame of its own, whose address is learned if it comes late
+    """The answer without the entries that may differ after any restart, also without an upgrade."""
+    if question[:2] == ["env", "show"]:  # the switch may learn a new bridge's own address, and keeps it only in memory
         answer["macs"] = [m for m in answer["macs"] if not m["learned"]]
-    if question == ["reachability"]:  # the host that is up for longest talks to mars, and their ids decide within a second
+    if question == ["reachability"]:  # only the representative talks to mars, and restarts may elect another one
         answer = [peer for peer in answer if peer["name"] != "red.mars"]
     return answer
 
