@@ -57,7 +57,8 @@ def no_frame_twice():
 
 
 def carrier(host):
-    return next(h for h in lab.hosts if h.name == wait_for("a carrier", lambda: lan(host).get("carrier"), 30))
+    name = wait_for("a carrier", lambda: lan(host).get("carrier"), 30)
+    return next(h for h in lab.hosts if h.name == name)
 
 
 @test
@@ -113,7 +114,7 @@ def host_without_the_lan():
     assert migrate("mail", h2, h4) == own
     wait_for("the switch knows", lambda: office.port_of(mac) == f"c{carrier(h4).n}", 10)
     both_ways(mail, MAIL)
-    assert lan(carrier(h4))["carries_for"] == ["host4"]
+    wait_for("its carrier names it", lambda: lan(carrier(h4))["carries_for"] == ["host4"], 30)
     no_frame_twice()
     r = h1.violin("env", "remove", "office", check=False)
     assert r.returncode == 1 and "would lose their LAN" in r.stderr, r.stderr

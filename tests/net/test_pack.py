@@ -64,7 +64,8 @@ def gathered():
             wait_for(f"{x.name} knows", lambda: [m["mode"] for m in x.json("members") if m["name"] == h.name] == ["auto"], 60)
     wait_for("one host carries them all", lambda: len(in_use() or [1, 2]) == 1, 600)
     wait_for("the others can be switched off", lambda: empty_ones() == sorted({h.name for h in lab.hosts} - set(in_use() or [])), 60)
-    assert "can be switched off" in next(h for h in lab.hosts if h.name == empty_ones()[0]).violin("status").stdout
+    empty = empty_ones()[0]
+    assert "can be switched off" in next(h for h in lab.hosts if h.name == empty).violin("status").stdout
     text = [r["text"] for h in lab.hosts for r in h.json("history", "--kind", "moving")["records"]]
     assert any("can be switched off" in t for t in text), text
     before = moved()
