@@ -132,7 +132,7 @@ static int tell_all(int fd, const struct disk_target *to, uint64_t sectors)
 int disk_tell_hashes(int fd, const struct disk_target *to, char *why, size_t cap)
 {
     uint64_t sectors = 0;
-    int err = disk_sectors(to->path, &sectors);
+    int err = disk_target_sectors(to, &sectors);
     if (!err)
         err = tell_all(fd, to, sectors);
     if (err)

@@ -203,6 +203,7 @@ struct disk_key {
 
 struct disk_target {
     const char *path; /* the file or the adopted device */
+    uint64_t sectors; /* of the disk, whose volume or file may be larger; 0: all of that */
     bool thin;        /* zeros take no room there */
     bool equal;       /* a standby copy that has all of the true one already */
     /* Called before the first write, with the size of the disk's sectors at the source. An error

@@ -2,6 +2,7 @@
  * all the time in which it gets no flushes. */
 #include "xen/disks/flushes.h"
 
+#include "peer/base/err.h"
 #include "xen/disks/routes.h"
 
 #define REQUESTS_LEAST 16 /* for a judgment */
@@ -29,6 +30,10 @@ static int change(struct flushes *f, struct nbd *standby, bool saved)
         return 0; /* the standby must go on syncing */
 
     int err = nbd_sync_writes(standby, saved);
+    f->needed = err == VI_EUNSUPPORTED;
+    if (f->needed)
+        return nbd_sync_writes(standby, false);
+
     if (!err && saved)
         (void)nbd_send_flushes(standby, false);
     f->saved = saved;
@@ -39,7 +44,7 @@ int flushes_look(struct flushes *f, const char *device, struct nbd *standby)
 {
     struct dm_writes writes, own_disk;
 
-    if (!dm_writes_of(route_name(device, ROUTE_WRITES).name, &writes) ||
+    if (f->needed || !dm_writes_of(route_name(device, ROUTE_WRITES).name, &writes) ||
         !dm_writes_of(route_name(device, ROUTE_OWN_FLUSHES).name, &own_disk))
         return 0;
 

@@ -19,6 +19,7 @@ bool flushes_are_saved(bool does, const struct flushes_load *load, vi_time round
 /* It begins as zeros. */
 struct flushes {
     bool saved;
+    bool needed;                       /* the standby ignores the switch */
     vi_time round_trip;                /* the shortest so far; 0: none is known */
     struct dm_writes writes, own_disk; /* at the last judgment */
 };

@@ -323,7 +323,6 @@ static int look_up_device(struct disk_job *j, const struct disk_record *r)
     struct disk_way *w = j->way;
     struct disk_record found;
 
-    w->sectors = r->sectors;
     disk_device_name(r->name, w->device);
     if (!w->serves && j->host->users && disk_found_get(j->host, &r->id, &found))
         return look_up_user(j, &found);
@@ -341,6 +340,7 @@ static void look_up(struct disk_job *j)
     j->err = VI_ESTATE;
     if (r) {
         memcpy(w->name, r->name, sizeof w->name);
+        w->sectors = r->sectors;
         w->writes = disk_store_written(j->host->store, &w->id);
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);

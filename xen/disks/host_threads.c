@@ -183,6 +183,7 @@ void *disk_way_run_serve(void *way)
     struct disk_way *w = way;
     struct disk_key key = {0};
     struct disk_target to = {.path = w->bytes,
+                             .sectors = w->sectors,
                              .thin = w->thin,
                              .equal = w->equal,
                              .sized = on_sized,

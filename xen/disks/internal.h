@@ -113,7 +113,8 @@ const char *nbd_path(const struct nbd *n);
 int nbd_flush(struct nbd *n, char *why, size_t cap);
 /* Reads one sector from the other side. Returns 0 or VI_EIO. */
 int nbd_ping(struct nbd *n);
-/* For NBD_FOR_HOLD_WITH_SWITCH: see DISK_KNOWS_SWITCH. Returns 0 or VI_EIO. */
+/* For NBD_FOR_HOLD_WITH_SWITCH: see DISK_KNOWS_SWITCH. Returns 0, VI_EIO, or VI_EUNSUPPORTED if the
+ * standby has taken the switch for data. */
 int nbd_sync_writes(struct nbd *n, bool each);
 /* Without `send` the kernel answers flushes itself. False: nothing has changed. */
 bool nbd_send_flushes(struct nbd *n, bool send);
@@ -161,6 +162,8 @@ int disk_open_direct(const char *path);
 /* For a block device whose bytes were written below it: later readers must not get old ones from
  * its cache. */
 void disk_drop_cache(const char *path);
+/* The size of the disk that a target receives. VI_EINVAL: its volume or file is too small. */
+int disk_target_sectors(const struct disk_target *to, uint64_t *sectors);
 /* Are they the same block device, or the same file? */
 bool disk_is_same(const struct stat *a, const struct stat *b);
 /* Does a name in the folder lead to it? */

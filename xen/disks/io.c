@@ -50,6 +50,18 @@ int disk_sectors(const char *path, uint64_t *sectors)
     return err;
 }
 
+int disk_target_sectors(const struct disk_target *to, uint64_t *sectors)
+{
+    int err = disk_sectors(to->path, sectors);
+
+    if (err || !to->sectors)
+        return err;
+    if (*sectors < to->sectors)
+        return VI_EINVAL;
+    *sectors = to->sectors;
+    return 0;
+}
+
 unsigned disk_sector_size(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC), size = 0;

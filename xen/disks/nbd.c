@@ -202,10 +202,17 @@ int nbd_ping(struct nbd *n)
     return file_read_all_at(n->fd, sector, sizeof sector, 0) ? 0 : VI_EIO;
 }
 
+/* The switch reads as zeros. Release 0.3 expects it behind its volume, and so stores it as data if
+ * that is larger than the disk. */
 int nbd_sync_writes(struct nbd *n, bool each)
 {
     _Alignas(512) uint8_t sector[512] = {each};
-    return file_write_all_at(n->fd, sector, sizeof sector, n->sectors * DISK_SECTOR) ? 0 : VI_EIO;
+    uint64_t at = n->sectors * DISK_SECTOR;
+
+    if (!file_write_all_at(n->fd, sector, sizeof sector, at) ||
+        !file_read_all_at(n->fd, sector, sizeof sector, at))
+        return VI_EIO;
+    return sector[0] ? VI_EUNSUPPORTED : 0;
 }
 
 bool nbd_send_flushes(struct nbd *n, bool send)

@@ -302,9 +302,9 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
                        .data = malloc(DISK_IO_MAX),
                        .scratch = malloc(DISK_IO_MAX)};
     uint64_t sectors = 0;
-    int err = s.disk < 0 || disk_sectors(to->path, &sectors) ? VI_ENOTFOUND
-              : s.data && s.scratch && sodium_init() >= 0    ? 1
-                                                             : VI_ENOMEM;
+    int err = s.disk < 0 || disk_target_sectors(to, &sectors) ? VI_ENOTFOUND
+              : s.data && s.scratch && sodium_init() >= 0     ? 1
+                                                              : VI_ENOMEM;
 
     s.size = sectors * DISK_SECTOR;
     if (err != 1)
