@@ -78,7 +78,7 @@ static void choose_disk_ids(struct daemon *d, struct manifest *m)
 {
     for (struct hv_disk *k = m->guest.disks; k < m->guest.disks + m->guest.n_disks; k++) {
         const struct handover_disk one = {.id = k->id, .sectors = 1};
-        struct guest_disks made = provision_made_with(&m->guest.uuid, &one, 1);
+        struct guest_disks made = provision_made_with(&m->guest, &one, 1);
         if (k->kind == HV_DISK_MOVABLE && !(m->guest.kept && guest_has_disks(&made)))
             vi_rng_id(&d->rng, &k->id);
     }

@@ -22,7 +22,7 @@ struct guest_record guests_made_record(const struct hv_description *desc,
         .origin = ORIGIN_MADE,
         .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
         .head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment), /* by a takeover */
-        .disks = provision_made_with(&desc->uuid, disks, n)};
+        .disks = provision_made_with(desc, disks, n)};
 }
 
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
@@ -40,6 +40,7 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
         (void)hv_options_add(out->options, GUEST_CRASH_ENDS);
     if (strstr(made.options, GUEST_UEFI) && !strstr(out->options, GUEST_UEFI))
         (void)hv_options_add(out->options, GUEST_UEFI);
+    guest_detached_copy(out->options, made.options);
     out->kept = true;
     if (!out->boot_kb)
         out->boot_kb = made.target_kb < out->max_kb ? made.target_kb : out->max_kb;
@@ -115,6 +116,7 @@ static void keep(struct daemon *d, const struct handover_guest *offered, bool ca
 
     /* Its present memory target may be too small to boot with. */
     desc.target_kb = handover_boot_kb(&desc, offered);
+    guest_detached_copy(desc.options, offered->options);
     if (!desc.kept || keep_made(d, offered, &desc, came) == VI_EFULL)
         keep_migrated(d, offered, &desc, came);
     guests_tell(d);

@@ -8,7 +8,7 @@ static bool was_made_with(const struct guest_record *g, const struct vi_id *disk
 {
     struct vi_id id;
     for (unsigned place = 0; g->origin == ORIGIN_MADE && place < GUEST_DISKS; place++) {
-        provision_disk_id(&g->uuid, place, &id);
+        guest_disk_id(&g->uuid, place, &id);
         if (g->disks.sectors[place] && vi_id_equal(&id, disk))
             return true;
     }

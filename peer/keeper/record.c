@@ -142,9 +142,55 @@ int guest_describe(struct guest_record *g, const struct hv_description *d)
     return 0;
 }
 
+void guest_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out)
+{
+    uint8_t n = (uint8_t)place;
+    vi_id_hash(out, "violin guest's disk", guest->b, VI_ID_SIZE, &n, 1);
+}
+
+/* By a disk's place. Its id alone would make it the guest's again on the next host. */
+static const char *const detached_lines[GUEST_DISKS] = {"~detached=0\n", "~detached=1\n",
+                                                        "~detached=2\n", "~detached=3\n"};
+
+bool guest_was_detached(const char *options, unsigned place)
+{
+    return strstr(options, detached_lines[place]) != NULL;
+}
+
+static void mark_detached(char options[HV_OPTIONS_MAX], unsigned place)
+{
+    if (!guest_was_detached(options, place))
+        (void)hv_options_add(options, detached_lines[place]);
+}
+
+void guest_detached_copy(char to[HV_OPTIONS_MAX], const char *from)
+{
+    for (unsigned place = 0; place < GUEST_DISKS; place++)
+        if (guest_was_detached(from, place))
+            mark_detached(to, place);
+}
+
+static bool has_disk_of(const struct hv_description *d, unsigned place)
+{
+    struct vi_id id;
+
+    guest_disk_id(&d->uuid, place, &id);
+    for (unsigned i = 0; i < d->n_disks; i++)
+        if (d->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&d->disks[i].id, &id))
+            return true;
+    return false;
+}
+
 bool guest_described(const struct guest_record *g, struct hv_description *out)
 {
-    return !hv_description_decode(out, g->description, g->len) && has_environment(out);
+    if (hv_description_decode(out, g->description, g->len) || !has_environment(out))
+        return false;
+
+    for (unsigned place = 0; g->origin == ORIGIN_MADE && out->n_disks && place < GUEST_DISKS;
+         place++)
+        if (!g->disks.sectors[place] && has_disk_of(out, place))
+            mark_detached(out->options, place);
+    return true;
 }
 
 bool guest_has_namesake(const struct guest_record *g, vi_time wall)

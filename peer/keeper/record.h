@@ -99,6 +99,13 @@ bool guest_described(const struct guest_record *g, struct hv_description *out);
 /* Should an operator still be told that it wasn't started, because there is one of its name? */
 bool guest_has_namesake(const struct guest_record *g, vi_time wall);
 
+/* The id of the disk that Violin makes with a guest at this place. */
+void guest_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out);
+/* Such a disk is the operator's once it was detached, also if it is attached again. The options
+ * from guest_described() tell that to other hosts and to backups. */
+bool guest_was_detached(const char *options, unsigned place);
+void guest_detached_copy(char to[HV_OPTIONS_MAX], const char *from);
+
 bool guest_has_disks(const struct guest_disks *k);
 /* For F_CUSTOM: a struct guest_disks, as a list of those that there are. */
 void guest_disks_write(struct vi_writer *w, const void *disks);

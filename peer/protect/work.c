@@ -275,8 +275,7 @@ static void discard(struct protected_guest *pg)
 {
     const struct recipe *r = &pg->recipe;
     if (r->description.kept && r->n_disks)
-        provision_copies_left(pg->d, &r->description.vifs[0].environment, &pg->guest, r->disk,
-                              r->n_disks);
+        provision_copies_left(pg->d, &r->description, r->disk, r->n_disks);
     with_disks(pg, standby_discard, on_work_done);
 }
 

@@ -104,7 +104,6 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
                        struct hv_description *out);
 /* NAME-1 and so on, or NAME-head. */
 void provision_guest_name(const char *env_name, unsigned number, char out[HV_NAME_MAX]);
-void provision_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out);
 /* NAME-1-xvda and so on. */
 void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAME_MAX]);
 /* A hash of what a guest is made of, to find out whether it differs from a spec. It leaves out the

@@ -8,12 +8,6 @@
 #include "peer/base/err.h"
 #include "peer/provision/seed.h"
 
-void provision_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out)
-{
-    uint8_t n = (uint8_t)place;
-    vi_id_hash(out, "violin guest's disk", guest->b, VI_ID_SIZE, &n, 1);
-}
-
 void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAME_MAX])
 {
     snprintf(out, HV_NAME_MAX, "%.*s-xvd%c", HV_NAME_MAX - 8, guest_name, (char)('a' + place % 26));
@@ -35,7 +29,7 @@ static unsigned place_of(const struct vi_id *guest, const struct vi_id *disk)
     struct vi_id id;
     unsigned i = 0;
     for (; i < GUEST_DISKS; i++) {
-        provision_disk_id(guest, i, &id);
+        guest_disk_id(guest, i, &id);
         if (vi_id_equal(&id, disk))
             break;
     }

@@ -242,7 +242,7 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
         snprintf(k->vdev, sizeof k->vdev, "xvd%c", (char)('a' + i));
         if (s->sectors[i]) {
             k->kind = HV_DISK_MOVABLE;
-            provision_disk_id(&d->uuid, i, &k->id);
+            guest_disk_id(&d->uuid, i, &k->id);
             most -= 4; /* a question also lists each of them (PROVISION_QUESTION_MAX) */
             continue;
         }

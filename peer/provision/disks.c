@@ -121,7 +121,7 @@ static void make(struct envdisks *t, const struct disk_info *all, unsigned n)
         int err;
         if (!t->disks.sectors[i])
             continue;
-        provision_disk_id(&t->desc.uuid, i, &id);
+        guest_disk_id(&t->desc.uuid, i, &id);
         k = find(all, n, &id);
         if (k && k->record.kind == DISK_TRUE)
             continue;
@@ -153,7 +153,7 @@ static void wipe(struct envdisks *t)
         return;
     }
     t->steps = i;
-    provision_disk_id(&t->desc.uuid, i, &id);
+    guest_disk_id(&t->desc.uuid, i, &id);
     err = ops->remove(host_disks(t->d)->ops, &id, on_step, t);
     if (err)
         end(t, err, "disk management is not available on the host");
@@ -301,7 +301,7 @@ void provision_disk_as_images(struct hv_description *desc, const struct guest_di
         struct vi_id id;
         unsigned p = 0;
         for (; k.kind == HV_DISK_MOVABLE && p < GUEST_DISKS; p++) {
-            provision_disk_id(&desc->uuid, p, &id);
+            guest_disk_id(&desc->uuid, p, &id);
             if (vi_id_equal(&id, &k.id))
                 break;
         }
@@ -355,7 +355,7 @@ void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct
         struct vi_id id;
         if (!disks->sectors[i])
             continue;
-        provision_disk_id(guest, i, &id);
+        guest_disk_id(guest, i, &id);
         l = left_place(d->provision, &id);
         if (!l || store_put(d->store, STORE_LEFT_DISK, &id, env->b, VI_ID_SIZE)) {
             vi_log(VI_LOG_WARN, "disk",
@@ -379,7 +379,7 @@ void provision_disk_back(struct daemon *d, const struct vi_id *guest)
     for (unsigned i = 0; i < GUEST_DISKS; i++) {
         struct left_disk *l;
         struct vi_id id;
-        provision_disk_id(guest, i, &id);
+        guest_disk_id(guest, i, &id);
         l = left_place(d->provision, &id);
         if (l && l->used)
             forget_left(d, l);

@@ -41,16 +41,16 @@ void provision_guests_changed(struct daemon *d);
 /* Does what the keeper asks for, and tells it of the end. */
 void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx);
 
-/* Those of a guest's disks that were made with it. */
-struct guest_disks provision_made_with(const struct vi_id *guest, const struct handover_disk *disks,
-                                       unsigned n);
+/* Those of a guest's disks that were made with it, and never detached. */
+struct guest_disks provision_made_with(const struct hv_description *guest,
+                                       const struct handover_disk *disks, unsigned n);
 /* The guest has gone, and their old copies are removed with its environment; or it is back. */
 void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
                          const struct guest_disks *disks);
 void provision_disk_back(struct daemon *d, const struct vi_id *guest);
 /* Old copies of these disks of another host's guest stay here. Those that were made with the guest
  * are removed with its environment. */
-void provision_copies_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+void provision_copies_left(struct daemon *d, const struct hv_description *guest,
                            const struct handover_disk *disks, unsigned n);
 
 /* rpc.c: the control socket */

@@ -229,7 +229,7 @@ static void test_writable(void **state)
     assert_int_equal(d.n_disks, 3);
     assert_true(d.disks[0].kind == HV_DISK_MOVABLE && !d.disks[0].readonly);
     assert_true(d.disks[1].kind == HV_DISK_IMAGE && d.disks[1].readonly);
-    provision_disk_id(&d.uuid, 2, &id);
+    guest_disk_id(&d.uuid, 2, &id);
     assert_true(vi_id_equal(&d.disks[2].id, &id) && !vi_id_equal(&d.disks[0].id, &id));
     assert_string_equal(d.disks[2].vdev, "xvdc");
     provision_disk_name(d.name, 2, name);

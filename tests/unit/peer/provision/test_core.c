@@ -172,7 +172,7 @@ static void handed_over(struct host *a, struct host *b, const struct hv_descript
     domain_of(a, &made->uuid)->used = false;
     b->domain[40] = (struct domain){true, true, made->uuid, 77};
     if (w.spec == &with_disks) {
-        provision_disk_id(&made->uuid, 1, &id);
+        guest_disk_id(&made->uuid, 1, &id);
         disk_of(a, &id)->old = true;
         b->disk[40] = (struct own_disk){true, false, id};
         come.disks.sectors[1] = with_disks.sectors[1];
@@ -445,7 +445,7 @@ static void test_disks_move_and_change(void **state)
     strike(b);
     run_for(30 * VI_SEC);
     assert_int_equal(domains(true), 4);
-    provision_disk_id(&guest, 1, &own);
+    guest_disk_id(&guest, 1, &own);
     assert_int_equal(provision_detached(b->core, &guest, &own), 0);
     order(PROVISION_REMOVE, true);
     assert_int_equal(w.over_err, 0);

@@ -297,7 +297,7 @@ static void left(void *arg, const struct guest_record *g)
     struct vi_id id;
     assert_true(vi_id_equal(&g->env, &w.env));
     assert_int_equal(g->disks.sectors[1], with_disks.sectors[1]);
-    provision_disk_id(&g->uuid, 1, &id);
+    guest_disk_id(&g->uuid, 1, &id);
     for (unsigned i = 0; i < 64; i++)
         assert_false(h->disk[i].used && !h->disk[i].old && vi_id_equal(&h->disk[i].id, &id));
     h->left++;
@@ -469,7 +469,7 @@ static int make_disk(struct host *h, const struct waiting *x)
 {
     struct vi_id id;
     unsigned i = 0;
-    provision_disk_id(&x->guest, 1, &id);
+    guest_disk_id(&x->guest, 1, &id);
     assert_int_equal(x->disks.image[1][0], 3);
     if (disk_of(h, &id))
         return 0;
@@ -486,7 +486,7 @@ static int wipe_disk(struct host *h, const struct waiting *x)
 {
     struct own_disk *k;
     struct vi_id id;
-    provision_disk_id(&x->guest, 1, &id);
+    guest_disk_id(&x->guest, 1, &id);
     assert_null(domain_of(h, &x->guest)); /* a guest that is there has it */
     k = disk_of(h, &id);
     if (!k)
@@ -501,7 +501,7 @@ static bool disks_here(struct host *h, const struct waiting *x)
 {
     const struct own_disk *k;
     struct vi_id id;
-    provision_disk_id(&x->guest, 1, &id);
+    guest_disk_id(&x->guest, 1, &id);
     k = disk_of(h, &id);
     return !x->disks.sectors[1] || (k && !k->old);
 }
