@@ -119,7 +119,7 @@ static bool begin(struct request *r, const char *name)
     r->head.version[0] = DM_VERSION_MAJOR;
     r->head.data_size = sizeof *r;
     r->head.data_start = sizeof r->head;
-    if (!name[0] || strlen(name) >= DISK_NAME || strchr(name, '/'))
+    if (!name[0] || strlen(name) >= DM_NAME_LEN || strchr(name, '/'))
         return false;
     strcpy(r->head.name, name);
     return true;

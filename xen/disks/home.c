@@ -39,24 +39,42 @@ static void folder_of(const char *path, char out[DISK_PATH])
 
 /* ---- what is there */
 
-static bool of_device(dev_t device, const char *key, char *out, size_t cap)
-{
-    char path[64];
-
-    snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%s", major(device), minor(device), key);
-    return file_read_line(path, out, cap);
-}
-
 /* The sectors of a thin volume that take room. False: it is no thin volume. */
 static bool thin_used(dev_t device, uint64_t *used)
 {
     char name[DISK_PATH], target[DM_TARGET], status[DM_TEXT], why[WHY];
 
-    if (!of_device(device, "dm/name", name, sizeof name) ||
+    if (!disk_attribute(device, "dm/name", name, sizeof name) ||
         dm_target(name, false, target, status, why, sizeof why) || strcmp(target, "thin") != 0)
         return false;
     *used = strtoull(status, NULL, 10);
     return true;
+}
+
+/* False: the device has another target. */
+static bool table_of(dev_t device, const char *target, char table[DM_TEXT])
+{
+    char name[DISK_PATH], is[DM_TARGET];
+
+    return disk_attribute(device, "dm/name", name, sizeof name) &&
+           !dm_target(name, true, is, table, NULL, 0) && !strcmp(is, target);
+}
+
+/* Linux's Documentation/admin-guide/device-mapper/thin-provisioning.rst has both tables. */
+bool home_keeps_zeros(const char *path)
+{
+    char table[DM_TEXT];
+    unsigned pool_major, pool_minor;
+    uint64_t sectors, used;
+    dev_t device;
+
+    if (dm_number(path, &device, NULL, 0) || !table_of(device, "thin", table))
+        return true;
+    if (thin_used(device, &used) && !disk_sectors(path, &sectors) && used >= sectors)
+        return true;
+    return sscanf(table, "%u:%u", &pool_major, &pool_minor) == 2 &&
+           table_of(makedev(pool_major, pool_minor), "thin-pool", table) &&
+           !strstr(table, "skip_block_zeroing");
 }
 
 static bool home_of_device(struct disk_home *h, const char *path, dev_t device)
@@ -64,8 +82,9 @@ static bool home_of_device(struct disk_home *h, const char *path, dev_t device)
     char uuid[DISK_PATH], name[DISK_PATH], mapped[DISK_PATH * 2];
     uint64_t used;
 
-    if (of_device(device, "dm/uuid", uuid, sizeof uuid) && !strncmp(uuid, "LVM-", strlen("LVM-")) &&
-        of_device(device, "dm/name", name, sizeof name)) {
+    if (disk_attribute(device, "dm/uuid", uuid, sizeof uuid) &&
+        !strncmp(uuid, "LVM-", strlen("LVM-")) &&
+        disk_attribute(device, "dm/name", name, sizeof name)) {
         snprintf(mapped, sizeof mapped, "/dev/mapper/%s", name);
         if (home_of_spelling(h, mapped, false) && h->kind == HOME_LVM) {
             h->kind = thin_used(device, &used) ? HOME_THIN : HOME_LVM;

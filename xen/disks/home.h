@@ -71,6 +71,8 @@ bool home_of_path(struct disk_home *h, const char *path, bool qcow2);
 int home_allowed(const struct disk_home *h, const struct home_entries *entries);
 /* The size that a guest sees, and how much of it takes room; both in sectors. */
 int home_measure(enum home_kind kind, const char *path, uint64_t *sectors, uint64_t *used);
+/* False for a thin volume that isn't fully mapped, in a pool that doesn't zero new chunks. */
+bool home_keeps_zeros(const char *path);
 /* Do its first bytes say that a file isn't raw? Returns the format's name, or NULL. */
 const char *home_other_format(int fd);
 /* The same for a file that begins with these bytes. */

@@ -734,6 +734,7 @@ static void open_devices(struct disk_host *h)
     else
         await_suspensions(h);
     disk_store_set_users(h->store, h->users);
+    disk_store_learn_identities(h->store);
     disk_store_tidy(h->store);
     look_at_store(h);
     for (unsigned i = 0; i < h->n_seen && !h->files; i++) {

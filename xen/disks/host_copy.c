@@ -289,6 +289,10 @@ static int look_up_standby(struct disk_job *j, const struct disk_record *r)
                  r->name);
         return VI_ESTATE;
     }
+    int err = disk_store_check_target(j->host->store, r, j->why, sizeof j->why);
+    if (err)
+        return err;
+
     disk_device_name(r->name, j->way->device);
     disk_store_note_of(j->host->store, r, &j->way->note);
     j->way->equal = disk_store_take_equal(j->host->store, &r->id);
@@ -327,7 +331,10 @@ static int look_up_device(struct disk_job *j, const struct disk_record *r)
     if (!w->serves && j->host->users && disk_found_get(j->host, &r->id, &found))
         return look_up_user(j, &found);
 
-    int err = disk_store_device(j->host->store, &w->id, w->path, w->below, j->why, sizeof j->why);
+    int err = (w->serves ? disk_store_check_target : disk_store_check_true)(j->host->store, r,
+                                                                            j->why, sizeof j->why);
+    if (!err)
+        err = disk_store_device(j->host->store, &w->id, w->path, w->below, j->why, sizeof j->why);
     if (disk_is_qcow2(r)) /* only its server knows the format */
         snprintf(w->bytes, sizeof w->bytes, "%s", w->below);
     return err;
@@ -344,8 +351,8 @@ static void look_up(struct disk_job *j)
         w->writes = disk_store_written(j->host->store, &w->id);
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);
-        w->thin =
-            r->below[0] && (r->home.kind == HOME_THIN || (w->in_file && zeros_is_sparse(r->below)));
+        w->thin = r->below[0] && ((r->home.kind == HOME_THIN && home_keeps_zeros(r->below)) ||
+                                  (w->in_file && zeros_is_sparse(r->below)));
         w->sector_size = disk_store_sector_size(j->host->store, r);
     }
     if (!r) {

@@ -8,19 +8,14 @@
  * From then on root writes to an adopted device or file for a guest. So nobody else may be able to
  * replace it, be it with a link, a second name, or write access to its folder. And nobody else may
  * be using it. */
-#include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
@@ -418,87 +413,10 @@ static int check_kind(struct disk_job *j, const char *path, struct stat *st)
                           : 0;
 }
 
-/* ---- adopt: is it in use? */
-
-/* The kernel's back end for a guest doesn't open a device exclusively, but sysfs lists it. */
-static bool a_guest_has(const struct stat *st)
+static int check_free(struct disk_job *j, const char *path)
 {
-    unsigned major_is, minor_is;
-    char text[32];
-    glob_t g;
-    bool has = false;
-    if (!S_ISBLK(st->st_mode) ||
-        glob("/sys/bus/xen-backend/devices/vbd-*/physical_device", 0, NULL, &g))
-        return false;
-    for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = file_read_line(g.gl_pathv[i], text, sizeof text) &&
-              sscanf(text, "%x:%x", &major_is, &minor_is) == 2 &&
-              makedev(major_is, minor_is) == st->st_rdev;
-    globfree(&g);
-    return has;
-}
-
-static bool a_loop_has(const struct stat *st)
-{
-    char text[PATH_MAX];
-    struct stat back;
-    glob_t g;
-    bool has = false;
-    if (!S_ISREG(st->st_mode) || glob("/sys/block/loop*/loop/backing_file", 0, NULL, &g))
-        return false;
-    for (size_t i = 0; i < g.gl_pathc && !has; i++)
-        has = file_read_line(g.gl_pathv[i], text, sizeof text) && stat(text, &back) == 0 &&
-              back.st_dev == st->st_dev && back.st_ino == st->st_ino;
-    globfree(&g);
-    return has;
-}
-
-/* Finds QEMU's back ends and any other program. */
-static bool a_process_has(const struct stat *st)
-{
-    char path[64];
-    struct dirent *e;
-    bool has = false;
-    DIR *d = opendir("/proc");
-    while (d && !has && (e = readdir(d))) {
-        if (!isdigit((unsigned char)e->d_name[0]) || strlen(e->d_name) > 16)
-            continue;
-        snprintf(path, sizeof path, "/proc/%.16s/fd", e->d_name);
-        has = disk_is_in_folder(path, st);
-    }
-    if (d)
-        closedir(d);
-    return has;
-}
-
-/* Waits a moment, because udev opens devices for a short time. */
-static bool stays_open(const struct stat *st)
-{
-    const struct timespec pause = {.tv_nsec = 100000000};
-    for (int i = 0; i < 3; i++) {
-        if (!a_process_has(st))
-            return false;
-        nanosleep(&pause, NULL);
-    }
-    return true;
-}
-
-/* A device that is mounted, used as swap or part of another device is opened exclusively. */
-static int check_free(struct disk_job *j, const char *path, const struct stat *st)
-{
-    int fd = open(path, O_RDWR | O_CLOEXEC | (S_ISBLK(st->st_mode) ? O_EXCL : O_NOFOLLOW));
-    if (fd >= 0)
-        close(fd);
-    else
-        return said(j, errno == EBUSY || errno == ETXTBSY ? VI_ESTATE : VI_EIO,
-                    errno == EBUSY || errno == ETXTBSY
-                        ? "it is in use: mounted, swapped to, or part of another device"
-                        : strerror(errno));
-    if (a_guest_has(st) || a_loop_has(st) || stays_open(st))
-        return said(
-            j, VI_ESTATE,
-            "it is in use: a guest, a loop device or a program has it open; stop that first");
-    return 0;
+    const char *use = disk_in_use(path, true);
+    return use ? said(j, VI_ESTATE, use) : 0;
 }
 
 /* It may be one of this host's disks already, also under another name. Files in the disks' own
@@ -530,7 +448,7 @@ static void forget_found(struct disk_job *j, const char *path, const struct stat
 
     for (unsigned i = 0; (r = disk_store_at(s, i)); i++)
         if (disk_is_at_home(r) && vi_id_is_zero(&r->by) && !stat(r->below, &one) &&
-            disk_is_same(st, &one) && !check_free(j, path, st)) {
+            disk_is_same(st, &one) && !check_free(j, path)) {
             struct vi_id id = r->id;
             if (!disk_store_remove(s, &id, why, sizeof why)) {
                 disk_found_forget(j->host, &id);
@@ -542,7 +460,9 @@ static void forget_found(struct disk_job *j, const char *path, const struct stat
 
 static int check_format(struct disk_job *j, const char *path)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC), err = fd < 0 ? 0 : check_raw(j, fd);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    int err =
+        fd < 0 ? said(j, errno == ETXTBSY ? VI_ESTATE : VI_EIO, strerror(errno)) : check_raw(j, fd);
 
     if (fd >= 0)
         close(fd);
@@ -561,7 +481,7 @@ static void adopt_work(struct disk_job *j)
     if (!j->err)
         j->err = check_new(j, real, &st);
     if (!j->err)
-        j->err = check_free(j, real, &st);
+        j->err = check_free(j, real);
     if (!j->err)
         j->err = check_format(j, real);
     if (!j->err)

@@ -19,6 +19,11 @@
 #define DISK_LOST_TEXT       "the other host's copy was lost"
 #define DISK_OWN_FAILED_TEXT "this host's copy has failed"
 
+static inline int64_t disk_nanoseconds(struct timespec t)
+{
+    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
 /* ---- dm.c: the device mapper */
 
 #define DM_TARGET 16         /* a target's name, with its NUL */
@@ -154,6 +159,13 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
 int disk_compare(const struct disk_source *from, int hashes, struct disk_hasher *hasher,
                  bool (*compared)(void *arg, uint64_t region, bool equal), void *arg);
 
+/* ---- in_use.c */
+
+/* Says how a volume or file is in use, or returns NULL. ours_too: this process counts. */
+const char *disk_in_use(const char *path, bool ours_too);
+/* Is a block device mounted, or otherwise open exclusively? */
+bool disk_is_claimed(const char *device);
+
 /* ---- io.c */
 
 /* Opens a device or file for reading, past the cache if it allows that. Buffers need the alignment
@@ -166,6 +178,8 @@ void disk_drop_cache(const char *path);
 int disk_target_sectors(const struct disk_target *to, uint64_t *sectors);
 /* Are they the same block device, or the same file? */
 bool disk_is_same(const struct stat *a, const struct stat *b);
+/* Reads one of a block device's files in sysfs, such as "dm/uuid". */
+bool disk_attribute(dev_t device, const char *key, char *out, size_t cap);
 /* Does a name in the folder lead to it? */
 bool disk_is_in_folder(const char *folder, const struct stat *st);
 

@@ -5,9 +5,11 @@
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
 /* A cache may still have what its disk has failed to store. A file is read directly only in whole
@@ -79,15 +81,34 @@ bool disk_is_same(const struct stat *a, const struct stat *b)
     return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
+bool disk_attribute(dev_t device, const char *key, char *out, size_t cap)
+{
+    char path[64];
+
+    snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%s", major(device), minor(device), key);
+    return file_read_line(path, out, cap);
+}
+
+/* Asks no file server, since another program may have a file open on one that hangs. */
+static bool leads_to(int folder, const char *name, const struct stat *st)
+{
+    struct statx x;
+
+    if (statx(folder, name, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &x))
+        return false;
+    return disk_is_same(st, &(struct stat){.st_mode = x.stx_mode,
+                                           .st_ino = x.stx_ino,
+                                           .st_dev = makedev(x.stx_dev_major, x.stx_dev_minor),
+                                           .st_rdev = makedev(x.stx_rdev_major, x.stx_rdev_minor)});
+}
+
 bool disk_is_in_folder(const char *folder, const struct stat *st)
 {
     struct dirent *e;
-    struct stat one;
     bool has = false;
     DIR *d = opendir(folder);
     while (d && !has && (e = readdir(d)))
-        has = e->d_name[0] != '.' && fstatat(dirfd(d), e->d_name, &one, 0) == 0 &&
-              disk_is_same(st, &one);
+        has = e->d_name[0] != '.' && leads_to(dirfd(d), e->d_name, st);
     if (d)
         closedir(d);
     return has;

@@ -83,6 +83,11 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     if (err)
         return err;
 
+    if (!there || (there->below[0] && !r->below[0]))
+        store_remove_file(s, r, IDENTITY);
+    else if (there->kind != r->kind)
+        store_record_contents(s, r);
+
     struct disk_record is = *r;
     if (!there || there->kind != r->kind || !vi_id_equal(&there->by, &r->by))
         is.swap = DISK_NO_SWAP;
@@ -90,13 +95,18 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     return 0;
 }
 
+void store_remove_file(const struct disk_store *s, const struct disk_record *r, const char *suffix)
+{
+    unlinkat(s->fd, file_of(&r->id, suffix).name, 0);
+}
+
 void store_forget(struct disk_store *s, const struct disk_record *r)
 {
-    struct file record = file_of(&r->id, ".disk"), bytes = file_of(&r->id, ".img");
     store_remove_note(s, r);
     if (!r->below[0])
-        unlinkat(s->fd, bytes.name, 0);
-    unlinkat(s->fd, record.name, 0);
+        store_remove_file(s, r, ".img");
+    store_remove_file(s, r, ".disk");
+    store_remove_file(s, r, IDENTITY);
     (void)fsync(s->fd);
     s->disks[r - s->disks] = s->disks[--s->n];
 }
@@ -238,7 +248,8 @@ static bool drop_old(struct disk_store *s)
         struct stat st;
         if (r->kind != DISK_OLD || r->below[0] || fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
             continue;
-        if ((!oldest || st.st_mtime < since) && !store_let_go(s, r, why, sizeof why)) {
+        if ((!oldest || st.st_mtime < since) && !store_let_go(s, r, why, sizeof why) &&
+            !store_may_overwrite(s, r, why, sizeof why)) {
             oldest = r;
             since = st.st_mtime;
         }
@@ -318,8 +329,7 @@ int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t 
     return 0;
 }
 
-/* Makes the file of the disk's bytes, full of zeros and with all of its room allocated. */
-static int allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+int store_allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
     struct file f = file_of(&r->id, ".img");
     int fd, err;
@@ -385,7 +395,7 @@ int disk_store_begin(struct disk_store *s, struct disk_record *r, const struct v
     if (!err && (sectors == 0 || sectors > DISK_SECTORS_MAX))
         err = store_said(why, cap, VI_EINVAL, r, "its size isn't valid");
     r->sectors = sectors;
-    return err ? err : allocate(s, r, why, cap);
+    return err ? err : store_allocate(s, r, why, cap);
 }
 
 int disk_store_commit(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
@@ -424,7 +434,10 @@ int disk_store_adopt(struct disk_store *s, const struct vi_id *id, const char *n
     for (unsigned i = 0; i < s->n; i++)
         if (strcmp(s->disks[i].below, below) == 0)
             return store_said(why, cap, VI_EEXIST, &s->disks[i], "it uses this device already");
-    return store_put_record(s, &r, why, cap);
+    err = store_put_record(s, &r, why, cap);
+    if (!err)
+        store_record_identity(s, &r);
+    return err;
 }
 
 int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
@@ -439,19 +452,12 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
         return store_said(why, cap, VI_ESTATE, r, "it is being migrated here");
     err = store_let_go(s, r, why, cap);
     if (!err && r->made && r->kind != DISK_TRUE && !disk_is_misnamed(r))
-        err = home_remove(r->home.kind, r->below, why, cap);
+        err = store_destroy(s, r, why, cap);
+    else if (!err && !r->below[0] && r->kind != DISK_TRUE)
+        err = store_may_overwrite(s, r, why, cap);
     if (!err)
         store_forget(s, r);
     return err;
-}
-
-/* ---- for handovers */
-
-static bool is_made(const struct disk_store *s, const struct file *f, uint64_t sectors)
-{
-    struct stat st;
-    return !fstatat(s->fd, f->name, &st, AT_SYMLINK_NOFOLLOW) &&
-           (uint64_t)st.st_size == sectors * 512;
 }
 
 /* The other host chooses the name and the id, and no two disks may get the same device. */
@@ -463,276 +469,4 @@ int store_name(const struct disk_store *s, struct disk_record *r, char *why, siz
     if (named(s, r->name))
         return store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already");
     return check_unknown(s, r, why, cap);
-}
-
-/* May the copy `as` take the place of the one that is here? */
-static int check_there(struct disk_store *s, const struct disk_record *there,
-                       const struct disk_record *as, bool base, char *why, size_t cap)
-{
-    if (there && there->kind == DISK_TRUE)
-        return store_said(why, cap, VI_EEXIST, there,
-                          "this host already has the disk that is in use");
-    if (there && there->kind == DISK_ARRIVING &&
-        (as->kind != DISK_ARRIVING || !vi_id_equal(&there->by, &as->by)))
-        return store_said(why, cap, VI_ESTATE, there, "another migration is bringing it here");
-    if ((base || (there && there->below[0])) && (!there || there->sectors > as->sectors))
-        return store_said(why, cap, VI_EINVAL, there ? there : as,
-                          "the old copy here is gone, or larger than the disk");
-
-    if (there && as->kind == DISK_ARRIVING && store_home_is_taken(there))
-        return store_said(why, cap, VI_EEXIST, there, NAME_IS_TAKEN);
-
-    /* Its guest has migrated, but may still be here. */
-    return there && there->kind == DISK_OLD ? store_let_go(s, there, why, cap) : 0;
-}
-
-/* Gives a copy whose record is saved its bytes. Those that it builds on may be too few. */
-static int make_bytes(struct disk_store *s, const struct disk_record *r, bool base,
-                      const struct disk_placing *placing, char *why, size_t cap)
-{
-    if (!base && !r->below[0])
-        return allocate(s, r, why, cap);
-    int err = disk_is_at_home(r) ? store_home_make(r, placing, why, cap) : 0;
-    return err || !disk_store_in_file(s, r) ? err : store_enlarge_file(s, r, why, cap);
-}
-
-/* Makes a copy that another host will fill. `as` has its id, kind, size, generation and maker. */
-static int make(struct disk_store *s, struct disk_record as, const char *name, bool base,
-                const struct disk_placing *placing, char *why, size_t cap)
-{
-    const struct disk_record *there = disk_store_find(s, &as.id);
-    struct file f = file_of(&as.id, ".img");
-    bool again = there && there->kind == as.kind && vi_id_equal(&there->by, &as.by) &&
-                 there->sectors == as.sectors;
-
-    snprintf(as.name, sizeof as.name, "%s", disk_name_ok(name) ? name : "disk");
-    int err = check_there(s, there, &as, base, why, cap);
-    if (!err && there && there->sectors < as.sectors)
-        err = store_outgrow(s, there, as.sectors, why, cap);
-    if (err)
-        return err;
-
-    struct disk_record r = there ? *there : as;
-    if (again && r.below[0])
-        return make_bytes(s, &r, true, placing, why, cap);
-    if (again && is_made(s, &f, as.sectors))
-        return 0;
-
-    r.by = as.by;
-    r.kind = as.kind;
-    r.sector_size = r.sectors == as.sectors ? r.sector_size : 0;
-    r.sectors = as.sectors;
-    r.generation = as.generation;
-
-    if (!there)
-        err = store_name(s, &r, why, cap);
-    if (!err && !there && placing)
-        err = store_home_choose(s, &r, placing, why, cap);
-    else if (placing && !r.below[0])
-        r.home = placing->wish.home;
-    else if (disk_is_at_home(&r) && !store_home_reuse(&r))
-        base = false;
-    if (!err)
-        err = store_put_record(s, &r, why, cap);
-    return err ? err : make_bytes(s, &r, base, placing, why, cap);
-}
-
-int disk_store_place(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                     const char *name, uint64_t sectors, bool base,
-                     const struct disk_placing *placing, char *why, size_t cap)
-{
-    const struct disk_record as = {
-        .id = *id, .kind = DISK_ARRIVING, .sectors = sectors, .generation = 1, .by = *handover};
-    const struct disk_record *there = disk_store_find(s, id);
-
-    if (there && !disk_kind_has_device(there->kind) && vi_id_equal(&there->by, handover))
-        return store_await_guest(s, there, sectors, placing, why, cap);
-    return make(s, as, name, base, placing, why, cap);
-}
-
-int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                    const char *name, uint64_t sectors, bool base, char *why, size_t cap)
-{
-    return disk_store_place(s, handover, id, name, sectors, base, NULL, why, cap);
-}
-
-int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, const struct vi_id *id,
-                               unsigned size, char *why, size_t cap)
-{
-    const struct disk_record *there = disk_store_find(s, id);
-    struct disk_record r;
-    int err;
-    if (!there || !vi_id_equal(&there->by, by) ||
-        (there->kind != DISK_ARRIVING && there->kind != DISK_STANDBY)) {
-        snprintf(why, cap, "this host doesn't receive that disk");
-        return VI_ENOTFOUND;
-    }
-    if (there->made && !disk_store_in_file(s, there))
-        return store_said(why, cap, VI_EUNSUPPORTED, there,
-                          "the volumes of that host have sectors of another size");
-    if (!disk_store_in_file(s, there))
-        return store_said(
-            why, cap, VI_EUNSUPPORTED, there,
-            "its old copy there has sectors of another size: `violin disk remove` it");
-
-    r = *there;
-    r.sector_size = size == DISK_SECTOR ? 0 : size;
-    err = store_let_go(s, there, why, cap);
-    return err ? err : store_put_record(s, &r, why, cap);
-}
-
-int disk_store_own(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                   uint64_t generation, char *why, size_t cap)
-{
-    const struct disk_record *there = disk_store_find(s, id);
-    struct disk_record r;
-    if (!there || !vi_id_equal(&there->by, handover) || !disk_kind_has_device(there->kind)) {
-        snprintf(why, cap, "this migration has brought no such disk");
-        return VI_ENOTFOUND;
-    }
-    r = *there;
-    r.kind = DISK_TRUE;
-    r.generation = generation;
-    return store_put_record(s, &r, why, cap);
-}
-
-int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                      uint64_t generation, char *why, size_t cap)
-{
-    const struct disk_record *there = disk_store_find(s, id);
-    struct disk_record r;
-    int err = 0;
-    if (there && there->kind == DISK_STANDBY)
-        return there->swap == DISK_AWAITS_GUEST ? 0 : store_end_swap(s, there, why, cap);
-    if (!there || there->generation != generation)
-        return 0; /* the disk is gone, or has a later generation by now */
-    r = *there;
-    if (r.kind == DISK_ARRIVING || (r.kind == DISK_OLD && !vi_id_equal(&r.by, handover)))
-        return 0; /* it belongs to another handover by now */
-    if (r.kind == DISK_TRUE) {
-        r.kind = DISK_OLD;
-        r.by = *handover;
-        err = store_put_record(s, &r, why, cap);
-    }
-    if (!err)
-        err = store_let_go(s, &r, why, cap);
-    disk_store_tidy(s);
-    return err;
-}
-
-int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
-                       char *why, size_t cap)
-{
-    const struct disk_record *r = disk_store_find(s, id);
-    int err;
-    if (r && r->kind == DISK_STANDBY)
-        return store_end_swap(s, r, why, cap);
-    if (!r || !disk_kind_has_device(r->kind) || !vi_id_equal(&r->by, handover))
-        return 0;
-    err = store_let_go(s, r, why, cap);
-    if (!err && disk_is_at_home(r))
-        return store_home_discard(s, r, why, cap);
-    if (!err)
-        store_forget(s, r);
-    return err;
-}
-
-/* ---- for standby copies */
-
-static bool has_bytes(const struct disk_store *s, const struct disk_record *r)
-{
-    struct file f = file_of(&r->id, ".img");
-    return r->below[0] || is_made(s, &f, r->sectors);
-}
-
-int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
-                        const char *name, uint64_t sectors, uint64_t generation,
-                        const struct disk_placing *placing, char *why, size_t cap)
-{
-    const struct disk_record as = {
-        .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
-    const struct disk_record *r = disk_store_find(s, id);
-    struct note note;
-    bool is_new = !r;
-
-    if (placing && placing->wish.home.kind == HOME_QCOW2) /* see store_home_reuse() */
-        placing = NULL;
-    if (placing && r && store_home_is_taken(r))
-        return store_said(why, cap, VI_EEXIST, r, NAME_IS_TAKEN);
-
-    uint64_t token = r ? store_pass_note_on(s, r, copy, &note) : 0;
-    int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), placing, why, cap);
-    r = disk_store_find(s, id);
-    if (err && r && r->kind == DISK_STANDBY &&
-        (is_new && r->made ? !home_exists(r->home.kind, r->below) : !has_bytes(s, r)))
-        store_forget(s, r);
-    if (!err && is_new && r->made)
-        s->disks[r - s->disks].swap = DISK_IS_NEW;
-    if (!err && token)
-        note_write(&note, token);
-    return err;
-}
-
-static bool synced(const struct disk_store *s, const struct disk_record *r)
-{
-    char path[DISK_PATH * 2];
-    bool well;
-    int fd;
-    disk_store_bytes(s, r, path);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    well = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0)
-        close(fd);
-    return well;
-}
-
-int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,
-                       char *why, size_t cap)
-{
-    const struct disk_record *there = disk_store_find(s, id);
-    struct disk_record r;
-    if (there && there->kind == DISK_TRUE)
-        return 0;
-    if (!there || there->kind != DISK_STANDBY || !vi_id_equal(&there->by, copy)) {
-        snprintf(why, cap, "this host doesn't have that standby copy of the disk");
-        return VI_ENOTFOUND;
-    }
-    r = *there;
-    if (!has_bytes(s, &r) || !synced(s, &r))
-        return store_said(why, cap, VI_EIO, &r, "its standby copy is damaged, or can't be synced");
-    store_remove_note(s, &r);
-    r.kind = DISK_TRUE;
-    r.generation++;
-    int err = store_renew_device(s, &r, why, cap);
-    return err ? err : store_put_record(s, &r, why, cap);
-}
-
-/* A copy gets its note when it is whole. */
-static bool was_made_in_vain(const struct disk_store *s, const struct disk_record *r)
-{
-    struct note note;
-
-    if (r->swap != DISK_IS_NEW)
-        return false;
-    disk_store_note_of(s, r, &note);
-    return note.subject[0] && !note_read(&note);
-}
-
-int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,
-                      size_t cap)
-{
-    const struct disk_record *there = disk_store_find(s, id);
-    struct disk_record r;
-    int err;
-    if (!there || (there->kind != from && there->kind != DISK_OLD))
-        return 0;
-    if (was_made_in_vain(s, there))
-        return store_home_discard(s, there, why, cap);
-
-    r = *there;
-    r.kind = DISK_OLD;
-    if (from == DISK_TRUE) /* no handover took it away, and an old copy needs an id here */
-        r.by = *id;
-    err = there->kind == from ? store_put_record(s, &r, why, cap) : 0;
-    return err || from != DISK_TRUE ? err : store_let_go(s, &r, why, cap);
 }

@@ -54,6 +54,7 @@ struct disk_record {
     struct disk_home home;
     bool made; /* Violin has made `below`, and may remove it */
     enum disk_swap swap;
+    unsigned replacements; /* how often a start has found another `below`; it isn't stored */
 };
 
 /* Where an arriving copy wants to be, and what root allows. */
@@ -123,6 +124,17 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
                       char below[DISK_PATH], char *why, size_t cap);
 /* Removes that device. VI_ESTATE while somebody has it open. */
 int disk_store_release(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
+
+/* Gives the records of earlier releases an identity, where more than their path speaks for it. */
+void disk_store_learn_identities(const struct disk_store *s);
+/* Has another volume or file the copy's path? It is quick, and so doesn't ask ZFS. */
+bool disk_store_seems_replaced(const struct disk_store *s, const struct disk_record *r);
+/* Call it before a true copy is copied or enlarged. VI_ESTATE: it was replaced, and no guest has
+ * been started on the new one. */
+int disk_store_check_true(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* Call it before another host writes to a copy. A standby copy that is lost becomes an old one. */
+int disk_store_check_target(struct disk_store *s, const struct disk_record *r, char *why,
+                            size_t cap);
 
 /* Makes or updates the record of a true copy that a guest uses directly. */
 int disk_store_note(struct disk_store *s, const struct disk_record *found, char *why, size_t cap);

@@ -73,6 +73,18 @@ bool disk_store_used(struct disk_store *s, const struct vi_id *id)
     return disk_users(name, &n, why, sizeof why) == 0 && n > 0;
 }
 
+enum device_state store_device_state(const struct disk_store *s, const struct disk_record *r)
+{
+    char name[DISK_NAME], below[DISK_PATH], bytes[DISK_PATH * 2];
+
+    disk_device_name(r->name, name);
+    if (s->plain || disk_below(name, below, NULL, 0))
+        return DEVICE_NONE;
+    disk_store_bytes(s, r, bytes);
+    return (disk_is_qcow2(r) ? qcow2_lies_on : disk_lies_on)(below, bytes) ? DEVICE_FITS
+                                                                           : DEVICE_STRAY;
+}
+
 static int open_file(const struct disk_record *r, const char *bytes, char below[DISK_PATH],
                      char *why, size_t cap)
 {
@@ -108,7 +120,7 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     }
     disk_device_name(r->name, name);
     if (!disk_below(name, below, why, cap)) { /* it may be left by another disk of the same name */
-        if (!(disk_is_qcow2(r) ? qcow2_lies_on : disk_lies_on)(below, bytes))
+        if (store_device_state(s, r) != DEVICE_FITS)
             return store_said(
                 why, cap, VI_ESTATE, r,
                 "another device has its name already; `dmsetup remove` takes it away");

@@ -129,8 +129,11 @@ int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t secto
         snprintf(why, cap, "this host has no such disk");
         return VI_ENOTFOUND;
     }
+    int err = check_growth(s, there, sectors, why, cap);
+    if (!err)
+        err = disk_store_check_true(s, there, why, cap);
+
     struct disk_record r = *there;
-    int err = check_growth(s, &r, sectors, why, cap);
     if (!err)
         err = fit_device(s, &r, why, cap);
     if (err || r.sectors == sectors)
@@ -156,7 +159,7 @@ int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint6
         (!home_measure(r->home.kind, r->below, &has, &used) && has >= sectors))
         return 0;
     if (r->made && !disk_is_misnamed(r))
-        return home_remove(r->home.kind, r->below, why, cap);
+        return store_destroy(s, r, why, cap);
     if (disk_is_at_home(r) && !home_exists(r->home.kind, r->below))
         return 0;
 

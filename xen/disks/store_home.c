@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/store_internal.h"
 
@@ -47,6 +47,13 @@ void disk_name_of_home(const struct disk_home *h, char out[DISK_NAME])
 
 /* ---- names */
 
+static bool was_renamed(const struct disk_store *s, const struct disk_record *from,
+                        const struct disk_record *to)
+{
+    return !home_exists(from->home.kind, from->below) && home_exists(to->home.kind, to->below) &&
+           store_identify(s, to) != COPY_REPLACED;
+}
+
 static int rename_one(struct disk_store *s, const struct disk_record *is, char *why, size_t cap)
 {
     struct disk_record r = *is;
@@ -57,8 +64,11 @@ static int rename_one(struct disk_store *s, const struct disk_record *is, char *
     else
         home_aside(&r.home, &r.by, r.below);
 
+    if (store_identify(s, is) == COPY_REPLACED)
+        return vi_fail(VI_EREFUSED, why, cap, "%s was replaced", is->below);
+
     int err = home_rename(kind, is->below, r.below, why, cap);
-    if (err && !home_exists(kind, is->below) && home_exists(kind, r.below))
+    if (err && was_renamed(s, is, &r))
         err = 0;
     if (!err)
         vi_log(VI_LOG_INFO, "disk", "%s is now called %s", is->below, r.below);
@@ -96,10 +106,13 @@ int disk_store_note(struct disk_store *s, const struct disk_record *found, char 
     if (home_measure(found->home.kind, r.below, &r.sectors, &used))
         return store_said(why, cap, VI_ENOTFOUND, &r, "its size can't be read");
 
-    if (there && there->sectors == r.sectors && there->home.kind == r.home.kind)
-        return 0;
-    int err = there ? store_release(s, there, why, cap) : store_name(s, &r, why, cap);
-    return err ? err : store_put_record(s, &r, why, cap);
+    int err = 0;
+    if (!there || there->sectors != r.sectors || there->home.kind != r.home.kind) {
+        err = there ? store_release(s, there, why, cap) : store_name(s, &r, why, cap);
+        if (!err)
+            err = store_put_record(s, &r, why, cap);
+    }
+    return err ? err : store_accept(s, disk_store_find(s, &r.id), why, cap);
 }
 
 /* ---- a disk that comes */
@@ -146,7 +159,7 @@ bool store_home_is_taken(const struct disk_record *r)
 
 /* After a boot, a partition's name may be another one's. A standby copy has no device, and so no
  * server for qcow2. */
-bool store_home_reuse(struct disk_record *r)
+bool store_home_reuse(const struct disk_store *s, struct disk_record *r)
 {
     if (r->home.kind != HOME_DEVICE && !(r->home.kind == HOME_QCOW2 && r->kind == DISK_STANDBY)) {
         r->made |= !home_exists(r->home.kind, r->below);
@@ -154,22 +167,25 @@ bool store_home_reuse(struct disk_record *r)
     }
 
     char why[WHY];
-    if (r->made && home_remove(r->home.kind, r->below, why, sizeof why))
+    if (r->made && store_destroy(s, r, why, sizeof why))
         vi_log(VI_LOG_WARN, "disk", "the old copy of %s stays: %s", r->name, why);
     r->below[0] = '\0';
     r->made = false;
     return false;
 }
 
-int store_home_make(const struct disk_record *r, const struct disk_placing *p, char *why,
-                    size_t cap)
+int store_home_make(const struct disk_store *s, const struct disk_record *r,
+                    const struct disk_placing *p, char *why, size_t cap)
 {
     char problem[WHY];
 
     if (home_exists(r->home.kind, r->below))
         return 0;
+    store_remove_file(s, r, IDENTITY);
     int err = home_make(r->home.kind, r->below, r->sectors, p && p->wish.used < r->sectors, problem,
                         sizeof problem);
+    if (!err)
+        store_record_identity(s, r);
     return err ? store_said(why, cap, err, r, problem) : 0;
 }
 
@@ -177,7 +193,7 @@ int store_home_discard(struct disk_store *s, const struct disk_record *is, char 
 {
     struct disk_record r = *is;
 
-    if (r.made && !home_remove(r.home.kind, r.below, why, cap)) {
+    if (r.made && !store_destroy(s, &r, why, cap)) {
         store_forget(s, is);
         return 0;
     }

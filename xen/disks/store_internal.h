@@ -18,6 +18,8 @@ struct disk_store {
     struct disk_record disks[DISKS_MAX];
 };
 
+#define IDENTITY ".identity" /* ends the name of a file of store_identity.c */
+
 struct file {
     char name[VI_ID_TEXT + 12];
 };
@@ -37,11 +39,37 @@ int store_said(char *why, size_t cap, int err, const struct disk_record *r, cons
 /* Saves the record, and then takes it over into the table. */
 int store_put_record(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 void store_forget(struct disk_store *s, const struct disk_record *r);
+/* Removes a file beside the record. */
+void store_remove_file(const struct disk_store *s, const struct disk_record *r, const char *suffix);
 /* Gives a new disk a suffix if its name is taken. */
 int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap);
+/* Makes the file of the disk's bytes, full of zeros and with all of its room allocated. */
+int store_allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 /* Removes old copies until the folder has so many free sectors for r. That moves the records. */
 int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
                     size_t cap);
+
+/* ---- store_identity.c */
+
+/* What is at a record's path. */
+enum copy_identity { COPY_SAME, COPY_GONE, COPY_REPLACED, COPY_UNPROVEN };
+
+enum copy_identity store_identify(const struct disk_store *s, const struct disk_record *r);
+/* What is at r->below is the copy from now on. */
+void store_record_identity(const struct disk_store *s, const struct disk_record *r);
+/* Call it when r has become an old copy. */
+void store_record_contents(const struct disk_store *s, const struct disk_record *r);
+/* A guest is started on this true copy, so what is at its path is the disk. */
+int store_accept(struct disk_store *s, const struct disk_record *there, char *why, size_t cap);
+/* VI_ESTATE: something else on this host uses the copy's bytes. */
+int store_check_unused(const struct disk_store *s, const struct disk_record *r, char *why,
+                       size_t cap);
+/* Ask it before a copy's bytes are overwritten or deleted. VI_EREFUSED: they may be somebody
+ * else's. VI_ESTATE: they are in use. VI_ENOTFOUND: they are gone. */
+int store_may_overwrite(const struct disk_store *s, const struct disk_record *r, char *why,
+                        size_t cap);
+/* Deletes the volume or file that Violin has made. Anything else at its path stays. */
+int store_destroy(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 
 /* ---- store_hold.c */
 
@@ -63,6 +91,9 @@ int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint6
 /* ---- store_device.c */
 
 bool store_is_file(const char *path);
+/* A stray device lies on something else than what is at the copy's path now. */
+enum device_state { DEVICE_NONE, DEVICE_FITS, DEVICE_STRAY };
+enum device_state store_device_state(const struct disk_store *s, const struct disk_record *r);
 /* Removes the disk's device. VI_ESTATE while somebody has it open. Succeeds if there is no device,
  * or no device mapper. */
 int store_release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
@@ -88,10 +119,10 @@ int store_home_choose(struct disk_store *s, struct disk_record *r, const struct 
 bool store_home_is_taken(const struct disk_record *r);
 #define NAME_IS_TAKEN "something else has taken its name there; rename that"
 /* Can the old copy at a home be built on? If not, the record gives it up. */
-bool store_home_reuse(struct disk_record *r);
+bool store_home_reuse(const struct disk_store *s, struct disk_record *r);
 /* Makes the volume or file if it is missing. */
-int store_home_make(const struct disk_record *r, const struct disk_placing *p, char *why,
-                    size_t cap);
+int store_home_make(const struct disk_store *s, const struct disk_record *r,
+                    const struct disk_placing *p, char *why, size_t cap);
 /* Removes what Violin has made. Anything else becomes an old copy again. */
 int store_home_discard(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 

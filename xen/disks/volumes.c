@@ -151,3 +151,22 @@ bool volume_exists(enum home_kind kind, const char *path)
            !tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "list", name) : TOOL_WORDS("lvs", name),
                      NULL, 0, why, sizeof why);
 }
+
+bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
+{
+    const char *name = name_of(kind, path);
+    char text[DISK_PATH - sizeof "LVM-"], why[WHY];
+    bool zfs = kind == HOME_ZVOL;
+
+    if (tool_run(zfs ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "guid", name)
+                     : TOOL_WORDS("lvs", "--noheadings", "-o", "vg_uuid,lv_uuid", name),
+                 text, sizeof text, why, sizeof why))
+        return false;
+
+    out = stpcpy(out, zfs ? "ZFS-" : "LVM-");
+    for (const char *c = text; *c; c++)
+        if (!strchr(" -\n", *c))
+            *out++ = *c;
+    *out = '\0';
+    return true;
+}
