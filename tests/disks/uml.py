@@ -37,7 +37,11 @@ def unpack(folder, packages):
             subprocess.run(download, cwd=work, check=True)
         for deb in glob.glob(work + "/*.deb"):
             subprocess.run(["dpkg-deb", "-x", deb, work + "/root"], check=True)
-        os.rename(work + "/root", root)
+        try:
+            os.rename(work + "/root", root)
+        except OSError:
+            if not os.path.exists(root):  # another check may have been faster
+                raise
     return root
 
 
