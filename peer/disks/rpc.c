@@ -168,6 +168,13 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
     bool moves = disk_kind_has_device(k->record.kind) && move_of(d, &k->record.id, &v);
     char far[32] = "";
     size_t at;
+    if (k->replaced && !k->direct) {
+        snprintf(out, cap, "%s copy, but %s was replaced: %s", disk_kind_name(k->record.kind),
+                 k->record.below,
+                 k->record.kind == DISK_TRUE ? "its guest gets the new one at its next start"
+                                             : "Violin leaves the new one alone");
+        return out;
+    }
     if (k->record.kind == DISK_OLD && disk_is_misnamed(&k->record)) {
         snprintf(out, cap, "old copy that couldn't be renamed: start no guest from it");
         return out;
@@ -212,6 +219,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     put_text(w, "state", disks_state(d, k, state, sizeof state));
     put_uint(w, "generation", k->record.generation);
     put_bool(w, "busy", k->busy);
+    put_flag(w, "replaced", k->replaced);
     put_text_if_any(w, "device", k->device);
     put_text_if_any(w, "adopted", k->record.below);
     if (disk_is_at_home(&k->record))

@@ -23,11 +23,24 @@ void host_disks_free(struct daemon *d)
     d->host->disks = NULL;
 }
 
-static void take(struct host_disks *k, int err, const struct disk_info *disks, unsigned n,
+static void tell_replacement(struct daemon *d, const struct disk_record *r)
+{
+    const struct disk_info *was = r->replacements ? host_disk(d, &r->id) : NULL;
+
+    if (was && was->record.replacements < r->replacements)
+        daemon_tell(d, EVENT_OF_DISK, r->name,
+                    "disk %s: %s was replaced, and its guest has the new one", r->name, r->below);
+}
+
+static void take(struct daemon *d, int err, const struct disk_info *disks, unsigned n,
                  uint64_t room)
 {
+    struct host_disks *k = d->host->disks;
+
     if (err)
         return;
+    for (unsigned i = 0; i < n; i++)
+        tell_replacement(d, &disks[i].record);
     k->known = true;
     k->room = room;
     k->n = n < DISKS_MAX ? n : DISKS_MAX;
@@ -41,7 +54,7 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
     struct host_disks *k = ((struct daemon *)arg)->host->disks;
     (void)detail;
     k->looking = false;
-    take(k, err, disks, n, room);
+    take(arg, err, disks, n, room);
 }
 
 struct asking {
@@ -55,7 +68,7 @@ static void on_asked(void *arg, int err, const char *detail, const struct disk_i
 {
     struct asking *a = arg;
     (void)detail;
-    take(a->d->host->disks, err, disks, n, room);
+    take(a->d, err, disks, n, room);
     a->then(a->arg, err);
     free(a);
 }

@@ -326,7 +326,7 @@ static void not_created(struct keeper *k, vi_time now, struct kept_guest *g, int
     /* What is paused here later is somebody else's: xendomains may have a file for it. */
     if (!is_made(g) && err != VI_ECANCELED) {
         g->is.begun = false;
-        (void)(g->ordered ? keeper_off(k, g) : keeper_write(k, g));
+        (void)(g->ordered && err != VI_EAGAIN ? keeper_off(k, g) : keeper_write(k, g));
     }
 }
 
@@ -344,7 +344,7 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
 
     if (err) {
         keeper_say(g, why);
-        g->again = now + (op == KEEPER_OP_WIPE ? AGAIN : AGAIN_LATE);
+        g->again = now + (op == KEEPER_OP_WIPE || err == VI_EAGAIN ? AGAIN : AGAIN_LATE);
         if (op == KEEPER_OP_CREATE)
             not_created(k, now, g, err);
     } else if (op == KEEPER_OP_CREATE) {

@@ -124,6 +124,8 @@ const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_BOOL(disk_info, record.made),
     F_TEXT(disk_info, wish),
     F_BOOL(disk_info, direct),
+    F_BOOL(disk_info, replaced),
+    F_UINT(disk_info, record.replacements, UINT32_MAX),
     F_TEXT(disk_info, device),
     F_BOOL(disk_info, busy),
     F_BOOL(disk_info, in_file),

@@ -209,6 +209,8 @@ struct disk_target {
     /* Called before the first write, with the size of the disk's sectors at the source. An error
      * ends the copy. NULL: only 512 bytes are accepted. */
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);
+    /* Closes the descriptor that was written to. NULL: close() does. */
+    void (*close)(void *arg, int fd);
     void *arg;
     const struct note *note; /* a standby copy's */
     struct disk_key *key;    /* NULL: hashes have none */

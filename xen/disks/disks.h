@@ -62,6 +62,7 @@ struct disk_info {
     char device[DISK_PATH];
     bool busy;            /* a guest uses it, or it is being copied */
     bool direct;          /* its guest uses `record.below` itself, and not the device */
+    bool replaced;        /* see disk_store_seems_replaced() */
     char wish[HOME_WISH]; /* for place() at another host; "": it has no home */
     bool in_file;         /* its bytes are in a raw file, which grow() can enlarge */
     uint64_t capacity;    /* of a true copy that Violin has a record of: disk_store_capacity() */

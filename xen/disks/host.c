@@ -139,14 +139,17 @@ void disk_job_later(struct disk_job *j, int err, const char *why)
 
 /* ---- the store's thread */
 
-/* A disk's device stays as long as the disk's kind does, so a known device isn't looked up
- * again. */
-static const char *seen_before(const struct disk_host *h, unsigned n, const struct vi_id *id)
+/* The records rarely change their places, so the search begins at `likely`. */
+static const struct disk_seen *seen_before(const struct disk_host *h, unsigned likely,
+                                           const struct vi_id *id)
 {
-    for (unsigned i = 0; i < n; i++)
-        if (vi_id_equal(&h->before[i].record.id, id))
-            return h->before[i].device;
-    return "";
+    /* Nobody has looked yet whether a new disk is being copied. */
+    static const struct disk_seen never = {.use.copied = true};
+
+    for (unsigned i = 0; i < h->n_seen; i++)
+        if (vi_id_equal(&h->seen[(likely + i) % h->n_seen].record.id, id))
+            return &h->seen[(likely + i) % h->n_seen];
+    return &never;
 }
 
 /* A volume or file at its home stays the operator's to use until Violin starts a guest from it. */
@@ -160,27 +163,33 @@ static bool wants_device(const struct disk_host *h, const struct disk_record *r)
     return !disk_below(name, below, why, sizeof why);
 }
 
+/* A known device isn't looked up again, until disk_host_lost_device(). */
 static void look_at_store(struct disk_host *h)
 {
-    unsigned n, n_before = h->n_seen;
-    memcpy(h->before, h->seen, n_before * sizeof h->before[0]);
-    n = disk_store_count(h->store);
+    unsigned n = disk_store_count(h->store);
+
     for (unsigned i = 0; i < n; i++) {
         const struct disk_record *r = disk_store_at(h->store, i);
-        char device[DISK_PATH] = "", below[DISK_PATH], why[DISK_WHY] = "";
+        char *device = h->next[i].device, below[DISK_PATH], why[DISK_WHY] = "";
+
+        h->next[i] = (struct disk_seen){.record = *r};
         if (disk_has_device(r) && !h->files)
-            snprintf(device, sizeof device, "%s", seen_before(h, n_before, &r->id));
+            memcpy(device, seen_before(h, i, &r->id)->device, DISK_PATH);
         if (!device[0] && wants_device(h, r) &&
             disk_store_device(h->store, &r->id, device, below, why, sizeof why)) {
             vi_log(VI_LOG_WARN, "disk", "%s has no device: %s", r->name, why);
             device[0] = '\0';
         }
-        pthread_mutex_lock(&h->lock);
-        h->seen[i].record = *r;
-        snprintf(h->seen[i].device, sizeof h->seen[i].device, "%s", device);
-        pthread_mutex_unlock(&h->lock);
     }
+
     pthread_mutex_lock(&h->lock);
+    for (unsigned i = 0; i < n; i++) {
+        const struct disk_seen *was = seen_before(h, i, &h->next[i].record.id);
+        if (h->next[i].device[0])
+            h->next[i].use = was->use;
+        h->next[i].use.copied = was->use.copied;
+    }
+    memcpy(h->seen, h->next, n * sizeof h->seen[0]);
     h->n_seen = n;
     pthread_mutex_unlock(&h->lock);
 }
@@ -270,6 +279,9 @@ static void list_work(struct disk_job *j)
     struct disk_host *h = j->host;
     disk_store_refresh(h->store);
     disk_store_tidy(h->store);
+    look_at_store(h);
+    disk_uses_tend(h);
+
     unsigned n = disk_store_count(h->store);
     j->room = disk_store_room(h->store);
     j->list = calloc(DISKS_MAX, sizeof *j->list);
@@ -285,7 +297,11 @@ static void list_work(struct disk_job *j)
         d->busy = disk_store_used(h->store, &d->record.id);
         (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
         d->in_file = disk_store_in_file(h->store, &d->record);
-        d->capacity = d->record.kind == DISK_TRUE ? disk_store_capacity(h->store, &d->record) : 0;
+
+        d->replaced = disk_store_seems_replaced(h->store, &d->record);
+        if (d->record.kind == DISK_TRUE)
+            d->capacity = d->replaced && !d->busy ? d->record.sectors
+                                                  : disk_store_capacity(h->store, &d->record);
         d->since = disk_store_since(h->store, &d->record.id);
         for (unsigned k = 0; k < h->n_seen; k++)
             if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
@@ -311,6 +327,7 @@ static int op_list(struct disks *s, disks_list_done *done, void *arg)
     if (!j)
         return err;
     j->list_done = done;
+    disk_uses_note_copies(j->host);
     disk_job_submit(j, list_work, listed);
     return 0;
 }
@@ -572,6 +589,14 @@ static void handle_closed(uv_handle_t *handle)
     free(h);
 }
 
+static void close_handles(struct disk_host *h)
+{
+    uv_close((uv_handle_t *)&h->wake, handle_closed);
+    uv_close((uv_handle_t *)&h->tick, handle_closed);
+    if (h->foreign.data)
+        uv_close((uv_handle_t *)&h->foreign, handle_closed);
+}
+
 static void disk_host_try_end(struct disk_host *h)
 {
     bool over;
@@ -583,8 +608,7 @@ static void disk_host_try_end(struct disk_host *h)
     if (!over)
         return;
     pthread_join(h->thread, NULL);
-    uv_close((uv_handle_t *)&h->wake, handle_closed);
-    uv_close((uv_handle_t *)&h->tick, handle_closed);
+    close_handles(h);
 }
 
 static void on_wake(uv_async_t *wake)
@@ -611,6 +635,18 @@ static void on_wake(uv_async_t *wake)
 static void on_tick(uv_timer_t *tick)
 {
     disk_ways_late(tick->data);
+    disk_ways_check_foreign(tick->data);
+}
+
+static void on_foreign(uv_poll_t *poll, int status, int events)
+{
+    struct disk_host *h = poll->data;
+
+    (void)status;
+    (void)events;
+    foreign_poll(disk_store_foreign(h->store));
+    disk_ways_check_foreign(h);
+    disk_uses_tend_soon(h);
 }
 
 static void op_close(struct disks *s)
@@ -747,6 +783,22 @@ static void open_devices(struct disk_host *h)
             vi_log(VI_LOG_WARN, "disk", "%s: a mirror can't be ended: %s", h->seen[i].record.name,
                    why);
     }
+
+    /* Simulated guests haven't opened their files yet. */
+    disk_uses_note_copies(h);
+    if (!h->files)
+        disk_uses_tend(h);
+}
+
+/* Without it, the next tick or list notices the same. */
+static void poll_foreign(struct disk_host *h)
+{
+    if (uv_poll_init(h->loop, &h->foreign, foreign_fd(disk_store_foreign(h->store))))
+        return;
+    h->foreign.data = h;
+    h->handles++;
+    uv_poll_start(&h->foreign, UV_READABLE, on_foreign);
+    uv_unref((uv_handle_t *)&h->foreign);
 }
 
 struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg, char *why,
@@ -774,12 +826,12 @@ struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg
     uv_timer_start(&h->tick, on_tick, TICK_MS, TICK_MS);
     uv_unref((uv_handle_t *)&h->tick);
     h->handles = 2;
+    poll_foreign(h);
     if (disk_thread(&h->thread, run_store, h) == 0)
         return &h->disks;
     snprintf(why, cap,
              "can't start the thread that manages the writable disks: is there not enough memory?");
-    uv_close((uv_handle_t *)&h->wake, handle_closed);
-    uv_close((uv_handle_t *)&h->tick, handle_closed);
+    close_handles(h);
     return NULL;
 fail:
     disk_store_close(h->store);

@@ -43,11 +43,16 @@ bool disk_host_meet(struct disks *s, const char *path, bool qcow2, const char *v
                     struct vi_id *id, struct obstacles *o);
 /* Stores such a disk's record, before any operation that is asked for later. */
 void disk_host_keep(struct disks *s, const struct vi_id *id);
-/* Such disks are forgotten when none of the host's guests has them any more. */
+/* Such disks are forgotten when none of the host's guests has them any more. A disk at its home
+ * loses its device then. */
 void disk_host_guests(struct disks *s, const struct hv_guest *guests, unsigned n);
 /* Call it before disk_host_device() for a guest that is started: a disk at its home gets its device
- * only now. It may block for some seconds. */
+ * only now, and one that was replaced a new one. It may block for some seconds. VI_EAGAIN: try
+ * again. */
 int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap);
+
+/* The disk keeps its device for some minutes, or until a guest that runs is listed with it. */
+void disk_host_reserve(struct disks *s, const struct vi_id *id);
 
 /* For plain files (`files`): disk_host_named() finds a disk by its name. Whoever writes to a disk's
  * file calls disk_host_wrote() for each write of len bytes at the offset `at`, so that a copy under
@@ -56,6 +61,8 @@ bool disk_host_named(struct disks *s, const char *name, struct vi_id *id);
 void disk_host_wrote(struct disks *s, const struct vi_id *id, uint64_t at, size_t len);
 /* The same before each write, for a backup under way and for a standby that is lost. */
 void disk_host_will_write(struct disks *s, const struct vi_id *id, uint64_t at, size_t len);
+/* Closes such a file, so that its writer isn't taken for another program. */
+void disk_host_close_file(struct disks *s, const struct vi_id *id, int fd);
 /* For plain files, too: the size that the guest sees, which may grow. 0: there is no such disk. */
 uint64_t disk_host_sectors(struct disks *s, const struct vi_id *id);
 /* For plain files, too: must the writes so far still wait for a standby, before they are done? */

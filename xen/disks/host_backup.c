@@ -98,6 +98,10 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     if (!has_no_direct_user(w, i, r))
         return false;
 
+    int err = disk_host_check_source(h, r, k->mirrored, why, sizeof why);
+    if (err)
+        return fail_disk(w, i, err, why);
+
     k->sector_size = disk_store_sector_size(h->store, r);
     k->snapshot.sectors = r->sectors;
     k->snapshot.holds = k->mirrored;
@@ -112,7 +116,7 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     disk_device_name(r->name, k->snapshot.device);
     k->own_device =
         disk_is_at_home(r) && disk_below(k->snapshot.device, device, why, sizeof why) != 0;
-    int err = disk_store_device(h->store, &r->id, device, k->snapshot.below, why, sizeof why);
+    err = disk_store_device(h->store, &r->id, device, k->snapshot.below, why, sizeof why);
     return !err || fail_disk(w, i, err, why);
 }
 

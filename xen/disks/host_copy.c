@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "peer/base/assert.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/host_internal.h"
 #include "xen/disks/written.h"
@@ -171,6 +172,18 @@ void disk_ways_stop(struct disk_host *h)
             stop(w);
 }
 
+/* A guest that uses its disk directly is such a program itself. */
+void disk_ways_check_foreign(struct disk_host *h)
+{
+    for (struct disk_way *w = h->ways; w; w = w->next)
+        if (w->threaded && !w->stop && !w->user.of &&
+            foreign_writes(disk_store_foreign(h->store), &w->id) == FOREIGN_SEEN) {
+            vi_log(VI_LOG_WARN, "disk", "%s: " FOREIGN_TEXT ", so its copy ends", w->bytes);
+            w->spoiled = true;
+            stop(w);
+        }
+}
+
 static void answer(struct disk_job **j, int err, const char *why)
 {
     struct disk_job *one = *j;
@@ -264,6 +277,8 @@ static void look_at(struct disk_way *w)
     if (ended) {
         pthread_join(w->thread, NULL);
         w->threaded = false;
+        if (w->spoiled)
+            err = vi_fail(VI_EIO, why, sizeof why, "disk %s: " FOREIGN_TEXT, w->name);
         end_way(w, err, why);
     }
 }
@@ -294,6 +309,7 @@ static int look_up_standby(struct disk_job *j, const struct disk_record *r)
         return err;
 
     disk_device_name(r->name, j->way->device);
+    disk_store_watch_standby(j->host->store, r);
     disk_store_note_of(j->host->store, r, &j->way->note);
     j->way->equal = disk_store_take_equal(j->host->store, &r->id);
     return 0;
@@ -331,8 +347,8 @@ static int look_up_device(struct disk_job *j, const struct disk_record *r)
     if (!w->serves && j->host->users && disk_found_get(j->host, &r->id, &found))
         return look_up_user(j, &found);
 
-    int err = (w->serves ? disk_store_check_target : disk_store_check_true)(j->host->store, r,
-                                                                            j->why, sizeof j->why);
+    int err = w->serves ? disk_store_check_target(j->host->store, r, j->why, sizeof j->why)
+                        : disk_host_check_source(j->host, r, w->beside, j->why, sizeof j->why);
     if (!err)
         err = disk_store_device(j->host->store, &w->id, w->path, w->below, j->why, sizeof j->why);
     if (disk_is_qcow2(r)) /* only its server knows the format */
@@ -589,6 +605,8 @@ int disk_way_standby_serve(struct disks *s, const struct vi_id *copy, const stru
 void disk_way_conclude(struct disk_job *j, bool standby)
 {
     struct disk_way *w = of_handover(j->host, &j->handover, &j->id, false);
+
+    disk_ways_check_foreign(j->host);
     if (!w || w->standby != standby) {
         disk_job_later(j, VI_EIO, "it isn't being copied");
     } else if (!w->running) {

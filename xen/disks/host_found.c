@@ -12,7 +12,6 @@
 #include "xen/disks/internal.h"
 
 #define KEPT_UNUSED (30 * VI_SEC) /* a guest may be described before it is listed */
-#define CLAIM_S     2
 
 /* Call these two with the lock. */
 static struct disk_found *found_of(struct disk_host *h, const struct vi_id *id)
@@ -161,6 +160,11 @@ bool disk_host_meet(struct disks *s, const char *path, bool qcow2, const char *v
     identify(h, &r, exists ? &st : NULL, &known);
     pthread_mutex_unlock(&h->lock);
 
+    if (known.name[0]) {
+        foreign_note(disk_store_foreign(h->store), &known.id);
+        disk_ways_check_foreign(h);
+    }
+
     bool moves =
         known.name[0] ? judge_known(&known, &r.home, vdev, o) : judge_place(h, &r.home, vdev, o);
     if (!judge_size(&r, vdev, o) || !moves)
@@ -172,9 +176,8 @@ bool disk_host_meet(struct disks *s, const char *path, bool qcow2, const char *v
     return false;
 }
 
-void disk_host_guests(struct disks *s, const struct hv_guest *guests, unsigned n)
+void disk_found_guests(struct disk_host *h, const struct hv_guest *guests, unsigned n)
 {
-    struct disk_host *h = (struct disk_host *)s;
     vi_time now = vi_clock_boottime();
 
     pthread_mutex_lock(&h->lock);
@@ -231,19 +234,16 @@ static struct disk_info *listed_as(struct disk_job *j, const struct disk_record 
     return &j->list[j->n++];
 }
 
-/* A device that is left from an earlier start has the former size, and for qcow2 old bytes in its
- * cache. */
-static void outdate_device(struct disk_host *h, const struct disk_record *is,
-                           const struct disk_record *found)
+/* A device that is left from an earlier start has the former size. */
+static void follow_size(struct disk_host *h, const struct disk_record *is,
+                        const struct disk_record *found)
 {
     char why[DISK_WHY];
 
-    if (disk_is_qcow2(is))
-        (void)disk_store_release(h->store, &is->id, why, sizeof why);
-    if (is->sectors != found->sectors)
-        (void)disk_store_note(h->store, found, why, sizeof why);
-    if (disk_is_qcow2(is) || is->sectors != found->sectors)
-        disk_host_lost_device(h, &is->id);
+    if (is->sectors == found->sectors)
+        return;
+    (void)disk_store_note(h->store, found, why, sizeof why);
+    disk_host_lost_device(h, &is->id);
 }
 
 void disk_found_list(struct disk_job *j)
@@ -261,80 +261,7 @@ void disk_found_list(struct disk_job *j)
         if (!d || d->record.kind != DISK_TRUE)
             continue;
         if (!d->busy && d->hold == DISK_FREE && disk_store_find(h->store, &r.id))
-            outdate_device(h, &d->record, &r);
+            follow_size(h, &d->record, &r);
         d->direct = d->busy = true;
     }
-}
-
-/* ---- a guest that Violin starts */
-
-/* Somebody may have enlarged it, or written to it, since its device was made. */
-static int renew(struct disk_host *h, const struct disk_record *r, char *why, size_t cap)
-{
-    uint64_t sectors, used;
-
-    if (disk_is_qcow2(r))
-        (void)disk_store_release(h->store, &r->id, why, cap);
-    if (!disk_is_at_home(r) || home_measure(r->home.kind, r->below, &sectors, &used) ||
-        (sectors >= r->sectors &&
-         sectors - r->sectors <= (disk_is_qcow2(r) ? 0 : HOME_ROUNDED_MOST)))
-        return 0;
-    return disk_store_note(h->store, r, why, cap);
-}
-
-static int make_device(struct disk_host *h, const struct disk_record *r, char *why, size_t cap)
-{
-    char device[DISK_PATH], below[DISK_PATH];
-    enum disk_hold hold = DISK_HELD;
-    struct disk_user user;
-    int err = h->users ? h->users->find(r->below, &user, why, cap) : VI_ENOTFOUND;
-
-    if (!err)
-        snprintf(why, cap, "the domain %u has %s", user.domid, r->below);
-    if (err != VI_ENOTFOUND)
-        return err ? err : VI_ESTATE;
-
-    (void)disk_store_holds(h->store, &r->id, &hold, why, cap);
-    err = hold == DISK_FREE && !disk_way_running(h, &r->id) ? renew(h, r, why, cap) : 0;
-
-    disk_found_forget(h, &r->id);
-    if (!err)
-        err = disk_store_device(h->store, &r->id, device, below, why, cap);
-    disk_host_lost_device(h, &r->id);
-    return err;
-}
-
-static bool is_at_home(struct disk_host *h, const struct vi_id *id)
-{
-    bool is = false;
-
-    pthread_mutex_lock(&h->lock);
-    for (unsigned i = 0; i < h->n_seen; i++)
-        is |= vi_id_equal(&h->seen[i].record.id, id) && disk_is_at_home(&h->seen[i].record);
-    pthread_mutex_unlock(&h->lock);
-    return is;
-}
-
-int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap)
-{
-    struct disk_host *h = (struct disk_host *)s;
-    struct disk_record found;
-    struct timespec until;
-    bool met = disk_found_get(h, id, &found);
-
-    if (!met && !is_at_home(h, id))
-        return 0;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += CLAIM_S;
-    if (pthread_mutex_timedlock(&h->store_lock, &until)) {
-        snprintf(why, cap, "this host is busy with other disks; try again");
-        return VI_EAGAIN;
-    }
-
-    int err = met ? disk_store_note(h->store, &found, why, cap) : 0;
-    const struct disk_record *r = disk_store_find(h->store, id);
-    if (!err && r && r->kind == DISK_TRUE)
-        err = make_device(h, r, why, cap);
-    pthread_mutex_unlock(&h->store_lock);
-    return err;
 }

@@ -11,6 +11,7 @@
 #include "xen/images.h"
 
 #define DISK_WHY      256
+#define FOREIGN_TEXT  "another program has opened it for writing, or replaced it"
 #define DISK_JOBS_MAX 512 /* waiting and running operations; one more gets VI_EFULL */
 
 /* An operation, from its call until `done`. */
@@ -59,6 +60,8 @@ struct disk_way {
     bool beside;   /* the same, as its thread sees it */
     bool held;     /* DISK_STEP_HOLD has succeeded */
     bool stands;   /* its successor has stopped the guest's writes */
+    bool spoiled;  /* it was stopped because of another program's write */
+    bool shared;   /* a serve's thread has found such a write at its end */
     struct vi_id id, handover;
     int fd, hashes; /* -1: closed */
     bool running, threaded;
@@ -100,10 +103,20 @@ struct disk_ailing {
     struct disk_damage damage;
 };
 
+/* Who needs a disk's device. */
+struct disk_use {
+    bool copied; /* a mirror, a serve or a backup, when the store's thread was last asked to look */
+    bool listed; /* a guest in the hypervisor's last list */
+    bool ran;    /* such a guest has run since the device was made */
+    vi_time reserved_until;
+    vi_time idle_since; /* 0: somebody had it open at the last look */
+};
+
 /* What is known about a disk without asking the store, whose thread may be busy. */
 struct disk_seen {
     struct disk_record record;
     char device[DISK_PATH]; /* "": none */
+    struct disk_use use;
 };
 
 /* A disk that a guest uses directly, with the record that it would get. */
@@ -116,7 +129,9 @@ struct disk_host {
     struct disks disks; /* first */
     uv_loop_t *loop;
     uv_async_t wake;
-    uv_timer_t tick; /* deadlines */
+    uv_timer_t tick;        /* deadlines */
+    uv_poll_t foreign;      /* see foreign_fd() */
+    atomic_bool tends_soon; /* such a job waits for the store's thread */
     unsigned handles;
     char folder[DISK_PATH];
     const struct disk_users *users; /* may be NULL */
@@ -137,8 +152,8 @@ struct disk_host {
     unsigned apart;  /* running threads of disk_job_apart() */
     bool end, ended; /* the store's thread must end; it has ended */
     unsigned n_seen;
-    /* before: the previous list, while a new one is made */
-    struct disk_seen seen[DISKS_MAX], before[DISKS_MAX];
+    /* next: the new list, while it is made */
+    struct disk_seen seen[DISKS_MAX], next[DISKS_MAX];
     unsigned n_found;
     struct disk_found found[DISKS_MAX];
     struct home_entries adopt;
@@ -181,8 +196,21 @@ int disk_socket_pass(int fd, bool sends, void *data, size_t len, int look_ms,
 /* ---- host_found.c; any thread may call these */
 bool disk_found_get(struct disk_host *h, const struct vi_id *id, struct disk_record *out);
 void disk_found_forget(struct disk_host *h, const struct vi_id *id);
+void disk_found_guests(struct disk_host *h, const struct hv_guest *guests, unsigned n);
 /* Completes a list, which has room for DISKS_MAX. Call it with store_lock. */
 void disk_found_list(struct disk_job *j);
+
+/* ---- host_use.c */
+/* Reviews all copies, and rests the idle ones. A job that does so needs disk_uses_note_copies()
+ * before it is submitted: any later copy then looks its disk up after that job. */
+void disk_uses_tend(struct disk_host *h);
+void disk_uses_note_copies(struct disk_host *h);
+/* Submits such a job. */
+void disk_uses_tend_soon(struct disk_host *h);
+/* Call it with store_lock before a true copy is read for another host or a backup. copied: it has a
+ * mirror already. */
+int disk_host_check_source(struct disk_host *h, const struct disk_record *r, bool copied, char *why,
+                           size_t cap);
 
 /* ---- host_threads.c */
 void *disk_way_run_mirror(void *way);
@@ -229,6 +257,8 @@ void disk_way_forget(struct disk_host *h, const struct vi_id *id); /* unless it 
 void disk_ailing_forget(struct disk_host *h, const struct vi_id *id);
 void disk_ways_look(struct disk_host *h); /* handles what the copies' threads have reported */
 void disk_ways_late(struct disk_host *h); /* checks the deadlines of complete() */
+/* Ends the copies of disks that another program may have written to. */
+void disk_ways_check_foreign(struct disk_host *h);
 void disk_ways_stop(struct disk_host *h);
 void disk_ways_free(struct disk_host *h);
 

@@ -177,6 +177,25 @@ static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
     return disk_host_set_sector_size(w->host, &w->handover, &w->id, sector_size, why, cap);
 }
 
+/* It asks first, because a child of this process may put the real close off for a moment. */
+static void on_close(void *way, int fd)
+{
+    struct disk_way *w = way;
+
+    w->shared = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN;
+    disk_host_close_file(&w->host->disks, &w->id, fd);
+}
+
+static void leave_standby(struct disk_way *w)
+{
+    w->disk_failed |= w->shared;
+    if (w->shared)
+        (void)note_remove(&w->note);
+    else
+        note_seal(&w->note, w->bytes);
+    foreign_lock_out(disk_store_foreign(w->host->store), &w->id, NULL);
+}
+
 /* It writes to the bytes themselves. Through a loop device they would wait in a second cache. */
 void *disk_way_run_serve(void *way)
 {
@@ -187,6 +206,7 @@ void *disk_way_run_serve(void *way)
                              .thin = w->thin,
                              .equal = w->equal,
                              .sized = on_sized,
+                             .close = on_close,
                              .arg = w,
                              .note = &w->note,
                              .key = &key};
@@ -211,7 +231,9 @@ void *disk_way_run_serve(void *way)
     }
 
     disk_drop_cache(w->bytes);
-    if (!w->standby)
+    if (w->standby)
+        leave_standby(w);
+    else
         disk_drop_cache(w->path);
     tell_end(w, err, err ? why : "");
     return NULL;

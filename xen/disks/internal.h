@@ -104,6 +104,8 @@ bool loop_has_untold_loss(const char *loop);
 /* ---- qcow2.c */
 
 int qcow2_open(const char *file, char device[DISK_PATH], char *why, size_t cap);
+int qcow2_flush(const char *device);
+/* What wasn't flushed may be lost. */
 int qcow2_close(const char *device, const char *file);
 bool qcow2_lies_on(const char *device, const char *file);
 

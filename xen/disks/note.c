@@ -1,4 +1,4 @@
-/* A note is one line: its subject, and the token. See note.h. */
+/* A note is one line: its subject, the token, and perhaps a seal. See note.h. */
 #include "xen/disks/note.h"
 
 #include <errno.h>
@@ -11,7 +11,9 @@
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
-#define LINE (NOTE_SUBJECT + 24)
+#define SEAL   64
+#define SEALED " sealed "
+#define LINE   (NOTE_SUBJECT + 24 + SEAL)
 
 void note_about(struct note *n, const struct vi_id *copy, const char *bytes)
 {
@@ -38,13 +40,56 @@ uint64_t note_read(const struct note *n)
     return strtoull(line + len, NULL, 16);
 }
 
-void note_write(const struct note *n, uint64_t token)
+static void write_line(const struct note *n, uint64_t token, const char *seal)
 {
     char line[LINE];
 
-    snprintf(line, sizeof line, "%s%" PRIx64 "\n", n->subject, token);
+    snprintf(line, sizeof line, "%s%" PRIx64 "%s\n", n->subject, token, seal);
     if (n->subject[0] && token)
         (void)file_replace(n->path, line, strlen(line), 0);
+}
+
+void note_write(const struct note *n, uint64_t token)
+{
+    write_line(n, token, "");
+}
+
+/* A file's ctime, or the sectors that a device has written and discarded: Linux's
+ * Documentation/block/stat.rst. A device that has written none may not count them. */
+static bool seal_of(const char *bytes, char out[SEAL])
+{
+    uint64_t written, discarded;
+    char counts[DM_TEXT * 2];
+    struct stat st;
+
+    if (stat(bytes, &st))
+        return false;
+    if (!S_ISBLK(st.st_mode))
+        return snprintf(out, SEAL, SEALED "%" PRId64, disk_nanoseconds(st.st_ctim)) > 0;
+
+    disk_drop_cache(bytes);
+    return disk_attribute(st.st_rdev, "stat", counts, sizeof counts) &&
+           sscanf(counts, "%*s %*s %*s %*s %*s %*s %" SCNu64 " %*s %*s %*s %*s %*s %*s %" SCNu64,
+                  &written, &discarded) == 2 &&
+           written && snprintf(out, SEAL, SEALED "%" PRIu64 " %" PRIu64, written, discarded) > 0;
+}
+
+void note_seal(const struct note *n, const char *bytes)
+{
+    char seal[SEAL];
+
+    if (seal_of(bytes, seal))
+        write_line(n, note_read(n), seal);
+}
+
+enum note_seal note_check_seal(const struct note *n, const char *bytes)
+{
+    char line[LINE], now[SEAL];
+    const char *seal = file_read_line(n->path, line, sizeof line) ? strstr(line, SEALED) : NULL;
+
+    if (!seal)
+        return NOTE_UNSEALED;
+    return seal_of(bytes, now) && !strcmp(seal, now) ? NOTE_INTACT : NOTE_BROKEN;
 }
 
 bool note_remove(const struct note *n)

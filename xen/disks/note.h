@@ -20,6 +20,11 @@ void note_about(struct note *n, const struct vi_id *copy, const char *bytes);
 uint64_t note_read(const struct note *n);
 /* After a failure the former note stays. */
 void note_write(const struct note *n, uint64_t token);
+/* Adds how the bytes are now, when Violin has stopped writing to them. Any later write breaks that
+ * seal. note_write() removes it. */
+void note_seal(const struct note *n, const char *bytes);
+enum note_seal { NOTE_UNSEALED, NOTE_INTACT, NOTE_BROKEN };
+enum note_seal note_check_seal(const struct note *n, const char *bytes);
 /* False: it may still be there. */
 bool note_remove(const struct note *n);
 

@@ -13,8 +13,9 @@
 #include "xen/disks/internal.h"
 #include "xen/disks/tool.h"
 
-#define LOOK_US    5000
-#define LOOKS_MOST 4000
+#define LOOK_US     5000
+#define LOOKS_MOST  4000
+#define DESCRIPTION "--description=violin-nbd"
 
 /* The thread that serves the device, or 0. */
 static pid_t server_of(const char *device)
@@ -45,9 +46,8 @@ static int serve(void *arg, const char *device)
 {
     const struct opening *o = arg;
     uint64_t sectors = 0;
-    int err = tool_run(TOOL_WORDS("qemu-nbd", "--format=qcow2", "--description=violin-nbd",
-                                  "--discard=unmap", "--detect-zeroes=unmap", "--connect", device,
-                                  o->file),
+    int err = tool_run(TOOL_WORDS("qemu-nbd", "--format=qcow2", DESCRIPTION, "--discard=unmap",
+                                  "--detect-zeroes=unmap", "--connect", device, o->file),
                        NULL, 0, o->why, o->cap);
 
     for (int i = 0; !err && i < LOOKS_MOST; i++) {
@@ -78,17 +78,38 @@ static bool is_locked(const char *file)
     return is;
 }
 
+int qcow2_flush(const char *device)
+{
+    int fd = open(device, O_RDONLY | O_CLOEXEC);
+    bool well = fd >= 0 && !fsync(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return well ? 0 : VI_EIO;
+}
+
+/* Is it a server of Violin's that no disk's device lies on? */
+static bool is_abandoned(const char *device, pid_t server)
+{
+    char path[32], words[256] = "";
+
+    snprintf(path, sizeof path, "/proc/%d/cmdline", server);
+    (void)file_read_text(path, words, sizeof words);
+    return memmem(words, sizeof words, DESCRIPTION, sizeof DESCRIPTION) && !disk_is_claimed(device);
+}
+
 /* At a proper end it would write what it has cached. But `xl create` may have given the file to
- * another QEMU by now, which takes no lock. What the guest has flushed is in the file. */
+ * another QEMU by now, which takes no lock. So the caller decides about a flush. */
 int qcow2_close(const char *device, const char *file)
 {
     pid_t server = server_of(device);
+    bool has_file = qcow2_lies_on(device, file);
 
-    if (!server || !qcow2_lies_on(device, file))
+    if (!server || !(has_file || is_abandoned(device, server)))
         return 0;
     kill(server, SIGKILL);
     for (int i = 0; i < LOOKS_MOST; i++) {
-        if (server_of(device) != server && !is_locked(file))
+        if (server_of(device) != server && !(has_file && is_locked(file)))
             return 0;
         usleep(LOOK_US);
     }

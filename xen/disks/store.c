@@ -103,6 +103,7 @@ void store_remove_file(const struct disk_store *s, const struct disk_record *r, 
 void store_forget(struct disk_store *s, const struct disk_record *r)
 {
     store_remove_note(s, r);
+    foreign_unwatch(s->foreign, &r->id);
     if (!r->below[0])
         store_remove_file(s, r, ".img");
     store_remove_file(s, r, ".disk");
@@ -172,7 +173,8 @@ struct disk_store *disk_store_open(const char *folder, char *why, size_t cap)
     s->fd = mkdir(folder, 0700) && errno != EEXIST
                 ? -1
                 : open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    d = s->fd < 0 ? NULL : opendir(folder);
+    s->foreign = s->fd < 0 ? NULL : foreign_new();
+    d = s->foreign ? opendir(folder) : NULL;
     if (!d) {
         snprintf(why, cap, "%s: %s", folder, strerror(errno));
         disk_store_close(s);
@@ -197,6 +199,8 @@ void disk_store_close(struct disk_store *s)
 {
     if (s && s->fd >= 0)
         close(s->fd);
+    if (s)
+        foreign_free(s->foreign);
     free(s);
 }
 

@@ -11,6 +11,7 @@
 #define XEN_DISK_STORE_H
 
 #include "peer/base/id.h"
+#include "xen/disks/foreign.h"
 #include "xen/disks/home.h"
 #include "xen/disks/note.h"
 #include "xen/disks/user.h"
@@ -136,6 +137,21 @@ int disk_store_check_true(struct disk_store *s, const struct disk_record *r, cha
 int disk_store_check_target(struct disk_store *s, const struct disk_record *r, char *why,
                             size_t cap);
 
+/* Any thread may ask. */
+struct foreign *disk_store_foreign(const struct disk_store *s);
+/* These three are for true copies, and may remove their devices. copied: a mirror or a backup is
+ * under way.
+ *
+ * review drops all that another program's changes have outdated. VI_EAGAIN: the mirror and the hold
+ * must end first. start does the same for a guest that starts, and accepts a disk that was replaced
+ * or resized. rest is for a disk that no guest uses any more: other programs see all of its writes,
+ * and one at its home loses its device. */
+int disk_store_review(struct disk_store *s, const struct disk_record *r, bool copied, char *why,
+                      size_t cap);
+int disk_store_start(struct disk_store *s, const struct disk_record *r, bool copied, char *why,
+                     size_t cap);
+void disk_store_rest(struct disk_store *s, const struct disk_record *r, bool keeps_device);
+
 /* Makes or updates the record of a true copy that a guest uses directly. */
 int disk_store_note(struct disk_store *s, const struct disk_record *found, char *why, size_t cap);
 /* Renames the misnamed copies. A failure is logged, and tried again a minute later. */
@@ -218,6 +234,9 @@ int disk_store_holds(struct disk_store *s, const struct vi_id *id, enum disk_hol
 int disk_store_unhold(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
 /* Where a standby copy's note is, and what it must be about. */
 void disk_store_note_of(const struct disk_store *s, const struct disk_record *r, struct note *out);
+/* Call it before a standby copy is served. Its note goes unless the copy is untouched since the
+ * last time, and it is watched from now on. */
+void disk_store_watch_standby(const struct disk_store *s, const struct disk_record *r);
 /* The file of written.h for a plain file. Any thread may ask. */
 struct disk_file {
     char path[DISK_PATH * 2];

@@ -1,6 +1,7 @@
 /* What handovers and standbys do to a host's copies. See store.h, and store.c for the order of the
  * steps. */
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -173,6 +174,8 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
         err = store_home_choose(s, &r, placing, why, cap);
     if (!err)
         err = store_put_record(s, &r, why, cap);
+    if (!err)
+        foreign_unwatch(s->foreign, &r.id);
     return err ? err : make_bytes(s, &r, base, placing, why, cap);
 }
 
@@ -291,7 +294,6 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     const struct disk_record as = {
         .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
     const struct disk_record *r = disk_store_find(s, id);
-    struct note note;
     bool is_new = !r;
 
     if (placing && placing->wish.home.kind == HOME_QCOW2) /* see store_home_reuse() */
@@ -299,7 +301,8 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     if (placing && r && store_home_is_taken(r))
         return store_said(why, cap, VI_EEXIST, r, NAME_IS_TAKEN);
 
-    uint64_t token = r ? store_pass_note_on(s, r, copy, &note) : 0;
+    const struct disk_record before = r ? *r : as;
+    uint64_t token = r ? store_pass_note_on(s, r, copy) : 0;
     int err = make(s, as, name, r && r->sectors <= sectors && has_bytes(s, r), placing, why, cap);
     r = disk_store_find(s, id);
     if (err && r && r->kind == DISK_STANDBY &&
@@ -307,8 +310,8 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
         store_forget(s, r);
     if (!err && is_new && r->made)
         s->disks[r - s->disks].swap = DISK_IS_NEW;
-    if (!err && token)
-        note_write(&note, token);
+    if (!err && token && r->sectors == before.sectors && !strcmp(r->below, before.below))
+        store_write_note(s, r, token);
     return err;
 }
 

@@ -2,11 +2,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store_internal.h"
 
@@ -51,7 +53,7 @@ unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_re
 
 static bool locked(const char *path)
 {
-    int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool is = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK;
     if (fd >= 0)
         close(fd);
@@ -128,6 +130,7 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
         return err ? err : disk_open(name, below, r->sectors, path, why, cap);
     }
 
+    foreign_lock_out(s->foreign, id, NULL); /* the device mapper locks it instead */
     file = store_is_file(bytes);
     if (!file && !r->below[0])
         return store_said(why, cap, VI_ENOTFOUND, r, "its file in disk-folder is missing");
@@ -137,29 +140,86 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     err = disk_open(name, below, r->sectors, path, why, cap);
     if (err && file)
         (void)close_file(r, bytes, below);
+    if (!err && r->kind == DISK_TRUE)
+        foreign_watch(s->foreign, id, bytes);
     return err;
+}
+
+static bool is_used_directly(const struct disk_store *s, const struct disk_record *r)
+{
+    struct disk_user user;
+    char why[160];
+
+    return s->users && r->below[0] &&
+           s->users->find(r->below, &user, why, sizeof why) != VI_ENOTFOUND;
+}
+
+static void flush_server(const struct disk_store *s, const struct disk_record *r, const char *below)
+{
+    if (!disk_is_qcow2(r))
+        return;
+    if (qcow2_lies_on(below, r->below) &&
+        (is_used_directly(s, r) || foreign_wrote_last(s->foreign, &r->id, r->below)))
+        return;
+    if (qcow2_flush(below))
+        vi_log(VI_LOG_ERROR, "disk", "%s may lack the last writes that its guest didn't flush",
+               r->below);
+}
+
+void store_flush_server(const struct disk_store *s, const struct disk_record *r)
+{
+    char name[DISK_NAME], below[DISK_PATH];
+
+    disk_device_name(r->name, name);
+    if (!disk_below(name, below, NULL, 0))
+        flush_server(s, r, below);
+}
+
+/* A file that was deleted still has its loop device or server. */
+static bool was_file(const char *bytes)
+{
+    return store_is_file(bytes) ||
+           (access(bytes, F_OK) && strncmp(bytes, "/dev/", strlen("/dev/")) != 0);
+}
+
+static int remove_device(const struct disk_store *s, const struct disk_record *r, const char *bytes,
+                         char *why, size_t cap)
+{
+    char name[DISK_NAME], below[DISK_PATH];
+
+    disk_device_name(r->name, name);
+    int err = disk_below(name, below, why, cap);
+    if (err == VI_ENOTFOUND || err == VI_EUNSUPPORTED)
+        return 0;
+    bool has_file = !err && was_file(bytes);
+
+    err = disk_close(name, why, cap);
+    if (!err && has_file) {
+        flush_server(s, r, below);
+        foreign_ignore(s->foreign, &r->id, true);
+        err = close_file(r, bytes, below);
+        foreign_ignore(s->foreign, &r->id, false);
+    }
+    return err ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
+}
+
+static int release_plain(const struct disk_store *s, const struct disk_record *r, const char *bytes,
+                         char *why, size_t cap)
+{
+    unlink(disk_store_written(s, &r->id).path);
+    return locked(bytes) ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it")
+                         : disk_store_set_file_hold(s, &r->id, DISK_FREE);
 }
 
 int store_release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
-    char name[DISK_NAME], below[DISK_PATH], bytes[DISK_PATH * 2];
-    int err;
-    bool known;
+    char bytes[DISK_PATH * 2];
+
     disk_store_bytes(s, r, bytes);
-    if (s->plain)
-        unlink(disk_store_written(s, &r->id).path);
-    if (s->plain)
-        return locked(bytes) ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it")
-                             : disk_store_set_file_hold(s, &r->id, DISK_FREE);
-    disk_device_name(r->name, name);
-    err = disk_below(name, below, why, cap);
-    if (err == VI_ENOTFOUND || err == VI_EUNSUPPORTED)
-        return 0;
-    known = !err;
-    err = disk_close(name, why, cap);
-    if (!err && known && store_is_file(bytes))
-        err = close_file(r, bytes, below);
-    return err ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
+    int err = (s->plain ? release_plain : remove_device)(s, r, bytes, why, cap);
+    if (!err && r->kind != DISK_STANDBY)
+        foreign_unwatch(s->foreign, &r->id);
+    return err;
 }
 
 int disk_store_release(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
@@ -170,9 +230,7 @@ int disk_store_release(struct disk_store *s, const struct vi_id *id, char *why, 
 
 int store_let_go(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
-    struct disk_user user;
-
-    if (s->users && r->below[0] && s->users->find(r->below, &user, why, cap) != VI_ENOTFOUND)
+    if (is_used_directly(s, r))
         return store_said(why, cap, VI_ESTATE, r, "a guest still uses it");
     return store_release(s, r, why, cap);
 }

@@ -87,20 +87,56 @@ void store_remove_note(const struct disk_store *s, const struct disk_record *r)
     (void)note_remove(&note);
 }
 
-uint64_t store_pass_note_on(const struct disk_store *s, const struct disk_record *r,
-                            const struct vi_id *copy, struct note *next)
+/* An agent that was killed has left no seal. Only in the folder may that mean that nobody came. And
+ * outside it, an old copy is the operator's to roll back, which no seal shows. */
+static uint64_t token_if_untouched(const struct disk_store *s, const struct disk_record *r,
+                                   const struct note *note)
 {
-    /* An old copy on the operator's own volume or file is the operator's to write to. */
-    bool untouched = r->kind == DISK_STANDBY || (r->kind == DISK_OLD && (!r->below[0] || r->made));
-    struct disk_record becomes = *r;
+    char bytes[DISK_PATH * 2];
+
+    disk_store_bytes(s, r, bytes);
+    enum note_seal seal = note_check_seal(note, bytes);
+    if (seal == NOTE_BROKEN || disk_kind_has_device(r->kind) ||
+        foreign_writes(s->foreign, &r->id) == FOREIGN_SEEN)
+        return 0;
+    return !r->below[0] || (r->kind == DISK_STANDBY && seal == NOTE_INTACT) ? note_read(note) : 0;
+}
+
+uint64_t store_pass_note_on(const struct disk_store *s, const struct disk_record *r,
+                            const struct vi_id *copy)
+{
     struct note note;
 
     disk_store_note_of(s, r, &note);
     if (r->kind == DISK_STANDBY && vi_id_equal(&r->by, copy) && note.subject[0])
         return 0; /* it stays what it is, and its server may be using the note */
 
-    uint64_t token = untouched ? note_read(&note) : 0;
-    becomes.by = *copy;
-    disk_store_note_of(s, &becomes, next);
+    uint64_t token = token_if_untouched(s, r, &note);
     return note_remove(&note) ? token : 0;
+}
+
+void store_write_note(const struct disk_store *s, const struct disk_record *r, uint64_t token)
+{
+    char bytes[DISK_PATH * 2];
+    struct note note;
+
+    disk_store_bytes(s, r, bytes);
+    disk_store_note_of(s, r, &note);
+    note_write(&note, token);
+    note_seal(&note, bytes);
+}
+
+void disk_store_watch_standby(const struct disk_store *s, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+    struct note note;
+
+    disk_store_bytes(s, r, bytes);
+    disk_store_note_of(s, r, &note);
+    uint64_t token = token_if_untouched(s, r, &note);
+    (void)note_remove(&note);
+    note_write(&note, token);
+
+    foreign_watch(s->foreign, &r->id, bytes);
+    foreign_lock_out(s->foreign, &r->id, bytes);
 }

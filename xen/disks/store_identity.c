@@ -149,6 +149,7 @@ int store_check_unused(const struct disk_store *s, const struct disk_record *r, 
     char bytes[DISK_PATH * 2];
 
     disk_store_bytes(s, r, bytes);
+    foreign_lock_out(s->foreign, &r->id, NULL);
     const char *use = store_device_state(s, r) == DEVICE_FITS ? NULL : disk_in_use(bytes, false);
     return use ? vi_fail(VI_ESTATE, why, cap, "%s: %s", bytes, use) : 0;
 }

@@ -12,8 +12,9 @@ struct disk_store {
     int fd;                         /* the folder */
     bool plain;                     /* disks are plain files without devices */
     const struct disk_users *users; /* NULL: no guest uses a disk directly */
-    vi_time tidy_again;             /* after a renaming that has failed */
-    bool untidy;                    /* a copy has changed its kind since */
+    struct foreign *foreign;
+    vi_time tidy_again; /* after a renaming that has failed */
+    bool untidy;        /* a copy has changed its kind since */
     unsigned n;
     struct disk_record disks[DISKS_MAX];
 };
@@ -74,10 +75,11 @@ int store_destroy(const struct disk_store *s, const struct disk_record *r, char 
 /* ---- store_hold.c */
 
 void store_remove_note(const struct disk_store *s, const struct disk_record *r);
-/* Call it before r becomes the standby copy `copy`. Returns a token that is to be written to *next
+/* Call it before r becomes the standby copy `copy`. Returns a token for store_write_note()
  * afterwards, or 0. */
 uint64_t store_pass_note_on(const struct disk_store *s, const struct disk_record *r,
-                            const struct vi_id *copy, struct note *next);
+                            const struct vi_id *copy);
+void store_write_note(const struct disk_store *s, const struct disk_record *r, uint64_t token);
 
 /* ---- store_grow.c */
 
@@ -94,6 +96,8 @@ bool store_is_file(const char *path);
 /* A stray device lies on something else than what is at the copy's path now. */
 enum device_state { DEVICE_NONE, DEVICE_FITS, DEVICE_STRAY };
 enum device_state store_device_state(const struct disk_store *s, const struct disk_record *r);
+/* Has the server of a qcow2 file write its tables, unless another program has taken the file. */
+void store_flush_server(const struct disk_store *s, const struct disk_record *r);
 /* Removes the disk's device. VI_ESTATE while somebody has it open. Succeeds if there is no device,
  * or no device mapper. */
 int store_release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);

@@ -111,11 +111,23 @@ static void judge_sharing(struct hv_guest *g, const struct hv_guest *other)
         }
 }
 
+/* `xl` reboots its own guests, and expects their devices to be there still. */
+static void reserve_for_xl(struct backend *lx, const struct hv_guest *g)
+{
+    const struct backend_dom *dom = backend_find(lx, g->domid);
+
+    for (unsigned i = 0; dom && dom->mark == BACKEND_UNMARKED && i < g->n_disks; i++)
+        if (g->disks[i].kind == HV_DISK_MOVABLE)
+            disk_host_reserve(lx->disks, &g->disks[i].id);
+}
+
 void backend_disks_listed(struct backend *lx, struct hv_guest *guests, unsigned n)
 {
     if (!lx->disks)
         return;
     disk_host_guests(lx->disks, guests, n);
+    for (unsigned i = 0; i < n; i++)
+        reserve_for_xl(lx, &guests[i]);
 
     for (unsigned i = 0; i < n; i++)
         for (unsigned k = 0; k < n; k++)

@@ -108,9 +108,11 @@ static void table_path(const struct sim *s, const struct vi_id *guest, const str
 
 /* ---- opening */
 
-static void free_disk(struct sim_disk *d)
+static void free_disk(struct sim *s, struct sim_disk *d)
 {
-    if (d->fd >= 0)
+    if (d->fd >= 0 && !d->shared)
+        disk_host_close_file(s->disks, &d->id, d->fd);
+    else if (d->fd >= 0)
         close(d->fd);
     if (d->table_fd >= 0)
         close(d->table_fd);
@@ -188,7 +190,7 @@ static struct sim_disk *open_one(struct sim *s, const struct vi_id *guest,
     }
     if (!*err)
         return d;
-    free_disk(d);
+    free_disk(s, d);
     return NULL;
 }
 
@@ -219,7 +221,12 @@ int sim_disks_open(struct sim *s, const struct sim_guest *g, bool arriving,
                    const struct sim_tables *tables, char *why, size_t why_size)
 {
     static const struct sim_tables none = {.n = 0};
-    int err = open_all(s, g, arriving, tables ? tables : &none, why, why_size);
+    int err = 0;
+
+    for (unsigned i = 0; s->disks && !arriving && !err && i < g->cfg.n_disks; i++)
+        err = disk_host_claim(s->disks, &g->cfg.disks[i].id, why, why_size);
+    if (!err)
+        err = open_all(s, g, arriving, tables ? tables : &none, why, why_size);
     for (unsigned i = 0; err && i < g->cfg.n_disks; i++)
         sim_disks_close(s, &g->cfg.uuid, &g->cfg.disks[i].id);
     return err;
@@ -255,7 +262,7 @@ void sim_disks_close(struct sim *s, const struct vi_id *guest, const struct vi_i
         *p = d->next;
         table_path(s, &d->guest, &d->id, table);
         unlink(table);
-        free_disk(d);
+        free_disk(s, d);
     }
 }
 
@@ -264,7 +271,7 @@ void sim_disks_close_all(struct sim *s)
     while (s->open_disks) {
         struct sim_disk *d = s->open_disks;
         s->open_disks = d->next;
-        free_disk(d);
+        free_disk(s, d);
     }
 }
 

@@ -71,12 +71,22 @@ static void whole(struct pairing *p)
     assert_int_equal(step(0, &first, DISK_STEP_HOLD), 0);
 }
 
-static void guest_writes(int host, unsigned region, uint8_t value)
+/* As a guest does, which isn't taken for another program. */
+static void write_region(int host, unsigned region, uint8_t value)
 {
+    uint8_t data[4096];
     char path[160];
     file_of(host, &disk, path);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    assert_int_equal(pwrite(fd, memset(data, value, sizeof data), sizeof data, region * 32768L),
+                     sizeof data);
+    disk_host_close_file(hosts[host], &disk, fd);
+}
+
+static void guest_writes(int host, unsigned region, uint8_t value)
+{
     disk_host_will_write(hosts[host], &disk, region * 32768ULL, 4096);
-    write_at(path, region * 32768ULL, value);
+    write_region(host, region, value);
     disk_host_wrote(hosts[host], &disk, region * 32768ULL, 4096);
 }
 
@@ -150,20 +160,18 @@ static void only_a_release_ends_the_hold(void **state)
 /* Only the hashes find this difference. */
 static void change_in_secret(int host)
 {
-    char path[160];
-    file_of(host, &disk, path);
-    write_at(path, 9 * 32768ULL, 9);
+    write_region(host, 9, 9);
 }
 
 static void lose_standby(struct pairing *p)
 {
     whole(p);
+    change_in_secret(1);
     cut(p);
     guest_writes(0, 3, 7);
     assert_int_equal(step(0, &first, DISK_STEP_RELEASE), 0);
     assert_int_equal(step(1, &first, DISK_STEP_DISCARD), 0);
     guest_writes(0, 4, 7);
-    change_in_secret(1);
 }
 
 static void only_what_was_written_meanwhile_is_compared(void **state)

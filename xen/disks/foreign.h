@@ -1,0 +1,42 @@
+/* Notices that another program may have written to a disk's volume or file, past Violin's device.
+ * As for udev, the sign is that it was closed after it was open for writing. The kernel's own users
+ * of a volume give no such sign, so they are locked out instead.
+ *
+ * Any thread may call these. */
+#ifndef XEN_DISK_FOREIGN_H
+#define XEN_DISK_FOREIGN_H
+
+#include "peer/base/id.h"
+
+enum foreign_writes {
+    FOREIGN_UNKNOWN, /* the disk isn't watched */
+    FOREIGN_NONE,
+    FOREIGN_SEEN
+};
+
+struct foreign;
+/* NULL: out of memory or descriptors. */
+struct foreign *foreign_new(void);
+void foreign_free(struct foreign *f);
+/* It is readable when something may have happened, until foreign_poll(). */
+int foreign_fd(const struct foreign *f);
+void foreign_poll(struct foreign *f);
+
+/* Begins anew, with what is at path now. If the kernel refuses, the disk isn't watched. */
+void foreign_watch(struct foreign *f, const struct vi_id *id, const char *path);
+void foreign_unwatch(struct foreign *f, const struct vi_id *id);
+/* Call it before and after Violin itself closes the disk. */
+void foreign_ignore(struct foreign *f, const struct vi_id *id, bool ignore);
+/* The caller knows of another writer. */
+void foreign_note(struct foreign *f, const struct vi_id *id);
+/* Keeps a watched block device from being mounted. A path of NULL ends that. */
+void foreign_lock_out(struct foreign *f, const struct vi_id *id, const char *path);
+
+enum foreign_writes foreign_writes(struct foreign *f, const struct vi_id *id);
+/* Has another program really written to the file, and nobody after it? One that has only failed to
+ * get QEMU's lock hasn't. */
+bool foreign_wrote_last(struct foreign *f, const struct vi_id *id, const char *path);
+/* Is something else at path than what is watched, or nothing? */
+bool foreign_moved(struct foreign *f, const struct vi_id *id, const char *path);
+
+#endif
