@@ -73,6 +73,7 @@ static void turn(struct daemon *d)
         host_disks_turn(d, now);
         host_room_turn(d, now);
         disks_growth_turn(d, now, protect_has_standby);
+        disks_spares_turn(d, now);
         standby_turn(d, now);
         envs_turn(d, now);
         places_cpu_turn(d, now);

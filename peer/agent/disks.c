@@ -152,6 +152,8 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_ADOPT: return o->adopt(d, &q->disk, q->name, q->path, agent_done, j);
     case AGENT_DISK_REMOVE: return o->remove(d, &q->disk, agent_done, j);
     case AGENT_DISK_GROW: return o->grow(d, &q->disk, q->sectors, agent_done, j);
+    case AGENT_DISK_REVIVE: return o->revive(d, &q->disk, agent_done, j);
+    case AGENT_DISK_WORTH: return o->set_worth(d, &q->disk, q->worth, agent_done, j);
     case AGENT_DISK_STANDBY_MAKE:
         return o->standby_place(d, &q->handover, &q->disk, q->name, q->sectors, q->generation,
                                 q->wish, agent_done, j);

@@ -133,6 +133,8 @@ static int judge_disks(struct backup_job *j)
             snprintf(k->name, sizeof k->name, "%.*s-%02x%02x%02x", NAME_KEPT, stem, k->id.b[0],
                      k->id.b[1], k->id.b[2]);
         needed += k->sectors;
+        if (same && !same->record.below[0] && !disk_gives_way(&same->record)) /* it is replaced */
+            room += same->record.sectors;
     }
 
     room = room > promised ? room - promised : 0;

@@ -1,6 +1,7 @@
 /* `violin disk`: writable disks that migrate with their guests. */
 #include <limits.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/text.h"
@@ -265,7 +266,7 @@ static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
     }
 }
 
-/* With --force the true copy goes, but old ones on other hosts stay until their room is needed. The
+/* With --force the true copy goes, but old ones on other hosts stay. The
  * hosts that have them are asked first, because afterwards this host no longer knows the disk. */
 static int do_remove(struct cli_client *c, struct args *a)
 {
@@ -277,22 +278,91 @@ static int do_remove(struct cli_client *c, struct args *a)
         if (err)
             return err;
         cli_get_text(&r, "id", id, sizeof id);
-        copy_hosts(&r, hosts, sizeof hosts);
+        if (cli_text_is(&r, "kind", "true"))
+            copy_hosts(&r, hosts, sizeof hosts);
     }
     err = remove_it(c, a);
     if (!err && hosts[0])
-        printf("old copies stay on %s: to remove them, use `violin disk remove %s` there\n", hosts,
-               id);
+        printf("old copies stay on %s: to delete them for good, use `violin disk remove %s "
+               "--force` there\n",
+               hosts, id);
     return err;
 }
 
+/* ---- revive ---- */
+
+static void describe_age(double since, char *out, size_t cap)
+{
+    time_t then = (time_t)since;
+    double minutes = difftime(time(NULL), then) / 60;
+    struct tm local;
+
+    if (since <= 0 || !localtime_r(&then, &local) || !strftime(out, cap, "%Y-%m-%d %H:%M", &local))
+        snprintf(out, cap, "an unknown time");
+    else if (minutes >= 48 * 60)
+        vi_text_add(out, cap, " (%.0f days ago)", minutes / (24 * 60));
+    else if (minutes >= 2 * 60)
+        vi_text_add(out, cap, " (%.0f hours ago)", minutes / 60);
+    else if (minutes >= 0)
+        vi_text_add(out, cap, " (%.0f min ago)", minutes);
+}
+
+static int confirm_revival(struct cli_client *c, const struct args *a)
+{
+    char age[64];
+    msgpack_object r;
+    int err = cli_call(
+        c, "disk.revive",
+        CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_FLAG("force", a->force), P_NUMBER("check", 1)), &r);
+
+    if (err)
+        return err;
+    describe_age(cli_get_number(&r, "since", 0), age, sizeof age);
+    fprintf(stderr, "This copy of %s lacks all writes since %s.\n", cli_text(&r, "name"), age);
+    fprintf(
+        stderr,
+        "The true copy may still be in use on a host that doesn't answer, or in another domain.\n");
+    if (!isatty(STDIN_FILENO))
+        return cli_usage("add `--yes` if the true copy is lost for good");
+    fprintf(stderr, "Is it lost for good?");
+    return cli_confirm();
+}
+
+static int do_revive(struct cli_client *c, struct args *a)
+{
+    char age[64];
+    msgpack_object r;
+    int err = a->yes ? CLI_OK : confirm_revival(c, a);
+
+    if (!err)
+        err = cli_order(c, a, "disk.revive",
+                        CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_FLAG("force", a->force)), &r);
+    if (err || a->json)
+        return err;
+
+    describe_age(cli_get_number(&r, "stale_since", 0), age, sizeof age);
+    printf("%s is the true copy again, without the writes since %s\n", cli_text(&r, "name"), age);
+    if (cli_get(&r, "storage"))
+        printf("for a guest's configuration:  disk = [ '%s,%s,xvda,w' ]\n", cli_text(&r, "adopted"),
+               cli_text_is(&r, "storage", "qcow2") ? "qcow2" : "raw");
+    else
+        say_how(cli_text(&r, "name"), or_empty(cli_text(&r, "device")));
+    return CLI_OK;
+}
+
+static const struct cli_option revive_options[] = {
+    CLI_FLAG("yes", 'y', yes, "Don't ask whether the true copy is lost for good."),
+    CLI_FLAG("force", 'F', force,
+             "Revive it although another host has a newer copy, or it is half overwritten."),
+    {0}};
 static const struct cli_option create_options[] = {
     CLI_VALUE("copy", 0, "IMAGE[:SIZE]", disk,
               "Copy an image, with zeros after it up to SIZE, like root.img:4G."),
     {0}};
 static const struct cli_option remove_options[] = {
     CLI_FLAG("force", 'F', force,
-             "Remove it although it is the true copy, and what is on it is lost."),
+             "Remove it although it is the true copy or may be the last one, and what is on it is "
+             "lost."),
     {0}};
 
 const struct cli_command cli_disk_commands[] = {
@@ -306,7 +376,8 @@ const struct cli_command cli_disk_commands[] = {
              "arriving\tA copy that is not complete yet.\n"
              "old copy\tWhat a disk was when its guest migrated away. Violin starts no guest from "
              "it. A migration back copies only what has changed since; when room is needed, the "
-             "oldest is removed first. As long as the host remembers the migration, `violin disk "
+             "oldest is removed first, but only while another host has the true copy. As long as "
+             "the host remembers the migration, `violin disk "
              "list` says where the disk went.\n"
              "Where a command takes a DISK, that is its name or its id. SIZE is like 512M, 10G or "
              "2T. At most 16 writable disks of a guest can migrate. Swap is a disk like any "
@@ -365,12 +436,21 @@ const struct cli_command cli_disk_commands[] = {
          "be neither mounted nor in use. A device needs a name that stays the same after a boot, "
          "as in a volume group or in `/dev/disk/by-id`.",
      .ask = do_adopt},
+    {.name = "disk revive",
+     .args = "DISK",
+     .what = "Make this host's old copy the true one, when that is lost.",
+     .text = "It says how old the copy is, and asks first. It refuses while another host of the "
+             "domain has the true copy. Afterwards, give the disk to a guest with `xl create` or "
+             "`violin disk attach`.",
+     .options = revive_options,
+     .ask = do_revive},
     {.name = "disk remove",
      .args = "DISK",
      .what = "Remove a disk that no guest has.",
      .text =
          "It refuses a disk that a guest has or is started from, and a copy that is arriving. An "
-         "adopted disk keeps its bytes in any case.",
+         "adopted disk keeps its bytes in any case. An old copy needs `--force` unless another "
+         "host confirms that it has the true one.",
      .options = remove_options,
      .ask = do_remove},
     {.name = NULL}};

@@ -1,18 +1,9 @@
-/* `violin disk show`: asks the domain's living members which copy of the disk they have. The answer
- * names the hosts that were silent. */
+/* Asks the domain's living members which copy of the disk they have. `violin disk show` also names
+ * the hosts that were silent. */
 #include "peer/disks/internal.h"
 
 #include "peer/base/err.h"
 #include "peer/daemon/rpc_fields.h"
-#include "peer/disks/copy_wire.h"
-
-struct disk_copies {
-    struct daemon *d;
-    struct rpc_call *call;
-    struct vi_id disk;
-    struct roll roll;
-    struct diskcopy copy[ROLL_MAX];
-};
 
 int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
@@ -42,7 +33,7 @@ static void write_copies(struct disk_copies *q, struct vi_writer *w)
             continue;
         vi_open_map(w);
         put_text(w, "host", q->roll.host[i].name);
-        put_text(w, "state", disks_kind_text(c->kind, c->since, false, state, sizeof state));
+        put_text(w, "state", disks_kind_text(c->kind, c->since, true, state, sizeof state));
         put_uint(w, "generation", c->generation);
         put_number(w, "since", (double)c->since);
         put_flag(w, "displaced", c->displaced);
@@ -50,6 +41,19 @@ static void write_copies(struct disk_copies *q, struct vi_writer *w)
     }
     vi_close(w);
     roll_write_missing(w, &q->roll);
+}
+
+void disks_answer_copies(struct disk_copies *q, const struct disk_info *here)
+{
+    struct vi_writer *w = rpc_begin_map(q->call);
+    disks_write(q->d, w, here);
+    write_copies(q, w);
+    rpc_end(q->call);
+}
+
+bool disks_supersedes(const struct diskcopy *other, const struct disk_record *old)
+{
+    return other->here && other->kind == DISK_TRUE && other->generation >= old->generation;
 }
 
 static void answer_client(void *state)
@@ -62,10 +66,7 @@ static void answer_client(void *state)
         return;
     }
 
-    struct vi_writer *w = rpc_begin_map(q->call);
-    disks_write(q->d, w, k);
-    write_copies(q, w);
-    rpc_end(q->call);
+    q->then(q, k);
 }
 
 /* ---- the questions to other hosts ---- */
@@ -81,6 +82,7 @@ static bool take_copy(void *state, unsigned host, int err, const uint8_t *body, 
 {
     struct disk_copies *q = state;
     q->roll.host[host].answered = !err && !decode_as(diskcopy, &q->copy[host], body, len);
+    q->copy[host].here &= q->roll.host[host].answered;
     return false;
 }
 
@@ -92,22 +94,44 @@ static const struct gather_kind copies_gathering = {.method = CALL_DISK_COPY,
                                                     .answer = take_copy,
                                                     .done = answer_client};
 
-void disks_do_disk_show(struct daemon *d, struct rpc_call *call)
+/* In a large domain, the host that matters most takes the last place. */
+static void add_holder(struct disk_copies *q)
 {
-    struct disk_copies *q;
-    const struct disk_info *k;
-    char text[DISK_NAME];
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) || !(k = disks_named(d, call, text)))
-        return;
+    struct roll holder = {0};
 
-    q = gather_new(d->gathers, &copies_gathering);
+    disks_roll_holder(q->d, &q->disk, &holder);
+    for (unsigned i = 0; i < q->roll.n; i++)
+        if (vi_id_equal(&q->roll.host[i].id, &holder.host[0].id))
+            return;
+    if (holder.n && q->roll.n == ROLL_MAX)
+        q->roll.host[ROLL_MAX - 1] = holder.host[0];
+}
+
+struct disk_copies *
+disks_ask_copies(struct daemon *d, struct rpc_call *call, const struct vi_id *disk,
+                 void (*then)(struct disk_copies *q, const struct disk_info *here))
+{
+    struct disk_copies *q = gather_new(d->gathers, &copies_gathering);
+
     if (!q) {
-        rpc_error(call, VI_EFULL,
-                  "too many `violin disk show` are under way: try again in a moment");
-        return;
+        rpc_error(
+            call, VI_EFULL,
+            "too many commands are asking other hosts for their disks: try again in a moment");
+        return NULL;
     }
 
-    *q = (struct disk_copies){.d = d, .call = call, .disk = k->record.id};
+    *q = (struct disk_copies){.d = d, .call = call, .disk = *disk, .then = then};
     roll_add_others(&q->roll, d);
+    add_holder(q);
     gather_begin(q, q->roll.n);
+    return q;
+}
+
+void disks_do_disk_show(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    char text[DISK_NAME];
+
+    if (rpc_param_text(call, "disk", true, text, sizeof text) && (k = disks_named(d, call, text)))
+        disks_ask_copies(d, call, &k->record.id, disks_answer_copies);
 }

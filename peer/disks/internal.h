@@ -2,6 +2,7 @@
 #ifndef PEER_DISKS_INTERNAL_H
 #define PEER_DISKS_INTERNAL_H
 
+#include "peer/disks/copy_wire.h"
 #include "peer/disks/disks.h"
 
 #define DISK_MAKINGS 8 /* disks that are being made; a further one is refused with VI_EFULL */
@@ -33,13 +34,34 @@ struct disk_growth {
     char why[256];
 };
 
-struct disk_copies; /* copies.c */
+/* What the other hosts have said of their copies of a disk. */
+struct disk_copies {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id disk;
+    void (*then)(struct disk_copies *q, const struct disk_info *here);
+    bool force, only_checks; /* for `then` */
+    struct roll roll;
+    struct diskcopy copy[ROLL_MAX];
+};
+
+/* Where the true copy of one of this host's old copies is. */
+struct disk_spare {
+    struct vi_id disk, by; /* of the old copy's record */
+    struct vi_id holder;   /* who had it last, or has got it from here; zero: not known */
+    bool asked, confirmed, visitor;
+    size_t member; /* where the search among the members goes on */
+    vi_time again, wait;
+};
 
 struct disk_orders {
     struct disk_making making[DISK_MAKINGS];
     struct disk_growth growth[DISK_GROWTHS]; /* it is the first one's turn */
     unsigned n_growths;
     vi_time next_notice;
+    struct disk_spare spare[DISKS_MAX];
+    unsigned n_spares, telling;
+    vi_time next_spares;
 };
 
 /* A disk's size is rounded up to a multiple of the largest sector. */
@@ -47,6 +69,25 @@ static inline uint64_t disks_sectors_for(uint64_t bytes)
 {
     return (bytes + DISK_SECTOR_MAX - 1) / DISK_SECTOR_MAX * (DISK_SECTOR_MAX / DISK_SECTOR);
 }
+
+/* copies.c */
+/* Asks the other hosts, and has `then` answer the call later. NULL: the call has its error. */
+struct disk_copies *
+disks_ask_copies(struct daemon *d, struct rpc_call *call, const struct vi_id *disk,
+                 void (*then)(struct disk_copies *q, const struct disk_info *here));
+/* The answer of `disk.show`. */
+void disks_answer_copies(struct disk_copies *q, const struct disk_info *here);
+/* Is it a true copy, and not one from before this old copy, as a restore makes? */
+bool disks_supersedes(const struct diskcopy *other, const struct disk_record *old);
+
+/* spares.c */
+/* Begins an empty roll with the host that probably has the disk's true copy, if one is known. */
+void disks_roll_holder(struct daemon *d, const struct vi_id *disk, struct roll *roll);
+
+/* orders.c */
+/* Until a migration is over, its records decide which copy of the disk is the true one, and nothing
+ * else may touch any copy. Returns true in that case, after it has answered the call. */
+bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k);
 
 /* rpc.c */
 /* Finds a disk of this host by its name or id. Returns NULL if there is none: then it has answered
@@ -62,8 +103,7 @@ bool disks_is_displaced(const struct disk_info *k);
 const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, size_t cap);
 /* Describes any host's copy, from what its host tells. since: seconds since 1970; 0: not known.
  * Returns out. */
-const char *disks_kind_text(enum disk_kind kind, int64_t since, bool adopted, char *out,
-                            size_t cap);
+const char *disks_kind_text(enum disk_kind kind, int64_t since, bool stays, char *out, size_t cap);
 /* Writes a disk's fields into an open map. */
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k);
 

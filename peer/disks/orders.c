@@ -57,12 +57,19 @@ static bool disks_there(struct daemon *d, struct rpc_call *call)
 
 static bool new_name(struct daemon *d, struct rpc_call *call, const char *name)
 {
+    const struct disk_info *k = host_disk_named(d, name);
+    char advice[DISK_OLD_ADVICE];
+
     if (!disk_name_ok(name))
         rpc_error(call, VI_EINVAL,
                   "`%.64s` can't be a disk's name: use letters, digits, `_`, `.` and `-`, at most "
                   "%d in all, and begin with a letter or digit",
                   name, DISK_NAME - 17);
-    else if (host_disk_named(d, name))
+    else if (k && k->record.kind == DISK_OLD)
+        rpc_error(call, VI_EEXIST,
+                  "this host has an old copy of a disk %s already: use another name, or %s", name,
+                  disk_old_advice(&k->record, advice));
+    else if (k)
         rpc_error(call, VI_EEXIST,
                   "there is a disk %s on this host already: use another name, or remove that disk "
                   "with `violin disk remove %s`",
@@ -352,9 +359,7 @@ static void on_removed(void *arg, int err, const char *detail)
     rpc_answer_nothing(o->call);
 }
 
-/* Until a migration is over, its records decide which copy of the disk is the true one, and nothing
- * else may touch any copy. Returns true in that case, after it has answered the call. */
-static bool in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
 {
     if (!host_recovered(d))
         rpc_error(call, VI_EAGAIN,
@@ -398,7 +403,7 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
                   "%s is %s: this copy is removed by itself if the migration fails (see `violin "
                   "handover list`)",
                   name, disks_state(d, k, state, sizeof state));
-    else if (in_hand(d, call, k))
+    else if (disks_in_hand(d, call, k))
         return false;
     else if (user[0])
         rpc_error(call, VI_ESTATE,
@@ -418,18 +423,13 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
     return false;
 }
 
-void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
+static void remove_copy(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
 {
     struct disks *all = host_disks(d)->ops;
-    const struct disk_info *k;
-    char text[DISK_NAME];
-    uint64_t force = 0, unused = 0;
-    struct order *o;
+    struct order *o = order_new(d, call);
     int err;
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, "force", 1, &force) || !rpc_param_uint(call, "unused", 1, &unused) ||
-        !(k = disks_named(d, call, text)) || (unused && !is_in_no_record(d, call, k)) ||
-        !may_remove(d, call, k, force == 1) || !(o = order_new(d, call)))
+
+    if (!o)
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */
@@ -438,6 +438,45 @@ void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
         err = all->ops->remove(all, &k->record.id, on_removed, o);
     if (err)
         failed(o, err, "the agent can't be asked now: try again in a moment");
+}
+
+static void remove_unless_last(struct disk_copies *q, const struct disk_info *k)
+{
+    bool confirmed = false;
+
+    for (unsigned i = 0; i < q->roll.n; i++)
+        confirmed |= disks_supersedes(&q->copy[i], &k->record);
+    if (!confirmed)
+        rpc_error(
+            q->call, VI_ESTATE,
+            "this may be the last copy of %s: no host of this domain confirms that it has the true "
+            "one. `violin disk revive %s` uses it again; `--force` deletes it for good",
+            k->record.name, k->record.name);
+    else if (may_remove(q->d, q->call, k, false))
+        remove_copy(q->d, q->call, k);
+}
+
+static bool may_be_last(const struct disk_info *k)
+{
+    return k->record.kind == DISK_OLD && disk_is_deleted_by_remove(&k->record) && !k->replaced &&
+           k->record.worth != DISK_IS_VISITORS;
+}
+
+void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    char text[DISK_NAME];
+    uint64_t force = 0, unused = 0;
+
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "force", 1, &force) || !rpc_param_uint(call, "unused", 1, &unused) ||
+        !(k = disks_named(d, call, text)) || (unused && !is_in_no_record(d, call, k)) ||
+        !may_remove(d, call, k, force == 1))
+        return;
+    if (!force && may_be_last(k))
+        (void)disks_ask_copies(d, call, &k->record.id, remove_unless_last);
+    else
+        remove_copy(d, call, k);
 }
 
 /* ---- attach, detach ---- */
@@ -516,7 +555,7 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
         rpc_error(call, VI_ESTATE,
                   "%s is migrating: wait until it has arrived (see `violin handover list`)",
                   g->name);
-    else if (in_hand(d, call, k))
+    else if (disks_in_hand(d, call, k))
         return false;
     else if (writable >= HANDOVER_DISKS)
         rpc_error(call, VI_ESTATE,

@@ -117,7 +117,7 @@ static const char *when(int64_t since, char out[24])
     return out;
 }
 
-const char *disks_kind_text(enum disk_kind kind, int64_t since, bool adopted, char *out, size_t cap)
+const char *disks_kind_text(enum disk_kind kind, int64_t since, bool stays, char *out, size_t cap)
 {
     char at[24];
     when(since, at);
@@ -127,7 +127,7 @@ const char *disks_kind_text(enum disk_kind kind, int64_t since, bool adopted, ch
     case DISK_STANDBY: snprintf(out, cap, "standby copy"); break;
     case DISK_OLD:
         snprintf(out, cap, "old copy%s%s, kept as a base%s", at[0] ? ", of " : "", at,
-                 adopted ? "" : " until its room is needed");
+                 stays ? "" : " until its room is needed");
         break;
     }
     return out;
@@ -183,9 +183,13 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         snprintf(out, cap, "true copy that couldn't be renamed: don't delete it");
         return out;
     }
+    if (k->record.kind == DISK_OLD && k->partial) {
+        snprintf(out, cap, "old copy, half overwritten by a copy that broke off");
+        return with_new_name(k, out, cap);
+    }
     if (went(d, k, out, cap))
         return with_new_name(k, out, cap);
-    disks_kind_text(k->record.kind, k->since, k->record.below[0] != '\0', out, cap);
+    disks_kind_text(k->record.kind, k->since, !disk_gives_way(&k->record), out, cap);
     at = strlen(out);
     if (moves)
         how_far(d, &v, far);
@@ -220,6 +224,8 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     put_uint(w, "generation", k->record.generation);
     put_bool(w, "busy", k->busy);
     put_flag(w, "replaced", k->replaced);
+    put_flag(w, "partial", k->partial);
+    put_flag(w, "spare", disk_gives_way(&k->record));
     put_text_if_any(w, "device", k->device);
     put_text_if_any(w, "adopted", k->record.below);
     if (disk_is_at_home(&k->record))

@@ -119,7 +119,7 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
     if (fits && may_build_on(d, peer, &here->record, k))
         *base = k->since;
     /* The agent finds out whether a home has room, when it makes the copy. */
-    if (!adopted && (here ? here->record.kind != DISK_STANDBY : !wish_of(d, peer, k)[0]))
+    if (!adopted && (here ? disk_gives_way(&here->record) : !wish_of(d, peer, k)[0]))
         *sectors += k->sectors;
     else if (!adopted && fits)
         *sectors += k->sectors - here->record.sectors;

@@ -26,8 +26,8 @@ struct host_disks {
     bool looking;      /* a list is on its way */
     bool again;        /* disks have changed: ask for a new list at once */
     vi_time next_look;
-    /* Sectors (512 bytes) that new disks may take once all old copies are removed. What is promised
-     * to arriving disks is still part of it: see host_disk_room_promised(). */
+    /* Sectors (512 bytes) that new disks may take once all spare copies are removed. What is
+     * promised to arriving disks is still part of it: see host_disk_room_promised(). */
     uint64_t room;
     /* The disk that is about to grow, or has grown and may still be listed with its former size. No
      * copy of it may begin. Zero: none. */

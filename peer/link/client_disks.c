@@ -71,6 +71,19 @@ static int op_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_revive(struct disks *s, const struct vi_id *id, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_REVIVE, .disk = *id};
+    return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
+static int op_set_worth(struct disks *s, const struct vi_id *id, enum disk_worth worth,
+                        hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_WORTH, .disk = *id, .worth = worth};
+    return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
 static int op_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_BACKUP, .set = *set};
@@ -250,6 +263,8 @@ const struct disks_ops agent_disks_ops = {
     .adopt = op_adopt,
     .remove = op_remove,
     .grow = op_grow,
+    .revive = op_revive,
+    .set_worth = op_set_worth,
     .backup = op_backup,
     .restore = op_restore,
     .mirror = op_mirror,

@@ -54,6 +54,8 @@ enum agent_method {
     AGENT_DISK_ADOPT,
     AGENT_DISK_REMOVE,
     AGENT_DISK_GROW,
+    AGENT_DISK_REVIVE,
+    AGENT_DISK_WORTH,
     AGENT_DISK_BACKUP,
     AGENT_DISK_RESTORE,
     AGENT_DISK_HASHES,
@@ -101,6 +103,7 @@ struct agent_request {
     uint64_t sectors, generation; /* never 0 */
     bool base, hashes, has_image, converts;
     enum disk_step step;
+    enum disk_worth worth;
     struct hv_view view;
     struct disk_set set;
     uint8_t hash[HV_HASH_SIZE];

@@ -209,6 +209,9 @@ struct disk_target {
     /* Called before the first write, with the size of the disk's sectors at the source. An error
      * ends the copy. NULL: only 512 bytes are accepted. */
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);
+    /* Called before the first write to a copy that isn't whole, and when a standby copy is whole.
+     * May be NULL. */
+    void (*partial)(void *arg, bool is);
     /* Closes the descriptor that was written to. NULL: close() does. */
     void (*close)(void *arg, int fd);
     void *arg;

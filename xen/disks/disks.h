@@ -62,6 +62,7 @@ struct disk_info {
     char device[DISK_PATH];
     bool busy;            /* a guest uses it, or it is being copied */
     bool direct;          /* its guest uses `record.below` itself, and not the device */
+    bool partial;         /* see disk_store_is_partial() */
     bool replaced;        /* see disk_store_seems_replaced() */
     char wish[HOME_WISH]; /* for place() at another host; "": it has no home */
     bool in_file;         /* its bytes are in a raw file, which grow() can enlarge */
@@ -71,7 +72,7 @@ struct disk_info {
     int64_t since;
 };
 
-/* room: free sectors for new disks, counting the old copies, which can be removed. */
+/* room: free sectors for new disks, counting the old copies that may be removed. */
 typedef void disks_list_done(void *arg, int err, const char *detail, const struct disk_info *disks,
                              unsigned n, uint64_t room);
 /* Called now and then while a disk is being mirrored. in_sync: sectors that are equal on both
@@ -120,6 +121,10 @@ struct disks_ops {
     /* VI_ESTATE while a guest uses the disk, a handover is moving it, or it is being made. An
      * adopted device or file keeps its contents. */
     int (*remove)(struct disks *s, const struct vi_id *id, hv_done *done, void *arg);
+    /* For old copies: see disk_store_revive() and enum disk_worth. */
+    int (*revive)(struct disks *s, const struct vi_id *id, hv_done *done, void *arg);
+    int (*set_worth)(struct disks *s, const struct vi_id *id, enum disk_worth worth, hv_done *done,
+                     void *arg);
     /* See disk_store_grow(). VI_EAGAIN while the disk is being copied, or holds. */
     int (*grow)(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
                 void *arg);

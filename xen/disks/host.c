@@ -298,6 +298,7 @@ static void list_work(struct disk_job *j)
         (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
         d->in_file = disk_store_in_file(h->store, &d->record);
 
+        d->partial = disk_store_is_partial(h->store, &d->record.id);
         d->replaced = disk_store_seems_replaced(h->store, &d->record);
         if (d->record.kind == DISK_TRUE)
             d->capacity = d->replaced && !d->busy ? d->record.sectors
@@ -669,6 +670,8 @@ static const struct disks_ops ops = {
     .adopt = disk_make_adopt,
     .remove = op_remove,
     .grow = disk_make_grow,
+    .revive = disk_make_revive,
+    .set_worth = disk_make_set_worth,
     .backup = disk_backup,
     .restore = disk_restore,
     .mirror = disk_way_mirror,

@@ -79,10 +79,13 @@ static void identify(struct disk_host *h, struct disk_record *r, const struct st
 static bool judge_known(const struct disk_record *known, const struct disk_home *home,
                         const char *vdev, struct obstacles *o)
 {
-    char remedy[OBSTACLE_PART];
+    char remedy[DISK_OLD_ADVICE] = "shut the guest down";
 
-    snprintf(remedy, sizeof remedy, "if it is another disk by now, `violin disk remove %s`",
-             known->name);
+    if (known->kind == DISK_OLD)
+        disk_old_advice(known, remedy);
+    else if (known->kind == DISK_TRUE)
+        snprintf(remedy, sizeof remedy, "if it is another disk by now, `violin disk remove %s`",
+                 known->name);
     if (known->kind != DISK_TRUE)
         obstacles_add(o, remedy, "disk %s is on %s, which isn't the true copy of %s", vdev,
                       home->path, known->name);

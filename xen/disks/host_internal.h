@@ -35,6 +35,7 @@ struct disk_job {
     bool base, has_image, converts;
     char wish[HOME_WISH];
     enum disk_step step;
+    enum disk_worth worth;
     uint8_t hash[HV_HASH_SIZE];
     struct disk_record record; /* create: the new disk's record while it is made */
     struct disk_job *next_making;
@@ -296,6 +297,9 @@ int disk_make_adopt(struct disks *s, const struct vi_id *id, const char *name, c
                     hv_done *done, void *arg);
 int disk_make_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
                    void *arg);
+int disk_make_revive(struct disks *s, const struct vi_id *id, hv_done *done, void *arg);
+int disk_make_set_worth(struct disks *s, const struct vi_id *id, enum disk_worth worth,
+                        hv_done *done, void *arg);
 bool disk_being_made(struct disk_host *h, const struct vi_id *id);
 void disk_makings_look(struct disk_host *h); /* reports the progress */
 

@@ -1,5 +1,5 @@
 /* Makes disks for operators: of zeros, from an image, or from an existing device or file (adopt).
- * It also enlarges them. See disks.h.
+ * It also enlarges and revives them. See disks.h.
  *
  * From an image: the store's thread allocates the file. A thread of its own copies the image, which
  * may take long, and checks its hash meanwhile. The record is written last. Without a record there
@@ -327,6 +327,41 @@ int disk_make_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv
     return 0;
 }
 
+/* ---- old copies */
+
+static void revive_work(struct disk_job *j)
+{
+    j->err = disk_store_revive(j->host->store, &j->id, j->why, sizeof j->why);
+}
+
+int disk_make_revive(struct disks *s, const struct vi_id *id, hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = new_job(s, id, "", done, arg, &err);
+
+    if (j)
+        disk_job_submit(j, revive_work, NULL);
+    return err;
+}
+
+static void worth_work(struct disk_job *j)
+{
+    j->err = disk_store_set_worth(j->host->store, &j->id, j->worth, j->why, sizeof j->why);
+}
+
+int disk_make_set_worth(struct disks *s, const struct vi_id *id, enum disk_worth worth,
+                        hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = new_job(s, id, "", done, arg, &err);
+
+    if (!j)
+        return err;
+    j->worth = worth;
+    disk_job_submit(j, worth_work, NULL);
+    return 0;
+}
+
 /* ---- adopt: may it be? */
 
 /* Can only root write to the folder? */
@@ -419,6 +454,15 @@ static int check_free(struct disk_job *j, const char *path)
     return use ? said(j, VI_ESTATE, use) : 0;
 }
 
+static int refuse_old_copy(struct disk_job *j, const struct disk_record *r)
+{
+    char advice[DISK_OLD_ADVICE];
+
+    snprintf(j->why, sizeof j->why, "that is the old copy of %s: %s", r->name,
+             disk_old_advice(r, advice));
+    return VI_EEXIST;
+}
+
 /* It may be one of this host's disks already, also under another name. Files in the disks' own
  * folder are never adopted. */
 static int check_new(struct disk_job *j, const char *path, const struct stat *st)
@@ -429,8 +473,11 @@ static int check_new(struct disk_job *j, const char *path, const struct stat *st
     struct stat one;
     bool is = disk_host_find(&h->disks, path, &id);
     for (unsigned i = 0; i < disk_store_count(h->store) && !is; i++) {
-        disk_store_bytes(h->store, disk_store_at(h->store, i), bytes);
+        const struct disk_record *r = disk_store_at(h->store, i);
+        disk_store_bytes(h->store, r, bytes);
         is = stat(bytes, &one) == 0 && disk_is_same(st, &one);
+        if (is && r->kind == DISK_OLD)
+            return refuse_old_copy(j, r);
     }
     if (!is && realpath(h->folder, folder))
         is = strncmp(path, folder, strlen(folder)) == 0 && path[strlen(folder)] == '/';

@@ -177,6 +177,12 @@ static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
     return disk_host_set_sector_size(w->host, &w->handover, &w->id, sector_size, why, cap);
 }
 
+static void on_partial(void *way, bool is)
+{
+    const struct disk_way *w = way;
+    disk_store_set_partial(w->host->store, &w->id, is);
+}
+
 /* It asks first, because a child of this process may put the real close off for a moment. */
 static void on_close(void *way, int fd)
 {
@@ -206,6 +212,7 @@ void *disk_way_run_serve(void *way)
                              .thin = w->thin,
                              .equal = w->equal,
                              .sized = on_sized,
+                             .partial = on_partial,
                              .close = on_close,
                              .arg = w,
                              .note = &w->note,

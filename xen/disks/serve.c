@@ -26,6 +26,7 @@ struct server {
     bool begun;                /* the first request has come */
     bool decided;              /* how a standby's copy catches up */
     bool whole;                /* the source has said that the copy has everything */
+    bool written;              /* the first write has come */
     bool syncs_writes;         /* see DISK_KNOWS_SWITCH */
     bool unsynced;             /* a reply that is kept back may be that of such a write */
     int failure;               /* errno of the disk's first error; the copy isn't complete then */
@@ -161,6 +162,8 @@ static bool flush(struct server *s, const struct disk_request *q, uint32_t *resu
         return true;
 
     s->whole = true;
+    if (s->to->partial)
+        s->to->partial(s->to->arg, false);
     if (s->watch)
         note_write(s->to->note, q->token);
     return true;
@@ -202,8 +205,17 @@ static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
     return equal;
 }
 
+static void before_write(struct server *s)
+{
+    if (!s->written && !s->whole && !s->to->equal && s->to->partial)
+        s->to->partial(s->to->arg, true);
+    s->written = true;
+}
+
 static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *found)
 {
+    if (q->command == DISK_WRITE || q->command == DISK_ZEROS)
+        before_write(s);
     switch (q->command) {
     case DISK_FLUSH: return flush(s, q, found);
     case DISK_WRITE:

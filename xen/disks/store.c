@@ -91,6 +91,12 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     struct disk_record is = *r;
     if (!there || there->kind != r->kind || !vi_id_equal(&there->by, &r->by))
         is.swap = DISK_NO_SWAP;
+    if (is.kind != DISK_OLD && is.worth == DISK_IS_VISITORS)
+        store_remove_file(s, r, VISITOR);
+    if (is.kind != DISK_OLD)
+        is.worth = DISK_MAY_BE_LAST;
+    if (is.kind == DISK_TRUE)
+        store_remove_file(s, r, PARTIAL);
     s->disks[there ? (size_t)(there - s->disks) : s->n++] = is;
     return 0;
 }
@@ -107,6 +113,8 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     if (!r->below[0])
         store_remove_file(s, r, ".img");
     store_remove_file(s, r, ".disk");
+    store_remove_file(s, r, PARTIAL);
+    store_remove_file(s, r, VISITOR);
     store_remove_file(s, r, IDENTITY);
     (void)fsync(s->fd);
     s->disks[r - s->disks] = s->disks[--s->n];
@@ -121,11 +129,13 @@ static void load(struct disk_store *s, const char *name)
     if (fd >= 0)
         close(fd);
     if (n < 0 || disk_record_decode(&r, text, (size_t)n) ||
-        strncmp(name, vi_id_format(&r.id, id), VI_ID_TEXT - 1) != 0 || s->n >= DISKS_MAX)
+        strncmp(name, vi_id_format(&r.id, id), VI_ID_TEXT - 1) != 0 || s->n >= DISKS_MAX) {
         vi_log(VI_LOG_WARN, "disk", "%s/%s isn't a valid record of a disk; it is left alone",
                s->folder, name);
-    else
-        s->disks[s->n++] = r;
+        return;
+    }
+    r.worth = store_worth_of(s, &r);
+    s->disks[s->n++] = r;
 }
 
 /* Removes bytes or a record that were being made for a disk that doesn't exist. If the disk has a
@@ -234,12 +244,12 @@ uint64_t disk_store_room(const struct disk_store *s)
 {
     uint64_t sectors = free_now(s);
     for (unsigned i = 0; i < s->n; i++)
-        if (s->disks[i].kind == DISK_OLD && !s->disks[i].below[0])
+        if (disk_gives_way(&s->disks[i]))
             sectors += s->disks[i].sectors;
     return sectors > KEPT_FREE ? sectors - KEPT_FREE : 0;
 }
 
-/* Removes the old copy that is the oldest. A copy whose migrated guest is still here is left
+/* Removes the oldest copy that gives way. A copy whose migrated guest is still here is left
  * alone. */
 static bool drop_old(struct disk_store *s)
 {
@@ -250,7 +260,7 @@ static bool drop_old(struct disk_store *s)
         const struct disk_record *r = &s->disks[i];
         struct file f = file_of(&r->id, ".disk");
         struct stat st;
-        if (r->kind != DISK_OLD || r->below[0] || fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
+        if (!disk_gives_way(r) || fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
             continue;
         if ((!oldest || st.st_mtime < since) && !store_let_go(s, r, why, sizeof why) &&
             !store_may_overwrite(s, r, why, sizeof why)) {
@@ -455,7 +465,7 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
     if (r->kind == DISK_ARRIVING)
         return store_said(why, cap, VI_ESTATE, r, "it is being migrated here");
     err = store_let_go(s, r, why, cap);
-    if (!err && r->made && r->kind != DISK_TRUE && !disk_is_misnamed(r))
+    if (!err && r->below[0] && disk_is_deleted_by_remove(r))
         err = store_destroy(s, r, why, cap);
     else if (!err && !r->below[0] && r->kind != DISK_TRUE)
         err = store_may_overwrite(s, r, why, cap);

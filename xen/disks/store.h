@@ -23,7 +23,7 @@ enum disk_kind {
     DISK_TRUE,     /* the copy that its guest runs on, or starts from */
     DISK_ARRIVING, /* being made by a handover; not usable yet */
     /* Left by a handover at the source. No guest starts from it. It saves copying when the guest
-     * comes back, and is removed when room is needed. */
+     * comes back. */
     DISK_OLD,
     /* Follows the true copy on another host. It has no device, and keeps its room. */
     DISK_STANDBY
@@ -35,6 +35,13 @@ enum disk_swap {
     DISK_IS_NEW,       /* its volume or file was made for a guest that hasn't been offered yet */
     DISK_AWAITS_GUEST, /* it has a device, for the guest that is being received */
     DISK_IS_EQUAL      /* it was the true copy, and its next mirror needn't look for differences */
+};
+
+/* Whether an old copy in the folder may be removed when its room is needed. */
+enum disk_worth {
+    DISK_MAY_BE_LAST, /* no: it may be all that is left of the disk */
+    DISK_IS_SPARE,    /* another host has the true copy; this isn't stored */
+    DISK_IS_VISITORS  /* its guest belongs to another domain, where nobody can be asked */
 };
 
 struct disk_record {
@@ -55,6 +62,7 @@ struct disk_record {
     struct disk_home home;
     bool made; /* Violin has made `below`, and may remove it */
     enum disk_swap swap;
+    enum disk_worth worth;
     unsigned replacements; /* how often a start has found another `below`; it isn't stored */
 };
 
@@ -99,7 +107,7 @@ void disk_store_set_users(struct disk_store *s, const struct disk_users *users);
 unsigned disk_store_count(const struct disk_store *s);
 const struct disk_record *disk_store_at(const struct disk_store *s, unsigned i);
 const struct disk_record *disk_store_find(const struct disk_store *s, const struct vi_id *id);
-/* Free sectors for new disks, counting the old copies, which can be removed. */
+/* Free sectors for new disks, counting the old copies that may be removed. */
 uint64_t disk_store_room(const struct disk_store *s);
 
 /* Does a guest use it? */
@@ -172,6 +180,22 @@ int disk_store_adopt(struct disk_store *s, const struct vi_id *id, const char *n
                      const char *below, char *why, size_t cap);
 /* VI_ESTATE while a guest uses it. An adopted device or file keeps its contents. */
 int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
+
+/* For old copies, in xen/disks/store_old.c. revive makes one the true copy again. */
+int disk_store_set_worth(struct disk_store *s, const struct vi_id *id, enum disk_worth worth,
+                         char *why, size_t cap);
+int disk_store_revive(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
+/* Does its room count as free? Pure. */
+bool disk_gives_way(const struct disk_record *r);
+/* Does disk_store_remove() delete its bytes? Pure. */
+bool disk_is_deleted_by_remove(const struct disk_record *r);
+#define DISK_OLD_ADVICE 150
+/* For an operator who wants to use it. The advice never deletes anything. Pure. Returns out. */
+const char *disk_old_advice(const struct disk_record *r, char out[DISK_OLD_ADVICE]);
+/* A copy is partial from another host's first write until it is whole. Any thread may call these.
+ */
+void disk_store_set_partial(const struct disk_store *s, const struct vi_id *id, bool partial);
+bool disk_store_is_partial(const struct disk_store *s, const struct vi_id *id);
 
 /* Enlarges a true copy and its device, also while a guest uses it. No copy of it may be under way.
  * A raw file gets zeros at its end. VI_EUNSUPPORTED: anything else must be large enough already.

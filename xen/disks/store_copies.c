@@ -44,8 +44,10 @@ static int check_there(struct disk_store *s, const struct disk_record *there,
 static int make_bytes(struct disk_store *s, const struct disk_record *r, bool base,
                       const struct disk_placing *placing, char *why, size_t cap)
 {
-    if (!base && !r->below[0])
+    if (!base && !r->below[0]) {
+        disk_store_set_partial(s, &r->id, true);
         return store_allocate(s, r, why, cap);
+    }
     int err = disk_is_at_home(r) ? store_home_make(s, r, placing, why, cap) : 0;
     return err || !disk_store_in_file(s, r) ? err : store_enlarge_file(s, r, why, cap);
 }
@@ -254,6 +256,7 @@ int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const 
     if (r.kind == DISK_TRUE) {
         r.kind = DISK_OLD;
         r.by = *handover;
+        r.worth = DISK_IS_SPARE; /* the other host has just taken the disk */
         err = store_put_record(s, &r, why, cap);
     }
     if (!err)

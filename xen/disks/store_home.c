@@ -182,6 +182,7 @@ int store_home_make(const struct disk_store *s, const struct disk_record *r,
     if (home_exists(r->home.kind, r->below))
         return 0;
     store_remove_file(s, r, IDENTITY);
+    disk_store_set_partial(s, &r->id, true);
     int err = home_make(r->home.kind, r->below, r->sectors, p && p->wish.used < r->sectors, problem,
                         sizeof problem);
     if (!err)

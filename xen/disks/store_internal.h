@@ -19,7 +19,10 @@ struct disk_store {
     struct disk_record disks[DISKS_MAX];
 };
 
-#define IDENTITY ".identity" /* ends the name of a file of store_identity.c */
+/* Files beside a record: see store_identity.c and store_old.c. */
+#define IDENTITY ".identity"
+#define PARTIAL  ".partial"
+#define VISITOR  ".visitor"
 
 struct file {
     char name[VI_ID_TEXT + 12];
@@ -71,6 +74,11 @@ int store_may_overwrite(const struct disk_store *s, const struct disk_record *r,
                         size_t cap);
 /* Deletes the volume or file that Violin has made. Anything else at its path stays. */
 int store_destroy(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
+/* ---- store_old.c */
+
+/* Of a record that was just read. */
+enum disk_worth store_worth_of(const struct disk_store *s, const struct disk_record *r);
 
 /* ---- store_hold.c */
 

@@ -208,7 +208,7 @@ static inline void fill_folder(int host)
         while (!fallocate(filler, 0, at, more))
             at += more;
     close(filler);
-    close(copy);
+    disk_host_close_file(hosts[host], &disk, copy);
 }
 
 static inline void drop_cache(int host)
