@@ -5,25 +5,30 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <string.h>
+#include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/inotify.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "peer/base/clock.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 
 /* The last two only wake the caller: the file may have lost its name. */
 #define EVENTS        (IN_CLOSE_WRITE | IN_ATTRIB | IN_MOVE_SELF)
 #define CLOSES_WITHIN 250000000 /* nanoseconds after its last write */
+#define EXPECTED_FOR  (10 * VI_SEC)
+#define UNLOCK_LOOKS  100
+#define LOOK_US       10000
 
 struct watched {
     struct watched *next;
     struct vi_id id;
     int watch, lock; /* -1: none */
     struct stat what;
-    unsigned ignoring;
+    unsigned expected; /* closes of our own */
+    vi_time expected_until;
     bool noted;
     int64_t closed_at; /* by the wall clock, as a file's times; 0: never */
 };
@@ -48,11 +53,18 @@ struct foreign *foreign_new(void)
     return f;
 }
 
-static void close_if_open(int *fd)
+/* A child of this process may keep the lock for a moment. */
+static void unlock(int fd)
 {
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
+    char link[32], device[DISK_PATH] = "";
+
+    if (fd < 0)
+        return;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    (void)!readlink(link, device, sizeof device - 1);
+    close(fd);
+    for (int i = 0; i < UNLOCK_LOOKS && disk_is_claimed(device); i++)
+        usleep(LOOK_US);
 }
 
 void foreign_free(struct foreign *f)
@@ -61,7 +73,8 @@ void foreign_free(struct foreign *f)
         return;
     while (f->all)
         foreign_unwatch(f, &f->all->id);
-    close_if_open(&f->inotify);
+    if (f->inotify >= 0)
+        close(f->inotify);
     close(f->epoll);
     pthread_mutex_destroy(&f->mutex);
     free(f);
@@ -74,6 +87,12 @@ int foreign_fd(const struct foreign *f)
 
 /* ---- with the mutex */
 
+/* The kernel may merge two signs, so none is expected for ever. */
+static unsigned expected_of(const struct watched *w)
+{
+    return vi_clock_boottime() < w->expected_until ? w->expected : 0;
+}
+
 static void take_event(struct foreign *f, const struct inotify_event *e)
 {
     struct timespec now;
@@ -81,7 +100,11 @@ static void take_event(struct foreign *f, const struct inotify_event *e)
     clock_gettime(CLOCK_REALTIME, &now);
     for (struct watched *w = f->all; w; w = w->next) {
         bool lost = e->mask & IN_Q_OVERFLOW || (w->watch == e->wd && e->mask & IN_IGNORED);
-        if (lost || (w->watch == e->wd && e->mask & IN_CLOSE_WRITE && !w->ignoring))
+        bool closed = w->watch == e->wd && e->mask & IN_CLOSE_WRITE;
+
+        if (closed && expected_of(w))
+            w->expected--;
+        else if (lost || closed)
             w->closed_at = disk_nanoseconds(now);
     }
 }
@@ -141,6 +164,8 @@ void foreign_watch(struct foreign *f, const struct vi_id *id, const char *path)
         int watch = is_disk ? add_watch(f, path) : -1;
         if (w->watch >= 0 && w->watch != watch)
             (void)inotify_rm_watch(f->inotify, w->watch);
+        if (w->watch != watch)
+            w->expected = 0;
         w->watch = watch;
         w->what = what;
         w->noted = false;
@@ -160,18 +185,18 @@ void foreign_unwatch(struct foreign *f, const struct vi_id *id)
     pthread_mutex_unlock(&f->mutex);
 
     if (w)
-        close_if_open(&w->lock);
+        unlock(w->lock);
     free(w);
 }
 
-void foreign_ignore(struct foreign *f, const struct vi_id *id, bool ignore)
+void foreign_expect_close(struct foreign *f, const struct vi_id *id)
 {
     enter(f);
     struct watched *w = *place_of(f, id);
-    if (w && ignore)
-        w->ignoring++;
-    else if (w && w->ignoring)
-        w->ignoring--;
+    if (w) {
+        w->expected = expected_of(w) + 1;
+        w->expected_until = vi_clock_boottime() + EXPECTED_FOR;
+    }
     pthread_mutex_unlock(&f->mutex);
 }
 
@@ -193,6 +218,17 @@ static struct watched copy_of(struct foreign *f, const struct vi_id *id)
     return copy;
 }
 
+void foreign_close(struct foreign *f, const struct vi_id *id, int fd)
+{
+    struct watched w = copy_of(f, id);
+    struct stat st;
+
+    if (!fstat(fd, &st) && disk_is_same(&w.what, &st))
+        foreign_expect_close(f, id);
+    close(fd);
+    foreign_poll(f);
+}
+
 /* Opening and closing a device may wait for its storage, so neither has the mutex. */
 void foreign_lock_out(struct foreign *f, const struct vi_id *id, const char *path)
 {
@@ -209,7 +245,7 @@ void foreign_lock_out(struct foreign *f, const struct vi_id *id, const char *pat
         w->lock = fd;
     }
     pthread_mutex_unlock(&f->mutex);
-    close_if_open(&unneeded);
+    unlock(unneeded);
 }
 
 enum foreign_writes foreign_writes(struct foreign *f, const struct vi_id *id)

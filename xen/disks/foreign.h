@@ -25,8 +25,11 @@ void foreign_poll(struct foreign *f);
 /* Begins anew, with what is at path now. If the kernel refuses, the disk isn't watched. */
 void foreign_watch(struct foreign *f, const struct vi_id *id, const char *path);
 void foreign_unwatch(struct foreign *f, const struct vi_id *id);
-/* Call it before and after Violin itself closes the disk. */
-void foreign_ignore(struct foreign *f, const struct vi_id *id, bool ignore);
+/* Call it before Violin itself closes the disk after writing. The sign may come seconds later,
+ * since a child of this process may still have the descriptor. */
+void foreign_expect_close(struct foreign *f, const struct vi_id *id);
+/* Does that, and closes fd. */
+void foreign_close(struct foreign *f, const struct vi_id *id, int fd);
 /* The caller knows of another writer. */
 void foreign_note(struct foreign *f, const struct vi_id *id);
 /* Keeps a watched block device from being mounted. A path of NULL ends that. */

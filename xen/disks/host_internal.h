@@ -62,7 +62,6 @@ struct disk_way {
     bool held;     /* DISK_STEP_HOLD has succeeded */
     bool stands;   /* its successor has stopped the guest's writes */
     bool spoiled;  /* it was stopped because of another program's write */
-    bool shared;   /* a serve's thread has found such a write at its end */
     struct vi_id id, handover;
     int fd, hashes; /* -1: closed */
     bool running, threaded;

@@ -183,19 +183,18 @@ static void on_partial(void *way, bool is)
     disk_store_set_partial(w->host->store, &w->id, is);
 }
 
-/* It asks first, because a child of this process may put the real close off for a moment. */
 static void on_close(void *way, int fd)
 {
     struct disk_way *w = way;
-
-    w->shared = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN;
     disk_host_close_file(&w->host->disks, &w->id, fd);
 }
 
 static void leave_standby(struct disk_way *w)
 {
-    w->disk_failed |= w->shared;
-    if (w->shared)
+    bool spoiled = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN;
+
+    w->disk_failed |= spoiled;
+    if (spoiled)
         (void)note_remove(&w->note);
     else
         note_seal(&w->note, w->bytes);

@@ -1,6 +1,6 @@
 /* Gives a disk to a guest that starts, and back to its operator when that guest has ended. See
  * host.h. */
-#include <unistd.h>
+#include <time.h>
 
 #include "peer/base/fail.h"
 #include "xen/disks/host_internal.h"
@@ -183,11 +183,7 @@ void disk_host_reserve(struct disks *s, const struct vi_id *id)
 
 void disk_host_close_file(struct disks *s, const struct vi_id *id, int fd)
 {
-    struct foreign *f = disk_store_foreign(((struct disk_host *)s)->store);
-
-    foreign_ignore(f, id, true);
-    close(fd);
-    foreign_ignore(f, id, false);
+    foreign_close(disk_store_foreign(((struct disk_host *)s)->store), id, fd);
 }
 
 /* ---- a guest that Violin starts */

@@ -176,7 +176,7 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
         err = store_home_choose(s, &r, placing, why, cap);
     if (!err)
         err = store_put_record(s, &r, why, cap);
-    if (!err)
+    if (!err && r.kind == DISK_ARRIVING)
         foreign_unwatch(s->foreign, &r.id);
     return err ? err : make_bytes(s, &r, base, placing, why, cap);
 }

@@ -196,9 +196,8 @@ static int remove_device(const struct disk_store *s, const struct disk_record *r
     err = disk_close(name, why, cap);
     if (!err && has_file) {
         flush_server(s, r, below);
-        foreign_ignore(s->foreign, &r->id, true);
+        foreign_expect_close(s->foreign, &r->id);
         err = close_file(r, bytes, below);
-        foreign_ignore(s->foreign, &r->id, false);
     }
     return err ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
 }

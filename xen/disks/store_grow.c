@@ -80,10 +80,8 @@ int store_enlarge_file(struct disk_store *s, const struct disk_record *r, char *
     int error = fd < 0 ? errno : lengthen(fd, (off_t)(r->sectors * DISK_SECTOR));
     if (!error && fsync(fd))
         error = errno;
-    foreign_ignore(s->foreign, &r->id, true);
     if (fd >= 0)
-        close(fd);
-    foreign_ignore(s->foreign, &r->id, false);
+        foreign_close(s->foreign, &r->id, fd);
     return error ? store_said(why, cap, error == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(error))
                  : 0;
 }
