@@ -91,6 +91,11 @@ check-disk-faults: need-disk-faults
 check-disk-backup: need-disk-faults $(BUILD)/tests/backup_probe
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-backup "$(PYTHON) tests/disks/check_backup.py $(BUILD)"
 
+# What operators do to disks between Violin's commands, in user-mode Linux. CASES="NAMES" plays only those.
+.PHONY: check-disk-actions
+check-disk-actions: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-actions "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
 # The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
 .PHONY: check-shared
 check-shared: need-disk-faults $(BUILD)/tests/shared_probe
@@ -139,7 +144,7 @@ LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guest
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-shutdown check-xen-as-is $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"

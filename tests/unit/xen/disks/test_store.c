@@ -221,6 +221,14 @@ static void old_copies_go_when_room_is_needed(void **state)
     assert_int_equal(disk_store_discard(s, &out, &c, why, sizeof why), 0);
     assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
     assert_in_range(disk_store_room(s), 7 * mib, 8 * mib); /* some is kept for records */
+
+    again(); /* nobody has confirmed the true copy since */
+    assert_in_range(disk_store_room(s), 3 * mib, 4 * mib);
+    assert_int_equal(disk_store_create(s, &c, "new", 6 * mib, why, sizeof why), VI_EFULL);
+    assert_int_equal(kind_of(&a), DISK_OLD);
+    assert_int_equal(disk_store_set_worth(s, &a, DISK_IS_VISITORS, why, sizeof why), 0);
+    again();
+
     assert_int_equal(disk_store_make(s, &out, &c, "web", 6 * mib, false, why, sizeof why), 0);
     assert_null(disk_store_find(s, &a));
     assert_int_equal(kind_of(&b), DISK_TRUE);

@@ -1,0 +1,238 @@
+/* action_probe ENTRY0 ENTRY1: the disks of two agents on one kernel, with these entries of
+ * `disk-adopt`. Each line of input, "VERB HOST [WORD]", is what a daemon or a hypervisor would ask
+ * of that host about one disk. The answer is "ok TEXT" or "no WHY". tests/disks/action_cases.py
+ * plays the operator beside it. */
+#include <poll.h>
+#include <sodium.h>
+
+#include "peer/base/array.h"
+#include "peer/base/fail.h"
+#include "tests/unit/xen/disks/agents_world.h"
+
+static struct vi_id id, by;
+static char direct[DISK_PATH], **entries;
+static struct result r, ignored;
+static struct line *data;
+static double delay;
+
+#define OP(h, op, ...) ASK(r, hosts[h]->ops->op(hosts[h], __VA_ARGS__, on_done, &r))
+#define UNDO(h, op)    ASK(ignored, hosts[h]->ops->op(hosts[h], &by, &id, on_done, &ignored))
+#define SAY(...)       vi_fail(0, r.why, sizeof r.why, __VA_ARGS__)
+
+static int find_user(const char *path, struct disk_user *u, char *why, size_t cap)
+{
+    *u = (struct disk_user){.domid = 1};
+    return strcmp(path, direct) ? vi_fail(VI_ENOTFOUND, why, cap, "no guest has it") : 0;
+}
+
+static int start_agent(int h, const char *word)
+{
+    static const struct disk_users users = {.find = find_user};
+    const struct disk_host_config c = {.folder = h ? "/media/1" : "/media/0",
+                                       .adopt_folders = (const char **)entries + h,
+                                       .n_adopt_folders = 1,
+                                       .users = &users};
+
+    (void)word;
+    return !(hosts[h] = disk_host_open(&loop, &c, r.why, sizeof r.why)) || SAY("open");
+}
+
+static int stop_agent(int h, const char *word)
+{
+    (void)word;
+    host_close(h);
+    return 0;
+}
+
+static struct disk_info listed(int h)
+{
+    struct result l;
+
+    ASK(l, hosts[h]->ops->list(hosts[h], on_list, &l));
+    return l.disks[0];
+}
+
+static int list(int h, const char *word)
+{
+    struct disk_info k = listed(h);
+
+    (void)word;
+    return SAY("%s %s%s%s%s", k.record.sectors ? disk_kind_name(k.record.kind) : "none",
+               k.record.below[0] ? k.record.below : "folder", k.busy ? " busy" : "",
+               k.partial ? " partial" : "", k.replaced ? " replaced" : "");
+}
+
+/* ---- guests */
+
+/* A guest of `xl create` uses the path itself. */
+static int xl(int h, const char *path)
+{
+    struct obstacles o = {0};
+
+    snprintf(direct, sizeof direct, "%s", path);
+    if (!disk_host_meet(hosts[h], path, strstr(path, ".qcow2"), "xvda", &id, &o))
+        return obstacles_first(&o, r.why, sizeof r.why), 1;
+    disk_host_keep(hosts[h], &id);
+    return list(h, "");
+}
+
+static int start(int h, const char *word)
+{
+    char path[DISK_PATH];
+
+    (void)word;
+    direct[0] = '\0';
+    return disk_host_claim(hosts[h], &id, r.why, sizeof r.why) ||
+           disk_host_device(hosts[h], &id, false, path, r.why, sizeof r.why) || SAY("%s", path);
+}
+
+/* The hypervisor lists the guest as "running" or "rebooting", or it is "gone". */
+static int guest_is(int h, const char *state)
+{
+    static struct hv_guest g = {.n_disks = 1};
+
+    g.state = strcmp(state, "running") ? HV_SHUTDOWN : HV_RUNNING;
+    g.disks[0] = (struct hv_disk){.kind = HV_DISK_MOVABLE, .id = id};
+    disk_host_guests(hosts[h], &g, strcmp(state, "gone") != 0);
+    return 0;
+}
+
+/* ---- copies */
+
+/* One kernel can't have a path or a device's name twice. */
+static struct disk_info offer(int h)
+{
+    struct disk_info k = listed(h);
+    struct home_wish w;
+
+    snprintf(k.record.name, DISK_NAME, "%s", names[!h]);
+    if (home_wish_decode(&w, k.wish)) {
+        snprintf(w.home.path, DISK_PATH, "%.60s/%.60s", entries[!h], home_leaf(k.record.home.path));
+        home_wish_encode(&w, k.wish);
+    }
+    randombytes_buf(&by, sizeof by);
+    return k;
+}
+
+static struct line *new_line(void)
+{
+    struct line *l = malloc(sizeof *l);
+
+    line_open(l, false);
+    return l;
+}
+
+static int migrate(int h, const char *breaks_after)
+{
+    static struct result served;
+    struct disk_info k = offer(h);
+    bool base = listed(!h).record.sectors;
+
+    if (OP(!h, place, &by, &id, k.record.name, k.record.sectors, base, k.wish))
+        return 1;
+    const struct line *hashes = base ? new_line() : NULL;
+    data = new_line();
+    data->cut_after = strtoull(breaks_after, NULL, 10);
+    hosts[!h]->ops->serve(hosts[!h], &by, &id, data->there, base ? hashes->there : -1, on_done,
+                          &served);
+
+    if (OP(h, mirror, &by, &id, data->here, base ? hashes->here : -1, on_progress) ||
+        OP(h, finish, &by, &id) || OP(!h, complete, &by, &id)) {
+        UNDO(h, unmirror);
+        UNDO(!h, discard);
+        return 1;
+    }
+    return OP(!h, own, &by, &id, k.record.generation + 1) ||
+           OP(h, retire, &by, &id, k.record.generation) || list(!h, "") || start(!h, "");
+}
+
+/* Answers whether the standby has sent its hashes. With "placed", the standby copy gets a home. */
+static int protect(int h, const char *placed)
+{
+    static struct result served;
+    struct disk_info k = offer(h);
+
+    if (OP(!h, standby_place, &by, &id, k.record.name, k.record.sectors, k.record.generation,
+           placed[0] ? k.wish : ""))
+        return 1;
+    const struct line *signs = new_line();
+    data = new_line();
+    data->delay = delay;
+    hosts[!h]->ops->standby_serve(hosts[!h], &by, &id, data->there, signs->there, on_done, &served);
+    if (OP(h, standby_mirror, &by, &id, data->here, signs->here, on_progress))
+        return 1;
+    return OP(h, standby_step, &by, &id, DISK_STEP_HOLD) ||
+           SAY("%s",
+               signs->bytes < disk_regions(k.record.sectors) * DISK_HASH ? "no hashes" : "hashes");
+}
+
+static int take_step(int h, const char *name)
+{
+    return OP(h, standby_step, &by, &id,
+              !strcmp(name, "release")   ? DISK_STEP_RELEASE
+              : !strcmp(name, "promote") ? DISK_STEP_PROMOTE
+                                         : DISK_STEP_DISCARD);
+}
+
+static int set_delay(int h, const char *ms)
+{
+    (void)h;
+    delay = atof(ms) / 1000;
+    return 0;
+}
+
+/* ---- commands */
+
+static int adopt(int h, const char *path)
+{
+    id = disk;
+    return OP(h, adopt, &id, names[h], path);
+}
+
+static int command(int h, const char *name)
+{
+    return strcmp(name, "revive") ? OP(h, remove, &id) : OP(h, revive, &id);
+}
+
+static int obey(const char *line)
+{
+    static const struct {
+        const char *name;
+        int (*run)(int h, const char *word);
+    } verbs[] = {
+        {"open", start_agent}, {"close", stop_agent}, {"list", list},       {"xl", xl},
+        {"start", start},      {"guest", guest_is},   {"migrate", migrate}, {"protect", protect},
+        {"step", take_step},   {"delay", set_delay},  {"adopt", adopt},     {"disk", command}};
+    char verb[20] = "", word[DISK_PATH] = "";
+    int h = 0;
+
+    sscanf(line, "%19s %d %127s", verb, &h, word);
+    r.why[0] = '\0';
+    uv_update_time(&loop);
+    for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
+        if (!strcmp(verb, verbs[i].name))
+            return verbs[i].run(h, word);
+    return 1;
+}
+
+int main(int argc, char **argv)
+{
+    char line[256];
+
+    must(argc != 3 || sodium_init() < 0 || access("/proc/exitcode", F_OK),
+         "this runs only in user-mode Linux", "make check-disk-actions");
+    signal(SIGPIPE, SIG_IGN);
+    entries = argv + 1;
+    uv_loop_init(&loop);
+    must(start_agent(0, "") || start_agent(1, ""), "open", r.why);
+
+    for (;;) {
+        while (!poll(&(struct pollfd){.events = POLLIN}, 1, 20))
+            uv_run(&loop, UV_RUN_NOWAIT);
+        if (!fgets(line, sizeof line, stdin))
+            _exit(0);
+        int err = obey(line);
+        printf("%s %s\n", err ? "no" : "ok", r.why);
+        fflush(stdout);
+    }
+}
