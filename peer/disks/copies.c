@@ -15,7 +15,7 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
     if (!host_disks(d)->known)
         return VI_EAGAIN;
     k = host_disk(d, &disk);
-    if (k)
+    if (k && !k->missing && !k->replaced)
         c = (struct diskcopy){true, k->record.kind, k->record.generation, k->since,
                               disks_is_displaced(k)};
     return diskcopy_encode(&c, out);

@@ -168,6 +168,11 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
     bool moves = disk_kind_has_device(k->record.kind) && move_of(d, &k->record.id, &v);
     char far[32] = "";
     size_t at;
+    if (k->missing && k->record.kind != DISK_ARRIVING) {
+        snprintf(out, cap, "%s copy, but %s is missing", disk_kind_name(k->record.kind),
+                 k->record.below[0] ? k->record.below : "its file in disk-folder");
+        return out;
+    }
     if (k->replaced && !k->direct) {
         snprintf(out, cap, "%s copy, but %s was replaced: %s", disk_kind_name(k->record.kind),
                  k->record.below,
@@ -223,6 +228,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     put_text(w, "state", disks_state(d, k, state, sizeof state));
     put_uint(w, "generation", k->record.generation);
     put_bool(w, "busy", k->busy);
+    put_flag(w, "missing", k->missing);
     put_flag(w, "replaced", k->replaced);
     put_flag(w, "partial", k->partial);
     put_flag(w, "spare", disk_gives_way(&k->record));

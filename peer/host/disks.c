@@ -23,13 +23,20 @@ void host_disks_free(struct daemon *d)
     d->host->disks = NULL;
 }
 
-static void tell_replacement(struct daemon *d, const struct disk_record *r)
+static void tell_change(struct daemon *d, unsigned place, const struct disk_record *r)
 {
-    const struct disk_info *was = r->replacements ? host_disk(d, &r->id) : NULL;
+    const struct disk_info *was = &d->host->disks->disk[place];
 
-    if (was && was->record.replacements < r->replacements)
+    if ((place >= d->host->disks->n || !vi_id_equal(&was->record.id, &r->id)) &&
+        !(was = host_disk(d, &r->id)))
+        return;
+    if (was->record.replacements < r->replacements)
         daemon_tell(d, EVENT_OF_DISK, r->name,
                     "disk %s: %s was replaced, and its guest has the new one", r->name, r->below);
+    if (was->record.below[0] && !r->below[0])
+        daemon_tell(d, EVENT_OF_DISK, r->name,
+                    "disk %s: %s can't be used again, so its new copy is in disk-folder", r->name,
+                    was->record.below);
 }
 
 static void take(struct daemon *d, int err, const struct disk_info *disks, unsigned n,
@@ -39,8 +46,8 @@ static void take(struct daemon *d, int err, const struct disk_info *disks, unsig
 
     if (err)
         return;
-    for (unsigned i = 0; i < n; i++)
-        tell_replacement(d, &disks[i].record);
+    for (unsigned i = 0; i < n && i < DISKS_MAX; i++)
+        tell_change(d, i, &disks[i].record);
     k->known = true;
     k->room = room;
     k->n = n < DISKS_MAX ? n : DISKS_MAX;

@@ -125,6 +125,7 @@ const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_TEXT(disk_info, wish),
     F_BOOL(disk_info, direct),
     F_BOOL(disk_info, replaced),
+    F_BOOL(disk_info, missing),
     F_BOOL(disk_info, partial),
     F_UINT(disk_info, record.worth, DISK_IS_VISITORS),
     F_UINT(disk_info, record.replacements, UINT32_MAX),

@@ -145,6 +145,43 @@ def a_protected_volume_is_written_while_its_guest_is_off():
 
 
 @test
+def a_partition_of_a_protected_volume_is_mapped():
+    device = on_volume()
+    ask("protect 0")
+    sh(f"dmsetup create part --table '0 4096 linear {VOLUME} 2048'")
+    put("/dev/mapper/part", "ordered", kib=1024)
+    sh("dmsetup remove part")
+    ask("start 0")
+    mirror_ends()
+    ask("protect 0")
+    standby_equals(device)
+
+
+@test
+def a_standby_file_is_read_and_attached():
+    on_file()
+    ask("protect 0 placed")
+    lose_standby()
+    sh(f"losetup -r /dev/loop5 {copy_on(1)}")
+    with open(copy_on(1)):
+        assert ask("protect 0") == "no hashes"
+    sh(f"losetup /dev/loop4 {copy_on(1)}")
+    refused("step 1 promote")
+    assert ask("list 1").startswith("old")
+
+
+@test
+def a_qcow2_file_is_restored_while_no_agent_runs():
+    device = on_qcow2()
+    put(device, "october", 4096, 1024)
+    put(device, "january", 0, 1024)
+    was = content(device)
+    ask("protect 1", "close 1")
+    sh(f"qemu-img convert -f raw -O qcow2 {device} /media/backup && cp /media/backup {QCOW2}")
+    assert content(ask("open 1", "step 1 release", "protect 1", "start 1")) == was
+
+
+@test
 def a_file_is_written_while_no_agent_runs():
     on_file("adopt")
     ask("protect 0", "close 0")
@@ -214,7 +251,9 @@ def a_larger_standby_stores_what_is_flushed():
 def an_adopted_volume_is_returned_to():
     on_volume("adopt")
     put(ask("migrate 0"), "ordered", kib=64)
-    sh("lvchange -an a/web; lvchange -ay a/web")
+    sh("lvchange -an a/web")
+    assert "isn't active" in refused("migrate 1")
+    sh("lvchange -ay a/web")
     ask("close 0", "open 0", "migrate 1")
     assert copy_on(0) == VOLUME and kib_of("ordered", VOLUME) == 64
 
@@ -241,6 +280,7 @@ def an_old_volume_gets_another_use():
     on_volume("adopt")
     put(ask("migrate 0"), "ordered")
     sh(f"mke2fs -t ext4 {VOLUME}")
+    assert "changed" in refused("disk 0 revive")
     is_left_alone(VOLUME)
 
 
@@ -271,6 +311,28 @@ def records_of_an_earlier_release():
     ask("migrate 0")
     upgrade(0, lambda: os.rename(ONE + "/older", FILE))
     is_left_alone(FILE)
+
+
+@test
+def volumes_of_an_earlier_release():
+    on_volume("adopt")
+    made = int(time.time())
+    wait_for("the volume is older than its next record", lambda: time.time() > made + 1.1)
+    put(ask("migrate 0"), "ordered")
+    upgrade(0)
+    ask("migrate 1")
+    assert copy_on(0) == VOLUME
+    ask("migrate 0")
+    upgrade(0, lambda: sh(f"lvremove -f a/web; lvcreate -n web -L {KIB}k a"))
+    is_left_alone(VOLUME)
+
+
+@test
+def a_namesake_never_stays_as_the_standby():
+    with open(on_file("adopt")):
+        ask("protect 0")
+        replace_file()
+        assert "can't stay" in refused("stay 0")
 
 
 @test
@@ -322,6 +384,15 @@ def an_old_volume_is_revived():
 
 
 @test
+def a_return_that_writes_nothing_leaves_the_old_copy():
+    on_file()
+    put(ask("migrate 0", "migrate 1"), "october")
+    refused("migrate 0 1")
+    assert "partial" not in ask("list 1")
+    assert kib_of("january", ask("disk 1 revive", "start 1")) == KIB
+
+
+@test
 def a_broken_return_leaves_a_partial_copy():
     on_file()
     put(ask("migrate 0"), "october")
@@ -360,6 +431,15 @@ def a_qcow2_file_is_restored():
 
     sh(f"mv /media/backup {ONE}/web.qcow2")
     assert content(ask("start 0")) == was and len(glob.glob("/sys/block/nbd*/pid")) == 1
+
+
+@test
+def a_resized_disk_migrates_whole():
+    on_qcow2()
+    ask("guest 1 running", "guest 1 gone", "list 1")
+    sh(f"qemu-img resize {QCOW2} 16M; rm {copy_on(0)}")
+    assert "new size" in refused("migrate 1")
+    assert len(content(ask("migrate 1"))) == 16 << 20
 
 
 @test

@@ -11,7 +11,7 @@ import sys
 import uml
 
 CASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "action_cases.py")
-PACKAGES = ["lvm2", "libaio1", "libdevmapper-event1.02.1", "libedit2"]
+PACKAGES = ["lvm2", "dmsetup", "libaio1", "libdevmapper-event1.02.1", "libedit2"]
 SECONDS = 400
 SCRIPT = """exec 2>&1
 modprobe -d /run/kernel dm-thin-pool
@@ -23,11 +23,11 @@ global {{ thin_check_executable="" use_aio=0 io_memory_size=2048 }}
 backup {{ backup=0 archive=0 }}
 devices {{ obtain_device_list_from_udev=0 multipath_component_detection=0 filter=["a|^/dev/loop[67]|", "r|.*|"] }}
 END
-for program in lvs lvcreate lvrename lvremove lvchange vgs vgcreate; do
+for program in lvs lvcreate lvrename lvremove lvchange vgs vgcreate dmsetup; do
     cat >/usr/local/sbin/$program <<END
 #!/bin/sh
 export LD_LIBRARY_PATH={tools}/lib/x86_64-linux-gnu:{tools}/usr/lib/x86_64-linux-gnu
-LVM_SYSTEM_DIR=/run/lvm.d DM_DISABLE_UDEV=1 PATH={tools}/sbin:{tools}/usr/sbin exec lvm $program "\\$@"
+LVM_SYSTEM_DIR=/run/lvm.d DM_DISABLE_UDEV=1 PATH={tools}/sbin:{tools}/usr/sbin exec $program "\\$@"
 END
     chmod +x /usr/local/sbin/$program
 done

@@ -55,6 +55,12 @@ def the_last_copy_stays_and_is_revived():
     h1.start()
     wait_for("host2 confirms both", lambda: disks(h1)["web"].get("spare") and disks(h1)["db"].get("spare"), 120)
     assert "host2 has its true copy" in refused(h1, "disk", "revive", "web", "--yes", "--force")
+    file = Path(disks(h2)["db"]["device"])
+    file.rename(lab.dir + "/away")
+    wait_for("host2 misses its file", lambda: disks(h2)["db"].get("missing"))
+    assert "last copy" in refused(h1, "disk", "remove", "db")
+    Path(lab.dir, "away").rename(file)
+    wait_for("it is back", lambda: not disks(h2)["db"].get("missing"))
     h1.violin("disk", "remove", "db")
 
     kill(h2)

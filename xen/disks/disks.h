@@ -63,6 +63,7 @@ struct disk_info {
     bool busy;            /* a guest uses it, or it is being copied */
     bool direct;          /* its guest uses `record.below` itself, and not the device */
     bool partial;         /* see disk_store_is_partial() */
+    bool missing;         /* nothing is at its path */
     bool replaced;        /* see disk_store_seems_replaced() */
     char wish[HOME_WISH]; /* for place() at another host; "": it has no home */
     bool in_file;         /* its bytes are in a raw file, which grow() can enlarge */

@@ -29,7 +29,8 @@ struct watched {
     struct stat what;
     unsigned expected; /* closes of our own */
     vi_time expected_until;
-    bool noted;
+    bool noted, counted;
+    int64_t surplus;   /* sectors; see foreign_count() */
     int64_t closed_at; /* by the wall clock, as a file's times; 0: never */
 };
 
@@ -168,7 +169,7 @@ void foreign_watch(struct foreign *f, const struct vi_id *id, const char *path)
             w->expected = 0;
         w->watch = watch;
         w->what = what;
-        w->noted = false;
+        w->noted = w->counted = false;
         w->closed_at = 0;
     }
     pthread_mutex_unlock(&f->mutex);
@@ -246,6 +247,27 @@ void foreign_lock_out(struct foreign *f, const struct vi_id *id, const char *pat
     }
     pthread_mutex_unlock(&f->mutex);
     unlock(unneeded);
+}
+
+void foreign_count(struct foreign *f, const struct vi_id *id, dev_t ours)
+{
+    uint64_t all, own;
+
+    enter(f);
+    struct watched *w = *place_of(f, id);
+    if (w && S_ISBLK(w->what.st_mode) && disk_sectors_changed(w->what.st_rdev, &all) &&
+        disk_sectors_changed(ours, &own)) {
+        int64_t surplus = (int64_t)(all - own);
+        w->noted |= w->counted && surplus > w->surplus;
+        w->surplus = surplus;
+        w->counted = true;
+    }
+    pthread_mutex_unlock(&f->mutex);
+}
+
+bool foreign_knows(struct foreign *f, const struct vi_id *id)
+{
+    return copy_of(f, id).what.st_mode != 0;
 }
 
 enum foreign_writes foreign_writes(struct foreign *f, const struct vi_id *id)

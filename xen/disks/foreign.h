@@ -1,10 +1,12 @@
 /* Notices that another program may have written to a disk's volume or file, past Violin's device.
  * As for udev, the sign is that it was closed after it was open for writing. The kernel's own users
- * of a volume give no such sign, so they are locked out instead.
+ * of a volume give no such sign, so they are locked out, or found by counting.
  *
  * Any thread may call these. */
 #ifndef XEN_DISK_FOREIGN_H
 #define XEN_DISK_FOREIGN_H
+
+#include <sys/types.h>
 
 #include "peer/base/id.h"
 
@@ -32,9 +34,14 @@ void foreign_expect_close(struct foreign *f, const struct vi_id *id);
 void foreign_close(struct foreign *f, const struct vi_id *id, int fd);
 /* The caller knows of another writer. */
 void foreign_note(struct foreign *f, const struct vi_id *id);
+/* Call it while Violin's device `ours` is idle. Has the volume below it written more than that
+ * device since the last call, as through `kpartx`? That counts as seen. */
+void foreign_count(struct foreign *f, const struct vi_id *id, dev_t ours);
 /* Keeps a watched block device from being mounted. A path of NULL ends that. */
 void foreign_lock_out(struct foreign *f, const struct vi_id *id, const char *path);
 
+/* Has this process tried to watch it? */
+bool foreign_knows(struct foreign *f, const struct vi_id *id);
 enum foreign_writes foreign_writes(struct foreign *f, const struct vi_id *id);
 /* Has another program really written to the file, and nobody after it? One that has only failed to
  * get QEMU's lock hasn't. */

@@ -299,6 +299,7 @@ static void list_work(struct disk_job *j)
         d->in_file = disk_store_in_file(h->store, &d->record);
 
         d->partial = disk_store_is_partial(h->store, &d->record.id);
+        d->missing = disk_store_is_missing(h->store, &d->record);
         d->replaced = disk_store_seems_replaced(h->store, &d->record);
         if (d->record.kind == DISK_TRUE)
             d->capacity = d->replaced && !d->busy ? d->record.sectors

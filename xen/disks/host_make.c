@@ -450,7 +450,7 @@ static int check_kind(struct disk_job *j, const char *path, struct stat *st)
 
 static int check_free(struct disk_job *j, const char *path)
 {
-    const char *use = disk_in_use(path, true);
+    const char *use = disk_in_use(path, USE_BY_ANYBODY);
     return use ? said(j, VI_ESTATE, use) : 0;
 }
 

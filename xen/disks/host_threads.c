@@ -191,7 +191,11 @@ static void on_close(void *way, int fd)
 
 static void leave_standby(struct disk_way *w)
 {
-    bool spoiled = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN;
+    /* The store may be making or removing a loop device of its own. */
+    pthread_mutex_lock(&w->host->store_lock);
+    bool spoiled = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN ||
+                   disk_store_has_foreign_loop(w->host->store, &w->id);
+    pthread_mutex_unlock(&w->host->store_lock);
 
     w->disk_failed |= spoiled;
     if (spoiled)

@@ -94,8 +94,12 @@ int disk_host_check_source(struct disk_host *h, const struct disk_record *r, boo
 {
     int err = disk_store_review(h->store, r, copied, why, cap);
 
+    if (!err)
+        err = disk_store_check_true(h->store, r, why, cap);
+    if (!err && !copied)
+        err = disk_store_check_size(h->store, r, why, cap);
     forget_missing_device(h, r);
-    return err ? err : disk_store_check_true(h->store, r, why, cap);
+    return err;
 }
 
 /* ---- in the loop's thread */

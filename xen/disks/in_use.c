@@ -35,7 +35,16 @@ static bool a_guest_has(const struct stat *st)
     return has;
 }
 
-static bool a_loop_has(const struct stat *st)
+static bool is_read_only(const char *backing_file)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%.*s/ro",
+             (int)(strlen(backing_file) - strlen("/loop/backing_file")), backing_file);
+    return file_has(path, "1");
+}
+
+static bool a_loop_has(const struct stat *st, enum disk_whose whose)
 {
     char text[PATH_MAX];
     struct stat back;
@@ -45,13 +54,19 @@ static bool a_loop_has(const struct stat *st)
         return false;
     for (size_t i = 0; i < g.gl_pathc && !has; i++)
         has = file_read_line(g.gl_pathv[i], text, sizeof text) && stat(text, &back) == 0 &&
-              disk_is_same(st, &back);
+              disk_is_same(st, &back) && !(whose == USE_BY_WRITERS && is_read_only(g.gl_pathv[i]));
     globfree(&g);
     return has;
 }
 
+bool disk_has_writable_loop(const char *path)
+{
+    struct stat st;
+    return !stat(path, &st) && a_loop_has(&st, USE_BY_WRITERS);
+}
+
 /* Finds QEMU's back ends and any other program. */
-static bool a_process_has(const struct stat *st, bool ours_too)
+static bool a_process_has(const struct stat *st, enum disk_whose whose)
 {
     char path[64];
     struct dirent *e;
@@ -59,10 +74,10 @@ static bool a_process_has(const struct stat *st, bool ours_too)
     DIR *d = opendir("/proc");
     while (d && !has && (e = readdir(d))) {
         if (!isdigit((unsigned char)e->d_name[0]) || strlen(e->d_name) > 16 ||
-            (!ours_too && atoi(e->d_name) == getpid()))
+            (whose != USE_BY_ANYBODY && atoi(e->d_name) == getpid()))
             continue;
         snprintf(path, sizeof path, "/proc/%.16s/fd", e->d_name);
-        has = disk_is_in_folder(path, st);
+        has = disk_is_in_folder(path, st, whose == USE_BY_WRITERS);
     }
     if (d)
         closedir(d);
@@ -78,7 +93,7 @@ bool disk_is_claimed(const char *device)
     return fd < 0 && errno == EBUSY;
 }
 
-static const char *use_of(const char *path, bool ours_too)
+static const char *use_of(const char *path, enum disk_whose whose)
 {
     struct stat st;
 
@@ -86,19 +101,19 @@ static const char *use_of(const char *path, bool ours_too)
         return NULL;
     if (S_ISBLK(st.st_mode) && disk_is_claimed(path))
         return "it is in use: mounted, swapped to, or part of another device";
-    if (a_guest_has(&st) || a_loop_has(&st) || a_process_has(&st, ours_too))
+    if (a_guest_has(&st) || a_loop_has(&st, whose) || a_process_has(&st, whose))
         return "it is in use: a guest, a loop device or a program has it open; stop that first";
     return NULL;
 }
 
 /* Waits a moment, because udev opens devices for a short time. */
-const char *disk_in_use(const char *path, bool ours_too)
+const char *disk_in_use(const char *path, enum disk_whose whose)
 {
-    const char *use = use_of(path, ours_too);
+    const char *use = use_of(path, whose);
 
     for (int i = 1; use && i < LOOKS; i++) {
         usleep(LOOK_US);
-        use = use_of(path, ours_too);
+        use = use_of(path, whose);
     }
     return use;
 }

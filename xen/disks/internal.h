@@ -163,8 +163,11 @@ int disk_compare(const struct disk_source *from, int hashes, struct disk_hasher 
 
 /* ---- in_use.c */
 
-/* Says how a volume or file is in use, or returns NULL. ours_too: this process counts. */
-const char *disk_in_use(const char *path, bool ours_too);
+/* Only the first includes this process. */
+enum disk_whose { USE_BY_ANYBODY, USE_BY_OTHERS, USE_BY_WRITERS };
+/* Says how a volume or file is in use, or returns NULL. */
+const char *disk_in_use(const char *path, enum disk_whose whose);
+bool disk_has_writable_loop(const char *path);
 /* Is a block device mounted, or otherwise open exclusively? */
 bool disk_is_claimed(const char *device);
 
@@ -182,7 +185,9 @@ int disk_target_sectors(const struct disk_target *to, uint64_t *sectors);
 bool disk_is_same(const struct stat *a, const struct stat *b);
 /* Reads one of a block device's files in sysfs, such as "dm/uuid". */
 bool disk_attribute(dev_t device, const char *key, char *out, size_t cap);
-/* Does a name in the folder lead to it? */
-bool disk_is_in_folder(const char *folder, const struct stat *st);
+/* The sectors that a block device has written or discarded since it appeared. */
+bool disk_sectors_changed(dev_t device, uint64_t *sectors);
+/* Does a descriptor in this folder of /proc lead to it? */
+bool disk_is_in_folder(const char *folder, const struct stat *st, bool writable);
 
 #endif

@@ -1,6 +1,7 @@
 /* Asks block devices and files about themselves. */
 #include <dirent.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <linux/fs.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
@@ -89,6 +90,20 @@ bool disk_attribute(dev_t device, const char *key, char *out, size_t cap)
     return file_read_line(path, out, cap);
 }
 
+/* Linux's Documentation/block/stat.rst has the fields. */
+bool disk_sectors_changed(dev_t device, uint64_t *sectors)
+{
+    char counts[DM_TEXT * 2];
+    uint64_t written, discarded;
+
+    if (!disk_attribute(device, "stat", counts, sizeof counts) ||
+        sscanf(counts, "%*s %*s %*s %*s %*s %*s %" SCNu64 " %*s %*s %*s %*s %*s %*s %" SCNu64,
+               &written, &discarded) != 2)
+        return false;
+    *sectors = written + discarded;
+    return true;
+}
+
 /* Asks no file server, since another program may have a file open on one that hangs. */
 static bool leads_to(int folder, const char *name, const struct stat *st)
 {
@@ -102,13 +117,16 @@ static bool leads_to(int folder, const char *name, const struct stat *st)
                                            .st_rdev = makedev(x.stx_rdev_major, x.stx_rdev_minor)});
 }
 
-bool disk_is_in_folder(const char *folder, const struct stat *st)
+bool disk_is_in_folder(const char *folder, const struct stat *st, bool writable)
 {
     struct dirent *e;
+    struct stat link;
     bool has = false;
     DIR *d = opendir(folder);
     while (d && !has && (e = readdir(d)))
-        has = e->d_name[0] != '.' && leads_to(dirfd(d), e->d_name, st);
+        has = e->d_name[0] != '.' && leads_to(dirfd(d), e->d_name, st) &&
+              (!writable || (!fstatat(dirfd(d), e->d_name, &link, AT_SYMLINK_NOFOLLOW) &&
+                             link.st_mode & S_IWUSR));
     if (d)
         closedir(d);
     return has;

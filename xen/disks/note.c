@@ -54,24 +54,20 @@ void note_write(const struct note *n, uint64_t token)
     write_line(n, token, "");
 }
 
-/* A file's ctime, or the sectors that a device has written and discarded: Linux's
- * Documentation/block/stat.rst. A device that has written none may not count them. */
+/* A device that has written nothing may not be counting. */
 static bool seal_of(const char *bytes, char out[SEAL])
 {
-    uint64_t written, discarded;
-    char counts[DM_TEXT * 2];
     struct stat st;
 
+    disk_drop_cache(bytes);
     if (stat(bytes, &st))
         return false;
-    if (!S_ISBLK(st.st_mode))
-        return snprintf(out, SEAL, SEALED "%" PRId64, disk_nanoseconds(st.st_ctim)) > 0;
 
-    disk_drop_cache(bytes);
-    return disk_attribute(st.st_rdev, "stat", counts, sizeof counts) &&
-           sscanf(counts, "%*s %*s %*s %*s %*s %*s %" SCNu64 " %*s %*s %*s %*s %*s %*s %" SCNu64,
-                  &written, &discarded) == 2 &&
-           written && snprintf(out, SEAL, SEALED "%" PRIu64 " %" PRIu64, written, discarded) > 0;
+    uint64_t seal = (uint64_t)disk_nanoseconds(st.st_ctim);
+    if (S_ISBLK(st.st_mode) && (!disk_sectors_changed(st.st_rdev, &seal) || !seal))
+        return false;
+    snprintf(out, SEAL, SEALED "%" PRIu64, seal);
+    return true;
 }
 
 void note_seal(const struct note *n, const char *bytes)

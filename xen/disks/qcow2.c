@@ -32,7 +32,7 @@ bool qcow2_lies_on(const char *device, const char *file)
     struct stat st;
 
     snprintf(folder, sizeof folder, "/proc/%d/fd", server_of(device));
-    return stat(file, &st) == 0 && disk_is_in_folder(folder, &st);
+    return stat(file, &st) == 0 && disk_is_in_folder(folder, &st, false);
 }
 
 struct opening {

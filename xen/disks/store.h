@@ -63,6 +63,12 @@ struct disk_record {
     bool made; /* Violin has made `below`, and may remove it */
     enum disk_swap swap;
     enum disk_worth worth;
+    /* Of the copy that an arriving one builds on. It isn't stored. */
+    struct disk_former {
+        struct vi_id by;
+        uint64_t generation; /* 0: there was none */
+        int64_t since;
+    } former;
     unsigned replacements; /* how often a start has found another `below`; it isn't stored */
 };
 
@@ -118,6 +124,8 @@ int64_t disk_store_since(const struct disk_store *s, const struct vi_id *id);
 void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
                       char path[DISK_PATH * 2]);
 
+/* Also of a volume that isn't active. */
+bool disk_store_is_missing(const struct disk_store *s, const struct disk_record *r);
 /* Are these bytes in a raw file? */
 bool disk_store_in_file(const struct disk_store *s, const struct disk_record *r);
 /* Bytes in a sector, as a guest sees the copy. */
@@ -141,12 +149,17 @@ bool disk_store_seems_replaced(const struct disk_store *s, const struct disk_rec
 /* Call it before a true copy is copied or enlarged. VI_ESTATE: it was replaced, and no guest has
  * been started on the new one. */
 int disk_store_check_true(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* Follows a true copy that was resized while its guest is off, and has no mirror. VI_EAGAIN: it
+ * was, so whoever asked has the wrong size. */
+int disk_store_check_size(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 /* Call it before another host writes to a copy. A standby copy that is lost becomes an old one. */
 int disk_store_check_target(struct disk_store *s, const struct disk_record *r, char *why,
                             size_t cap);
 
 /* Any thread may ask. */
 struct foreign *disk_store_foreign(const struct disk_store *s);
+/* Could somebody write to a copy that has no device through a loop device? */
+bool disk_store_has_foreign_loop(const struct disk_store *s, const struct vi_id *id);
 /* These three are for true copies, and may remove their devices. copied: a mirror or a backup is
  * under way.
  *
@@ -211,7 +224,8 @@ const char *disk_growth_advice(const struct disk_record *r, uint64_t sectors,
 
 /* For handovers: HANDOVER_OP_MAKE, OWN, RETIRE and DISCARD. make makes an arriving copy, with
  * `base` from the old or standby copy that is here, which may be smaller. own makes an arriving
- * copy the true one, retire makes the true copy an old one, and discard removes an arriving copy.
+ * copy the true one, retire makes the true copy an old one, and discard removes an arriving copy,
+ * unless that is still the old one.
  */
 int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                     const char *name, uint64_t sectors, bool base, char *why, size_t cap);

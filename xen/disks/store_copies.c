@@ -70,6 +70,10 @@ static int check_reuse(const struct disk_store *s, const struct disk_record *the
         return 0;
 
     int err = store_may_overwrite(s, there, why, cap);
+    if (err != VI_ENOTFOUND && there->below[0] && disk_store_is_missing(s, there) &&
+        store_identify(s, there) != COPY_REPLACED)
+        return vi_fail(VI_ESTATE, why, cap,
+                       "its old copy %s isn't active there: use `lvchange -ay`", there->below);
     if (err == VI_ENOTFOUND)
         return disk_is_at_home(there) ? 0 : VI_EREFUSED;
     return err ? err : check_zeros(there, why, cap);
@@ -165,6 +169,9 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
     if (again && is_made(s, &f, as.sectors))
         return 0;
 
+    r.former = there && there->kind != DISK_ARRIVING
+                   ? (struct disk_former){r.by, r.generation, disk_store_since(s, &r.id)}
+                   : (struct disk_former){0};
     r.by = as.by;
     r.kind = as.kind;
     r.sector_size = r.sectors == as.sectors ? r.sector_size : 0;
@@ -265,6 +272,20 @@ int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const 
     return err;
 }
 
+/* Nothing was written to it, and the source may have died. Its age is its record's. */
+static int put_back(struct disk_store *s, struct disk_record r, char *why, size_t cap)
+{
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = r.former.since}};
+
+    r.kind = DISK_OLD;
+    r.by = r.former.by;
+    r.generation = r.former.generation;
+    int err = store_put_record(s, &r, why, cap);
+    if (!err)
+        (void)utimensat(s->fd, file_of(&r.id, ".disk").name, times, 0);
+    return err;
+}
+
 int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                        char *why, size_t cap)
 {
@@ -275,6 +296,8 @@ int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const
     if (!r || !disk_kind_has_device(r->kind) || !vi_id_equal(&r->by, handover))
         return 0;
     err = store_let_go(s, r, why, cap);
+    if (!err && r->kind == DISK_ARRIVING && r->former.generation && !disk_store_is_partial(s, id))
+        return put_back(s, *r, why, cap);
     if (!err && disk_is_at_home(r))
         return store_home_discard(s, r, why, cap);
     if (!err)
@@ -345,6 +368,9 @@ int disk_store_promote(struct disk_store *s, const struct vi_id *copy, const str
     r = *there;
     if (store_identify(s, &r) == COPY_REPLACED)
         return store_said(why, cap, VI_EIO, &r, "its standby copy was replaced");
+    if (disk_store_has_foreign_loop(s, id))
+        return store_said(why, cap, VI_ESTATE, &r,
+                          "a loop device has its standby copy: unmount and detach that");
     if (!has_bytes(s, &r) || !synced(s, &r))
         return store_said(why, cap, VI_EIO, &r, "its standby copy is damaged, or can't be synced");
     store_remove_note(s, &r);

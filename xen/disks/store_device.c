@@ -37,6 +37,13 @@ bool store_is_file(const char *path)
     return lstat(path, &st) == 0 && S_ISREG(st.st_mode);
 }
 
+bool disk_store_is_missing(const struct disk_store *s, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+    disk_store_bytes(s, r, bytes);
+    return access(bytes, F_OK) != 0;
+}
+
 bool disk_store_in_file(const struct disk_store *s, const struct disk_record *r)
 {
     char bytes[DISK_PATH * 2];
@@ -140,7 +147,7 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     err = disk_open(name, below, r->sectors, path, why, cap);
     if (err && file)
         (void)close_file(r, bytes, below);
-    if (!err && r->kind == DISK_TRUE)
+    if (!err && (r->kind == DISK_TRUE || disk_is_qcow2(r)))
         foreign_watch(s->foreign, id, bytes);
     return err;
 }

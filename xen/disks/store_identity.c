@@ -12,6 +12,7 @@
 #include "xen/disks/identity.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store_internal.h"
+#include "xen/disks/volumes.h"
 
 struct proof {
     struct vi_id object;
@@ -82,13 +83,27 @@ static bool is_older_than_record(const struct disk_store *s, const struct disk_r
            disk_nanoseconds(file.st_ctim) <= disk_nanoseconds(record.st_mtim);
 }
 
+static bool is_older_volume(const struct disk_store *s, const struct disk_record *r)
+{
+    struct disk_home h;
+    uint64_t sectors;
+
+    if (r->kind == DISK_TRUE || !home_of_path(&h, r->below, false) || h.kind == HOME_FILE ||
+        h.kind == HOME_DEVICE || disk_sectors(r->below, &sectors) || sectors != r->sectors)
+        return false;
+
+    int64_t made_at = volume_made_at(h.kind, h.path);
+    return made_at > 0 && made_at < disk_store_since(s, &r->id);
+}
+
 static bool has_other_evidence(const struct disk_store *s, const struct disk_record *r)
 {
     struct note note;
 
     disk_store_note_of(s, r, &note);
     return is_set_aside(r) || is_older_than_record(s, r) ||
-           store_device_state(s, r) == DEVICE_FITS || (r->kind == DISK_STANDBY && note_read(&note));
+           store_device_state(s, r) == DEVICE_FITS ||
+           (r->kind == DISK_STANDBY && note_read(&note)) || is_older_volume(s, r);
 }
 
 static bool learn(const struct disk_store *s, const struct disk_record *r)
@@ -150,7 +165,11 @@ int store_check_unused(const struct disk_store *s, const struct disk_record *r, 
 
     disk_store_bytes(s, r, bytes);
     foreign_lock_out(s->foreign, &r->id, NULL);
-    const char *use = store_device_state(s, r) == DEVICE_FITS ? NULL : disk_in_use(bytes, false);
+
+    /* A backup of this host must not keep a guest from its standby. */
+    enum disk_whose whose =
+        r->kind == DISK_STANDBY || !r->below[0] ? USE_BY_WRITERS : USE_BY_OTHERS;
+    const char *use = store_device_state(s, r) == DEVICE_FITS ? NULL : disk_in_use(bytes, whose);
     return use ? vi_fail(VI_ESTATE, why, cap, "%s: %s", bytes, use) : 0;
 }
 

@@ -13,6 +13,17 @@ struct foreign *disk_store_foreign(const struct disk_store *s)
     return s->foreign;
 }
 
+bool disk_store_has_foreign_loop(const struct disk_store *s, const struct vi_id *id)
+{
+    const struct disk_record *r = disk_store_find(s, id);
+    char bytes[DISK_PATH * 2];
+
+    if (!r || store_device_state(s, r) != DEVICE_NONE)
+        return false;
+    disk_store_bytes(s, r, bytes);
+    return disk_has_writable_loop(bytes);
+}
+
 static bool holds(struct disk_store *s, const struct disk_record *r)
 {
     enum disk_hold hold;
@@ -44,18 +55,31 @@ static bool is_outdated(struct disk_store *s, const struct disk_record *r, const
         return true;
     if (device == DEVICE_STRAY)
         return r->below[0] && store_identify(s, r) != COPY_SAME;
-    return disk_is_qcow2(r) && foreign_writes(s->foreign, &r->id) == FOREIGN_SEEN;
+    return disk_is_qcow2(r) && (!foreign_knows(s->foreign, &r->id) ||
+                                foreign_writes(s->foreign, &r->id) == FOREIGN_SEEN);
+}
+
+static void count_if_idle(struct disk_store *s, const struct disk_record *r)
+{
+    char name[DISK_NAME];
+    struct dm_info info;
+
+    disk_device_name(r->name, name);
+    if (!s->plain && r->below[0] && !dm_info(name, &info, NULL, 0) && !info.users)
+        foreign_count(s->foreign, &r->id, info.number);
 }
 
 int disk_store_review(struct disk_store *s, const struct disk_record *r, bool copied, char *why,
                       size_t cap)
 {
     enum device_state device = store_device_state(s, r);
-    enum foreign_writes writes = foreign_writes(s->foreign, &r->id);
     char bytes[DISK_PATH * 2];
 
     if (device == DEVICE_NONE && !s->plain)
         return 0;
+    count_if_idle(s, r);
+
+    enum foreign_writes writes = foreign_writes(s->foreign, &r->id);
     bool idle = !disk_store_used(s, &r->id);
     disk_store_bytes(s, r, bytes);
 
@@ -65,7 +89,8 @@ int disk_store_review(struct disk_store *s, const struct disk_record *r, bool co
     if (idle && is_outdated(s, r, bytes, device)) {
         if (!copied && !holds(s, r))
             return store_release(s, r, why, cap);
-        if (writes != FOREIGN_SEEN) /* this ends its mirror, and the daemon then its hold */
+        if (copied &&
+            writes != FOREIGN_SEEN) /* this ends its mirror, and the daemon then its hold */
             foreign_note(s->foreign, &r->id);
         return vi_fail(VI_EAGAIN, why, cap,
                        "%s was changed, and its copy is being given up; try again", r->name);
@@ -73,8 +98,10 @@ int disk_store_review(struct disk_store *s, const struct disk_record *r, bool co
 
     if (!idle && device == DEVICE_FITS && disk_store_seems_replaced(s, r)) /* `xl` has started it */
         (void)store_accept(s, r, why, cap);
-    if (device != DEVICE_STRAY && writes != FOREIGN_NONE && !copied)
+    if (device != DEVICE_STRAY && writes != FOREIGN_NONE && !copied) {
         foreign_watch(s->foreign, &r->id, bytes);
+        count_if_idle(s, r);
+    }
     return 0;
 }
 
@@ -125,6 +152,22 @@ int disk_store_start(struct disk_store *s, const struct disk_record *r, bool cop
         return err;
     return has_other_size(r, replaced) ? disk_store_note(s, r, why, cap)
                                        : store_accept(s, r, why, cap);
+}
+
+int disk_store_check_size(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    uint64_t rounding = r->made && !disk_store_in_file(s, r) ? HOME_ROUNDED_MOST : 0;
+    int err;
+
+    if (!r->below[0] || disk_store_used(s, &r->id))
+        return 0;
+    if (has_other_size(r, false))
+        err = disk_store_note(s, r, why, cap);
+    else if (disk_store_capacity(s, r) > r->sectors + rounding)
+        err = disk_store_grow(s, &r->id, disk_store_capacity(s, r), why, cap);
+    else
+        return 0;
+    return err ? err : vi_fail(VI_EAGAIN, why, cap, "%s has a new size; try again", r->below);
 }
 
 /* ---- its guest has ended */

@@ -107,7 +107,8 @@ static int become_standby(struct disk_store *s, const struct disk_record *there,
 
     if (err)
         return err;
-    if (!disk_can_stay(&r) || hold == DISK_OWN_FAILED)
+    if (!disk_can_stay(&r) || hold == DISK_OWN_FAILED || disk_store_is_missing(s, &r) ||
+        disk_store_seems_replaced(s, &r) || store_device_state(s, &r) == DEVICE_STRAY)
         return store_said(why, cap, VI_EREFUSED, &r, "its copy here can't stay as the standby");
 
     r.kind = DISK_STANDBY;

@@ -170,3 +170,16 @@ bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
     *out = '\0';
     return true;
 }
+
+int64_t volume_made_at(enum home_kind kind, const char *path)
+{
+    const char *name = name_of(kind, path);
+    char text[64], why[WHY];
+
+    if (tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "creation", name)
+                                   : TOOL_WORDS("lvs", "--noheadings", "-o", "lv_time", "--config",
+                                                "report{time_format=\"%s\"}", name),
+                 text, sizeof text, why, sizeof why))
+        return 0;
+    return strtoll(text, NULL, 10);
+}

@@ -174,6 +174,13 @@ static int take_step(int h, const char *name)
                                          : DISK_STEP_DISCARD);
 }
 
+/* The source's last step when its guest has migrated to the standby. */
+static int stay(int h, const char *word)
+{
+    (void)word;
+    return OP(h, standby_step, &by, &id, DISK_STEP_STAY_EQUAL);
+}
+
 static int set_delay(int h, const char *ms)
 {
     (void)h;
@@ -202,7 +209,8 @@ static int obey(const char *line)
     } verbs[] = {
         {"open", start_agent}, {"close", stop_agent}, {"list", list},       {"xl", xl},
         {"start", start},      {"guest", guest_is},   {"migrate", migrate}, {"protect", protect},
-        {"step", take_step},   {"delay", set_delay},  {"adopt", adopt},     {"disk", command}};
+        {"step", take_step},   {"stay", stay},        {"delay", set_delay}, {"adopt", adopt},
+        {"disk", command}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 
