@@ -278,14 +278,13 @@ static int do_remove(struct cli_client *c, struct args *a)
         if (err)
             return err;
         cli_get_text(&r, "id", id, sizeof id);
-        if (cli_text_is(&r, "kind", "true"))
+        if (!cli_text_is(&r, "kind", "old"))
             copy_hosts(&r, hosts, sizeof hosts);
     }
     err = remove_it(c, a);
     if (!err && hosts[0])
-        printf("old copies stay on %s: to delete them for good, use `violin disk remove %s "
-               "--force` there\n",
-               hosts, id);
+        printf("old copies stay on %s: to remove them, use `violin disk remove %s` there\n", hosts,
+               id);
     return err;
 }
 

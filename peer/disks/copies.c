@@ -14,6 +14,8 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
         return VI_EPROTO;
     if (!host_disks(d)->known)
         return VI_EAGAIN;
+    if (host_disk_was_removed(d, &disk))
+        return DISKCOPY_REMOVED;
     k = host_disk(d, &disk);
     if (k && !k->missing && !k->replaced)
         c = (struct diskcopy){true, k->record.kind, k->record.generation, k->since,
@@ -83,6 +85,8 @@ static bool take_copy(void *state, unsigned host, int err, const uint8_t *body, 
     struct disk_copies *q = state;
     q->roll.host[host].answered = !err && !decode_as(diskcopy, &q->copy[host], body, len);
     q->copy[host].here &= q->roll.host[host].answered;
+    if (err == DISKCOPY_REMOVED)
+        q->removed = q->roll.host[host].answered = true;
     return false;
 }
 

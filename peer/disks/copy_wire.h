@@ -9,6 +9,9 @@
 #include "xen/disks/store.h"
 
 #define DISKCOPY_MAX 64 /* bytes of a question or an answer */
+/* Instead of an answer: an operator has removed the true copy there. Earlier releases take it for
+ * silence. */
+#define DISKCOPY_REMOVED VI_ESTATE
 
 struct diskcopy {
     bool here; /* the host has a copy; otherwise the other fields mean nothing */

@@ -41,6 +41,7 @@ struct disk_copies {
     struct vi_id disk;
     void (*then)(struct disk_copies *q, const struct disk_info *here);
     bool force, only_checks; /* for `then` */
+    bool removed;            /* an operator has just removed the true copy */
     struct roll roll;
     struct diskcopy copy[ROLL_MAX];
 };

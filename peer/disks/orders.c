@@ -432,6 +432,7 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
     if (!o)
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
+    host_disk_is_unwanted(d, &k->record.id);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */
         err = all->ops->discard(all, &k->record.by, &k->record.id, on_removed, o);
     else
@@ -442,7 +443,7 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
 
 static void remove_unless_last(struct disk_copies *q, const struct disk_info *k)
 {
-    bool confirmed = false;
+    bool confirmed = q->removed;
 
     for (unsigned i = 0; i < q->roll.n; i++)
         confirmed |= disks_supersedes(&q->copy[i], &k->record);

@@ -6,7 +6,8 @@
 
 #include "peer/base/fail.h"
 
-#define LOOK_EVERY (5 * VI_SEC)
+#define LOOK_EVERY  (5 * VI_SEC)
+#define REMOVED_FOR VI_HOUR /* not for ever, since a restore may use the id again */
 
 int host_disks_open(struct daemon *d, struct disks *ops, char *why, size_t cap)
 {
@@ -112,6 +113,26 @@ void host_disks_changed(struct daemon *d)
 void host_disk_grows(struct daemon *d, const struct vi_id *id)
 {
     d->host->disks->growing = id ? *id : (struct vi_id){0};
+}
+
+void host_disk_is_unwanted(struct daemon *d, const struct vi_id *id)
+{
+    struct host_disks *all = d->host->disks;
+    const struct disk_info *k = host_disk(d, id);
+
+    if (k && k->record.kind == DISK_TRUE && !k->missing && !k->replaced)
+        all->removed[all->n_removed++ % DISKS_MAX] =
+            (struct removed_disk){*id, daemon_now() + REMOVED_FOR};
+}
+
+bool host_disk_was_removed(const struct daemon *d, const struct vi_id *id)
+{
+    const struct removed_disk *all = d->host->disks->removed;
+
+    for (unsigned i = 0; i < DISKS_MAX; i++)
+        if (vi_id_equal(&all[i].id, id) && daemon_now() < all[i].until)
+            return !host_disk(d, id);
+    return false;
 }
 
 const struct host_disks *host_disks(const struct daemon *d)

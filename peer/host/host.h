@@ -32,6 +32,12 @@ struct host_disks {
     /* The disk that is about to grow, or has grown and may still be listed with its former size. No
      * copy of it may begin. Zero: none. */
     struct vi_id growing;
+    /* The latest true copies that an operator has had removed, as a ring. */
+    struct removed_disk {
+        struct vi_id id;
+        vi_time until;
+    } removed[DISKS_MAX];
+    unsigned n_removed;
     unsigned n;
     struct disk_info disk[DISKS_MAX];
 };
@@ -154,6 +160,10 @@ int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg
 void host_disks_changed(struct daemon *d);
 /* Sets `growing`. id may be NULL. */
 void host_disk_grows(struct daemon *d, const struct vi_id *id);
+/* Call the first when an operator has ordered a disk's removal. Nobody needs its old copies then.
+ */
+void host_disk_is_unwanted(struct daemon *d, const struct vi_id *id);
+bool host_disk_was_removed(const struct daemon *d, const struct vi_id *id);
 
 /* ops stays the caller's. If it is NULL, no disk is ever known. */
 int host_disks_open(struct daemon *d, struct disks *ops, char *why, size_t cap);

@@ -154,6 +154,7 @@ static void wipe(struct envdisks *t)
     }
     t->steps = i;
     guest_disk_id(&t->desc.uuid, i, &id);
+    host_disk_is_unwanted(t->d, &id);
     err = ops->remove(host_disks(t->d)->ops, &id, on_step, t);
     if (err)
         end(t, err, "disk management is not available on the host");
