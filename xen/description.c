@@ -6,6 +6,7 @@
  * refuses their kind. */
 #include "xen/hypervisor.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/array.h"
@@ -261,4 +262,27 @@ bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines)
         return false;
     memcpy(options + have, lines, n + 1);
     return true;
+}
+
+uint64_t hv_options_number(const char *options, const char *name, uint64_t most)
+{
+    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1) {
+        if (strncmp(line, name, strlen(name)) != 0)
+            continue;
+
+        const char *digits = line + strlen(name);
+        uint64_t n = digits + strspn(digits, "0123456789") == end && digits < end
+                         ? strtoull(digits, NULL, 10)
+                         : 0;
+        return n <= most ? n : 0;
+    }
+    return 0;
+}
+
+uint64_t hv_description_own_kb(const struct hv_description *d)
+{
+    uint64_t kb = hv_options_number(d->options, HV_OPTION_OWN_KB, d->max_kb);
+    if (kb >= KB_MIN)
+        return kb;
+    return d->boot_kb ? d->boot_kb : d->wanted_kb ? d->wanted_kb : d->target_kb;
 }

@@ -32,6 +32,8 @@
 #define HV_BOOT_MAX    2  /* kernel, ramdisk */
 #define HV_FILES_MAX   8  /* images of a guest that are outside the image folders */
 #define HV_NAME_MAX    64
+#define HV_WEIGHT      256 /* Xen's default */
+#define HV_WEIGHT_MAX  65535
 #define HV_HASH_SIZE   32 /* BLAKE2b-256 of a file's bytes */
 #define HV_OPTIONS_MAX 2048
 #define HV_FILE_MAX    16000 /* bytes of a guest's own configuration file */
@@ -110,10 +112,16 @@ struct hv_guest {
     bool incoming;         /* a copy that was received in a migration and hasn't been started yet */
     uint32_t vcpus;
     uint64_t cpu_time_ns; /* cumulative over all vcpus */
+    uint64_t steal_ns; /* the same for the time that they have waited for a CPU, as dom0 saw it */
     uint64_t current_kb, target_kb, max_kb;
     /* Xen's credit2 scheduler: the default weight is 256; cap is in percent of one CPU, 0 for no
      * cap */
     uint32_t weight, cap;
+    /* The memory and the weight that its operator gave it: by its configuration, or later with
+     * `xl`. set_memory and set_sched don't change them. */
+    uint64_t own_kb;
+    uint32_t own_weight;
+    bool restarts_at_crash;
     bool unread; /* its configuration can't be read, so it may have more devices than are listed */
     unsigned n_vifs, n_disks;
     struct hv_vif vifs[HV_VIFS_MAX];
@@ -144,6 +152,7 @@ struct hv_host {
     uint32_t cpus;
     uint64_t total_kb, free_kb; /* free_kb is given to no domain */
     uint64_t dom0_kb;
+    uint32_t dom0_weight, dom0_own_weight; /* as in struct hv_guest; 0: not known */
     /* Xen was started without `dom0_mem=`, so dom0 has all memory that no guest was given yet. */
     bool no_dom0_mem;
     struct hv_offer offer; /* what guests get of its CPU */
@@ -160,7 +169,7 @@ struct hv_description {
     enum hv_type type;
     uint32_t vcpus;
     uint64_t target_kb, max_kb;
-    uint32_t weight, cap;
+    uint32_t weight, cap; /* its operator's */
     bool has_kernel, has_ramdisk;
     uint8_t kernel[HV_HASH_SIZE], ramdisk[HV_HASH_SIZE];
     char cmdline[512]; /* printable ASCII */
@@ -219,12 +228,22 @@ bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
 /* The line of a guest with interfaces in several environments. It tells the hypervisor nothing. The
  * previous release refuses such a guest, because it would connect only the first interface. */
 #define HV_OPTION_ENVIRONMENTS "vif=several"
+/* The line that brings a migrating guest's own_kb to `restore`. Earlier releases send none. */
+#define HV_OPTION_OWN_KB "~own_kb="
+/* The number in the first line that begins with `name`; 0: there is none, or it is above `most`. */
+uint64_t hv_options_number(const char *options, const char *name, uint64_t most);
+/* own_kb of a guest that is restored from this description. */
+uint64_t hv_description_own_kb(const struct hv_description *d);
 
 /* What an operator changes about a running guest. */
 enum hv_setting {
     HV_SET_MEMORY, /* KiB: its balloon target, and what it gets after a reboot */
     HV_SET_VCPUS,  /* how many are switched on */
-    HV_SET_CRASH   /* an hv_action */
+    HV_SET_CRASH,  /* an hv_action */
+    /* Only own_kb or own_weight, where an earlier release has overwritten the operator's. A weight
+     * of 0 stands for the one that `xl` has built the domain with, but at least HV_WEIGHT. */
+    HV_SET_OWN_MEMORY,
+    HV_SET_OWN_WEIGHT
 };
 
 enum hv_event_kind {
@@ -308,6 +327,8 @@ struct hypervisor_ops {
                       hv_done *done, void *arg);
     int (*set_sched)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      uint32_t weight, uint32_t cap, hv_done *done, void *arg);
+    /* Gives dom0 this weight, but never less than its own. */
+    int (*set_dom0_weight)(struct hypervisor *h, uint32_t weight, hv_done *done, void *arg);
     /* The change also holds after a reboot and a migration. VI_EUNSUPPORTED: only a new start can
      * bring it about. May be NULL. */
     int (*change)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,

@@ -270,7 +270,9 @@ static int take_stream(struct agent_job *j, int *fd)
 
 static bool can_have(const struct agent_guest *g, enum hv_setting what, uint64_t value)
 {
-    if (what == HV_SET_MEMORY)
+    if (what == HV_SET_OWN_WEIGHT)
+        return value <= HV_WEIGHT_MAX;
+    if (what == HV_SET_MEMORY || what == HV_SET_OWN_MEMORY)
         return value >= TARGET_MIN && value <= g->max_kb;
     return what == HV_SET_VCPUS ? value >= 1 && value <= g->vcpus : value <= HV_ACT_PRESERVE;
 }
@@ -532,6 +534,9 @@ static void go(struct agent_job *j)
     else if (j->q.method == AGENT_LIST && (err = h->ops->list(h, on_list, j)) != 0)
         agent_answer(j, err, "");
     else if (j->q.method == AGENT_IMAGE && (err = h->ops->image(h, j->q.image, on_image, j)) != 0)
+        agent_answer(j, err, "");
+    else if (j->q.method == AGENT_DOM0_WEIGHT &&
+             (err = h->ops->set_dom0_weight(h, j->q.weight, agent_done, j)) != 0)
         agent_answer(j, err, "");
     else if (j->q.method == AGENT_CAN_RECEIVE || j->q.method == AGENT_RESTORE ||
              j->q.method == AGENT_CREATE || j->q.method == AGENT_CAN_CREATE)

@@ -99,6 +99,12 @@ static int op_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
     return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_set_dom0_weight(struct hypervisor *h, uint32_t weight, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DOM0_WEIGHT, .weight = weight};
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
 static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      enum hv_setting what, uint64_t value, hv_done *done, void *arg)
 {
@@ -193,6 +199,7 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .can_receive = op_can_receive,
     .set_memory = op_set_memory,
     .set_sched = op_set_sched,
+    .set_dom0_weight = op_set_dom0_weight,
     .change = op_change,
     .suspend = op_suspend,
     .steer = op_steer,

@@ -108,6 +108,8 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_UDP_BUFFERS] = {"udp.buffers", HAS_STREAM, NO_PARAMS},
     [AGENT_TCP_BUFFERS] = {"tcp.buffers", HAS_STREAM, PARAMS(
         F_RANGE(agent_request, value, 1, BUFFERS_MAX))},
+    [AGENT_DOM0_WEIGHT] = {"set_dom0_weight", 0, PARAMS(
+        F_RANGE(agent_request, weight, 1, HV_WEIGHT_MAX))},
     [AGENT_IMAGE] = {"image", 0, PARAMS(F_NAME(agent_request, image, image_name_ok))},
     [AGENT_FENCE] = {"fence", 0, PARAMS(
         F_ANY(agent_request, life),
@@ -140,7 +142,7 @@ static const struct method methods[AGENT_COUNT] = {
         F_RANGE(agent_request, weight, 1, 65535),
         F_UINT(agent_request, cap, 100 * 1024))},
     [AGENT_CHANGE] = {"change", ON_GUEST, PARAMS(GUEST,
-        F_UINT(agent_request, setting, HV_SET_CRASH),
+        F_UINT(agent_request, setting, HV_SET_OWN_WEIGHT),
         F_UINT(agent_request, value, UINT64_C(1) << 34))},
     [AGENT_ATTACH] = {"attach", ON_GUEST, PARAMS(GUEST, DISK,
         F_NAME(agent_request, vdev, hv_vdev_ok))},

@@ -43,6 +43,7 @@ enum agent_method {
     AGENT_REBOOT,
     AGENT_CHANGE,
     AGENT_IMAGE,
+    AGENT_DOM0_WEIGHT,
     AGENT_FILE,
     AGENT_VIEW,
     AGENT_ATTACH,

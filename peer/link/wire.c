@@ -52,7 +52,9 @@ const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(hv_host, io.at_us),
     IO_COUNTERS(hv_host, io.bytes),
     IO_COUNTERS(hv_host, io.busy_us),
-    F_ANY(hv_host, io.uplink_bytes_s)));
+    F_ANY(hv_host, io.uplink_bytes_s),
+    F_UINT(hv_host, dom0_weight, HV_WEIGHT_MAX),
+    F_UINT(hv_host, dom0_own_weight, HV_WEIGHT_MAX)));
 
 const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(hv_guest, domid),
@@ -99,7 +101,11 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_STRUCT(hv_guest, cpu, hv_cpu_codec),
     F_ANY(hv_guest, tsc_khz),
     F_UINT(hv_guest, extra_kb, KB_MAX),
-    IO_COUNTERS(hv_guest, io_bytes)));
+    IO_COUNTERS(hv_guest, io_bytes),
+    F_ANY(hv_guest, steal_ns),
+    F_UINT(hv_guest, own_kb, KB_MAX),
+    F_UINT(hv_guest, own_weight, HV_WEIGHT_MAX),
+    F_BOOL(hv_guest, restarts_at_crash)));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_event, kind, HV_EV_ROUND),

@@ -16,6 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     memcpy(d.options, data, size);
     bool valid = !hv_description_fault(&d);
+    if (hv_description_own_kb(&d) > d.max_kb)
+        abort();
     guest_settings_apply(&d);
     if (valid && hv_description_fault(&d))
         abort();

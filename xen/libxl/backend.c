@@ -106,6 +106,15 @@ static int do_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
     return 0;
 }
 
+static int do_set_dom0_weight(struct hypervisor *h, uint32_t weight, hv_done *done, void *arg)
+{
+    struct backend_op *op = guest_op(h, backend_step_dom0_weight, 0, NULL, done, arg);
+    if (!op)
+        return VI_EFULL;
+    op->weight = weight;
+    return 0;
+}
+
 static int do_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      enum hv_setting what, uint64_t value, hv_done *done, void *arg)
 {
@@ -213,6 +222,7 @@ static const struct hypervisor_ops libxl_ops = {
     .can_receive = do_can_receive,
     .set_memory = do_set_memory,
     .set_sched = do_set_sched,
+    .set_dom0_weight = do_set_dom0_weight,
     .change = do_change,
     .suspend = do_suspend,
     .steer = do_steer,
@@ -352,6 +362,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     lx->swept_at = vi_clock_boottime();
     ring_unpause_leftovers();
     backend_scan(lx, true);
+    backend_sampler_open(lx);
     backend_destroy_unfinished(lx);
     backend_reboot_leftovers(lx);
     backend_look_through(lx);

@@ -5,14 +5,32 @@
 
 #include "xen/libxl/internal.h"
 
+static void change_own(struct backend_op *op)
+{
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+    bool weight = op->setting == HV_SET_OWN_WEIGHT;
+
+    if (!weight)
+        backend_memory_keep(op->lx, &op->uuid, op->domid, op->value);
+    if (weight && !op->value) {
+        bool by_xl =
+            dom && dom->mark == BACKEND_UNMARKED && backend_stored(op->lx, op->domid, &op->config);
+        int built = by_xl ? op->config.b_info.sched_params.weight : 0;
+        op->value = built > HV_WEIGHT ? (uint64_t)built : HV_WEIGHT;
+    }
+
+    if (dom &&
+        backend_own_write(op->lx, dom, weight ? &dom->own.weight.own : &dom->own.kb.own, op->value))
+        backend_finish(op, 0, "%s", "");
+    else
+        backend_finish(op, VI_EIO, "it can't be stored in xenstore");
+}
+
 static void change_memory(struct backend_op *op)
 {
     op->kb = op->value;
-    if (!backend_set_memory(op))
-        return;
-
-    backend_memory_keep(op->lx, &op->uuid, op->domid, op->kb);
-    backend_finish(op, 0, "%s", "");
+    if (backend_set_memory(op))
+        change_own(op);
 }
 
 static void vcpus_changed(struct backend_op *op)
@@ -71,7 +89,7 @@ void backend_step_change(struct backend_op *op)
     enum hv_guest_state state;
     if (!backend_guest_state(op, &state, NULL) || !backend_alone(op))
         return;
-    if (state != HV_RUNNING) {
+    if (state != HV_RUNNING && op->setting < HV_SET_OWN_MEMORY) {
         backend_finish(op, VI_ESTATE, "it is %s", hv_state_name(state));
         return;
     }
@@ -82,5 +100,7 @@ void backend_step_change(struct backend_op *op)
     case HV_SET_MEMORY: change_memory(op); break;
     case HV_SET_VCPUS: change_vcpus(op); break;
     case HV_SET_CRASH: change_crash(op); break;
+    case HV_SET_OWN_MEMORY:
+    case HV_SET_OWN_WEIGHT: change_own(op); break;
     }
 }

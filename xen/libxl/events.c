@@ -58,7 +58,7 @@ static void note_change(struct backend *lx, struct backend_dom *dom, struct back
         tell(lx, state && now->state == HV_SHUTDOWN ? HV_EV_SHUTDOWN : HV_EV_CHANGED, dom);
 }
 
-static void note(struct backend *lx, const libxl_dominfo *info, bool quiet)
+static void note(struct backend *lx, vi_time at, const libxl_dominfo *info, bool quiet)
 {
     struct backend_dom now = {.domid = info->domid}, *dom = backend_find(lx, info->domid);
 
@@ -69,6 +69,7 @@ static void note(struct backend *lx, const libxl_dominfo *info, bool quiet)
     now.seen = true;
     balloon_seen(&now.balloon, vi_clock_boottime(), info->current_memkb);
     if (dom && vi_id_equal(&dom->uuid, &now.uuid)) {
+        steal_count(&dom->steal, at, info->cpu_time, info->vcpu_online);
         note_change(lx, dom, &now, quiet);
         return;
     }
@@ -152,7 +153,7 @@ libxl_dominfo *backend_scan_list(struct backend *lx, bool quiet, int *n)
         lx->doms[i].seen = false;
     for (int i = 0; i < *n; i++)
         if (info[i].domid != 0 && !info[i].dying)
-            note(lx, &info[i], quiet);
+            note(lx, began, &info[i], quiet);
     scan_again(lx, vi_clock_boottime() - began);
     drop_gone(lx);
     act_where_due(lx);

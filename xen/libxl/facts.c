@@ -127,6 +127,7 @@ struct backend_static *backend_static_of(struct backend *lx, struct backend_dom 
         backend_cpu_guest(lx, dom->domid, dom->st.type, &dom->st.cpu);
         dom->st.tsc_khz = backend_cpu_tsc(lx, dom->domid);
         dom->st.extra_kb = backend_extra_kb(lx, &c);
+        dom->st.restarts_at_crash = backend_action(c.on_crash) == HV_ACT_RESTART;
         dom->st.read_at = vi_clock_boottime();
         dom->st.good_until = dom->st.read_at + vi_rest((dom->st.read_at - now) * lx->n_doms,
                                                        STATIC_PARTS, STATIC_AGE, STATIC_AGE_MOST);
@@ -188,6 +189,9 @@ void backend_step_host(struct backend_op *op)
     uint64_t promised = p.outstanding_pages * kb_per_page + backend_memory_awaited(lx, NULL, false);
     host.free_kb = host.free_kb > promised ? host.free_kb - promised : 0;
     host.dom0_kb = dom0.current_memkb;
+    const struct own_value *weight = backend_dom0_weight(lx);
+    host.dom0_weight = (uint32_t)weight->had;
+    host.dom0_own_weight = (uint32_t)weight->own;
     host.no_dom0_mem = v->commandline && !strstr(v->commandline, "dom0_mem=");
     host.offer = lx->offer;
     host.tsc = lx->tsc;
@@ -232,12 +236,28 @@ static void read_sched(struct backend *lx, uint32_t domid, struct hv_guest *g)
     libxl_domain_sched_params s;
 
     libxl_domain_sched_params_init(&s);
-    g->weight = 256;
     if (backend_sched_get(lx, domid, &s) == 0) {
-        g->weight = s.weight > 0 ? (uint32_t)s.weight : 256;
+        g->weight = s.weight > 0 ? (uint32_t)s.weight : 0;
         g->cap = s.cap > 0 ? (uint32_t)s.cap : 0;
     }
     libxl_domain_sched_params_dispose(&s);
+}
+
+/* The guest's memory target and weight, and those that its operator gave it. */
+static void read_allotment(struct backend *lx, struct backend_dom *dom, struct hv_guest *g)
+{
+    uint64_t kb = backend_memory_target(lx, dom->domid);
+
+    backend_memory_looked(lx, dom, kb);
+    kb += kb ? backend_memory_kb(lx, dom->domid, "videoram") : 0;
+    read_sched(lx, dom->domid, g);
+    /* A domain that has ended loses its nodes in xenstore one by one. */
+    (void)backend_own_seen(lx, dom, g->state == HV_SHUTDOWN ? 0 : kb, g->weight);
+
+    g->target_kb = kb ? kb : g->current_kb;
+    g->weight = g->weight ? g->weight : HV_WEIGHT;
+    g->own_kb = dom->own.kb.own ? dom->own.kb.own : g->target_kb;
+    g->own_weight = dom->own.weight.own ? (uint32_t)dom->own.weight.own : g->weight;
 }
 
 static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_guest *g)
@@ -258,13 +278,9 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     g->cpu_time_ns = info->cpu_time;
     g->current_kb = info->current_memkb;
     g->max_kb = st->max_kb ? st->max_kb : info->max_memkb;
-    g->target_kb = backend_memory_target(lx, info->domid);
-    backend_memory_looked(lx, dom, g->target_kb);
-    if (!g->target_kb)
-        g->target_kb = g->current_kb;
-    else
-        g->target_kb += backend_memory_kb(lx, info->domid, "videoram");
-    read_sched(lx, info->domid, g);
+    read_allotment(lx, dom, g);
+    g->steal_ns = dom->steal.ns;
+    g->restarts_at_crash = st->restarts_at_crash;
     g->unread = !st->read_at;
     g->n_vifs = st->n_vifs;
     g->n_disks = st->n_disks;

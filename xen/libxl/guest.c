@@ -50,11 +50,16 @@ static void ended(struct backend_op *op)
 void backend_step_set_sched(struct backend_op *op)
 {
     struct backend *lx = op->lx;
+    struct backend_dom *dom = backend_find(lx, op->domid);
     enum hv_guest_state state;
     libxl_domain_sched_params s;
 
     if (!backend_guest_state(op, &state, NULL))
         return;
+    if (dom && !backend_own_write(lx, dom, &dom->own.weight.gets, op->weight)) {
+        backend_finish(op, VI_EIO, "its configured weight can't be stored, so it keeps its weight");
+        return;
+    }
     libxl_domain_sched_params_init(&s);
     s.sched = libxl_get_scheduler(lx->ctx);
     s.weight = (int)op->weight;

@@ -29,8 +29,7 @@ static const char *number(const char *text, uint64_t *out)
     return text + n;
 }
 
-/* Reads exactly n numbers up to KB_MOST, with one space between them. */
-static bool numbers(const char *text, uint64_t *v, unsigned n)
+bool guest_numbers_parse(const char *text, uint64_t *v, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         if (i > 0 && text && *text++ != ' ')
@@ -47,7 +46,7 @@ int guest_memory_parse(struct guest_memory *m, const char *text)
     uint64_t v[3];
 
     memset(m, 0, sizeof *m);
-    if (!numbers(text, v, 3) || v[0] > UINT32_MAX)
+    if (!guest_numbers_parse(text, v, 3) || v[0] > UINT32_MAX)
         return VI_EPROTO;
     m->domid = (uint32_t)v[0];
     m->boot_kb = v[1];
@@ -58,7 +57,7 @@ int guest_memory_parse(struct guest_memory *m, const char *text)
 int guest_pair_parse(const char *text, uint64_t *a, uint64_t *b)
 {
     uint64_t v[2];
-    bool good = numbers(text, v, 2);
+    bool good = guest_numbers_parse(text, v, 2);
 
     *a = good ? v[0] : 0;
     *b = good ? v[1] : 0;

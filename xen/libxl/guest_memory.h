@@ -24,6 +24,8 @@ void guest_memory_format(const struct guest_memory *m, char out[GUEST_MEMORY_TEX
 /* 0, or VI_EPROTO. text may be NULL. */
 int guest_memory_parse(struct guest_memory *m, const char *text);
 
+/* Reads exactly n numbers up to 2^40, with one space between them. text may be NULL. */
+bool guest_numbers_parse(const char *text, uint64_t *v, unsigned n);
 /* Parses two numbers with a space between them, the form of other notes about a guest. Returns 0,
  * or VI_EPROTO with both numbers 0. text may be NULL. */
 int guest_pair_parse(const char *text, uint64_t *a, uint64_t *b);

@@ -17,6 +17,8 @@
 
 #include "xen/disks/host.h"
 #include "xen/libxl/guest_memory.h"
+#include "xen/libxl/guest_own.h"
+#include "xen/libxl/steal.h"
 #include "xen/hypervisor.h"
 #include "xen/images.h"
 #include "xen/libxl/kept_disks.h"
@@ -45,6 +47,7 @@ struct backend_static {
     enum hv_type type;
     uint32_t vcpus;
     uint64_t max_kb;
+    bool restarts_at_crash;
     unsigned n_vifs, n_disks;
     struct hv_vif vifs[HV_VIFS_MAX];
     struct hv_disk disks[HV_DISKS_MAX];
@@ -79,6 +82,8 @@ struct backend_dom {
     uint32_t slowed, own_cap;  /* the cap that a migration has set, or 0; the one before that */
     unsigned shared_described; /* how many shared disks its latest description had */
     struct balloon_watch balloon;
+    struct guest_own own; /* all zeros until own.c has seen the domain */
+    struct steal steal;
     struct backend_static st;
 };
 
@@ -174,6 +179,7 @@ struct backend_op {
     bool dumps;             /* its memory is written to a file first */
     bool resets;            /* a soft reset is tried first */
     struct guest_start start;
+    uint64_t own_kb; /* of the domain that has ended */
 };
 
 struct backend {
@@ -206,14 +212,15 @@ struct backend {
     /* What a guest's description may have as cpu_features: see backend_cpu_suits(). */
     uint8_t cpu_features[32], cpu_features_417[32], offer_hash[HV_OFFER_HASH];
 
-    uv_timer_t queue_timer, scan_timer;
+    uv_timer_t queue_timer, scan_timer, sample_timer;
     uv_signal_t sigchld;
     uv_poll_t xs_poll;
     int xs_fd;
-    unsigned handles; /* how many of the four handles above are open */
+    unsigned handles; /* how many of the handles above are open */
     struct backend_op *ops, *queue, **queue_end;
     bool closing, lost;
     vi_time swept_at;
+    struct guest_own dom0; /* only its weight */
 
     struct backend_dom doms[BACKEND_DOMS_MAX];
     unsigned n_doms;
@@ -548,6 +555,8 @@ void backend_step_set_memory(struct backend_op *op);
 /* The memory that a guest was configured with; 0: not known. It is stored when we make, receive or
  * change a guest, and removed when we destroy it. */
 uint64_t backend_memory_boot(struct backend *lx, const struct backend_dom *dom);
+/* A guest's note in a directory that backend_memory_sweep() looks after; the caller frees it. */
+char *backend_note_read(struct backend *lx, const char *directory, const struct vi_id *uuid);
 /* Gives what is stored about a guest's memory. False: there is nothing, and m isn't changed. */
 bool backend_memory_kept(struct backend *lx, const struct vi_id *uuid, struct guest_memory *m);
 /* Memory that is needed by guests that wait to be started again, except that of `except`: what they
@@ -581,6 +590,23 @@ void backend_start_facts(struct backend *lx, const struct backend_dom *dom,
                          const libxl_domain_config *c, struct guest_start *out);
 /* Call it when op->domid has been made from op->config, and before it runs. */
 void backend_memory_started(struct backend *lx, const struct backend_op *op, uint64_t boot_kb);
+
+/* ---- own.c: the memory and the weight that an operator gave a domain */
+#define BACKEND_OWN "/violin/own"
+/* These bring dom->own up to date, by the present values as backend_target_kb() and the scheduler
+ * tell them. False: the domain is being built, or disappearing. */
+bool backend_own_seen(struct backend *lx, struct backend_dom *dom, uint64_t kb, uint32_t weight);
+bool backend_own_look(struct backend *lx, struct backend_dom *dom);
+/* Sets a field of dom->own, and stores it. Write `gets` before the domain is changed. */
+bool backend_own_write(struct backend *lx, struct backend_dom *dom, uint64_t *field,
+                       uint64_t value);
+/* The operation has built a domain with its own weight. own_kb 0: what it has is its own. */
+void backend_own_built(const struct backend_op *op, uint64_t own_kb);
+const struct own_value *backend_dom0_weight(struct backend *lx);
+void backend_step_dom0_weight(struct backend_op *op);
+
+/* ---- sampler.c */
+void backend_sampler_open(struct backend *lx);
 
 /* ---- events.c */
 int backend_events_open(struct backend *lx);

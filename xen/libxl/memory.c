@@ -101,16 +101,22 @@ uint64_t backend_memory_target(struct backend *lx, uint32_t domid)
     return kb;
 }
 
-bool backend_memory_kept(struct backend *lx, const struct vi_id *uuid, struct guest_memory *m)
+char *backend_note_read(struct backend *lx, const char *directory, const struct vi_id *uuid)
 {
-    struct guest_memory kept;
     char id[VI_UUID_TEXT];
-    char *text = backend_xs_read(lx, MEMORY "/%s", vi_uuid_format(uuid, id));
-    int err;
+    char *text = backend_xs_read(lx, "%s/%s", directory, vi_uuid_format(uuid, id));
 
     if (text && vi_text_ending(text, GONE))
         *vi_text_ending(text, GONE) = '\0';
-    err = guest_memory_parse(&kept, text);
+    return text;
+}
+
+bool backend_memory_kept(struct backend *lx, const struct vi_id *uuid, struct guest_memory *m)
+{
+    struct guest_memory kept;
+    char *text = backend_note_read(lx, MEMORY, uuid);
+    int err = guest_memory_parse(&kept, text);
+
     free(text);
     if (!err)
         *m = kept;
@@ -181,10 +187,11 @@ uint64_t backend_memory_awaited(const struct backend *lx, const struct backend_o
 }
 
 /* Call it before anything changes the guest's memory or its host. */
-static void note_boot(struct backend *lx, const struct backend_dom *dom)
+static void note_boot(struct backend *lx, struct backend_dom *dom)
 {
     struct guest_memory m;
 
+    (void)backend_own_look(lx, dom); /* or it would take this note for an earlier release's */
     if (!backend_memory_kept(lx, &dom->uuid, &m))
         backend_memory_keep(lx, &dom->uuid, dom->domid, backend_memory_boot(lx, dom));
 }
@@ -210,10 +217,20 @@ uint64_t backend_target_kb(struct backend *lx, uint32_t domid)
     return kb ? kb + video_kb(lx, domid) : 0;
 }
 
+/* kb is a target as backend_target_kb() returns it. Returns libxl's result. */
+static int resize(struct backend *lx, uint32_t domid, uint64_t kb)
+{
+    struct backend_dom *dom = backend_find(lx, domid);
+
+    if (dom && !backend_own_write(lx, dom, &dom->own.kb.gets, kb))
+        return ERROR_FAIL;
+    return libxl_set_memory_target(lx->ctx, domid, (int64_t)kb, 0, 1);
+}
+
 /* kb is a target as backend_memory_target() returns it. */
 static int set_target(struct backend *lx, uint32_t domid, uint64_t kb)
 {
-    return libxl_set_memory_target(lx->ctx, domid, (int64_t)(kb + video_kb(lx, domid)), 0, 1);
+    return resize(lx, domid, kb + video_kb(lx, domid));
 }
 
 /* ---- the target */
@@ -251,7 +268,7 @@ bool backend_set_memory(struct backend_op *op)
     }
     if (dom)
         note_boot(lx, dom);
-    int rc = libxl_set_memory_target(lx->ctx, op->domid, (int64_t)op->kb, 0, 1);
+    int rc = resize(lx, op->domid, op->kb);
     if (rc)
         backend_finish(op, VI_EINVAL,
                        "libxl refused this memory (error %d): is it more than maxmem?", rc);
@@ -479,6 +496,7 @@ void backend_memory_started(struct backend *lx, const struct backend_op *op, uin
     char text[32];
 
     backend_memory_keep(lx, &op->uuid, op->domid, boot_kb);
+    backend_own_built(op, op->own_kb > boot_kb ? op->own_kb : boot_kb);
     if (op->start.died_young || op->config.b_info.target_memkb >= op->config.b_info.max_memkb)
         return; /* there is no third attempt, or no more memory to try it with */
     snprintf(text, sizeof text, "%lld %d", (long long)(vi_clock_boottime() / VI_SEC),
@@ -503,9 +521,12 @@ void backend_memory_appeared(struct backend *lx, struct backend_dom *dom)
         return;
     boot = m.boot_kb > video ? m.boot_kb - video : 0;
     if (!guest_memory_started_small(&m, kb) || boot <= kb) {
-        backend_memory_forget(lx, &dom->uuid);
+        /* What the policy has added is no new configuration. */
+        bool grown = backend_own_look(lx, dom) && dom->own.kb.own < kb;
+        backend_memory_keep(lx, &dom->uuid, dom->domid, grown ? m.boot_kb : 0);
         return;
     }
+    (void)backend_own_write(lx, dom, &dom->own.kb.own, m.boot_kb);
     more = backend_free_kb(lx);
     if (boot - kb < more)
         more = boot - kb;
@@ -542,20 +563,14 @@ static bool is_here(const struct backend *lx, const char *uuid)
 }
 
 /* Marks the notes of guests that aren't here, and removes those that were marked the last time. */
-void backend_memory_sweep(struct backend *lx)
+static void sweep(struct backend *lx, const char *directory)
 {
-    vi_time now = vi_clock_boottime();
     unsigned n = 0;
-    char **all;
+    char **all = xs_directory(lx->xs, XBT_NULL, directory, &n);
 
-    if (now - lx->swept_at < SWEEP)
-        return;
-    lx->swept_at = now;
-    backend_anchor_sweep(lx);
-    all = xs_directory(lx->xs, XBT_NULL, MEMORY, &n);
     for (unsigned i = 0; all && i < n; i++) {
-        char path[128], marked[GUEST_MEMORY_TEXT + 16], *text, *mark;
-        if (snprintf(path, sizeof path, MEMORY "/%s", all[i]) >= (int)sizeof path ||
+        char path[128], marked[GUEST_OWN_TEXT + 16], *text, *mark;
+        if (snprintf(path, sizeof path, "%s/%s", directory, all[i]) >= (int)sizeof path ||
             !(text = backend_xs_read(lx, "%s", path)))
             continue;
         mark = strstr(text, GONE);
@@ -564,7 +579,7 @@ void backend_memory_sweep(struct backend *lx)
                 *mark = '\0';
                 (void)backend_xs_write(lx, text, "%s", path);
             }
-        } else if (mark || strlen(text) >= GUEST_MEMORY_TEXT) {
+        } else if (mark || strlen(text) >= GUEST_OWN_TEXT) {
             xs_rm(lx->xs, XBT_NULL, path);
         } else {
             snprintf(marked, sizeof marked, "%s" GONE, text);
@@ -573,4 +588,16 @@ void backend_memory_sweep(struct backend *lx)
         free(text);
     }
     free(all);
+}
+
+void backend_memory_sweep(struct backend *lx)
+{
+    vi_time now = vi_clock_boottime();
+
+    if (now - lx->swept_at < SWEEP)
+        return;
+    lx->swept_at = now;
+    backend_anchor_sweep(lx);
+    sweep(lx, MEMORY);
+    sweep(lx, BACKEND_OWN);
 }

@@ -88,8 +88,9 @@ static void described(struct backend_op *op)
     err = backend_describe_config(lx, op->domid, &op->config, op->d, why, sizeof why);
     libxl_domain_sched_params_init(&s);
     if (!err && backend_sched_get(lx, op->domid, &s) == 0) {
-        if (s.weight > 0 && s.weight <= 65535)
-            op->d->weight = (uint32_t)s.weight;
+        struct backend_dom *dom = backend_find(lx, op->domid);
+        if (dom && backend_own_look(lx, dom))
+            op->d->weight = (uint32_t)dom->own.weight.own;
         if (s.cap > 0 && (uint32_t)s.cap <= 100 * op->d->vcpus)
             op->d->cap = (uint32_t)s.cap;
     }
@@ -343,6 +344,7 @@ static int take_memory(struct backend_op *op)
     op->kb = info.current_memkb;
     libxl_dominfo_dispose(&info);
     backend_memory_keep(lx, &op->uuid, op->domid, d->boot_kb);
+    backend_own_built(op, hv_description_own_kb(d));
     return 0;
 }
 

@@ -315,7 +315,8 @@ static void backend_handle_closed(uv_handle_t *h)
 static void backend_release_if_idle(struct backend *lx)
 {
     uv_handle_t *all[] = {(uv_handle_t *)&lx->queue_timer, (uv_handle_t *)&lx->scan_timer,
-                          (uv_handle_t *)&lx->sigchld, (uv_handle_t *)&lx->xs_poll};
+                          (uv_handle_t *)&lx->sample_timer, (uv_handle_t *)&lx->sigchld,
+                          (uv_handle_t *)&lx->xs_poll};
     if (!lx->closing || lx->ops)
         return;
     for (unsigned i = 0; i < ARRAY_SIZE(all); i++)

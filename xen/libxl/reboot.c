@@ -353,6 +353,10 @@ void backend_act(struct backend *lx, struct backend_dom *dom)
         backend_finish(op, VI_EIO, "libxl doesn't know its configuration");
         return;
     }
+    if (backend_own_look(lx, dom)) {
+        op->own_kb = dom->own.kb.own;
+        op->config.b_info.sched_params.weight = (int)dom->own.weight.own;
+    }
     backend_disk_remember(op);
     if (backend_dm_unchoose(lx, dom->domid, &op->config))
         backend_dm_restrict(op);

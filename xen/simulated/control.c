@@ -302,7 +302,22 @@ static void do_mem_set(struct sim *s, struct connection *c, struct sim_guest *g,
         say(c, "error %.32s: not in this guest's range of MiB", rest);
         return;
     }
-    g->target_kb = mib * 1024;
+    g->target_kb = g->own_kb = mib * 1024;
+    sim_save(s, g);
+    say(c, "ok");
+}
+
+/* As `xl sched-credit2 -w`. */
+static void do_weight(struct sim *s, struct connection *c, struct sim_guest *g, const char *rest)
+{
+    char *end;
+    unsigned long weight = strtoul(rest, &end, 10);
+    if (*end || weight < 1 || weight > HV_WEIGHT_MAX) {
+        say(c, "error %.32s: not a weight from 1 to %d", rest, HV_WEIGHT_MAX);
+        return;
+    }
+    g->cfg.weight = (uint32_t)weight;
+    g->own_weight = 0;
     sim_save(s, g);
     say(c, "ok");
 }
@@ -341,6 +356,10 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
     }
     if (!strcmp(what, "mem-set")) {
         do_mem_set(s, c, g, rest);
+        return;
+    }
+    if (!strcmp(what, "weight")) {
+        do_weight(s, c, g, rest);
         return;
     }
     if (!strcmp(what, "verify")) {
@@ -382,9 +401,9 @@ static void do_late(struct connection *c, vi_time *late, const char *ms)
 
 static void on_line(struct connection *c, char *line)
 {
-    static const char *const with_guest[] = {"load",    "destroy",   "shutdown", "reboot",
-                                             "crash",   "rename",    "verify",   "mem-set",
-                                             "unpause", "fail-disks"};
+    static const char *const with_guest[] = {"load",    "destroy",    "shutdown", "reboot",
+                                             "crash",   "rename",     "verify",   "mem-set",
+                                             "unpause", "fail-disks", "weight"};
     struct sim *s = c->control->sim;
     char *rest = line + strcspn(line, " ");
     if (*rest)

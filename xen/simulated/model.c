@@ -7,14 +7,13 @@
 
 #include "xen/libxl/guest_memory.h"
 
-#define DEFAULT_WEIGHT  256
 #define FIRST_DOMID     1
 #define SKIPPED_REPORTS 600
 
 struct sim_model {
     struct sim_host_config host;
     vi_time now;
-    uint32_t next_domid;
+    uint32_t next_domid, dom0_weight;
     struct io_host io;
     unsigned n;
     struct sim_guest guests[HV_GUESTS_MAX];
@@ -37,50 +36,6 @@ void sim_model_free(struct sim_model *m)
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */
-
-static double wanted(const struct sim_guest *g)
-{
-    double most = 100.0 * g->cfg.vcpus;
-    if (g->state != HV_RUNNING || g->cfg.load.cpu <= 0)
-        return 0;
-    return g->cfg.load.cpu < most ? g->cfg.load.cpu : most;
-}
-
-static double allowed(const struct sim_guest *g)
-{
-    double w = g->slowed && wanted(g) > g->slowed ? g->slowed : wanted(g);
-    return g->cfg.cap && w > g->cfg.cap ? g->cfg.cap : w;
-}
-
-/* Divides the CPUs. In each round, every guest that would get more than it may use gets just that,
- * and the others share the rest. There are at most as many rounds as guests, because each round but
- * the last settles one. */
-static void divide_cpu(struct sim_model *m)
-{
-    double left = 100.0 * m->host.cpus;
-    bool settled[HV_GUESTS_MAX] = {false};
-    bool again = true;
-    while (again) {
-        double weights = 0, share = left;
-        again = false;
-        for (unsigned i = 0; i < m->n; i++)
-            weights += settled[i] ? 0 : m->guests[i].cfg.weight;
-        for (unsigned i = 0; i < m->n; i++) {
-            struct sim_guest *g = &m->guests[i];
-            if (settled[i])
-                continue;
-            g->granted = weights > 0 ? share * g->cfg.weight / weights : 0;
-            if (g->granted >= allowed(g)) {
-                g->granted = allowed(g);
-                left -= g->granted;
-                settled[i] = true;
-                again = true;
-            }
-        }
-        if (left < 0)
-            left = 0;
-    }
-}
 
 static uint64_t taken_kb(const struct sim_model *m)
 {
@@ -188,7 +143,7 @@ void sim_model_advance(struct sim_model *m, vi_time now)
         }
         vi_time dt = to - m->now;
         m->now = to;
-        divide_cpu(m);
+        sim_cpu_divide(m->guests, m->n, m->host.cpus);
         move_balloons(m, dt);
         for (unsigned k = 0; k < IO_KINDS; k++)
             count_io(m, k, dt);
@@ -196,7 +151,7 @@ void sim_model_advance(struct sim_model *m, vi_time now)
             struct sim_guest *g = &m->guests[i];
             /* percent × µs × 10 = ns of one CPU */
             g->cpu_time_ns += (uint64_t)(g->granted * (double)dt * 10.0);
-            g->steal_ns += (uint64_t)((wanted(g) - g->granted) * (double)dt * 10.0);
+            g->steal_ns += (uint64_t)((sim_cpu_wanted(g) - g->granted) * (double)dt * 10.0);
             if (g->state == HV_RUNNING && g->next_report <= m->now) {
                 report(g);
                 g->next_report = m->now + SIM_REPORT_EVERY;
@@ -254,6 +209,8 @@ void sim_model_host(const struct sim_model *m, struct hv_host *out)
     out->total_kb = m->host.total_kb;
     out->free_kb = free_kb(m);
     out->dom0_kb = m->host.dom0_kb;
+    out->dom0_own_weight = HV_WEIGHT;
+    out->dom0_weight = m->dom0_weight > HV_WEIGHT ? m->dom0_weight : HV_WEIGHT;
     out->no_dom0_mem = m->host.no_dom0_mem;
     out->offer = offer_of(m);
     out->tsc = (struct hv_tsc){.khz = m->host.tsc_khz, .steady = true};
@@ -296,6 +253,11 @@ static unsigned put_disks(const struct sim_guest *g, struct hv_disk *out)
     return n;
 }
 
+static uint32_t own_weight(const struct sim_guest *g)
+{
+    return g->own_weight ? g->own_weight : g->cfg.weight;
+}
+
 void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
 {
     memset(out, 0, sizeof *out);
@@ -311,6 +273,10 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     memcpy(out->io_bytes, g->io_bytes, sizeof out->io_bytes);
     out->current_kb = g->current_kb;
     out->target_kb = g->target_kb;
+    out->own_kb = g->own_kb ? g->own_kb : g->cfg.memory_kb;
+    out->own_weight = own_weight(g);
+    out->steal_ns = g->steal_ns;
+    out->restarts_at_crash = g->cfg.on_crash == HV_ACT_RESTART;
     out->max_kb = g->cfg.max_kb;
     out->weight = g->cfg.weight;
     out->cap = g->cfg.cap;
@@ -400,7 +366,7 @@ static struct sim_guest *add(struct sim_model *m, const struct sim_guest_config 
     memset(g, 0, sizeof *g);
     g->cfg = *cfg;
     if (!g->cfg.weight)
-        g->cfg.weight = DEFAULT_WEIGHT;
+        g->cfg.weight = HV_WEIGHT;
     g->domid = m->next_domid++;
     g->current_kb = g->target_kb = cfg->memory_kb;
     g->next_report = m->now + SIM_REPORT_EVERY;
@@ -503,10 +469,6 @@ int sim_model_can_receive(const struct sim_model *m, const struct hv_description
         *why = "this host can't have more guests";
         return VI_EFULL;
     }
-    if (d->target_kb > free_kb(m)) {
-        *why = "not enough free memory here";
-        return VI_EFULL;
-    }
     return 0;
 }
 
@@ -526,6 +488,8 @@ int sim_model_receive(struct sim_model *m, const struct hv_description *d,
     int err = sim_model_can_receive(m, d, &why);
     if (err)
         return err;
+    if (d->target_kb > free_kb(m))
+        return VI_EFULL;
     c.uuid = d->uuid;
     c.type = d->type;
     c.vcpus = d->vcpus;
@@ -549,6 +513,8 @@ int sim_model_receive(struct sim_model *m, const struct hv_description *d,
     struct sim_guest *g = add(m, &c);
     if (d->boot_kb)
         g->cfg.memory_kb = d->boot_kb;
+    if (hv_description_own_kb(d) != g->cfg.memory_kb)
+        g->own_kb = hv_description_own_kb(d);
     if (d->wanted_kb)
         g->target_kb = d->wanted_kb;
     if (state->current_kb >= SIM_GUEST_MIN_KB && state->current_kb < g->current_kb)
@@ -617,9 +583,15 @@ int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weigh
     (void)m;
     if (weight < 1 || weight > 65535 || cap > 100 * g->cfg.vcpus)
         return VI_EINVAL;
+    g->own_weight = own_weight(g) == weight ? 0 : own_weight(g);
     g->cfg.weight = weight;
     g->cfg.cap = cap;
     return 0;
+}
+
+void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight)
+{
+    m->dom0_weight = weight;
 }
 
 int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what, uint64_t value)
@@ -630,7 +602,12 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
         return VI_EFULL;
 
     switch (what) {
-    case HV_SET_MEMORY: g->target_kb = g->cfg.memory_kb = value; break;
+    case HV_SET_MEMORY:
+        g->target_kb = g->cfg.memory_kb = value;
+        g->own_kb = 0;
+        break;
+    case HV_SET_OWN_MEMORY: g->own_kb = g->cfg.memory_kb = value; break;
+    case HV_SET_OWN_WEIGHT: g->own_weight = value ? (uint32_t)value : HV_WEIGHT; break;
     case HV_SET_VCPUS: g->cfg.vcpus = (uint32_t)value; break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;
     }
@@ -722,10 +699,13 @@ int sim_model_restart(struct sim_model *m, struct sim_guest *g, uint32_t *domid)
     struct sim_guest_config cfg = g->cfg;
     struct guest_start memory = {
         .boot_kb = cfg.memory_kb, .max_kb = cfg.max_kb, .last_kb = g->target_kb};
+    uint64_t own_kb = g->own_kb > cfg.memory_kb ? g->own_kb : 0;
+    cfg.weight = own_weight(g);
     sim_model_destroy(m, g);
     uint64_t kb = guest_start_with(&memory, free_kb(m), false, false);
     struct sim_guest *again = start(m, &cfg);
     again->current_kb = again->target_kb = kb;
+    again->own_kb = own_kb;
     *domid = again->domid;
     return 0;
 }
@@ -754,7 +734,7 @@ void sim_model_describe(const struct sim_model *m, const struct sim_guest *g,
     out->wanted_kb = out->target_kb != g->target_kb ? g->target_kb : 0;
     out->boot_kb = g->cfg.memory_kb;
     out->max_kb = g->cfg.max_kb;
-    out->weight = g->cfg.weight;
+    out->weight = own_weight(g);
     out->cap = g->cfg.cap;
     out->n_vifs = g->cfg.n_vifs;
     for (unsigned i = 0; i < g->cfg.n_vifs; i++)

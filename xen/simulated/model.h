@@ -1,9 +1,10 @@
 /* A host and its guests as numbers, on the time that the caller passes. Pure: the simulator uses it
  * directly, and simulated.c puts it behind hypervisor.h.
  *
- * CPU: every guest has a demand. The host's CPUs are divided by weight, as Xen's credit2 does: no
- * guest gets more than its demand, its vcpus or its cap, and what it leaves is divided among the
- * others. What a guest wanted within its vcpus and didn't get counts as steal.
+ * CPU: every guest has a demand. The host's CPUs are divided by weight, as Xen's credit2 does: each
+ * busy vCPU has its guest's whole weight, and a load keeps as few vCPUs busy as it can. No guest
+ * gets more than its demand, its vcpus or its cap, and what it leaves is divided among the others.
+ * What a guest wanted within its vcpus and didn't get counts as steal.
  *
  * Memory: a balloon moves towards its target at SIM_BALLOON_KB_S, and grows only into free memory.
  * As on Xen, the copy of a guest lacks the memory that the guest got while it was sent.
@@ -88,6 +89,9 @@ struct sim_guest {
     enum hv_reason reason;
     bool incoming;
     uint64_t current_kb, target_kb;
+    /* What its operator gave it, where that isn't cfg.memory_kb or cfg.weight; else 0. */
+    uint64_t own_kb;
+    uint32_t own_weight;
     bool sending;    /* it is being sent, so set_memory is refused */
     bool steered;    /* its next copy waits after each round */
     uint32_t slowed; /* a cap while it is being sent; 0: none */
@@ -108,6 +112,10 @@ struct sim_model;
 bool sim_share_disk(struct sim_guest_disk *k, const char *target);
 /* Gives a guest the images and disks of a description, as many as it can have. */
 void sim_take_images(struct sim_guest_config *c, const struct hv_description *d);
+
+/* In scheduler.c: what a guest wants within its vcpus; sets `granted` of all. */
+double sim_cpu_wanted(const struct sim_guest *g);
+void sim_cpu_divide(struct sim_guest *guests, unsigned n, uint32_t cpus);
 
 /* In boot.c: a guest's boot loader and console, to and from its description. */
 void sim_boot_describe(const struct sim_guest_config *c, struct hv_description *d);
@@ -137,8 +145,8 @@ int sim_model_create(struct sim_model *m, const struct sim_guest_config *cfg, ui
 /* Puts a saved guest back, with its domid. */
 int sim_model_put(struct sim_model *m, const struct sim_guest *g);
 /* sim_model_receive() adds a received copy: paused, incoming, and with a new domid, counters and
- * balloon. sim_model_can_receive() tells whether that is possible; if it isn't, *why is a
- * sentence. */
+ * balloon. sim_model_can_receive() tells whether that is possible, whatever memory is free; if it
+ * isn't, *why is a sentence. */
 int sim_model_can_receive(const struct sim_model *m, const struct hv_description *d,
                           const char **why);
 /* In build.c. Makes a new, paused guest from a description. `outside` is the bridge for vifs
@@ -156,6 +164,8 @@ int sim_model_set_memory(struct sim_model *m, struct sim_guest *g,
 void sim_model_send(struct sim_guest *g);
 void sim_model_sent(struct sim_guest *g);
 int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weight, uint32_t cap);
+/* dom0 takes no CPU time here, so its weight is only shown. */
+void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight);
 /* Unlike Xen, it can't give back vCPUs that it has taken from a running guest. */
 int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what,
                      uint64_t value);

@@ -237,6 +237,15 @@ static int op_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
                    "the weight must be 1 to 65535, and the cap at most 100 per vcpu");
 }
 
+static int op_set_dom0_weight(struct hypervisor *h, uint32_t weight, hv_done *done, void *arg)
+{
+    struct sim_job *j = sim_job_new(h, HV_REPLY(DONE, done, done, arg));
+    if (!j)
+        return VI_ENOMEM;
+    sim_model_set_dom0_weight(j->sim->model, weight);
+    return sim_job_finish(j, 0, "");
+}
+
 static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      enum hv_setting what, uint64_t value, hv_done *done, void *arg)
 {
@@ -553,6 +562,7 @@ static const struct hypervisor_ops ops = {
     .can_receive = op_can_receive,
     .set_memory = op_set_memory,
     .set_sched = op_set_sched,
+    .set_dom0_weight = op_set_dom0_weight,
     .change = op_change,
     .suspend = op_suspend,
     .steer = op_steer,

@@ -39,6 +39,7 @@
  *   fail-disks NAME        lets every further write of the guest to this host's disks fail
  *   reserve uuid=U memory=MIB   allocates the memory of a guest with dumps before it arrives
  *   mem-set NAME MIB       sets the guest's memory target, as `xl mem-set` does
+ *   weight NAME N          sets its weight, as `xl sched-credit2` does
  *   unpause NAME           lets a paused guest run, as `xl unpause` does
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
  *   stall SECONDS: holds the event loop up, as libxl does while it builds a large guest

@@ -76,6 +76,8 @@ static const struct key keys[] = {
     {"reason", CHOICE, AT(reason), .words = reasons},
     {"current_kb", NUMBER, AT(current_kb), .most = KB_MAX},
     {"target_kb", NUMBER, AT(target_kb), .most = KB_MAX},
+    {"own_kb", NUMBER, AT(own_kb), .optional = true, .most = KB_MAX},
+    {"own_weight", NUMBER, AT(own_weight), .optional = true, .most = HV_WEIGHT_MAX},
     {"generation", NUMBER, AT(cfg.generation), .optional = true, .most = 2},
     {"tsc_khz", NUMBER, AT(cfg.tsc_khz), .optional = true, .most = UINT32_MAX},
     {"cpu_ns", NUMBER, AT(cpu_time_ns), .most = UINT64_MAX / 2},

@@ -203,6 +203,13 @@ static int op_set_sched(struct hypervisor *h, uint32_t domid, const struct vi_id
     return soon(j, g ? sim_model_set_sched(j->m->guests, g, weight, cap) : VI_ENOTFOUND, "");
 }
 
+static int op_set_dom0_weight(struct hypervisor *h, uint32_t weight, hv_done *done, void *arg)
+{
+    struct agent_client *c = (struct agent_client *)h;
+    sim_model_set_dom0_weight(model_now(c->m), weight);
+    return done_soon(c, done, arg, 0, "");
+}
+
 /* A change that takes no time. */
 static int change(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
                   void *arg, int (*by)(struct sim_model *, struct sim_guest *))
@@ -351,6 +358,7 @@ static const struct hypervisor_ops ops = {.host = op_host,
                                           .can_receive = op_can_receive,
                                           .set_memory = op_set_memory,
                                           .set_sched = op_set_sched,
+                                          .set_dom0_weight = op_set_dom0_weight,
                                           .suspend = op_suspend,
                                           .restore = op_restore,
                                           .unpause = op_unpause,

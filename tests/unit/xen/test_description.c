@@ -264,13 +264,34 @@ static void test_other_version(void **unused)
     assert_int_equal(hv_description_decode(&e, b, (size_t)n), VI_EVERSION);
 }
 
+static void own_memory_is_bounded(void **unused)
+{
+    (void)unused;
+    static const char *const bad[] = {"",
+                                      "~own_kb=\n",
+                                      "~own_kb=-8192\n",
+                                      "~own_kb=8192k\n",
+                                      "~own_kb=1\n",
+                                      "~own_kb=65537\n",
+                                      "~own_kb=8192",
+                                      "a=~own_kb=8192\n",
+                                      "~own_kb=18446744073709559808\n"};
+    struct hv_description d = {.boot_kb = 32768, .max_kb = 65536, .options = "a=1\n~own_kb=8192\n"};
+    assert_int_equal(hv_description_own_kb(&d), 8192);
+    for (unsigned i = 0; i < sizeof bad / sizeof *bad; i++) {
+        strcpy(d.options, bad[i]);
+        assert_int_equal(hv_description_own_kb(&d), 32768);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_round_trip),      cmocka_unit_test(test_memory_beside_it),
-        cmocka_unit_test(test_largest_fits),    cmocka_unit_test(test_options),
-        cmocka_unit_test(test_disks_that_move), cmocka_unit_test(test_senseless),
-        cmocka_unit_test(test_altered_and_cut), cmocka_unit_test(test_other_version),
+        cmocka_unit_test(own_memory_is_bounded), cmocka_unit_test(test_round_trip),
+        cmocka_unit_test(test_memory_beside_it), cmocka_unit_test(test_largest_fits),
+        cmocka_unit_test(test_options),          cmocka_unit_test(test_disks_that_move),
+        cmocka_unit_test(test_senseless),        cmocka_unit_test(test_altered_and_cut),
+        cmocka_unit_test(test_other_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,8 +63,8 @@ static void nobody_gets_more_than_it_wants(void **state)
     sim_model_advance(m, 1000 + 10 * VI_SEC);
     assert_true(idle->granted > 9.99 && idle->granted < 10.01);
     assert_true(capped->granted > 24.99 && capped->granted < 25.01);
-    assert_true(busy->granted > 82.4 && busy->granted < 82.6);
-    assert_true(big->granted > 82.4 && big->granted < 82.6);
+    assert_true(busy->granted > 41.2 && busy->granted < 41.3);
+    assert_true(big->granted > 123.7 && big->granted < 123.8); /* three busy vCPUs */
     assert_int_equal(idle->steal_ns, 0);
     assert_true(capped->steal_ns > 7490000000ull);
     sim_model_free(m);

@@ -1,0 +1,119 @@
+/* Keeps the memory and the weight that an operator gave each domain (guest_own.h) in xenstore,
+ * where they outlive the agent. A guest's note goes by its UUID, because a reboot hands the present
+ * values to a new domain. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/log.h"
+#include "xen/libxl/internal.h"
+
+#define DOM0_NODE "/violin/dom0"
+
+static bool store(struct backend *lx, const struct vi_id *uuid, const struct guest_own *o)
+{
+    char id[VI_UUID_TEXT], text[GUEST_OWN_TEXT];
+
+    guest_own_format(o, text);
+    if (uuid ? backend_xs_write(lx, text, BACKEND_OWN "/%s", vi_uuid_format(uuid, id))
+             : backend_xs_write(lx, text, DOM0_NODE))
+        return true;
+    vi_log(VI_LOG_WARN, "xen",
+           "a domain's configured memory and weight can't be stored in xenstore");
+    return false;
+}
+
+static bool load(struct backend *lx, const struct vi_id *uuid, struct guest_own *o)
+{
+    char *text = uuid ? backend_note_read(lx, BACKEND_OWN, uuid) : backend_xs_read(lx, DOM0_NODE);
+    bool found = guest_own_parse(o, text);
+
+    free(text);
+    return found;
+}
+
+/* 0: its scheduler has no weights. */
+static uint32_t weight_of(struct backend *lx, uint32_t domid)
+{
+    libxl_domain_sched_params s;
+
+    libxl_domain_sched_params_init(&s);
+    int weight = libxl_domain_sched_params_get(lx->ctx, domid, &s) ? 0 : s.weight;
+    libxl_domain_sched_params_dispose(&s);
+    return weight > 0 ? (uint32_t)weight : 0;
+}
+
+/* ---- guests */
+
+bool backend_own_seen(struct backend *lx, struct backend_dom *dom, uint64_t kb, uint32_t weight)
+{
+    struct guest_own *o = &dom->own;
+    struct guest_memory m;
+
+    if (!kb)
+        return false;
+    /* An earlier release has left only this note. */
+    if (!o->weight.own && !load(lx, &dom->uuid, o) && backend_memory_kept(lx, &dom->uuid, &m) &&
+        m.domid == dom->domid)
+        o->kb = (struct own_value){m.boot_kb, kb, kb};
+
+    if (!weight)
+        weight = o->weight.had ? (uint32_t)o->weight.had : HV_WEIGHT;
+    bool resized = own_value_seen(&o->kb, kb, BALLOON_NEAR);
+    if (own_value_seen(&o->weight, weight, 0) || resized)
+        (void)store(lx, &dom->uuid, o);
+    return true;
+}
+
+bool backend_own_look(struct backend *lx, struct backend_dom *dom)
+{
+    uint64_t kb = backend_target_kb(lx, dom->domid); /* first: libxl writes it after the weight */
+    return backend_own_seen(lx, dom, kb, weight_of(lx, dom->domid));
+}
+
+bool backend_own_write(struct backend *lx, struct backend_dom *dom, uint64_t *field, uint64_t value)
+{
+    if (!backend_own_look(lx, dom))
+        return false;
+    *field = value;
+    return store(lx, &dom->uuid, &dom->own);
+}
+
+void backend_own_built(const struct backend_op *op, uint64_t own_kb)
+{
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+    uint64_t kb = backend_target_kb(op->lx, op->domid);
+    uint32_t weight = weight_of(op->lx, op->domid);
+    struct guest_own o = {.kb = {own_kb ? own_kb : kb, kb, kb}};
+
+    (void)own_value_seen(&o.weight, weight ? weight : HV_WEIGHT, 0);
+    (void)store(op->lx, &op->uuid, &o);
+    if (dom)
+        dom->own = o;
+}
+
+/* ---- dom0 */
+
+const struct own_value *backend_dom0_weight(struct backend *lx)
+{
+    uint32_t weight = weight_of(lx, 0);
+
+    if (weight && !lx->dom0.weight.own)
+        (void)load(lx, NULL, &lx->dom0);
+    if (weight && own_value_seen(&lx->dom0.weight, weight, 0))
+        (void)store(lx, NULL, &lx->dom0);
+    return &lx->dom0.weight;
+}
+
+void backend_step_dom0_weight(struct backend_op *op)
+{
+    struct backend *lx = op->lx;
+    uint64_t own = backend_dom0_weight(lx)->own;
+    libxl_domain_sched_params s;
+
+    lx->dom0.weight.gets = op->weight > own ? op->weight : own;
+    libxl_domain_sched_params_init(&s);
+    s.weight = (int)lx->dom0.weight.gets;
+    bool set = own && store(lx, NULL, &lx->dom0) && !libxl_domain_sched_params_set(lx->ctx, 0, &s);
+    libxl_domain_sched_params_dispose(&s);
+    backend_finish(op, set ? 0 : VI_EIO, "%s", set ? "" : "dom0's CPU weight can't be set");
+}
