@@ -270,6 +270,23 @@ static void unknown_there(struct handovers *s, vi_time now, struct handover *h)
     }
 }
 
+/* The source repeats MEMORY and ACCEPT until READY comes. MEMORY has the guest's guarantee, so it
+ * is worth waiting for, but the first release never sends it. */
+static void accepted(struct handovers *s, vi_time now, struct handover *h)
+{
+    if (!h->compares && h->bare_accepts++ < BARE_ACCEPTS)
+        return;
+
+    if (!h->guest.off && s->cfg.memory_comes && s->cfg.memory_comes(s->cfg.arg)) {
+        h->until = now + LEASE;
+        handover_send(s, h, MSG_RESERVE);
+        return;
+    }
+    handover_enter(s, now, h, HANDOVER_DEST_PREPARING, NULL);
+    handover_push(s, h, HANDOVER_FX_PREPARE);
+    handover_persist(s, h, HANDOVER_DEST_READY);
+}
+
 void dest_message(struct handovers *s, vi_time now, struct handover *h, const struct message *m)
 {
     switch (m->kind) {
@@ -280,11 +297,9 @@ void dest_message(struct handovers *s, vi_time now, struct handover *h, const st
             handover_send(s, h, MSG_REFUSE);
         break;
     case MSG_ACCEPT:
-        if (h->state == HANDOVER_DEST_RESERVED) {
-            handover_enter(s, now, h, HANDOVER_DEST_PREPARING, NULL);
-            handover_push(s, h, HANDOVER_FX_PREPARE);
-            handover_persist(s, h, HANDOVER_DEST_READY);
-        } else if (h->state == HANDOVER_DEST_READY)
+        if (h->state == HANDOVER_DEST_RESERVED)
+            accepted(s, now, h);
+        else if (h->state == HANDOVER_DEST_READY)
             handover_send(s, h, MSG_READY);
         break;
     case MSG_RENEW: renewed(s, now, h); break;
@@ -299,6 +314,8 @@ void dest_message(struct handovers *s, vi_time now, struct handover *h, const st
         h->guest.boot_kb = m->guest.boot_kb;
         h->guest.wanted_kb = m->guest.wanted_kb;
         memcpy(h->guest.options, m->guest.options, sizeof h->guest.options);
+        if (h->state == HANDOVER_DEST_RESERVED && h->bare_accepts) /* ACCEPT has overtaken it */
+            accepted(s, now, h);
         break;
     case MSG_GO:
         if (waits_for_go(h))

@@ -96,6 +96,8 @@ struct handover_config {
      * HANDOVER_EV_ALLOWED. NULL: always. */
     bool (*allows)(void *arg, const struct vi_id *id, const struct vi_id *guest,
                    enum handover_gate gate);
+    /* Are other guests still giving up the memory that this host has promised? NULL: never. */
+    bool (*memory_comes)(void *arg);
 };
 
 /* ---- events --------------------------------------------------------------------------------- */

@@ -10,9 +10,11 @@
 #define RETRY_MOST (15 * VI_SEC)
 #define OFFER_FOR  (10 * VI_SEC)
 /* For so long the offer of a protected guest may wait for its witnesses. */
-#define HELD_FOR    (30 * VI_SEC)
-#define LEASE       (15 * VI_SEC)
-#define LEASE_RENEW (5 * VI_SEC)
+#define HELD_FOR     (30 * VI_SEC)
+#define RECLAIM_FOR  (10 * VI_MIN) /* the longest wait for a destination that reclaims memory */
+#define BARE_ACCEPTS 2             /* so many ACCEPTs are ignored while MEMORY is missing */
+#define LEASE        (15 * VI_SEC)
+#define LEASE_RENEW  (5 * VI_SEC)
 /* The destination waits this long between READY and the stream. The source waits twice as long
  * between SUSPENDED and RESTORED. */
 #define SILENT_FOR (60 * VI_SEC)
@@ -71,6 +73,7 @@ struct handover {
     bool told; /* destination: the source has said ABORT */
     /* Destination: the source has said MEMORY, so it wants to know how much memory the copy has. */
     bool compares;
+    unsigned bare_accepts;
     uint64_t came_kb; /* memory of the destination's copy; 0: not known */
     /* Source: the destination said RESTORED or COMPLETE without its copy's memory, so MEMORY was
      * sent again. */

@@ -107,6 +107,15 @@ static void reserved(struct handovers *s, vi_time now, struct handover *h, const
     accept(s, h);
 }
 
+/* The destination answers ACCEPT with RESERVE while it reclaims memory for the guest. */
+static void still_reserved(vi_time now, struct handover *h)
+{
+    if (now - h->since > RECLAIM_FOR)
+        return;
+    h->until = now + (h->guest.n_disks ? DISKS_FOR : OFFER_FOR);
+    h->retry = RETRY;
+}
+
 /* This is written before anything touches the guest or its disks, so that a restart knows what may
  * have begun. */
 static void ready_there(struct handovers *s, vi_time now, struct handover *h)
@@ -265,6 +274,8 @@ void source_message(struct handovers *s, vi_time now, struct handover *h, const 
     case MSG_RESERVE:
         if (h->state == HANDOVER_SOURCE_OFFERED)
             reserved(s, now, h, m);
+        else if (h->state == HANDOVER_SOURCE_ACCEPTED)
+            still_reserved(now, h);
         break;
     case MSG_READY:
         if (h->state == HANDOVER_SOURCE_ACCEPTED)

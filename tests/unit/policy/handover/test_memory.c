@@ -93,7 +93,10 @@ static void memory_was_not_heard_of(void **state)
     tell(1, HANDOVER_EV_ADMITTED, 0);
     pass(1, 0); /* RESERVE */
     assert_int_equal(taken[HANDOVER_FX_SEND], 2);
-    message(1, &id[0], &sends[1]); /* ACCEPT alone */
+    for (unsigned i = 0; i <= BARE_ACCEPTS; i++) {
+        assert_int_equal(state_of(1, 1), HANDOVER_DEST_RESERVED);
+        message(1, &id[0], &sends[1]); /* ACCEPT alone */
+    }
     tell(1, HANDOVER_EV_PERSISTED, 0);
     pass(1, 0); /* READY */
     tell(0, HANDOVER_EV_PERSISTED, 0);
@@ -228,9 +231,36 @@ static void records_have_its_memory(void **state)
     }
 }
 
+static bool for_two_minutes(void *arg)
+{
+    (void)arg;
+    return now < 2 * VI_MIN;
+}
+
+static void both_wait_while_memory_is_reclaimed(void **unused)
+{
+    (void)unused;
+    core[1]->cfg.memory_comes = for_two_minutes;
+    begin(1);
+    pass(0, 1); /* OFFER */
+    tell(1, HANDOVER_EV_ADMITTED, 0);
+    pass(1, 0); /* RESERVE */
+    while (for_two_minutes(NULL)) {
+        pass(0, 1); /* ACCEPT */
+        pass(1, 0); /* RESERVE */
+        wait_for(1, 2 * VI_SEC);
+        wait_for(0, 0);
+        assert_int_equal(state_of(0, 1), HANDOVER_SOURCE_ACCEPTED);
+        assert_int_equal(state_of(1, 1), HANDOVER_DEST_RESERVED);
+    }
+    pass(0, 1);
+    assert_int_equal(state_of(1, 1), HANDOVER_DEST_PREPARING);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(both_wait_while_memory_is_reclaimed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(all_of_its_memory_came, set_up, tear_down),
         cmocka_unit_test_setup_teardown(some_of_its_memory_is_missing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_reason_is_the_cause, set_up, tear_down),
