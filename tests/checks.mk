@@ -125,9 +125,9 @@ upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call 
 UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
 check-upgrade: check-upgrade-first check-upgrade-protected
 check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
-	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade)
+	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade auto_upgrade)
 check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))
-	$(Q)$(UPGRADE) upgrade-protected $(call upgrades,$(PROTECTING),protected_upgrade domain_upgrade)
+	$(Q)$(UPGRADE) upgrade-protected $(call upgrades,$(PROTECTING),protected_upgrade domain_upgrade auto_upgrade)
 
 # What takes hours: many more seeds, long fuzzing, real Xen again and again.
 XEN_RUNS ?= 5

@@ -42,6 +42,7 @@ void answers_do_env_list(struct daemon *d, struct rpc_call *call);
 void answers_do_env_show(struct daemon *d, struct rpc_call *call);
 void answers_do_env_create(struct daemon *d, struct rpc_call *call);
 void answers_do_env_limit(struct daemon *d, struct rpc_call *call);
+void answers_do_env_memory(struct daemon *d, struct rpc_call *call);
 void answers_do_env_migration(struct daemon *d, struct rpc_call *call);
 void answers_do_absent(struct daemon *d, struct rpc_call *call);
 void answers_do_env_remove(struct daemon *d, struct rpc_call *call);

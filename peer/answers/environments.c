@@ -64,6 +64,8 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     put_text(w, "home", e->def.home);
     if (e->migration.max_pause_ms)
         put_number(w, "max_pause_s", e->migration.max_pause_ms / 1000.0);
+    if (e->migration.min_mib)
+        put_uint(w, "min_mib", e->migration.min_mib);
     put_bool(w, "packing", !e->migration.packing_off);
     put_bool(w, "sharing", !e->migration.sharing_off);
     write_env_people(d, w, e);
@@ -156,9 +158,24 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "sharing", 1, &sharing))
         return;
 
-    m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing};
+    m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing,
+                               .min_mib = e->migration.min_mib};
     err = envs_set_migration(d, e, &m, why, sizeof why);
     if (!rpc_failed(call, err, why))
+        answer_env(d, call, e, NULL);
+}
+
+void answers_do_env_memory(struct daemon *d, struct rpc_call *call)
+{
+    struct env *e = envs_named(d, call);
+    uint64_t mib = e ? e->migration.min_mib : 0;
+    char why[300] = "";
+    if (!e || !rpc_param_uint(call, "min_mib", ENV_MIN_MIB_MAX, &mib))
+        return;
+
+    struct env_migration m = e->migration;
+    m.min_mib = (uint32_t)mib;
+    if (!rpc_failed(call, envs_set_migration(d, e, &m, why, sizeof why), why))
         answer_env(d, call, e, NULL);
 }
 

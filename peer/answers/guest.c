@@ -22,6 +22,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     if (disk_kb) /* of disks that migrate with the guest */
         put_number(w, "disks_mib", MIB(disk_kb));
     put_uint(w, "weight", g->weight);
+    policy_write_guarantees(d, w, g);
     put_uint(w, "vcpus", g->vcpus);
     if (e)
         put_uint(w, "shares_of_environment", e->def.shares);

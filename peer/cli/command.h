@@ -25,7 +25,7 @@ struct args {
         *name, *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *packing,
         *passphrase_file, *priority, *ramdisk, *remove, *room, *shares, *sharing, *since, *state,
         *subject, *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
-    const char *cdrom, *cloud, *dns, *firmware, *gateway, *ssh_key, *user_data;
+    const char *cdrom, *cloud, *dns, *firmware, *gateway, *min_memory, *ssh_key, *user_data;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */
     } disk[CLI_DISKS_MAX];

@@ -323,7 +323,8 @@ const struct cli_command cli_drain_commands[] = {
     {.name = "mode",
      .args = "[observe|auto]",
      .what = "Show or set whether the policy acts.",
-     .text = "observe\tThe policy only says what it would do.\n"
+     .text = "observe\tThe policy only says what it would do. Guests get back their configured CPU "
+             "weights and the memory that they have lent.\n"
              "auto\tThe policy does it.\n"
              "What is set holds until the peer is restarted. `mode` in the configuration says how "
              "the peer starts.",

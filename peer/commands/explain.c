@@ -112,6 +112,8 @@ static void print_numbers(const msgpack_object *numbers)
         {"memory_used_mib", "  used", CLI_MIB},
         {"memory_utilisation", "  used part", CLI_RATIO},
         {"memory_desired_mib", "  it should have", CLI_MIB},
+        {"configured_mib", "  configured", CLI_MIB},
+        {"min_mib", "  lends down to", CLI_MIB},
         {"memory_maximum_mib", "  maximum", CLI_MIB},
         {"vcpus", "CPUs", CLI_COUNT},
         {"cpu_used_pct", "  used, of one CPU", CLI_PERCENT},
@@ -119,6 +121,7 @@ static void print_numbers(const msgpack_object *numbers)
         {"cpu_entitlement_pct", "  entitled to", CLI_PERCENT},
         {"cpu_utilisation", "  demand, of its entitlement", CLI_RATIO},
         {"weight", "  weight", CLI_COUNT},
+        {"configured_weight", "  configured weight", CLI_COUNT},
         {"shares_of_environment", "  its environment's shares", CLI_COUNT},
         {"disks_mib", "disks that migrate with it", CLI_MIB},
         {NULL, NULL, CLI_TEXT}};
@@ -380,20 +383,17 @@ static void print_suggestion(const msgpack_object *s)
     printf("\n");
 }
 
-/* Nearly every guest of an idle host has one, so they come last, and have one explanation. */
+/* They have one command, so they come last, and together. */
 static void print_weights(const msgpack_object *list)
 {
     unsigned n = 0;
     for (const msgpack_object *s = NULL; cli_each(list, &s);) {
         if (!cli_text_is(s, "kind", "weight"))
             continue;
-        printf("%s\n", cli_text(s, "command"));
-        n++;
+        if (!n++)
+            printf("%s\n", cli_text(s, "command"));
+        cli_line(4, "    %s", cli_text(s, "text"));
     }
-    if (n)
-        cli_line(4,
-                 "    CPU weights follow what each guest needs. They count only while all CPUs are "
-                 "busy: a guest with a low weight can still use all idle CPU time.");
 }
 
 static int do_todo(struct cli_client *c, struct args *a)
@@ -439,7 +439,7 @@ const struct cli_command cli_explain_commands[] = {
     {.name = "todo",
      .args = "",
      .what = "Show what the policy would do, as commands to copy.",
-     .text = "In mode `observe`, and while it is paused, the policy changes nothing and only makes "
+     .text = "In mode `observe`, and while it is paused, the policy only makes "
              "suggestions. A migration is shown with what it gains and costs.",
      .ask = do_todo},
     {.name = NULL}};

@@ -12,9 +12,9 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_plan_commands[], cli_history_commands[], cli_events_commands[], cli_migrate_commands[],
     cli_handover_commands[], cli_drain_commands[], cli_env_commands[], cli_env_create_commands[],
     cli_env_apply_commands[], cli_env_rules_commands[], cli_env_migration_commands[],
-    cli_env_protect_commands[], cli_env_protection_commands[], cli_env_rehearse_commands[],
-    cli_env_move_commands[], cli_image_commands[], cli_disk_commands[], cli_keys_commands[],
-    cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
+    cli_env_memory_commands[], cli_env_protect_commands[], cli_env_protection_commands[],
+    cli_env_rehearse_commands[], cli_env_move_commands[], cli_image_commands[], cli_disk_commands[],
+    cli_keys_commands[], cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
 
 /* console/commands.c */
 extern const struct cli_command cli_guest_console_commands[];
@@ -63,6 +63,9 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
 bool cli_migration_differs(const msgpack_object *env, const struct envfile *f);
 /* Calls env.migration with those that it says. */
 int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r);
+/* env/memory.c: the same two for `min-memory`. */
+bool cli_min_memory_differs(const msgpack_object *env, const struct envfile *f);
+int cli_set_min_memory(struct cli_client *c, const struct envfile *f, msgpack_object *r);
 extern const struct cli_field cli_rule_fields[]; /* env/rules.c */
 /* history.c: prints the latest migrations of a guest that this host remembers, with their reasons;
  * nothing if there are none. */

@@ -219,7 +219,12 @@ static const struct key keys[] = {
             "What one of this host's disks can read and write. 0 judges disks by how many requests "
             "wait for them."),
     K_WHOLE("memory-floor", memory_floor, 128, 16, 1048576, "MiB",
-            "Memory that every guest keeps. Most kernels can't boot with less than the default."),
+            "Memory that every guest keeps, whatever its `min-memory` is. Most kernels can't boot "
+            "with less than the default."),
+    K_WHOLE(
+        "min-memory", min_memory, 0, 0, 1048576, "MiB",
+        "Size down to which guests lend idle memory when it is needed, unless they or their "
+        "environments have a `min-memory` of their own. With 0 they keep their configured memory."),
     K_WHOLE("shrink-window", shrink_window, 600, 10, 86400, "s",
             "How far back the policy looks before it takes memory from a guest: the guest keeps "
             "what it used at the peak of that time."),

@@ -67,7 +67,7 @@ struct config {
     double range_low, range_high;
     double saturation;
     long uplink_speed, disk_speed;                        /* MiB/s, 0: measured */
-    long memory_floor;                                    /* MiB */
+    long memory_floor, min_memory;                        /* MiB */
     long shrink_window, settle_time, cooldown, no_return; /* s */
     long moves_per_hour, arrivals_max;
     long env_cooldown;      /* s */

@@ -53,6 +53,10 @@ static const struct advice all[] = {
      "`violin history GUEST` shows its crashes, and `xl console` why the next one comes. Start or "
      "stop it with the command that the warning names.",
      NULL},
+    {"guarantee", false, "The guest has less memory or another CPU weight than you gave it.",
+     "Free some memory with `violin migrate`: Violin takes none that is in use. Set a guest that "
+     "is paused or in no environment with `xl mem-set` and `xl sched-credit2`.",
+     NULL},
     {"standby", false, "The guest's writes are as slow as its standby.",
      "Mend the standby's network or disk, or add a host with room, which then takes its place.",
      NULL},

@@ -222,6 +222,8 @@ bool envs_is_unmanaged(struct daemon *d, const struct hv_guest *g);
 void envs_measure_unmanaged(struct daemon *d);
 /* What it used lately, in percent of one CPU. False, and 0: that isn't known yet. */
 bool envs_unmanaged_cpu(const struct daemon *d, const struct hv_guest *g, double *pct);
+/* How long it has waited for a CPU, in the same unit. */
+double envs_unmanaged_steal(const struct daemon *d, const struct hv_guest *g);
 /* Returns out. */
 const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap);
 

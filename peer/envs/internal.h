@@ -6,10 +6,10 @@
 
 struct unmanaged_guest {
     uint32_t domid;
-    uint64_t cpu_time_ns;
+    uint64_t cpu_time_ns, steal_ns;
     vi_time at; /* when that was read */
     bool measured;
-    double pct;
+    double pct, steal_pct;
 };
 
 struct envs {

@@ -1,5 +1,6 @@
 /* An environment's settings for migration: the longest pause, and whether what its guests send may
- * be packed, and be left out where the other host has it already. */
+ * be packed, and be left out where the other host has it already. The same record has its
+ * `min-memory`. */
 #include "peer/envs/internal.h"
 
 #include <stdio.h>
@@ -46,9 +47,10 @@ int envs_set_migration(struct daemon *d, struct env *e, const struct env_migrati
 {
     int err;
     if (strcmp(e->def.home, d->me.cert.domain))
-        return vi_fail(VI_EAUTH, why, cap,
-                       "%s belongs to the domain %s: only that domain says how it migrates",
-                       e->def.name, e->def.home);
+        return vi_fail(
+            VI_EAUTH, why, cap,
+            "%s belongs to the domain %s: only that domain says how it migrates and lends",
+            e->def.name, e->def.home);
     err = envs_may_sign(d, why, cap);
     if (err)
         return err;

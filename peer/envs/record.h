@@ -10,8 +10,8 @@
  * ENV_RECORD_PROTECTION says whether its guests are restarted elsewhere when their host dies. It is
  * signed like a definition, and stays in the home domain.
  *
- * ENV_RECORD_MIGRATION says how its guests migrate. It is signed like a definition, and goes to
- * the domains that the environment is allowed in.
+ * ENV_RECORD_MIGRATION says how its guests migrate, and how much memory they lend. It is signed
+ * like a definition, and goes to the domains that the environment is allowed in.
  *
  * ENV_RECORD_TAKES_PART lists the environments in which a peer takes part. Its key is the peer's
  * id, and that peer signs it. If they are too many for one record, ENV_RECORD_ALSO_TAKES_PART lists
@@ -57,6 +57,7 @@
 #define ENV_ALLOWED       8  /* other domains that an environment's guests are allowed in */
 #define ENV_WITNESSES     3  /* of a protected environment, by default */
 #define ENV_WITNESSES_MAX 5
+#define ENV_MIN_MIB_MAX   1048576
 #define ENV_PAUSE_MS_MAX  86400000
 
 struct env_definition {
@@ -116,6 +117,7 @@ struct env_protection_record {
 struct env_migration {
     uint32_t max_pause_ms; /* 0: each host's `max-pause` counts */
     bool packing_off, sharing_off;
+    uint32_t min_mib; /* its `min-memory`; 0: each host's counts */
 };
 
 /* What the records of an environment's protection and migration begin with. */

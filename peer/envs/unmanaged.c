@@ -3,6 +3,7 @@
  * is measured here. */
 #include "peer/envs/internal.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -24,9 +25,10 @@ static const struct unmanaged_guest *find(const struct envs *all, const struct h
 static struct unmanaged_guest measure(const struct unmanaged_guest *was, const struct hv_guest *g,
                                       vi_time at)
 {
-    struct unmanaged_guest is = {.domid = g->domid, .cpu_time_ns = g->cpu_time_ns, .at = at};
+    struct unmanaged_guest is = {
+        .domid = g->domid, .cpu_time_ns = g->cpu_time_ns, .steal_ns = g->steal_ns, .at = at};
     double most = 100.0 * g->vcpus;
-    if (!was || g->cpu_time_ns < was->cpu_time_ns)
+    if (!was || g->cpu_time_ns < was->cpu_time_ns || g->steal_ns < was->steal_ns)
         return is;
     if (at - was->at < MEASURED_OVER)
         return *was;
@@ -35,6 +37,8 @@ static struct unmanaged_guest measure(const struct unmanaged_guest *was, const s
     is.pct =
         100.0 * (double)(g->cpu_time_ns - was->cpu_time_ns) / (1000.0 * (double)(at - was->at));
     is.pct = is.pct < most ? is.pct : most;
+    is.steal_pct = fmin(most - is.pct,
+                        (double)(g->steal_ns - was->steal_ns) / (10.0 * (double)(at - was->at)));
     return is;
 }
 
@@ -55,6 +59,12 @@ bool envs_unmanaged_cpu(const struct daemon *d, const struct hv_guest *g, double
     const struct unmanaged_guest *u = find(d->envs, g);
     *pct = u ? u->pct : 0;
     return u && u->measured;
+}
+
+double envs_unmanaged_steal(const struct daemon *d, const struct hv_guest *g)
+{
+    const struct unmanaged_guest *u = find(d->envs, g);
+    return u ? u->steal_pct : 0;
 }
 
 const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap)

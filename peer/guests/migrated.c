@@ -29,7 +29,7 @@ static uint64_t devices_of(const struct hv_guest *g)
     struct vi_id all;
     vi_id_hash(&all, g->name, g->disks, g->n_disks * sizeof *g->disks, g->vifs,
                g->n_vifs * sizeof *g->vifs);
-    return vi_bucket(&all, sizeof all) + g->domid;
+    return vi_bucket(&all, sizeof all) + g->domid + ((uint64_t)g->own_weight << 32);
 }
 
 struct describing {
@@ -211,9 +211,27 @@ bool guests_is_off(const struct daemon *d, const struct kept_guest *g)
     return !may_be_rebooting(d, g);
 }
 
-static void look_at_made(const struct daemon *d, vi_time now, struct kept_guest *g)
+/* Of a guest that Violin made, only the weight follows its domain. */
+static void follow_weight(struct daemon *d, struct kept_guest *g, const struct hv_guest *have)
 {
-    if (host_guest(d, &g->is.uuid))
+    struct hv_description desc;
+    if (g->watch.devices == have->own_weight || !guest_described(&g->is, &desc))
+        return;
+
+    g->watch.devices = have->own_weight;
+    if (desc.weight == have->own_weight)
+        return;
+    desc.weight = have->own_weight;
+    (void)keeper_describe(d->keeper, g, &desc);
+}
+
+static void look_at_made(struct daemon *d, vi_time now, struct kept_guest *g)
+{
+    const struct hv_guest *have = host_guest(d, &g->is.uuid);
+    if (have && have->state == HV_RUNNING && g->is.want == WANT_RUN &&
+        !host_is_moving(d, &have->uuid))
+        follow_weight(d, g, have);
+    if (have)
         g->watch.missing = 0;
     else if (!g->watch.missing)
         g->watch.missing = now;

@@ -11,6 +11,8 @@
 const char *const guests_action_names[] = {
     [HV_ACT_DESTROY] = "destroy", [HV_ACT_RESTART] = "restart", [HV_ACT_PRESERVE] = "preserve"};
 
+#define UNSAID UINT32_MAX /* as min_mib of an order, where 0 removes the setting */
+
 struct change {
     const char *name; /* the parameter */
     uint32_t value;   /* as in struct guest_settings */
@@ -27,7 +29,7 @@ struct setting {
     bool made;
     char name[HV_NAME_MAX];
     unsigned n, next;
-    struct change change[4];
+    struct change change[5];
 };
 
 /* ---- the running guest ---- */
@@ -111,6 +113,8 @@ static void plan(struct setting *s, const struct guest_settings *to, const struc
         if (g && !c->at_once)
             snprintf(c->why, sizeof c->why, "a running guest's maximum can't change");
     }
+    if (to->min_mib != UNSAID) /* the policy reads it from the record */
+        add(s, "min_mib", HV_SET_MEMORY, to->min_mib)->at_once = g != NULL;
     if (to->vcpus) {
         c = add(s, "vcpus", HV_SET_VCPUS, to->vcpus);
         if (g && to->vcpus > g->vcpus)
@@ -137,21 +141,25 @@ static bool read_number(struct rpc_call *call, const char *key, uint32_t least, 
 
 static bool read_settings(struct rpc_call *call, struct guest_settings *to)
 {
+    uint64_t min_mib = UNSAID;
     char action[16];
-    if (!read_number(call, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
+    if (!rpc_param_uint(call, "min_mib", GUEST_MIB_MAX, &min_mib) ||
+        !read_number(call, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
         !read_number(call, "max_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->max_mib) ||
         !read_number(call, "vcpus", 1, GUEST_VCPUS_MAX, &to->vcpus) ||
         !rpc_param_text(call, "on_crash", false, action, sizeof action))
         return false;
 
+    to->min_mib = (uint32_t)min_mib;
     for (unsigned i = 0; i < ARRAY_SIZE(guests_action_names); i++)
         if (!strcmp(action, guests_action_names[i]))
             to->on_crash = i + 1;
     if (action[0] && !to->on_crash)
         rpc_error(call, VI_EINVAL, "`%s` is not an action: use `destroy`, `restart` or `preserve`",
                   action);
-    else if (!to->mib && !to->max_mib && !to->vcpus && !to->on_crash)
-        rpc_error(call, VI_EINVAL, "set what? Give `memory_mib`, `max_mib`, `vcpus` or `on_crash`");
+    else if (!to->mib && !to->max_mib && !to->vcpus && !to->on_crash && min_mib == UNSAID)
+        rpc_error(call, VI_EINVAL,
+                  "set what? Give `memory_mib`, `min_mib`, `max_mib`, `vcpus` or `on_crash`");
     else
         return true;
     return false;
@@ -197,6 +205,7 @@ static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
     (void)guest_settings_read(&all, desc->options);
     all = (struct guest_settings){.mib = to->mib ? to->mib : all.mib,
                                   .max_mib = to->max_mib ? to->max_mib : all.max_mib,
+                                  .min_mib = to->min_mib != UNSAID ? to->min_mib : all.min_mib,
                                   .vcpus = to->vcpus ? to->vcpus : all.vcpus,
                                   .on_crash = to->on_crash ? to->on_crash : all.on_crash};
 

@@ -300,29 +300,6 @@ static int describe_of(struct hv_description *desc, const struct handover_guest 
     return hv_description_decode(desc, g->description, g->description_len);
 }
 
-static uint64_t at_most(uint64_t kb, uint64_t most)
-{
-    return kb < most ? kb : most;
-}
-
-uint64_t handover_boot_kb(const struct hv_description *d, const struct handover_guest *g)
-{
-    uint64_t kb = g->boot_kb ? g->boot_kb : d->max_kb / 2;
-    if (kb < d->target_kb && !g->boot_kb)
-        kb = d->target_kb;
-    return at_most(kb, d->max_kb);
-}
-
-/* Takes over what the source said beside the description. The guest never gets more memory than was
- * promised when this host let it in. */
-static void take_rest(struct hv_description *desc, const struct handover_guest *g)
-{
-    uint64_t room = g->kb > desc->target_kb ? g->kb : desc->target_kb;
-    desc->boot_kb = desc->kept ? handover_boot_kb(desc, g) : at_most(g->boot_kb, desc->max_kb);
-    desc->wanted_kb = at_most(at_most(g->wanted_kb, room), desc->max_kb);
-    hv_options_add(desc->options, g->options);
-}
-
 static void do_restore(struct daemon *d, const struct handover_effect *fx, struct waiting *w)
 {
     struct transit *t = transit_of(d, &fx->id, false);
@@ -332,9 +309,7 @@ static void do_restore(struct daemon *d, const struct handover_effect *fx, struc
         return;
     }
     t->fd = -1;
-    take_rest(&w->description, fx->guest);
-    if (!net_is_member(d, &fx->peer)) /* only that was held against its lease */
-        w->description.wanted_kb = at_most(w->description.wanted_kb, w->description.target_kb);
+    handover_allot(d, &w->description, fx->guest, &fx->peer);
     err = host_hypervisor(d)->ops->restore(host_hypervisor(d), &w->description, fd, on_restored, w);
     if (err)
         hv_ended(w, err, "this host's hypervisor can't be reached");
@@ -632,12 +607,18 @@ void handover_witnessed(struct daemon *d, const struct handover_event *ev)
 
 /* ---- opening ---- */
 
+static bool memory_comes(void *d)
+{
+    return host_memory_comes(d);
+}
+
 int handover_open(struct daemon *d, char *why, size_t cap)
 {
     struct handover_config c = {.self = d->me.id,
                                 .arg = d,
                                 .key_of = net_key_of,
                                 .fault = daemon_fault,
+                                .memory_comes = memory_comes,
                                 .allows = d->streams->hooks->allows};
     handover_paces_load(d);
     store_journal_id(d->store, &c.journal);

@@ -243,4 +243,8 @@ void second_copy_judge(struct daemon *d, const struct vi_id *id, bool to_older);
 /* Until when its disks have no second copy, and why; NULL: they keep it, or aren't protected. */
 const char *second_copy_gap(const struct daemon *d, const struct vi_id *id);
 
+/* allot.c: completes the offered description for `restore`. */
+void handover_allot(struct daemon *d, struct hv_description *desc, const struct handover_guest *g,
+                    const struct vi_id *from);
+
 #endif

@@ -140,19 +140,22 @@ void handover_explain_refusal(enum handover_role role, const struct handover_gue
 static int describe(struct beginning *b, struct handover_guest *g, const char **why)
 {
     struct hv_description full = b->description;
+    const struct hv_guest *have = host_guest(b->d, &b->guest);
+    size_t own = (size_t)snprintf(g->options, sizeof g->options, HV_OPTION_OWN_KB "%llu\n",
+                                  have ? (unsigned long long)have->own_kb : 0);
     size_t all, beside;
 
     b->d->streams->hooks->describe(b->d, &b->guest, &full);
     g->boot_kb = full.boot_kb;
     g->wanted_kb = full.wanted_kb ? full.wanted_kb : full.target_kb;
     all = strlen(full.options);
-    hv_options_split(full.options, g->options, sizeof g->options);
-    beside = strlen(g->options);
+    hv_options_split(full.options, g->options + own, sizeof g->options - own);
+    beside = strlen(g->options + own);
 
     if (b->small_only || strlen(full.options) + beside == all)
         return handover_offer_describe(b->d, &b->guest, &b->description, g->description,
                                        sizeof g->description, why);
-    g->options[0] = '\0';
+    g->options[own] = '\0';
     return handover_describe(b->d, &b->guest, &b->description, g->description,
                              sizeof g->description, why);
 }

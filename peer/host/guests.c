@@ -86,6 +86,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     d->host->guests.at = daemon_now();
     d->host->guests_of = d->host->look;
     d->host->changes_listed = d->host->changes_asked;
+    host_reboots_listed(d);
     d->host->hooks->listed(d);
     host_waiting_turn(d);
 }
@@ -154,7 +155,10 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
         if (ev->reason == HV_SUSPEND)
             d->host->hooks->copied(d, ev);
         break;
-    case HV_EV_SHUTDOWN: d->host->hooks->shut_down(d, ev); break;
+    case HV_EV_SHUTDOWN:
+        host_reboot_note(d, host_guest(d, &ev->uuid), ev->reason);
+        d->host->hooks->shut_down(d, ev);
+        break;
     default: break; /* the new list shows what has changed */
     }
     host_look_again(d);
@@ -200,6 +204,7 @@ int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap)
 void host_guests_turn(struct daemon *d, vi_time now)
 {
     host_waiting_turn(d);
+    host_starts_turn(d, now);
     if (d->host->listing && now - d->host->look > LIST_HANGS)
         daemon_warn(d, WARN_HYPERVISOR,
                     "the agent doesn't answer: unless it builds a very large guest, use `systemctl "
@@ -339,6 +344,7 @@ struct host *host_new(const struct host_hooks *hooks)
         return NULL;
 
     h->hooks = hooks;
+    STAILQ_INIT(&h->starts);
     host_waiting_open(h);
     return h;
 }
@@ -346,6 +352,7 @@ struct host *host_new(const struct host_hooks *hooks)
 void host_close(struct daemon *d)
 {
     host_waiting_close(d->host);
+    host_starts_close(d->host);
     buffers_are_enlarged_by(NULL, NULL);
     agent_client_close(d->host->agent);
 }

@@ -11,6 +11,11 @@
 #include "peer/daemon/daemon.h"
 #include "peer/keeper/keeper.h"
 
+/* A format that takes the guest's name twice. */
+#define HOST_WEIGHT_LOST                                                                           \
+    "an earlier release may have overwritten the CPU weight of %s, so it is reset: `xl "           \
+    "sched-credit2 -d %s -w N` sets yours"
+
 /* The hypervisor's latest list of guests. */
 struct host_guests {
     bool known; /* a list has come since this process began */
@@ -44,7 +49,8 @@ struct host_disks {
 
 /* Who promises room to guests that aren't here yet, as a mask. */
 enum {
-    HOST_BY_HANDOVER = 1,  /* they arrive, or are taken over from a host that died */
+    HOST_BY_HANDOVER =
+        1, /* they arrive, are taken over from a host that died, or wait in host_create() */
     HOST_BY_LEASE = 2,     /* kept for an environment that moves here */
     HOST_BY_PROVISION = 4, /* they are about to be made, or started */
     HOST_BY_ANY = 7,
@@ -230,7 +236,23 @@ bool host_copy_set(struct daemon *d, const struct host_copy *is);
 void host_copy_forget(struct daemon *d, const struct vi_id *guest);
 void host_copies_load(struct daemon *d);
 
+/* reboots.c */
+/* Is this the old or the new domain of a guest that is rebooting? */
+bool host_reboots(const struct daemon *d, const struct hv_guest *g);
+/* What rebooting guests need beyond the memory that their domains have now. */
+uint64_t host_held_kb(const struct daemon *d);
+
+/* starts.c */
+/* Is less memory free than is promised, while guests can still give some up? */
+bool host_memory_comes(const struct daemon *d);
+/* As the hypervisor's `create`, but waits for such memory. promised: host_promised() counts this
+ * guest already. */
+int host_create(struct daemon *d, const struct hv_description *desc, bool promised,
+                hv_restore_done *done, void *arg);
+
 /* promises.c */
+/* What arriving guests have already of the memory that is promised to them. */
+uint64_t host_arrived_kb(const struct daemon *d);
 /* Adds up what those of the mask `by` promise. Returns for how many guests; guests that are about
  * to be made count in kb and pct only. */
 unsigned host_promised(const struct daemon *d, unsigned by, uint64_t *kb, double *pct);

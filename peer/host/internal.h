@@ -7,6 +7,13 @@
 #include "peer/host/ages_record.h"
 #include "peer/host/host.h"
 
+struct host_reboot {
+    struct vi_id guest;
+    char name[HV_NAME_MAX];
+    uint64_t kb, extra_kb;
+    vi_time since;
+};
+
 struct host {
     vi_time next_room, next_count; /* room.c */
     bool state_is_full;
@@ -39,7 +46,19 @@ struct host {
     vi_time paused_until;    /* by the wall clock; 0: not paused */
     bool draining;
     uint64_t promised_kb; /* in the policy's last snapshot */
+    STAILQ_HEAD(, waiting_start) starts;
+    unsigned n_reboots;
+    struct host_reboot reboots[HV_GUESTS_MAX];
 };
+
+/* reboots.c: a guest, which may be NULL, has shut down; there is a new list. */
+void host_reboot_note(struct daemon *d, const struct hv_guest *g, enum hv_reason reason);
+void host_reboots_listed(struct daemon *d);
+
+/* starts.c. The first is the memory of waiting guests to which nobody else has promised it. */
+uint64_t host_starts_kb(const struct daemon *d);
+void host_starts_turn(struct daemon *d, vi_time now);
+void host_starts_close(struct host *h);
 
 /* ages.c: notes since when the guests of a new list are here, before it replaces the old one. */
 void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n);

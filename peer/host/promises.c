@@ -8,7 +8,7 @@
 unsigned host_promised(const struct daemon *d, unsigned by, uint64_t *kb, double *pct)
 {
     unsigned guests = 0;
-    *kb = 0;
+    *kb = by & HOST_BY_HANDOVER ? host_starts_kb(d) : 0;
     *pct = 0;
     for (unsigned i = 0; i < HOST_PROMISERS; i++) {
         uint64_t its_kb = 0;
@@ -20,6 +20,14 @@ unsigned host_promised(const struct daemon *d, unsigned by, uint64_t *kb, double
         *pct += its_pct;
     }
     return guests;
+}
+
+uint64_t host_arrived_kb(const struct daemon *d)
+{
+    uint64_t kb = 0;
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        kb += g->incoming && handover_brings(d->handovers, &g->uuid) ? g->current_kb : 0;
+    return kb;
 }
 
 void host_snapshot_taken(struct daemon *d, uint64_t promised_kb)

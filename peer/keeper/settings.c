@@ -1,4 +1,5 @@
-/* See settings.h. The line is `~set=MIB,MAX_MIB,VCPUS,ON_CRASH`. */
+/* See settings.h. The line is `~set=MIB,MAX_MIB,VCPUS,ON_CRASH`. `~min_memory=MIB` may follow it,
+ * because earlier releases would refuse a fifth number. */
 #include "peer/keeper/settings.h"
 
 #include <inttypes.h>
@@ -6,9 +7,11 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/keeper/record.h"
 
-#define LINE_SIZE 64
+#define LINE_SIZE  96
+#define MIN_MEMORY "min_memory="
 
 /* `name` ends with its "=". NULL: there is no such line. */
 static const char *line_of(const char *options, const char *name)
@@ -44,6 +47,7 @@ bool guest_settings_read(struct guest_settings *s, const char *options)
     const char *line = line_of(options, "set="), *at = line ? strchr(line, '=') + 1 : NULL;
     for (unsigned i = 0; at && i < ARRAY_SIZE(to); i++)
         at = number(at, most[i], i + 1 < ARRAY_SIZE(to) ? ',' : '\n', to[i]);
+    s->min_mib = (uint32_t)hv_options_number(options, "~" MIN_MEMORY, GUEST_MIB_MAX);
 
     if (at && (!s->mib || s->mib >= GUEST_MIB_MIN) && (!s->max_mib || s->max_mib >= GUEST_MIB_MIN))
         return true;
@@ -56,7 +60,10 @@ bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTION
     char line[LINE_SIZE], changed[HV_OPTIONS_MAX];
     snprintf(line, sizeof line, "~set=%" PRIu32 ",%" PRIu32 ",%" PRIu32 ",%" PRIu32 "\n", s->mib,
              s->max_mib, s->vcpus, s->on_crash);
+    if (s->min_mib)
+        vi_text_add(line, sizeof line, "~" MIN_MEMORY "%" PRIu32 "\n", s->min_mib);
     strcpy(changed, options);
+    drop(changed, MIN_MEMORY);
     drop(changed, "set=");
     if (!hv_options_add(changed, line))
         return false;

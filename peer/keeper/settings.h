@@ -16,6 +16,7 @@
 struct guest_settings {
     uint32_t mib, max_mib, vcpus;
     uint32_t on_crash; /* an hv_action, plus 1 */
+    uint32_t min_mib;
 };
 
 /* False: `options` has no such line, or a bad one. *s is all zeros then. */

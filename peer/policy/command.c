@@ -35,9 +35,9 @@ const char *policy_command(struct daemon *d, const struct policy_decision *dec, 
     case POLICY_SHRINK:
         snprintf(out, cap, "xl mem-set %s %.0fm", dec->name, policy_figure(dec, "after_mib", 0));
         break;
-    case POLICY_WEIGHT:
-        snprintf(out, cap, "xl sched-credit2 -d %s -w %.0f", dec->name,
-                 policy_figure(dec, "weight", 256));
+    case POLICY_WEIGHT: /* a weight that is set with `xl` would count as the guest's own */
+        snprintf(out, cap, "%s",
+                 strcmp(d->cfg.mode, "auto") ? "violin mode auto" : "violin resume");
         break;
     case POLICY_MOVE:
         to = vi_id_is_zero(&dec->peer) ? "" : net_member_name(d, &dec->peer);

@@ -62,6 +62,8 @@ struct operator_orders {
     struct errand errands[ERRANDS];
     bool said_empty; /* an event has said that the host can be switched off */
     vi_time placement_again;
+    vi_time lacking_since; /* guarantees.c; 0: every guest has what is its own */
+    bool recalled;         /* recall.c is done */
 };
 
 /* policy.c */
@@ -71,6 +73,13 @@ bool policy_is_younger(struct daemon *d, vi_time than);
 /* drain.c */
 void policy_drain_open(struct daemon *d); /* after the policy core is there */
 void policy_drain_turn(struct daemon *d, vi_time now);
+
+/* guarantees.c. The guest's `min-memory`, else its environment's, else this host's; 0: none. */
+uint64_t policy_min_kb(const struct daemon *d, const struct hv_guest *g, const struct env *e);
+void policy_warn_of_guarantees(struct daemon *d, vi_time now);
+
+/* recall.c: before each evaluation. */
+void policy_recall(struct daemon *d);
 
 /* history.c */
 void policy_fetch_history(struct daemon *d, const struct vi_id *guest, const struct vi_id *from);

@@ -160,10 +160,14 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->domid = g->domid;
     p->vcpus = g->vcpus;
     p->weight = g->weight;
+    p->own_weight = g->own_weight;
+    p->cap = g->cap;
     p->cpu_time_ns = g->cpu_time_ns;
     memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
     p->current_kb = g->current_kb;
     p->target_kb = g->target_kb;
+    p->own_kb = g->own_kb;
+    p->min_kb = policy_min_kb(d, g, e);
     p->max_kb = quotas_max_kb(d, g);
     p->report = g->report.present;
     p->by_tools = g->report.by == HV_BY_TOOLS;
@@ -171,7 +175,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->total_kb = g->report.total_kb;
     p->available_kb = g->report.available_kb;
     p->swap_kb = g->report.swap_used_kb;
-    p->steal_ms = g->report.steal_ms;
+    p->steal_ms = g->steal_ns / 1000000;
     p->running = g->state == HV_RUNNING && !g->incoming;
     p->frozen = host_is_moving(d, &g->uuid);
     p->disk_kb = host_disk_kb(d, g);
@@ -189,9 +193,36 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
                                            : "pinned by the configuration of this host");
 }
 
+static void list_guests(struct daemon *d, struct policy_snapshot *s)
+{
+    static struct policy_guest guests[HV_GUESTS_MAX];
+    static struct policy_unmanaged unmanaged[HV_GUESTS_MAX];
+    uint64_t arrived_kb = host_arrived_kb(d);
+
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *e = envs_of_guest(d, g);
+        double pct;
+        if (e && !g->incoming && g->state != HV_SHUTDOWN && !host_reboots(d, g))
+            one_guest(d, &guests[s->n_guests++], g, e);
+        else
+            s->dom0_kb += g->current_kb; /* as the host's own memory */
+        if (!envs_unmanaged_cpu(d, g, &pct))
+            continue;
+        s->unmanaged_pct += pct;
+        unmanaged[s->n_unmanaged++] =
+            (struct policy_unmanaged){g->weight, g->cap, pct + envs_unmanaged_steal(d, g)};
+    }
+    s->guests = guests;
+    s->unmanaged = unmanaged;
+    s->held_kb = host_held_kb(d);
+
+    /* It counts as promised until its guest runs, and must not count twice. */
+    s->dom0_kb -= arrived_kb;
+    s->free_kb += arrived_kb;
+}
+
 static void evaluate(struct daemon *d, vi_time now)
 {
-    static struct policy_guest guests[POLICY_GUESTS];
     static struct policy_env envs[POLICY_ENVS];
     struct policy_event ev = {.kind = POLICY_EV_EVALUATE};
     struct policy_snapshot *s = &ev.snapshot;
@@ -200,6 +231,8 @@ static void evaluate(struct daemon *d, vi_time now)
     s->total_kb = host_machine(d)->total_kb;
     s->free_kb = host_machine(d)->free_kb;
     s->dom0_kb = host_machine(d)->dom0_kb;
+    s->dom0_weight = host_machine(d)->dom0_weight;
+    s->dom0_own_weight = host_machine(d)->dom0_own_weight;
     s->io = host_machine(d)->io;
     s->cpu = places_cpu_digest(d);
     s->tsc = hv_tsc_pack(&host_machine(d)->tsc);
@@ -208,28 +241,20 @@ static void evaluate(struct daemon *d, vi_time now)
     (void)host_promised(d, HOST_BY_ANY, &s->reserved_kb, &s->reserved_pct);
     host_snapshot_taken(d, s->reserved_kb);
     d->orders->figures_of = host_figures_of(d);
-    for (const struct hv_guest *g = host_first(d); g && s->n_guests < POLICY_GUESTS;
-         g = host_next(d, g)) {
-        const struct env *e = envs_of_guest(d, g);
-        double pct;
-        if (e && !g->incoming && g->state != HV_SHUTDOWN)
-            one_guest(d, &guests[s->n_guests++], g, e);
-        else
-            s->dom0_kb += g->current_kb; /* as the host's own memory */
-        if (envs_unmanaged_cpu(d, g, &pct))
-            s->unmanaged_pct += pct;
-    }
+    list_guests(d, s);
     for (const struct env *e = envs_first(d); e && s->n_envs < POLICY_ENVS; e = envs_next(d, e))
         if (e->local_guests) {
             envs[s->n_envs].id = e->def.id;
+            envs[s->n_envs].foreign = strcmp(e->def.home, d->me.cert.domain) != 0;
             envs[s->n_envs].priority = e->priority;
             envs[s->n_envs++].shares = e->def.shares;
         }
-    s->guests = guests;
     s->envs = envs;
     places_rules_snapshot(d, s);
     ethernet_traffic_snapshot(d, now, s);
+    policy_recall(d);
     policy_step(d->policy, now, &ev);
+    policy_warn_of_guarantees(d, now);
     policy_placement_evaluated(d, now);
     envmove_evaluated(d);
 }
@@ -380,8 +405,12 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         host_look_again(d);
         break;
     case POLICY_FX_SCHED:
-        (void)host_hypervisor(d)->ops->set_sched(host_hypervisor(d), fx->domid, &fx->guest,
-                                                 fx->weight, cap_of(d, &fx->guest), on_done, d);
+        if (!fx->domid)
+            (void)host_hypervisor(d)->ops->set_dom0_weight(host_hypervisor(d), fx->weight, on_done,
+                                                           d);
+        else
+            (void)host_hypervisor(d)->ops->set_sched(host_hypervisor(d), fx->domid, &fx->guest,
+                                                     fx->weight, cap_of(d, &fx->guest), on_done, d);
         host_look_again(d);
         break;
     case POLICY_FX_PROBE: probe(d, now, fx); break;
@@ -414,7 +443,7 @@ bool policy_is_younger(struct daemon *d, vi_time than)
 }
 
 /* Other hosts, and people who look at `violin members`, shall soon know of guests that have come or
- * gone. */
+ * gone. And a guest that waits for memory shall not wait for the next evaluation. */
 void policy_guests_change(struct daemon *d, const struct hv_guest *guests, unsigned n)
 {
     const struct host_guests *had = host_guests(d);
@@ -422,7 +451,7 @@ void policy_guests_change(struct daemon *d, const struct hv_guest *guests, unsig
     for (unsigned i = 0; i < had->n; i++)
         for (unsigned k = 0; k < n; k++)
             same += vi_id_equal(&guests[k].uuid, &had->guest[i].uuid);
-    if (had->known && (same < n || same < had->n))
+    if (had->known && (same < n || same < had->n || host_memory_comes(d)))
         (void)policy_is_younger(d, daemon_now());
 }
 
@@ -547,6 +576,8 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
     put_number(w, "memory_free_mib", MIB(l->free_kb));
     put_uint(w, "memory_reserve_mib", (uint64_t)d->cfg.memory_reserve);
     put_number(w, "memory_promised_mib", MIB(kb));
+    put_number(w, "memory_reclaimable_mib", MIB(policy_reclaimable_kb(d->policy)));
+    put_uint(w, "dom0_weight", host_machine(d)->dom0_weight);
     policy_io_write(w, l);
     vi_close(w);
 }
@@ -618,6 +649,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     put_number(w, "target_mib", MIB(g->target_kb));
     put_number(w, "max_mib", MIB(g->max_kb));
     put_uint(w, "weight", g->weight);
+    policy_write_guarantees(d, w, g);
     put_uint(w, "cap", g->cap);
     put_bool(w, "movable", e && g->movable);
     if (!e)

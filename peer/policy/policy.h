@@ -57,6 +57,9 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call);
 /* Has a drain still to take a guest that is off? */
 bool policy_off_leave(const struct daemon *d);
 
+/* guarantees.c: writes the fields with the memory and the weight that the guest was given. */
+void policy_write_guarantees(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
+
 /* command.c */
 /* Writes the command by which a person can do what the policy has only suggested; "" if there is
  * none. Returns out. */

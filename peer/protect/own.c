@@ -88,8 +88,8 @@ static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
     struct vi_writer w;
     vi_writer_init(&w, bytes, sizeof bytes);
     vi_write_str(&w, g->name);
-    if (settings_of(d, &g->uuid, &set))
-        vi_write_bin(&w, &set, sizeof set);
+    if (settings_of(d, &g->uuid, &set)) /* stored hashes of earlier releases must still fit */
+        vi_write_bin(&w, &set, set.min_mib ? sizeof set : offsetof(struct guest_settings, min_mib));
     for (unsigned i = 0; i < g->n_vifs; i++) {
         vi_write_bin(&w, g->vifs[i].mac, sizeof g->vifs[i].mac);
         vi_write_str(&w, g->vifs[i].bridge);
@@ -182,7 +182,7 @@ static int take_recipe(struct protected_guest *pg, struct recipe *r)
     if (survive_find(pg->d->survive, &pg->guest, &v)) {
         if (!same_disks || v.role != SURVIVE_OWNER)
             return VI_EAGAIN;
-        /* The policy changes it all the time, and another recipe needs other standby copies. */
+        /* A new weight isn't worth another recipe, which needs other standby copies. */
         r->description.weight = pg->recipe.description.weight;
     }
     pg->fits_also = r->n_disks && has_standby(pg) && starts_the_same(pg, r) ? r->made_of : 0;

@@ -143,9 +143,9 @@ static void on_made(void *arg, int err, const char *detail, uint32_t domid, uint
 static void make_guest(void *arg, int err, const char *detail)
 {
     struct protected_guest *pg = arg;
-    struct hypervisor *h = host_hypervisor(pg->d);
     if (!has_failed(pg, err, detail))
-        (void)has_failed(pg, h->ops->create(h, &pg->recipe.description, on_made, pg), UNREACHABLE);
+        (void)has_failed(pg, host_create(pg->d, &pg->recipe.description, true, on_made, pg),
+                         UNREACHABLE);
 }
 
 /* A domain that doesn't run may be half made, or hold memory that is older than the disks. */

@@ -341,13 +341,18 @@ static void on_created(void *arg, int err, const char *detail, uint32_t domid, u
     ended(arg, err, detail);
 }
 
+static int build(struct operation *o)
+{
+    bool promised = !o->kept || keeper_kept(o->d->keeper, &o->guest, ORIGIN_MADE);
+    return host_create(o->d, &o->desc, promised, on_created, o);
+}
+
 static void on_disks_there(void *arg, int err, const char *detail)
 {
     struct operation *o = arg;
     char why[PROVISION_WHY];
     snprintf(why, sizeof why, "%s", detail);
-    if (!err && (err = host_hypervisor(o->d)->ops->create(host_hypervisor(o->d), &o->desc,
-                                                          on_created, o)) == 0)
+    if (!err && (err = build(o)) == 0)
         return;
     ended(o, err, why[0] ? why : "this host's hypervisor can't be reached");
 }
@@ -357,7 +362,7 @@ static int create(struct operation *o)
 {
     if (provision_disk_has(&o->desc))
         return provision_disk_there(o->d, &o->desc, on_disks_there, o);
-    return host_hypervisor(o->d)->ops->create(host_hypervisor(o->d), &o->desc, on_created, o);
+    return build(o);
 }
 
 static int begin(struct operation *o)

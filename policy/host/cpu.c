@@ -4,42 +4,11 @@
 #include <string.h>
 
 #include "policy/host/internal.h"
+#include "policy/host/shares.h"
 
+#define WEIGHT_MOST 65535.0
 #define LEAST_PCT   5.0
 #define WEIGHT_STEP 0.05 /* a weight is only changed if it differs by more than this part */
-
-void policy_divide(double capacity, unsigned n, const double *want, const double *shares,
-                   double *out)
-{
-    bool done[POLICY_GUESTS] = {false};
-    double left = capacity > 0 ? capacity : 0;
-    for (unsigned i = 0; i < n; i++)
-        out[i] = 0;
-    for (unsigned round = 0; round < n; round++) {
-        double sum = 0, taken = 0;
-        bool someone = false;
-        for (unsigned i = 0; i < n; i++)
-            if (!done[i])
-                sum += shares[i];
-        if (sum <= 0)
-            return;
-        for (unsigned i = 0; i < n; i++)
-            /* guests that want less than their share get all that they want */
-            if (!done[i] && want[i] <= left * shares[i] / sum) {
-                out[i] = want[i];
-                taken += want[i];
-                done[i] = someone = true;
-            }
-        left = left > taken ? left - taken : 0;
-        if (someone)
-            continue;
-        for (unsigned i = 0; i < n; i++)
-            /* all others want more, so the rest is divided by shares */
-            if (!done[i])
-                out[i] = left * shares[i] / sum;
-        return;
-    }
-}
 
 static double recent_peak(const struct guest_state *g)
 {
@@ -51,7 +20,7 @@ static double recent_peak(const struct guest_state *g)
 
 /* Returns what a guest should be allocated. It stays while utilisation is in range, and is doubled
  * above it. It only shrinks if the latest peak is also below the range, and then according to that
- * peak. Otherwise a small load that comes and goes would make the weight go up and down. */
+ * peak. Otherwise a small load that comes and goes would make the entitlement go up and down. */
 static double desired(const struct policy *p, const struct guest_state *g)
 {
     double most = 100.0 * g->in.vcpus, mid = (p->cfg.range_low + p->cfg.range_high) / 2;
@@ -65,75 +34,224 @@ static double desired(const struct policy *p, const struct guest_state *g)
     return fmin(most, fmax(LEAST_PCT, e));
 }
 
-static uint32_t weight_of(double entitlement)
+/* ---- who takes part ---- */
+
+struct division {
+    struct shares s;
+    struct guest_state *of[POLICY_GUESTS];
+};
+
+static struct share_env *env_of(const struct policy *p, struct shares *s, const struct vi_id *id)
 {
-    double w = round(entitlement * 256.0 / 100.0);
-    return w < 1 ? 1 : w > 65535 ? 65535 : (uint32_t)w;
+    struct share_env *e = s->env;
+    for (; e < s->env + s->n_envs; e++)
+        if (vi_id_equal(&e->is.id, id))
+            return e;
+
+    s->n_envs++;
+    *e = (struct share_env){.is = {.id = *id, .shares = 100}};
+    for (unsigned i = 0; i < p->n_envs; i++)
+        if (vi_id_equal(&p->envs[i].id, id))
+            e->is = p->envs[i];
+    return e;
 }
 
-static void set_weight(struct policy *p, vi_time now, struct guest_state *g)
+static void list_guests(struct policy *p, struct division *v)
 {
-    uint32_t w = weight_of(g->entitlement);
-    double have = g->in.weight ? g->in.weight : 1;
-    struct policy_decision *d;
-    struct policy_effect *fx;
-    if (fabs(w - have) <= have * WEIGHT_STEP || g->in.frozen)
+    struct share_env *its[POLICY_GUESTS];
+    struct shares *s = &v->s;
+    unsigned top = p->top;
+
+    s->n = s->n_envs = 0;
+    for (unsigned i = 0; i < top; i++) {
+        const struct guest_state *g = &p->guests[i];
+        its[i] = g->used && g->in.running ? env_of(p, s, &g->in.env) : NULL;
+        if (its[i])
+            its[i]->n++;
+    }
+    for (unsigned k = 0; k < s->n_envs; k++)
+        s->env[k].first = s->n += s->env[k].n;
+    s->managed = s->n;
+
+    for (unsigned i = top; i-- > 0;) {
+        struct guest_state *g = &p->guests[i];
+        if (!its[i])
+            continue;
+        unsigned at = --its[i]->first;
+        v->of[at] = g;
+        s->want[at] = fmin(g->demand_pct, 100.0 * g->in.vcpus);
+        s->weight[at] =
+            fmin(fmax(1, g->in.own_weight), its[i]->is.foreign ? SHARES_USUAL_WEIGHT : WEIGHT_MOST);
+        s->vcpus[at] = shares_busy_vcpus(fmax(g->runnable_pct, s->want[at]));
+    }
+}
+
+static void add_unmanaged(struct shares *s, const struct policy_snapshot *from)
+{
+    for (unsigned i = 0; i < from->n_unmanaged && s->n < POLICY_GUESTS; i++, s->n++) {
+        const struct policy_unmanaged *u = &from->unmanaged[i];
+        s->want[s->n] = policy_capped(u->runnable_pct, u->cap);
+        s->weight[s->n] = fmax(1, u->weight);
+        s->vcpus[s->n] = shares_busy_vcpus(u->runnable_pct);
+    }
+}
+
+/* ---- entitlements ---- */
+
+/* A guest is entitled to its share of what is wanted. What nobody wants brings guests into their
+ * range. */
+static void entitle(struct policy *p, struct division *v)
+{
+    double more[POLICY_GUESTS] = {0}, gets[POLICY_GUESTS], left = policy_capacity(p);
+    struct shares *s = &v->s;
+
+    shares_divide(s, left);
+    for (unsigned i = 0; i < s->n; i++)
+        left -= s->got[i];
+    for (unsigned i = 0; i < s->managed; i++)
+        more[i] = fmax(0, desired(p, v->of[i]) - s->got[i]);
+    policy_divide(left, s->managed, more, s->weight, gets);
+
+    p->load.entitled_pct = 0;
+    for (unsigned i = 0; i < s->managed; i++) {
+        struct guest_state *g = v->of[i];
+        if (fabs(s->got[i] + gets[i] - g->entitlement) > 1)
+            g->cpu_above = g->cpu_below = 0; /* they belong to another entitlement */
+        g->entitlement = s->got[i] + gets[i];
+        p->load.entitled_pct += g->entitlement;
+    }
+}
+
+/* ---- weights ---- */
+
+static void ask_for_weight(struct policy *p, const struct guest_state *g, uint32_t weight)
+{
+    struct policy_effect *fx = policy_push(p, POLICY_FX_SCHED);
+    if (!fx)
         return;
-    d = policy_decide(p, now, g, POLICY_WEIGHT,
-                      "%s: CPU weight %u → %u, entitled to %.0f %% of a CPU (wants %.0f %%)%s",
-                      g->in.name, g->in.weight, w, g->entitlement, g->demand_pct,
-                      w < have ? "; it can still use all idle CPU time" : "");
+    fx->weight = weight;
+    if (g) {
+        fx->guest = g->in.uuid;
+        fx->domid = g->in.domid;
+    }
+}
+
+static bool is_worth_it(uint32_t has, uint32_t weight, uint32_t own)
+{
+    return weight == own ? has != own : fabs((double)weight - has) > has * WEIGHT_STEP;
+}
+
+static void set_weight(struct policy *p, vi_time now, struct guest_state *g, uint32_t w,
+                       uint32_t shares)
+{
+    struct policy_decision *d =
+        w == g->in.own_weight
+            ? policy_decide(p, now, g, POLICY_WEIGHT, "%s: CPU weight %u → %u, as configured",
+                            g->in.name, g->in.weight, w)
+            : policy_decide(
+                  p, now, g, POLICY_WEIGHT,
+                  "%s: CPU weight %u → %u, entitled to %.0f %% of a CPU (wants %.0f %%)%s",
+                  g->in.name, g->in.weight, w, g->entitlement, g->demand_pct,
+                  w < g->in.weight ? "; it can still use all idle CPU time" : "");
     if (d) {
         policy_number(d, "weight_before", g->in.weight);
         policy_number(d, "weight", w);
+        policy_number(d, "configured_weight", g->in.own_weight);
         policy_number(d, "entitlement_pct", g->entitlement);
         policy_number(d, "demand_pct", g->demand_pct);
         policy_number(d, "used_pct", g->used_pct);
-        policy_number(d, "shares", policy_shares_of(p, g));
+        policy_number(d, "shares", shares);
         policy_say(p, d);
     }
-    if (!p->cfg.automatic)
-        return;
-    fx = policy_push(p, POLICY_FX_SCHED);
-    if (fx) {
-        fx->guest = g->in.uuid;
-        fx->domid = g->in.domid;
-        fx->weight = w;
-    }
+    if (policy_acts(p))
+        ask_for_weight(p, g, w);
 }
 
-void policy_plan_cpu(struct policy *p, vi_time now)
+/* All weights of an environment keep their ratios, so none may reach Xen's limits alone. Returns
+ * the highest. */
+static double bound_factor(const struct shares *s, struct share_env *e)
 {
-    double want[POLICY_GUESTS] = {0}, shares[POLICY_GUESTS] = {0}, got[POLICY_GUESTS] = {0};
-    struct guest_state *of[POLICY_GUESTS];
-    unsigned n = 0;
-    double left[POLICY_GUESTS], demand = p->unmanaged_pct, entitled = 0, level = p->unmanaged_pct;
-    for (unsigned i = 0; i < p->top; i++) {
-        struct guest_state *g = &p->guests[i];
-        if (!g->used || !g->in.running)
+    double most = 1, least = WEIGHT_MOST;
+    for (unsigned i = e->first; i < e->first + e->n; i++) {
+        most = fmax(most, s->weight[i]);
+        least = fmin(least, s->weight[i]);
+    }
+    e->factor = fmin(fmax(e->factor, 1 / least), WEIGHT_MOST / most);
+    return most * e->factor;
+}
+
+static void weigh_guests(struct policy *p, vi_time now, struct division *v)
+{
+    unsigned from = p->next_weight, changes = 0;
+    for (unsigned k = 0; k < v->s.managed && changes < CHANGES; k++) {
+        unsigned i = (from + k) % v->s.managed;
+        struct guest_state *g = v->of[i];
+        const struct share_env *e = v->s.env;
+        while (i >= e->first + e->n)
+            e++;
+
+        p->undoing = policy_undoes(p) && g->in.weight != g->in.own_weight;
+        uint32_t w = p->undoing ? g->in.own_weight : (uint32_t)lround(v->s.weight[i] * e->factor);
+        if (g->in.frozen || !is_worth_it(g->in.weight, w, g->in.own_weight))
             continue;
-        of[n] = g;
-        want[n] = desired(p, g);
-        shares[n] = policy_shares_of(p, g);
-        demand += g->demand_pct;
-        level += policy_level(g->demand_pct, p->cfg.range_high);
-        n++;
+        set_weight(p, now, g, w, e->is.shares);
+        if (++changes == CHANGES)
+            p->next_weight = i + 1;
+    }
+    p->undoing = false;
+}
+
+/* While CPU is short, no managed guest's vCPU comes before one of dom0, and that gets `dom0-cpu`.
+ */
+static void weigh_dom0(struct policy *p, const struct policy_snapshot *s, double rate,
+                       double heaviest)
+{
+    double w = s->dom0_own_weight;
+    if (!s->dom0_own_weight || p->load.paused)
+        return;
+
+    if (p->cfg.automatic && rate > 0)
+        w = fmin(WEIGHT_MOST, fmax(fmax(w, heaviest), fmin(100, p->cfg.dom0_pct) / rate));
+    if (is_worth_it(s->dom0_weight, (uint32_t)lround(w), s->dom0_own_weight))
+        ask_for_weight(p, NULL, (uint32_t)lround(w));
+}
+
+/* Weights go by recent peaks, so that a load that comes and goes doesn't change them each time. */
+static void weigh(struct policy *p, vi_time now, struct division *v,
+                  const struct policy_snapshot *from)
+{
+    struct shares *s = &v->s;
+    double heaviest = 0;
+
+    for (unsigned i = 0; i < s->managed; i++) {
+        s->want[i] = fmax(s->want[i], recent_peak(v->of[i]));
+        s->vcpus[i] = fmax(s->vcpus[i], shares_busy_vcpus(s->want[i]));
+    }
+    shares_divide(s, policy_capacity(p));
+    for (unsigned k = 0; k < s->n_envs; k++)
+        heaviest = fmax(heaviest, bound_factor(s, &s->env[k]));
+
+    weigh_dom0(p, from, s->rate, heaviest);
+    weigh_guests(p, now, v);
+}
+
+void policy_plan_cpu(struct policy *p, vi_time now, const struct policy_snapshot *s)
+{
+    struct division v;
+
+    list_guests(p, &v);
+    shares_divide(&v.s, policy_capacity(p) - p->unmanaged_pct);
+    p->load.demand_pct = p->level_pct = p->unmanaged_pct;
+    for (unsigned i = 0; i < v.s.managed; i++) {
+        struct guest_state *g = v.of[i];
+        g->short_cpu = g->measured && v.s.got[i] < g->demand_pct * 0.95;
+        p->load.demand_pct += g->demand_pct;
+        p->level_pct += policy_level(g->demand_pct, p->cfg.range_high);
     }
 
-    /* What unmanaged guests take makes the others short, but doesn't lower their weights: with less
-     * weight they would get still less. */
-    policy_divide(policy_capacity(p), n, want, shares, got);
-    policy_divide(policy_capacity(p) - p->unmanaged_pct, n, want, shares, left);
-    for (unsigned i = 0; i < n; i++) {
-        of[i]->short_cpu = of[i]->measured && left[i] < of[i]->demand_pct * 0.95;
-        if (fabs(got[i] - of[i]->entitlement) > 1)
-            /* The earlier observations belong to another entitlement. */
-            of[i]->cpu_above = of[i]->cpu_below = 0;
-        of[i]->entitlement = got[i];
-        entitled += got[i];
-        set_weight(p, now, of[i]);
-    }
-    p->load.demand_pct = demand;
-    p->level_pct = level;
-    p->load.entitled_pct = entitled;
+    add_unmanaged(&v.s, s);
+    entitle(p, &v);
+    if (!s->at || s->at != p->weighed_by) /* else the last changes can't show yet */
+        weigh(p, now, &v, s);
+    p->weighed_by = s->at;
 }

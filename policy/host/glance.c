@@ -2,8 +2,6 @@
  * than it has. A glance measures what guests used since the last full evaluation. So a shortage
  * that must hold in k of n looks is noticed within seconds, and a short peak still migrates nobody.
  * Weights and memory only change in full evaluations. */
-#include <math.h>
-
 #include "policy/host/internal.h"
 
 #define SHORT 0.02 /* a smaller part of the host's CPU counts as a measuring error */
@@ -56,17 +54,13 @@ void policy_judge_host(struct policy *p, vi_time now)
 static void demand_since(struct policy *p, vi_time now, const struct policy_guest *in)
 {
     struct guest_state *g = policy_guest_find(p, &in->uuid);
-    double span = g ? (double)((p->read_at ? p->read_at : now) - g->last_at) * 1000.0 : 0,
-           most = 100.0 * in->vcpus, demand;
+    double span = g ? (double)((p->read_at ? p->read_at : now) - g->last_at) * 1000.0 : 0;
     if (!g)
         return;
     g->in.frozen = in->frozen;
     if (!g->measured || span <= 0 || in->cpu_time_ns < g->last_cpu_ns)
         return;
-    demand = (double)(in->cpu_time_ns - g->last_cpu_ns) * 100.0 / span;
-    if (g->report_good && g->has_steal && in->report && in->steal_ms >= g->last_steal_ms)
-        demand += (double)(in->steal_ms - g->last_steal_ms) * 1e6 * 100.0 / span;
-    g->demand_pct = fmin(demand, most);
+    g->demand_pct = policy_capped(policy_runnable(g, in, span), in->cap);
 }
 
 void policy_sum_demand(struct policy *p)

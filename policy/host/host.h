@@ -40,7 +40,7 @@ struct policy_pace {
 };
 
 struct policy_config {
-    bool automatic; /* act; false: only tell what would be done */
+    bool automatic; /* act; false: only tell what would be done, and undo what was done */
     /* Placement: keep guests on few hosts (policy/host/pack.c). false: keep them where they are
      * served best. */
     bool pack;
@@ -90,14 +90,19 @@ struct policy_guest {
     struct vi_id uuid, env;
     char name[64];
     uint32_t domid, vcpus, weight;
+    uint32_t own_weight;         /* its operator's, at least 1 */
+    uint32_t cap;                /* in percent of one CPU; 0: none */
     uint64_t cpu_time_ns;        /* since the guest started */
+    uint64_t steal_ms;           /* the same: how long its vCPUs have waited, as dom0 saw it */
     uint64_t io_bytes[IO_KINDS]; /* the same */
     uint64_t current_kb, target_kb, max_kb;
+    uint64_t own_kb; /* the memory that its operator gave it */
+    uint64_t min_kb; /* it may lend what it has beyond this; 0: it lends none of its own */
     /* the guest has sent a well-formed report. The following fields are what it says itself. */
     bool report;
-    /* It is of other guest tools: rare, only new if it differs, and without swap and steal. */
+    /* It is of other guest tools: rare, only new if it differs, and without swap. */
     bool by_tools;
-    uint64_t sequence, total_kb, available_kb, swap_kb, steal_ms;
+    uint64_t sequence, total_kb, available_kb, swap_kb;
     bool running;
     bool frozen; /* a handover is under way, so the policy must not touch it */
     bool movable;
@@ -117,6 +122,13 @@ struct policy_env {
     uint32_t shares;
     /* on a host that is short, guests with the lower priority give way: policy/host/README.md */
     uint32_t priority;
+    bool foreign; /* another domain has chosen its guests' weights, so none counts above 256 */
+};
+
+/* A guest that the policy must not change. */
+struct policy_unmanaged {
+    uint32_t weight, cap;
+    double runnable_pct; /* the CPU time that it used or waited for */
 };
 
 /* Two guests of an environment that talk with each other, at least one of them on this host. The
@@ -132,12 +144,16 @@ struct policy_snapshot {
     uint64_t total_kb, free_kb, dom0_kb;
     struct io_host io;
     uint64_t reserved_kb; /* promised to guests that are arriving */
+    uint64_t held_kb;     /* free, but kept for guests that reboot */
     double reserved_pct;
     unsigned arrivals;
     /* CPU that guests use which aren't among `guests`. Their memory is part of dom0_kb. */
     double unmanaged_pct;
-    uint64_t cpu, tsc; /* for the summary, see struct policy_load */
-    struct vi_id self; /* this host's id, which rules may name */
+    const struct policy_unmanaged *unmanaged;
+    unsigned n_unmanaged;
+    uint32_t dom0_weight, dom0_own_weight; /* 0: not known, so they stay */
+    uint64_t cpu, tsc;                     /* for the summary, see struct policy_load */
+    struct vi_id self;                     /* this host's id, which rules may name */
     /* The rules of environments that have guests here, and where their guests on other hosts
      * are. */
     struct policy_rules rules;
@@ -160,7 +176,7 @@ struct policy_io {
 /* A host's load, as it tells others in its summary. */
 struct policy_load {
     double capacity_pct, demand_pct, entitled_pct;
-    uint64_t total_kb, charged_kb, free_kb;
+    uint64_t total_kb, charged_kb, free_kb; /* what guests would give up counts as free */
     uint32_t guests, arrivals;
     struct policy_io io;
     bool observes; /* its policy only tells what it would do */
@@ -251,7 +267,7 @@ struct policy_decision {
 
 enum policy_effect_kind {
     POLICY_FX_MEMORY, /* set the balloon target of `guest` to `kb` */
-    POLICY_FX_SCHED,  /* set the CPU weight of `guest` */
+    POLICY_FX_SCHED,  /* set the CPU weight of `guest`, or of dom0 if `domid` is 0 */
     /* send `data` to `peer`, a question about `guest`; answer with POLICY_EV_PROBED */
     POLICY_FX_PROBE,
     POLICY_FX_MOVE,    /* migrate `guest` to `peer`; answer with POLICY_EV_MOVED */
@@ -302,7 +318,8 @@ void policy_set_draining(struct policy *p, vi_time now, bool draining);
  * host of the domain takes it, or it can't or mustn't leave. */
 const char *policy_drain_why(const struct policy *p, vi_time now, const struct vi_id *guest,
                              bool *stuck);
-/* The policy only tells other hosts: the host is empty now, or the operator has paused it. */
+/* The policy tells other hosts that the host is empty now, or that the operator has paused it. In
+ * a pause it doesn't undo anything. */
 void policy_set_drained(struct policy *p, vi_time now, bool drained);
 void policy_set_paused(struct policy *p, vi_time now, bool paused);
 void policy_set_automatic(struct policy *p, bool automatic);
@@ -317,6 +334,9 @@ int policy_can_take(const struct policy *p, const struct policy_needs *needs, ui
 /* The same, but a drain doesn't count. */
 int policy_has_room(const struct policy *p, const struct policy_needs *needs, uint64_t reserved_kb,
                     double reserved_pct, unsigned arrivals, char *why, size_t cap);
+/* Returns the memory that counts as free although guests still have it. They give it up when a
+ * snapshot has promised it. */
+uint64_t policy_reclaimable_kb(const struct policy *p);
 /* Answers a probe's question. Returns the answer's length, or VI_EPROTO. A yes promises the room to
  * `from` for a moment. NULL promises it to nobody: a host of another domain asks, and its questions
  * must not keep room from this domain. */
@@ -380,6 +400,7 @@ struct policy_view {
     double forecast_pct; /* the demand that is expected of it */
     vi_time watched;     /* how long it was measured for this, on earlier hosts, too */
     uint64_t used_kb, desired_kb;
+    uint64_t guaranteed_kb; /* it is owed this much in the present mode, whatever it uses */
     double memory_utilisation;
     double io_bytes_s[IO_KINDS];
     uint32_t weight;

@@ -6,9 +6,13 @@
 #include "peer/base/queue.h"
 #include "policy/host/host.h"
 
-#define EFFECTS    1024
-#define PEAKS      10 /* each has the peak of a tenth of the shrink window */
-#define PROBES     3
+#define EFFECTS 1024
+#define PEAKS   10 /* each has the peak of a tenth of the shrink window */
+#define PROBES  3
+#define STEP_KB 4096 /* smaller changes of memory aren't worth the effort */
+/* Most weights, and most loans, that one evaluation changes: the agent takes 200 requests a second.
+ */
+#define CHANGES    64
 #define RECENT     10 /* evaluations whose CPU demand is remembered */
 #define HOUR_SLOTS 64
 /* Most hosts of an environment that are counted for its budget of migrations. With more, hosts
@@ -79,9 +83,10 @@ struct guest_state {
     /* When the guest was last measured. */
     vi_time last_at;
     uint64_t last_cpu_ns, last_steal_ms, last_sequence;
-    bool measured, has_steal;
+    bool measured;
     vi_time report_at; /* when the report's sequence last changed; VI_NEVER: never */
     double used_pct, demand_pct, entitlement;
+    double runnable_pct;       /* its demand without regard to its cap */
     double recent_pct[RECENT]; /* CPU demand of recent evaluations, the latest first */
     unsigned n_recent;
     double lasting_pct, lasting_var; /* its parts of the mean and variance of the host's forecast */
@@ -91,9 +96,10 @@ struct guest_state {
     uint64_t used_kb;
     bool report_good;   /* its report is recent and plausible */
     vi_time seen_at;    /* when it was first seen */
+    bool resized;       /* since the last full evaluation */
     vi_time resized_at; /* when its memory was last seen to change */
     /* A bit for each evaluation, the latest in bit 0: was it above or below its range? */
-    uint32_t mem_above, mem_below, cpu_above, cpu_below;
+    uint32_t mem_above, cpu_above, cpu_below;
     uint64_t peak[PEAKS];
     vi_time peak_at; /* when the time of peak[0] began */
     unsigned peaks;
@@ -193,7 +199,10 @@ struct policy {
     unsigned next_yes;
     struct policy_load load;
     struct host_io io;
-    uint64_t snapshot_reserved_kb;
+    uint64_t snapshot_reserved_kb, reclaimable_kb;
+    bool undoing;         /* what is decided just now is done although the policy only observes */
+    vi_time weighed_by;   /* cpu.c: `at` of the last snapshot */
+    unsigned next_weight; /* cpu.c: whose turn it is, if not all weights could be changed */
     uint32_t cpus;
     unsigned n_envs;
     struct policy_env envs[POLICY_ENVS];
@@ -211,7 +220,8 @@ struct policy {
     bool work_changed; /* a guest's history began anew in this evaluation */
     unsigned next_gone;
     struct gone_guest gone[GONE];
-    bool emptying; /* pack.c: the guests are leaving, so that this host can be switched off */
+    bool emptying;  /* pack.c: the guests are leaving, so that this host can be switched off */
+    bool squeezing; /* while it is emptying: they fit elsewhere only without their idle memory */
     vi_time pack_again, pack_progress;
     struct choosing choosing;
     struct env_moves moves[POLICY_ENVS];
@@ -245,7 +255,10 @@ void policy_say(struct policy *p, const struct policy_decision *d);
 bool policy_k_of_n(const struct policy *p, uint32_t bits);
 double policy_capacity(const struct policy *p);
 uint32_t policy_priority_of(const struct policy *p, const struct guest_state *g);
-double policy_shares_of(const struct policy *p, const struct guest_state *g);
+/* Is what is decided now also done? */
+bool policy_acts(const struct policy *p);
+/* Does the policy give guests back what is theirs, and otherwise only observe? */
+bool policy_undoes(const struct policy *p);
 
 /* look.c: policy_look() fills p->peers with up to `most` other hosts as they are now. They are
  * valid until the next step, or until more are requested. policy_look_at() finds one host, and adds
@@ -259,7 +272,10 @@ const struct policy_peer *policy_look_at(struct policy *p, vi_time now, const st
 bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
                  const struct policy_needs *needs, const struct vi_id *only);
 bool policy_seek_waits(struct policy *p, vi_time now);
+bool policy_report_is_of_this_size(const struct guest_state *g);
 bool policy_report_plausible(const struct policy_guest *in);
+/* Takes only the sizes of its memory, as between two full evaluations. */
+void policy_measure_size(struct guest_state *g, vi_time now, const struct policy_guest *in);
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
                     const struct policy_guest *in);
 /* forecast.c: these take a guest's new demand, then all guests when they are measured. The last one
@@ -284,7 +300,11 @@ void policy_io_measure(struct policy *p, vi_time now, const struct policy_snapsh
 void policy_consider_io(struct policy *p, vi_time now);
 const char *policy_io_unfit(const struct policy *p, const struct guest_state *g,
                             const struct policy_load *there, const char *reason);
-void policy_plan_cpu(struct policy *p, vi_time now);
+/* measure.c: the CPU time that a guest used or waited for since the last full evaluation, which was
+ * span_ns ago; and as much of that as a cap allows. */
+double policy_runnable(const struct guest_state *g, const struct policy_guest *in, double span_ns);
+double policy_capped(double pct, uint32_t cap);
+void policy_plan_cpu(struct policy *p, vi_time now, const struct policy_snapshot *s);
 /* glance.c: the first is called after a full evaluation, and the second between two of them. The
  * third tells whether guests want so much more than the host has, without those that are leaving,
  * that it can't wait. */
@@ -292,10 +312,26 @@ void policy_judge_host(struct policy *p, vi_time now);
 void policy_glance(struct policy *p, vi_time now, const struct policy_snapshot *s);
 bool policy_presses(const struct policy *p);
 void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snapshot *s);
+/* memory.c, for lend.c: decides on a target. `why` is added to the decision's text. */
+void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
+                       const char *why);
+uint64_t policy_peak_kb(const struct guest_state *g);
+/* lend.c: what a guest is owed whatever it uses; what it would give up if that were needed. */
+uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g);
+uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_state *g);
+/* What guests lack of their guarantees, and what their balloons are still giving up. */
+int64_t policy_owed_kb(const struct policy *p);
+int64_t policy_releasing_kb(const struct policy *p);
+/* `spare` is what the host may give, and negative if it has promised more than is free. The first
+ * brings guests up to their guarantees. The second reclaims memory if the host lacks any beside
+ * `needed`, and else returns what was lent. */
+void policy_keep_guarantees(struct policy *p, vi_time now, int64_t spare);
+void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed);
 /* Adds up the CPU demand of the guests that are here or awaited. */
 void policy_sum_demand(struct policy *p);
-/* Only finds out how much memory is free and which guests are gone, and adds up the CPU demand. */
-void policy_count_room(struct policy *p, const struct policy_snapshot *s);
+/* Only finds out how much memory is free and which guests are gone, reclaims what is promised, and
+ * adds up the CPU demand. */
+void policy_count_room(struct policy *p, vi_time now, const struct policy_snapshot *s);
 /* Returns NULL, or why the guest can't be on that host (its CPU, Xen's version) or mustn't (a
  * rule); or the rule that keeps it where it is. The text is valid until the next call. */
 const char *policy_ruled_out(struct policy *p, const struct guest_state *g,

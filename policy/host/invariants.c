@@ -33,6 +33,12 @@ static bool shrunk_too_far(const struct policy *p, const struct guest_state *g)
             (double)g->used_kb > p->cfg.range_high * (double)g->asked_kb);
 }
 
+static bool lends_unasked(const struct policy *p, const struct guest_state *g)
+{
+    return just_asked(p, g) && g->shrunk_at == g->asked_at && g->asked_kb < g->in.own_kb &&
+           g->asked_kb < g->in.max_kb && (!g->in.min_kb || g->asked_kb < g->in.min_kb);
+}
+
 static bool short_without_want(const struct policy *p, const struct guest_state *g)
 {
     (void)p;
@@ -64,6 +70,7 @@ static const struct {
 } of_guest[] = {
     {beyond_its_maximum, "a guest is given more memory than its maximum"},
     {shrunk_too_far, "a guest is left less memory than its floor or its range"},
+    {lends_unasked, "a guest is left less memory than its operator guarantees"},
     {short_without_want, "a guest is short of memory that it does not want"},
     {entitled_beyond_its_cpus, "a guest is entitled to more CPU than it has CPUs"},
     {demand_beyond_its_cpus, "a guest's demand is more than its CPUs"},
@@ -89,16 +96,16 @@ static const char *guests_broken(const struct policy *p, struct sums *sum)
         sum->entitled += g->in.running ? g->entitlement : 0;
         sum->demand += g->in.running ? g->demand_pct : 0;
         sum->awaited += g->awaited ? g->demand_pct : 0;
-        sum->grown |=
-            just_asked(p, g) && g->grown_at == g->asked_at && g->asked_kb > g->in.current_kb;
+        sum->grown |= just_asked(p, g) && g->grown_at == g->asked_at &&
+                      g->asked_kb > g->in.current_kb && g->asked_kb > policy_guaranteed_kb(p, g);
         sum->came |= g->came_at && g->came_at >= p->evaluated_at;
     }
     return NULL;
 }
 
 /* The hypervisor may already have given more than there is, if people gave memory to guests. Then
- * the policy must not give any more. A guest that comes is expected to need what was promised for
- * it, but may have more. */
+ * the policy must not give any more, but what is guaranteed. A guest that comes is expected to need
+ * what was promised for it, but may have more. */
 static bool given_what_is_not_there(const struct policy *p, const struct sums *sum)
 {
     return sum->grown && !sum->came &&

@@ -1,5 +1,6 @@
 /* Measures what a guest really uses, from cumulative counters and from its own report, which may be
  * hostile. */
+#include <math.h>
 #include <string.h>
 
 #include "policy/host/internal.h"
@@ -15,11 +16,23 @@ bool policy_report_plausible(const struct policy_guest *in)
            in->total_kb <= in->max_kb + in->max_kb / 8 && in->swap_kb <= (uint64_t)1 << 40;
 }
 
+double policy_runnable(const struct guest_state *g, const struct policy_guest *in, double span_ns)
+{
+    double ns = (double)(in->cpu_time_ns - g->last_cpu_ns);
+    if (in->steal_ms >= g->last_steal_ms)
+        ns += (double)(in->steal_ms - g->last_steal_ms) * 1e6;
+    return fmin(ns * 100.0 / span_ns, 100.0 * in->vcpus);
+}
+
+double policy_capped(double pct, uint32_t cap)
+{
+    return cap ? fmin(pct, cap) : pct;
+}
+
 static void measure_cpu(struct guest_state *g, vi_time now, const struct policy_guest *in)
 {
     double span = (double)(now - g->last_at) * 1000.0; /* ns */
     double most = 100.0 * in->vcpus;
-    double steal = 0;
     if (span <= 0 && in->cpu_time_ns == g->last_cpu_ns)
         return; /* the counters weren't read since, so the last result stays */
     if (in->cpu_time_ns < g->last_cpu_ns || span <= 0) {
@@ -30,13 +43,8 @@ static void measure_cpu(struct guest_state *g, vi_time now, const struct policy_
     g->used_pct = (double)(in->cpu_time_ns - g->last_cpu_ns) * 100.0 / span;
     if (g->used_pct > most)
         g->used_pct = most;
-    /* Steal is what the guest itself says. If it makes no sense, only the hypervisor's figure
-     * counts. */
-    if (g->report_good && g->has_steal && in->report && in->steal_ms >= g->last_steal_ms)
-        steal = (double)(in->steal_ms - g->last_steal_ms) * 1e6 * 100.0 / span;
-    g->demand_pct = g->used_pct + steal;
-    if (g->demand_pct > most)
-        g->demand_pct = most;
+    g->runnable_pct = policy_runnable(g, in, span);
+    g->demand_pct = policy_capped(g->runnable_pct, in->cap);
     memmove(g->recent_pct + 1, g->recent_pct, sizeof g->recent_pct - sizeof g->recent_pct[0]);
     g->recent_pct[0] = g->demand_pct;
     if (g->n_recent < RECENT)
@@ -62,7 +70,7 @@ static void remember_peak(const struct policy *p, struct guest_state *g, vi_time
 
 /* A report from before the balloon's last change is about the memory of that time. With it a guest
  * that was just given more would look fuller than before. */
-static bool report_is_of_this_size(const struct guest_state *g)
+bool policy_report_is_of_this_size(const struct guest_state *g)
 {
     return g->resized_at == VI_NEVER || g->report_at > g->resized_at;
 }
@@ -72,15 +80,13 @@ static void measure_memory(const struct policy *p, struct guest_state *g, vi_tim
     const struct policy_guest *in = &g->in;
     double u;
     g->mem_above <<= 1;
-    g->mem_below <<= 1;
-    if (!g->report_good || !report_is_of_this_size(g))
+    if (!g->report_good || !policy_report_is_of_this_size(g))
         return; /* an absent, old or implausible report is no reason to change memory */
     g->used_kb = in->current_kb > in->available_kb ? in->current_kb - in->available_kb : 0;
     g->used_kb += in->swap_kb;
     remember_peak(p, g, now);
     u = in->current_kb ? (double)g->used_kb / (double)in->current_kb : 0;
     g->mem_above |= u > p->cfg.range_high;
-    g->mem_below |= u < p->cfg.range_low;
 }
 
 static void judge_cpu(const struct policy *p, struct guest_state *g)
@@ -91,10 +97,7 @@ static void judge_cpu(const struct policy *p, struct guest_state *g)
     if (!g->measured || g->entitlement <= 0)
         return;
     u = g->demand_pct / g->entitlement;
-    /* Without a report of steal, a guest that uses its whole entitlement may want any amount more.
-     */
-    g->cpu_above |= u > p->cfg.range_high ||
-                    ((!g->report_good || !g->has_steal) && g->used_pct >= g->entitlement * 0.98);
+    g->cpu_above |= u > p->cfg.range_high;
     g->cpu_below |= u < p->cfg.range_low;
 }
 
@@ -114,9 +117,26 @@ static void take_report(const struct policy *p, vi_time now, struct guest_state 
     if (in->report)
         g->last_sequence = in->sequence;
 
-    g->has_steal = in->report && !in->by_tools;
     g->report_good =
         policy_report_plausible(in) && g->report_at != VI_NEVER && now - g->report_at <= stale;
+}
+
+void policy_measure_size(struct guest_state *g, vi_time now, const struct policy_guest *in)
+{
+    uint64_t was = g->in.current_kb, is = in->current_kb;
+    if ((is > was ? is - was : was - is) > RESIZED_KB)
+        g->resized = true;
+    if (in->domid != g->in.domid || in->own_kb != g->in.own_kb)
+        g->grown_at = now; /* it boots, or its operator has just chosen its size */
+    if (in->target_kb != g->in.target_kb)
+        g->short_kb = 0;
+    if (in->own_kb != g->in.own_kb || in->min_kb != g->in.min_kb)
+        g->asked_at = 0;
+
+    g->in.current_kb = in->current_kb;
+    g->in.target_kb = in->target_kb;
+    g->in.own_kb = in->own_kb;
+    g->in.min_kb = in->min_kb;
 }
 
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
@@ -136,9 +156,10 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
         g->grown_at = g->seen_at = now;
         g->entitlement = 0;
     } else {
-        uint64_t was = g->in.current_kb, is = in->current_kb;
-        if ((is > was ? is - was : was - is) > RESIZED_KB)
+        policy_measure_size(g, now, in);
+        if (g->resized)
             g->resized_at = now;
+        g->resized = false;
         if (in->running)
             measure_cpu(g, at, in);
     }

@@ -1,12 +1,11 @@
-/* Divides the host's memory among its guests: first takes some from those that use little, then
- * gives some to those that need more. */
+/* Keeps the books of the host's memory, and gives more to guests that need it. lend.c finds it. */
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "policy/host/internal.h"
 
-#define STEP_KB   4096   /* smaller changes aren't worth the effort */
 #define AHEAD     VI_MIN /* memory for a guest's growth is reserved this long in advance */
 #define FOLLOW    12     /* a balloon is stuck after this many evaluations without progress */
 #define STUCK_FOR (10 * VI_MIN)
@@ -19,7 +18,7 @@ static uint64_t charged(const struct policy_guest *g)
     return g->current_kb > g->target_kb ? g->current_kb : g->target_kb;
 }
 
-static uint64_t peak_of(const struct guest_state *g)
+uint64_t policy_peak_kb(const struct guest_state *g)
 {
     uint64_t m = g->used_kb;
     for (unsigned i = 0; i < g->peaks; i++)
@@ -47,28 +46,31 @@ static bool in_vain(const struct guest_state *g, vi_time now, uint64_t kb)
            now - g->asked_at < ASK_AGAIN;
 }
 
-static void set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
-                       enum policy_decision_kind kind)
+void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
+                       const char *why)
 {
-    double u = (double)g->used_kb / (double)g->in.current_kb;
+    enum policy_decision_kind kind = kb > g->in.target_kb ? POLICY_GROW : POLICY_SHRINK;
+    double u = g->in.current_kb ? (double)g->used_kb / (double)g->in.current_kb : 0;
     struct policy_decision *d;
     struct policy_effect *fx;
+    char uses[64] = "";
     if (in_vain(g, now, kb))
         return;
-    d = policy_decide(p, now, g, kind, "%s: memory %.0f → %.0f MiB, it uses %.0f MiB (%.0f %%)",
-                      g->in.name, MIB(g->in.target_kb), MIB(kb), MIB(g->used_kb), u * 100);
+    if (g->report_good)
+        snprintf(uses, sizeof uses, ", it uses %.0f MiB (%.0f %%)", MIB(g->used_kb), u * 100);
+    d = policy_decide(p, now, g, kind, "%s: memory %.0f → %.0f MiB%s%s", g->in.name,
+                      MIB(g->in.target_kb), MIB(kb), uses, why);
     if (d) {
         policy_number(d, "before_mib", MIB(g->in.target_kb));
         policy_number(d, "after_mib", MIB(kb));
         policy_number(d, "used_mib", MIB(g->used_kb));
-        policy_number(d, "peak_mib", MIB(peak_of(g)));
+        policy_number(d, "peak_mib", MIB(policy_peak_kb(g)));
         policy_number(d, "utilisation", u);
         policy_number(d, "maximum_mib", MIB(g->in.max_kb));
-        policy_number(d, "evaluations",
-                      evaluations_since(p, kind == POLICY_GROW ? g->mem_above : g->mem_below));
+        policy_number(d, "evaluations", evaluations_since(p, g->mem_above));
         policy_say(p, d);
     }
-    if (!p->cfg.automatic)
+    if (!policy_acts(p))
         return;
     fx = policy_push(p, POLICY_FX_MEMORY);
     if (!fx)
@@ -79,11 +81,18 @@ static void set_target(struct policy *p, vi_time now, struct guest_state *g, uin
     g->asked_kb = kb;
     g->asked_at = now;
     g->in.target_kb = kb;
-    g->mem_above = g->mem_below = 0;
-    if (kind == POLICY_GROW)
-        g->grown_at = now;
-    else
+    if (kind == POLICY_SHRINK)
         g->shrunk_at = now;
+}
+
+/* A guest that needed more gives nothing up for a whole window. */
+static void grow_to(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb)
+{
+    policy_set_target(p, now, g, kb, "");
+    if (g->in.target_kb != kb)
+        return;
+    g->mem_above = 0;
+    g->grown_at = now;
 }
 
 /* ---- balloons that don't follow ---- */
@@ -127,42 +136,17 @@ static void watch_balloon(struct policy *p, vi_time now, struct guest_state *g)
     policy_say(p, d);
 }
 
-/* ---- shrinking ---- */
-
 /* If the guest swaps while its balloon still gives memory back, it keeps what it has left. */
-static bool stop_shrinking(struct policy *p, vi_time now, struct guest_state *g)
+static void stop_shrinking(struct policy *p, vi_time now, struct guest_state *g)
 {
     bool swaps = g->in.report && g->in.swap_kb > g->swap_was_kb;
     g->swap_was_kb = g->in.swap_kb;
     if (!swaps || g->in.frozen || g->stuck || g->in.target_kb + STEP_KB > g->in.current_kb ||
         !g->shrunk_at)
-        return false;
-    set_target(p, now, g, g->in.current_kb, POLICY_GROW);
-    return true;
-}
-
-/* If a guest was below its range for a whole window after it last grew, it shrinks toward the
- * middle of the range. This is based on the window's peak. It goes in steps to a half, a tenth of
- * the window apart. */
-static void maybe_shrink(struct policy *p, vi_time now, struct guest_state *g)
-{
-    double mid = (p->cfg.range_low + p->cfg.range_high) / 2;
-    uint64_t kb, least;
-    if (stop_shrinking(p, now, g) || g->in.frozen || g->stuck || !g->report_good || g->in.swap_kb ||
-        !policy_k_of_n(p, g->mem_below) || now - g->grown_at < p->cfg.shrink_window ||
-        g->peaks < PEAKS || (g->shrunk_at && now - g->shrunk_at < p->cfg.shrink_window / PEAKS) ||
-        g->in.current_kb > g->in.target_kb + 2 * STEP_KB)
-        return; /* its balloon hasn't finished the last step yet */
-    kb = (uint64_t)((double)peak_of(g) / mid);
-    least = (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;
-    if (kb < least)
-        kb = least;
-    if (kb < p->cfg.floor_kb)
-        kb = p->cfg.floor_kb;
-    if (2 * mid * (double)kb < p->cfg.range_low * (double)g->in.target_kb)
-        kb = g->in.target_kb / 2; /* it will still be below its range, so another step follows */
-    if (kb + STEP_KB < g->in.target_kb)
-        set_target(p, now, g, kb, POLICY_SHRINK);
+        return;
+    p->undoing = policy_undoes(p) && g->in.target_kb == g->asked_kb;
+    grow_to(p, now, g, g->in.current_kb);
+    p->undoing = false;
 }
 
 /* ---- growing ---- */
@@ -223,42 +207,49 @@ struct hungry {
     uint32_t priority;
 };
 
-/* Sorts by priority, the higher first, and then by utilisation, the higher first. */
+static bool has_lent(const struct guest_state *g)
+{
+    return g->in.target_kb + STEP_KB < g->in.own_kb;
+}
+
+/* Guests that have lent come first. Then it sorts by priority, the higher first, and then by
+ * utilisation, the higher first. */
 static int by_need(const void *a, const void *b)
 {
     const struct hungry *s = a, *t = b;
     const struct guest_state *x = s->g, *y = t->g;
     double ux = (double)x->used_kb / (double)x->in.current_kb,
            uy = (double)y->used_kb / (double)y->in.current_kb;
+    if (has_lent(x) != has_lent(y))
+        return has_lent(x) ? -1 : 1;
     if (s->priority != t->priority)
         return s->priority > t->priority ? -1 : 1;
     return ux > uy ? -1 : ux < uy ? 1 : vi_id_compare(&x->in.uuid, &y->in.uuid);
 }
 
-/* Returns what may be given. It counts both the host's books (charges, reserve, promises) and what
- * is really free. */
-static uint64_t spare_of(const struct policy *p, const struct policy_snapshot *s, uint64_t guests,
-                         uint64_t pending)
+static uint64_t positive(int64_t kb)
 {
-    uint64_t book = s->dom0_kb + s->reserved_kb + p->cfg.reserve_kb + guests, real;
-    book = s->total_kb > book ? s->total_kb - book : 0;
-    real = p->cfg.reserve_kb + s->reserved_kb + pending;
-    real = s->free_kb > real ? s->free_kb - real : 0;
-    return book < real ? book : real;
+    return kb > 0 ? (uint64_t)kb : 0;
 }
 
-static uint64_t spare(const struct policy *p, const struct policy_snapshot *s)
+static uint64_t charged_in_all(const struct policy *p, const struct policy_snapshot *s)
 {
-    uint64_t book = 0, pending = 0;
-    for (unsigned i = 0; i < p->top; i++) {
-        const struct guest_state *g = &p->guests[i];
-        if (!g->used)
-            continue;
-        book += charged(&g->in);
-        if (g->in.target_kb > g->in.current_kb)
-            pending += g->in.target_kb - g->in.current_kb; /* given, but not taken yet */
-    }
-    return spare_of(p, s, book, pending);
+    uint64_t kb = s->dom0_kb + s->held_kb;
+    for (unsigned i = 0; i < p->top; i++)
+        kb += p->guests[i].seen ? charged(&p->guests[i].in) : 0;
+    return kb;
+}
+
+/* Returns what may be given; less than 0 if more is promised than there is. It counts both the
+ * host's books (charges, reserve, promises) and what is really free. */
+static int64_t spare(const struct policy *p, const struct policy_snapshot *s)
+{
+    int64_t book = (int64_t)(s->total_kb - charged_in_all(p, s));
+    int64_t real = (int64_t)(s->free_kb - s->held_kb);
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        if (g->seen)
+            real -= (int64_t)(charged(&g->in) - g->in.current_kb); /* given, but not taken yet */
+    return (book < real ? book : real) - (int64_t)(p->cfg.reserve_kb + s->reserved_kb);
 }
 
 static void say_short(struct policy *p, vi_time now, struct guest_state *g)
@@ -299,11 +290,10 @@ static uint64_t wanted(const struct policy *p, const struct guest_state *g)
 }
 
 /* Gives memory to guests above their range, in this order. Each gets all that it wants, except what
- * is needed to bring the following ones back into their ranges. Returns how much was given: nothing
- * if the policy only observes, or the hypervisor refuses. */
-static uint64_t grow(struct policy *p, vi_time now, struct hungry *over, unsigned n, uint64_t left)
+ * is needed to bring the following ones back into their ranges. */
+static void grow(struct policy *p, vi_time now, struct hungry *over, unsigned n, uint64_t left)
 {
-    uint64_t later = 0, given = 0;
+    uint64_t later = 0;
     for (unsigned i = 0; i < n; i++)
         later += least_more(p, over[i].g);
     for (unsigned i = 0; i < n; i++) {
@@ -321,22 +311,68 @@ static uint64_t grow(struct policy *p, vi_time now, struct hungry *over, unsigne
             g->short_kb = more - may;
             g->wanted_kb = want;
             more = may;
-            say_short(p, now, g);
         }
         if (more < STEP_KB)
             continue;
         left -= more;
-        set_target(p, now, g, had + more, POLICY_GROW);
-        given += g->in.target_kb - had;
+        grow_to(p, now, g, had + more);
     }
-    return given;
+}
+
+/* ---- the host ---- */
+
+/* What the guests here lack, or will soon. */
+static int64_t needed_here(const struct policy *p)
+{
+    uint64_t kb = 0;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
+        uint64_t ahead = p->cfg.automatic ? growth_ahead(p, g) : 0;
+        uint64_t lacks =
+            g->in.running && !g->in.frozen && g->wanted_kb && !g->stuck && g->report_good
+                ? positive((int64_t)(g->desired_kb - g->in.target_kb))
+                : 0;
+        kb += ahead > lacks ? ahead : lacks;
+    }
+    return (int64_t)kb;
+}
+
+/* A guest isn't short of what others are giving up for it, so nobody migrates for that. */
+static void name_shortages(struct policy *p, vi_time now, const struct hungry *over, unsigned n,
+                           uint64_t comes)
+{
+    for (unsigned i = 0; i < n; i++) {
+        struct guest_state *g = over[i].g;
+        uint64_t covered = g->short_kb < comes ? g->short_kb : comes;
+        comes -= covered;
+        g->short_kb -= covered;
+        if (g->short_kb)
+            say_short(p, now, g);
+    }
+}
+
+static uint64_t reclaimable(const struct policy *p, vi_time now)
+{
+    uint64_t kb = (uint64_t)policy_releasing_kb(p);
+    for (unsigned i = 0; i < p->top; i++)
+        kb += policy_idle_kb(p, now, &p->guests[i]);
+    return kb;
+}
+
+static void count_memory(struct policy *p, vi_time now, const struct policy_snapshot *s)
+{
+    int64_t left = spare(p, s) - policy_owed_kb(p);
+
+    p->reclaimable_kb = p->cfg.automatic ? reclaimable(p, now) : 0;
+    if (p->cfg.automatic)
+        left += (int64_t)p->reclaimable_kb - needed_here(p);
+    p->load.charged_kb = charged_in_all(p, s) - p->reclaimable_kb;
+    p->load.free_kb = positive(left);
 }
 
 void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snapshot *s)
 {
     struct hungry over[POLICY_GUESTS];
     unsigned n = 0;
-    uint64_t left, book = s->dom0_kb, ahead = 0;
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
         if (!g->used || !g->in.running)
@@ -345,40 +381,35 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
         g->desired_kb = g->in.target_kb;
         watch_balloon(p, now, g);
         remember_rise(g);
-        maybe_shrink(p, now, g);
+        stop_shrinking(p, now, g);
         if (g->report_good && !g->in.frozen && !g->stuck && g->in.current_kb &&
             (policy_k_of_n(p, g->mem_above) || still_wanted(p, g)))
             over[n++] = (struct hungry){.g = g, .priority = policy_priority_of(p, g)};
     }
     qsort(over, n, sizeof *over, by_need);
-    left = spare(p, s);
-    left -= grow(p, now, over, n, left);
-    for (unsigned i = 0; i < p->top; i++)
-        if (p->guests[i].used) {
-            book += charged(&p->guests[i].in);
-            ahead += p->cfg.automatic ? growth_ahead(p, &p->guests[i]) : 0;
-        }
+
     p->load.total_kb = s->total_kb;
-    p->load.charged_kb = book;
-    p->load.free_kb = left > ahead ? left - ahead : 0;
+    policy_keep_guarantees(p, now, spare(p, s));
+    grow(p, now, over, n, positive(spare(p, s) - policy_owed_kb(p)));
+    policy_lend(p, now, spare(p, s), needed_here(p));
+
+    int64_t left = spare(p, s) - policy_owed_kb(p);
+    name_shortages(p, now, over, n, positive((int64_t)reclaimable(p, now) + (left < 0 ? left : 0)));
+    count_memory(p, now, s);
 }
 
-void policy_count_room(struct policy *p, const struct policy_snapshot *s)
+void policy_count_room(struct policy *p, vi_time now, const struct policy_snapshot *s)
 {
-    uint64_t book = 0, pending = 0, ahead = 0, left;
     for (unsigned i = 0; i < p->top; i++)
         p->guests[i].seen = p->guests[i].awaited;
     for (unsigned i = 0; i < s->n_guests; i++) {
         const struct policy_guest *in = &s->guests[i];
         struct guest_state *g = policy_guest_find(p, &in->uuid);
-        book += charged(in);
-        if (in->target_kb > in->current_kb)
-            pending += in->target_kb - in->current_kb;
         if (!g)
             continue;
         g->seen = true;
         g->in.frozen = in->frozen;
-        ahead += p->cfg.automatic ? growth_ahead(p, g) : 0;
+        policy_measure_size(g, now, in);
     }
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
@@ -386,10 +417,10 @@ void policy_count_room(struct policy *p, const struct policy_snapshot *s)
             g->in.running = false; /* it is gone, and the next full evaluation forgets it */
     }
     policy_sum_demand(p);
-    left = spare_of(p, s, book, pending);
     p->snapshot_reserved_kb = s->reserved_kb;
     p->load.guests = s->n_guests;
     p->load.total_kb = s->total_kb;
-    p->load.charged_kb = s->dom0_kb + book;
-    p->load.free_kb = left > ahead ? left - ahead : 0;
+    if (spare(p, s) < 0)
+        policy_lend(p, now, spare(p, s), needed_here(p));
+    count_memory(p, now, s);
 }

@@ -128,7 +128,7 @@ struct total {
 
 static double dom0_kb(const struct policy *p)
 {
-    double kb = (double)p->load.charged_kb;
+    double kb = (double)(p->load.charged_kb + p->reclaimable_kb);
     for (unsigned i = 0; i < p->top; i++)
         kb -= p->guests[i].used ? (double)p->guests[i].in.current_kb : 0;
     return fmax(0, kb);
@@ -285,6 +285,7 @@ static bool all_fit(struct policy *p, vi_time now, struct guest_state **guests, 
         if (stays(p, now, guests[i]))
             return false;
         policy_needs_of(guests[i], &needs);
+        needs.kb -= p->squeezing ? policy_idle_kb(p, now, guests[i]) : 0;
         to = best_fit(p, now, guests[i], &needs, bins);
         if (!to)
             return false;
@@ -300,7 +301,14 @@ static bool begins(struct policy *p, vi_time now, struct guest_state **guests, u
     if (now < p->pack_again || vi_rng_below(p->rng, CHANCE))
         return false;
     bins_of(p, now, &bins);
-    if (!all_fit(p, now, guests, n, &bins)) {
+    p->squeezing = false;
+    bool fit = all_fit(p, now, guests, n, &bins);
+    if (!fit && p->reclaimable_kb) {
+        p->squeezing = true;
+        bins_of(p, now, &bins);
+        fit = all_fit(p, now, guests, n, &bins);
+    }
+    if (!fit) {
         /* A peer that has just started may not know the other hosts yet. */
         p->pack_again = now + (p->forecast_seen < RETRY ? p->forecast_seen : RETRY);
         return false;
@@ -332,6 +340,13 @@ static bool leave(struct policy *p, vi_time now, struct guest_state *g, struct b
     return true;
 }
 
+/* A guest's use changes all the time, so a small rest of idle memory doesn't hold it up. */
+static bool is_being_squeezed(const struct policy *p, vi_time now, const struct guest_state *g)
+{
+    uint64_t lean = g->in.target_kb - policy_idle_kb(p, now, g);
+    return p->squeezing && !g->stuck && g->in.current_kb > lean + lean / 32 + 2 * STEP_KB;
+}
+
 static void go_on(struct policy *p, vi_time now, struct guest_state **guests, unsigned n)
 {
     struct bins bins;
@@ -339,12 +354,12 @@ static void go_on(struct policy *p, vi_time now, struct guest_state **guests, un
     bins_of(p, now, &bins);
     for (unsigned i = 0; i < n; i++)
         leaving += guests[i]->in.frozen;
-    if (leaving)
+    if (leaving || (p->squeezing && policy_releasing_kb(p)))
         p->pack_progress = now;
     for (unsigned i = 0; i < n && leaving < AT_ONCE; i++) {
         struct policy_needs needs;
         struct bin *to;
-        if (stays(p, now, guests[i]))
+        if (stays(p, now, guests[i]) || is_being_squeezed(p, now, guests[i]))
             continue;
         policy_needs_of(guests[i], &needs);
         to = destination(p, now, guests[i], &needs, &bins);

@@ -149,7 +149,7 @@ struct policy_decision *policy_decide(struct policy *p, vi_time now, struct gues
     struct policy_decision *d;
     char text[POLICY_TEXT];
     va_list ap;
-    bool repeats = !p->cfg.automatic || kind == POLICY_SHORT || kind == POLICY_REFUSE;
+    bool repeats = !policy_acts(p) || kind == POLICY_SHORT || kind == POLICY_REFUSE;
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
@@ -164,7 +164,7 @@ struct policy_decision *policy_decide(struct policy *p, vi_time now, struct gues
     d->guest = g->in.uuid;
     d->at = now;
     d->kind = kind;
-    d->done = p->cfg.automatic;
+    d->done = policy_acts(p);
     g->said[kind] = now;
     return d;
 }
@@ -208,18 +208,14 @@ double policy_capacity(const struct policy *p)
     return c > 0 ? c : 0;
 }
 
-/* An environment's shares are divided among its guests here. */
-double policy_shares_of(const struct policy *p, const struct guest_state *g)
+bool policy_acts(const struct policy *p)
 {
-    unsigned n = 0;
-    double shares = 100;
-    for (unsigned i = 0; i < p->top; i++)
-        n += p->guests[i].used && p->guests[i].in.running &&
-             vi_id_equal(&p->guests[i].in.env, &g->in.env);
-    for (unsigned i = 0; i < p->n_envs; i++)
-        if (vi_id_equal(&p->envs[i].id, &g->in.env))
-            shares = p->envs[i].shares;
-    return shares / (n ? n : 1);
+    return p->cfg.automatic || p->undoing;
+}
+
+bool policy_undoes(const struct policy *p)
+{
+    return !p->cfg.automatic && !p->load.paused;
 }
 
 uint32_t policy_priority_of(const struct policy *p, const struct guest_state *g)
@@ -309,7 +305,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.tsc = s->tsc;
     if (now < from) {
         take_newcomers(p, now, s);
-        policy_count_room(p, s);
+        policy_count_room(p, now, s);
         p->next = from;
         if (p->load.draining)
             policy_consider_drain(p, now);
@@ -328,7 +324,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         p->snapshot_reserved_kb = s->reserved_kb;
         policy_take_rules(p, now, s);
         policy_io_measure(p, now, s);
-        policy_plan_cpu(p, now);
+        policy_plan_cpu(p, now, s);
         policy_forecast_host(p, now);
         policy_plan_memory(p, now, s);
         policy_judge_host(p, now);
@@ -440,6 +436,11 @@ int policy_has_room(const struct policy *p, const struct policy_needs *needs, ui
         return vi_fail(VI_EFULL, why, cap, "it wants %.0f %% of a CPU, %.0f %% are free",
                        needs->pct, cpu > 0 ? cpu : 0);
     return 0;
+}
+
+uint64_t policy_reclaimable_kb(const struct policy *p)
+{
+    return p->reclaimable_kb;
 }
 
 double policy_level(double pct, double range_high)
@@ -558,6 +559,7 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
     v->entitlement_pct = g->entitlement;
     v->cpu_utilisation = g->entitlement > 0 ? g->demand_pct / g->entitlement : 0;
     v->used_kb = g->used_kb;
+    v->guaranteed_kb = policy_guaranteed_kb(p, g);
     v->desired_kb = g->desired_kb;
     v->memory_utilisation = g->in.current_kb ? (double)g->used_kb / (double)g->in.current_kb : 0;
     v->weight = g->in.weight;

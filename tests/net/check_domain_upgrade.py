@@ -6,6 +6,7 @@ import hashlib, json, os, sys
 from answers import kept, missing
 from harness import main, test
 from lab import Lab, run, wait_for
+from rivals import rivals
 from traffic import __file__ as traffic
 
 if "RELEASED" not in os.environ:
@@ -244,6 +245,16 @@ def upgraded(h, other):
 
 for h, other in ((h1, h2), (h2, h3), (h3, h1)):
     upgraded(h, other)
+
+
+@test
+def weights_are_suggested():
+    """the release suggested them for idle guests, too; now CPU must be short for answers to have such fields"""
+    for h, name in ((h2, "b"), (h1, "a"), (h3, "mover")):
+        h.sim(f"load {name} cpu=100")
+        with rivals(lab, h, h1):
+            wait_for(f"for {name}, too", lambda: [d for d in h.json("explain", name)["decisions"] if d["kind"] == "weight"])
+            h.sim(f"load {name} cpu=10")
 
 
 @test

@@ -11,6 +11,7 @@ import msgpack
 from answers import missing
 from harness import main, test
 from lab import Lab, run, wait_for
+from rivals import rivals
 
 if "RELEASED" not in os.environ:
     sys.exit("RELEASED=PROGRAM is missing: `make check-upgrade` builds it")
@@ -266,6 +267,8 @@ def ends_as_before(words, before, after):
 @test
 def calls_end_as_before():
     """the same exit status with both programs, and all the fields that an answer had"""
+    with rivals(lab, old), rivals(lab, new):
+        assert not missing(old.json("todo"), new.json("todo"))
     wrong = []
     for words in calls:
         before, after = call(old, words), call(new, words)
@@ -326,11 +329,12 @@ def each_method_answers():
     unknown = Socket(new).ask("no.such", {})
     assert unknown[0], unknown
     wrong = []
-    for method in methods:
-        before, after = Socket(old).ask(method, {}), Socket(new).ask(method, {})
-        lost = missing(before[2], after[2], but=COUNTERS)
-        if before[0] != after[0] or after[:2] == unknown[:2] or lost:
-            wrong.append(f"{method}: {before[:2]}, now {after[:2]} {', '.join(lost)}")
+    with rivals(lab, old), rivals(lab, new):
+        for method in methods:
+            before, after = Socket(old).ask(method, {}), Socket(new).ask(method, {})
+            lost = missing(before[2], after[2], but=COUNTERS)
+            if before[0] != after[0] or after[:2] == unknown[:2] or lost:
+                wrong.append(f"{method}: {before[:2]}, now {after[:2]} {', '.join(lost)}")
     assert not wrong, "\n".join(["methods that differ:"] + wrong)
 
 

@@ -19,6 +19,7 @@ ELSEWHERE = {
     "crashed": "net/test_protect_off.py def crashes",
     "devices": "net/test_meddling.py no warning after what it says is done",
     "drain": "net/test_drain.py no warning",
+    "guarantee": "net/test_guarantees.py the warning ends",
     "halted": "net/test_survive.py is paused, because this host doesn't reach",
     "image": "unit/peer/doctor/test_advice.c test_warnings_lapse",
     "mac": "net/test_copies.py another `mac=`",

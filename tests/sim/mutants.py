@@ -71,11 +71,10 @@ HOSTILE = [
      "    return 0;"),
     ("no turns: who sees moves left takes them", "policy/host/budget.c", "    if (left >= hosts)\n        return NULL;", "    if (left >= 1)\n        return NULL;"),
     ("no budget at all", "policy/host/budget.c", "    if (used >= p->cfg.moves_per_hour)", "    if (used > 1000)"),
-    ("what is promised may be given away", "policy/host/memory.c", "real = p->cfg.reserve_kb + s->reserved_kb + pending;", "book -= s->reserved_kb, real = p->cfg.reserve_kb;"),
-    ("shrunk by what it uses now, not by the window's peak", "policy/host/memory.c",
-     "    kb = (uint64_t)((double)peak_of(g) / mid);\n    least = (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;",
-     "    kb = g->used_kb;\n    least = 0;"),
-    ("shares don't count", "policy/host/cpu.c", "shares[n] = policy_shares_of(p, g);", "shares[n] = want[n];"),
+    ("what is promised may be given away", "policy/host/memory.c", "(int64_t)(p->cfg.reserve_kb + s->reserved_kb);", "(int64_t)p->cfg.reserve_kb;"),
+    ("shrunk by what it uses now, not by the window's peak", "policy/host/lend.c", "(double)policy_peak_kb(g) / part", "(double)g->used_kb / part"),
+    ("all guests lend", "policy/host/lend.c", "unused_kb(p, g, least_kb(p, g),", "unused_kb(p, g, 0,"),
+    ("shares don't count", "policy/host/shares.c", "shares[k] = claim_of(s, &s->env[k], wants[k]);", "shares[k] = wants[k];"),
 ]
 WEEKS = [
     ("a copy of a host speaks on", "peer/net/twin.c", "    if (a->copy != b->copy)\n        return a->copy ? 1 : -1;", "    if (a != b)\n        return -1;"),

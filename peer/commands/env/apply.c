@@ -19,6 +19,7 @@ struct plan {
     char differing[160], running[160]; /* names; running: extra ones that only --force removes */
     bool shares, strict, priority;     /* the environment's own differ from the file's */
     bool protection, migration;        /* so do its protection and its settings for migration */
+    bool min_memory;
     double has_shares, has_priority;
     char unsure[200]; /* which host may have further guests, and can't be asked */
 };
@@ -92,6 +93,7 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     n->shares = n->has_shares != (double)f->shares;
     n->protection = protection_differs(&r, f);
     n->migration = cli_migration_differs(&r, f);
+    n->min_memory = cli_min_memory_differs(&r, f);
     n->strict = cli_is_true(&r, "strict") != f->strict;
     n->priority = f->priority != ENVFILE_UNSAID && n->has_priority != (double)f->priority;
     return 0;
@@ -110,7 +112,7 @@ static bool exists(struct cli_client *c, const char *name, int *err)
 static bool changes(const struct plan *n)
 {
     return n->create || n->head || n->missing || n->extra || n->differ || n->more_head ||
-           n->shares || n->strict || n->priority || n->protection || n->migration;
+           n->shares || n->strict || n->priority || n->protection || n->migration || n->min_memory;
 }
 
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
@@ -121,13 +123,14 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         cli_json_text(f->name);
         printf(", \"create\": %s, \"head\": %s, \"make\": %u, \"remove\": %u, \"differ\": %u, "
                "\"shares_differ\": %s, \"strict_differs\": %s, \"priority_differs\": %s, "
-               "\"protection_differs\": %s, \"migration_differs\": %s, \"as_it_says\": %s, "
+               "\"protection_differs\": %s, \"migration_differs\": %s, "
+               "\"min_memory_differs\": %s, \"as_it_says\": %s, "
                "\"done\": %s}\n",
                n->create ? "true" : "false", n->head ? "true" : "false", n->missing, n->extra,
                n->differ, n->shares ? "true" : "false", n->strict ? "true" : "false",
                n->priority ? "true" : "false", n->protection ? "true" : "false",
-               n->migration ? "true" : "false", changes(n) ? "false" : "true",
-               did ? "true" : "false");
+               n->migration ? "true" : "false", n->min_memory ? "true" : "false",
+               changes(n) ? "false" : "true", did ? "true" : "false");
         return;
     }
     if (n->create)
@@ -156,6 +159,8 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
                wants_protection(f) ? "ordered" : "ended");
     if (n->migration)
         printf("%s: its settings for migration %schanged\n", f->name, would);
+    if (n->min_memory)
+        printf("%s: its min-memory %schanged\n", f->name, would);
     if (n->differ)
         printf("%s: these guests differ from the file, and stay as they are: %s\n"
                "  one of these was different when they were made: type, kernel, ramdisk, command "
@@ -251,6 +256,7 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
     n.head = n.create && f->head;
     n.protection = n.create && wants_protection(f);
     n.migration = n.create && cli_migration_differs(NULL, f);
+    n.min_memory = n.create && cli_min_memory_differs(NULL, f);
     n.missing = n.create ? (unsigned)f->guests : 0;
     if (!n.create) {
         cli_write_env(&p, f, true, false, 1, 0, false);
@@ -276,6 +282,8 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         err = set_priority(c, f);
     if (!err && n.migration)
         err = cli_set_migration(c, f, &job);
+    if (!err && n.min_memory)
+        err = cli_set_min_memory(c, f, &job);
     if (!err && n.protection)
         err = set_protection(c, a, f);
     if (!err)
@@ -408,7 +416,8 @@ const struct cli_command cli_env_apply_commands[] = {
          "`protect` (no, yes or disks) and `witnesses` (3 or 5) do what `violin env protect` and "
          "`env unprotect` do. Without them the protection stays as it is. So it is with "
          "`max-pause`, "
-         "`packing` and `sharing`, which do what `violin env migration` does.",
+         "`packing` and `sharing`, which do what `violin env migration` does, and with "
+         "`min-memory` of `violin env memory`.",
      .options = options,
      .fails = "the peer refused, or the environment still differs from the file",
      .ask = do_apply},

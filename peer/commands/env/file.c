@@ -43,6 +43,7 @@ static const struct key {
     {"firmware", WORD, AT(firmware), .words = "bios|uefi"},
     {"memory", MEMORY, AT(memory), .least = 16, .most = 1048576},
     {"max-memory", MEMORY, AT(max_memory), .least = 16, .most = 1048576},
+    {"min-memory", MEMORY, AT(min_memory), .least = 0, .most = 1048576},
     {"vcpus", WHOLE, AT(vcpus), .least = 1, .most = 128},
     {"weight", WHOLE, AT(weight), .least = 1, .most = 65535},
     {"command-line", TEXT, .at = AT(cmdline)},
@@ -69,7 +70,7 @@ void envfile_defaults(struct envfile *f)
     f->vcpus = 1;
     f->weight = 256;
     f->shares = 100;
-    f->priority = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
+    f->priority = f->min_memory = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
 }
 
 uint64_t envfile_memory(const struct envfile *f)

@@ -29,6 +29,7 @@
  *   spread = no                yes: no two of the guests run on one host; at most 16 guests
  *   protect = no               no, yes or disks; as it is if it is left out
  *   witnesses = 3              3 or 5
+ *   min-memory = 128           MiB down to which guests lend; it stays if it is left out
  *   max-pause = 0.5            seconds, or 300ms; this and the next two stay if they are left out
  *   packing = yes              yes or no; so is sharing
  *
@@ -63,7 +64,7 @@ struct envfile {
     char name[ENVFILE_TEXT];
     uint64_t guests, memory, max_memory, vcpus, weight, shares; /* max_memory 0: the default */
     uint64_t priority;                                          /* or ENVFILE_UNSAID */
-    uint64_t max_pause_ms, packing, sharing;                    /* the same */
+    uint64_t min_memory, max_pause_ms, packing, sharing;        /* the same */
     bool head, strict, spread, memory_said;
     char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
     char head_host[ENVFILE_TEXT];

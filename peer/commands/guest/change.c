@@ -16,13 +16,17 @@ static void print_change(const char *guest, const msgpack_object *change)
 {
     bool memory = cli_text_is(change, "setting", "memory_mib");
     bool maximum = cli_text_is(change, "setting", "max_mib");
+    bool minimum = cli_text_is(change, "setting", "min_mib");
     char value[48];
 
-    cli_format_value(cli_get(change, "value"), memory || maximum ? CLI_MIB : CLI_TEXT, value,
-                     sizeof value);
+    cli_format_value(cli_get(change, "value"), memory || maximum || minimum ? CLI_MIB : CLI_TEXT,
+                     value, sizeof value);
+    if (minimum && cli_get_number(change, "value", 0) < 1)
+        strcpy(value, "as its environment or host says");
     printf("%s: %s %s, %s%s%s\n", guest,
            memory                                    ? "memory"
            : maximum                                 ? "maximum memory"
+           : minimum                                 ? "minimum memory"
            : cli_text_is(change, "setting", "vcpus") ? "CPUs"
                                                      : "after a crash",
            value, cli_is_true(change, "at_once") ? "at once" : "from its next start",
@@ -49,22 +53,24 @@ static void print_changes(const char *guest, const msgpack_object *r)
 
 int cli_guest_set(struct cli_client *c, struct args *a)
 {
-    uint64_t mib = 0, max_mib = 0, vcpus = 0;
+    uint64_t mib = 0, min_mib = 0, max_mib = 0, vcpus = 0;
     msgpack_object r;
     int err;
 
     if (!cli_amount("`--memory`", a->memory, "MiB", GUEST_MIB_MIN, GUEST_MIB_MAX, &mib) ||
         !cli_amount("`--max-memory`", a->max_memory, "MiB", GUEST_MIB_MIN, GUEST_MIB_MAX,
                     &max_mib) ||
+        !cli_amount("`--min-memory`", a->min_memory, "MiB", 0, GUEST_MIB_MAX, &min_mib) ||
         !cli_number("`--vcpus`", a->vcpus, 1, GUEST_VCPUS_MAX, &vcpus))
         return CLI_USAGE;
-    if (!mib && !max_mib && !vcpus && !a->on_crash)
-        return cli_usage("set what? Use `--memory`, `--max-memory`, `--vcpus` or `--on-crash`");
+    if (!mib && !max_mib && !vcpus && !a->on_crash && !a->min_memory)
+        return cli_usage(
+            "set what? Use `--memory`, `--min-memory`, `--max-memory`, `--vcpus` or `--on-crash`");
 
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER_IF(mib, "memory_mib", mib),
                    P_NUMBER_IF(max_mib, "max_mib", max_mib), P_NUMBER_IF(vcpus, "vcpus", vcpus),
-                   P_TEXT("on_crash", a->on_crash));
+                   P_TEXT("on_crash", a->on_crash), P_NUMBER_IF(a->min_memory, "min_mib", min_mib));
     if ((err = cli_order_guest(c, "guest.set", p, &r)))
         return err;
 
@@ -77,8 +83,11 @@ int cli_guest_set(struct cli_client *c, struct args *a)
 
 const struct cli_option cli_guest_set_options[] = {
     CLI_VALUE("memory", 'M', "MIB", memory,
-              "Its memory, in MiB or like 512M or 2G. In mode `auto` the policy goes on changing "
-              "what the running guest has."),
+              "Its memory, in MiB or like 512M or 2G. Mode `auto` may give it more, but less only "
+              "with a `min-memory`."),
+    CLI_VALUE("min-memory", 0, "MIB", min_memory,
+              "Let it lend idle memory down to this size. With 0, its environment's or its host's "
+              "`min-memory` counts."),
     CLI_VALUE("max-memory", 0, "MIB", max_memory,
               "Memory to which it can grow. Without this option, it rises with `--memory` if it "
               "must. An HVM guest whose maximum was its memory stays so."),

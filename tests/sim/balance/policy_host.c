@@ -76,12 +76,21 @@ unsigned ph_guest(struct policy_host *h, uint64_t mib, uint64_t used_mib, uint64
     snprintf(g->name, sizeof g->name, "guest-%u", n);
     g->domid = n + 1;
     g->vcpus = 2;
-    g->weight = 256;
-    g->current_kb = g->target_kb = mib * PH_MIB;
+    g->weight = g->own_weight = 256;
+    g->current_kb = g->target_kb = g->own_kb = mib * PH_MIB;
     g->max_kb = max_mib * PH_MIB;
     g->report = g->running = g->movable = true;
     h->used_kb[n] = used_mib * PH_MIB;
     return n;
+}
+
+void ph_nearly_full(struct policy_host *h)
+{
+    h->s.total_kb = 512 * 1024 * PH_MIB;
+    h->s.free_kb = 16 * 1024 * PH_MIB;
+    h->free_fixed = true;
+    for (unsigned i = 0; i < h->s.n_guests; i++)
+        h->guest[i].min_kb = PH_MIB;
 }
 
 unsigned ph_peer(struct policy_host *h, uint64_t free_mib, double demand_pct)
@@ -139,6 +148,8 @@ void ph_run(struct policy_host *h, unsigned evaluations)
 
 static void obey(struct policy_host *h, const struct policy_effect *fx)
 {
+    if (fx->kind == POLICY_FX_SCHED && !fx->domid)
+        h->s.dom0_weight = fx->weight;
     for (unsigned i = 0; i < h->s.n_guests; i++) {
         struct policy_guest *g = &h->guest[i];
         if (!vi_id_equal(&g->uuid, &fx->guest))

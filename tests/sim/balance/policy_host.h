@@ -45,6 +45,8 @@ void ph_open(struct policy_host *h);
 void ph_close(struct policy_host *h);
 /* A running guest of two VCPUs in environment 0 that reports; its number. */
 unsigned ph_guest(struct policy_host *h, uint64_t mib, uint64_t used_mib, uint64_t max_mib);
+/* All its guests so far may lend, and the host stays nearly full whatever they give up. */
+void ph_nearly_full(struct policy_host *h);
 /* Another host: free_mib of 16 GiB, demand_pct of 400 %. Its number. */
 unsigned ph_peer(struct policy_host *h, uint64_t free_mib, double demand_pct);
 /* One evaluation, a period later; effects taken. */

@@ -252,7 +252,7 @@ struct policy_guest *balancers_add_guest(struct balancers *all, const char *kind
     g->env = balancer_id('e', env);
     snprintf(g->name, sizeof g->name, "%s-%u", kind, n);
     g->domid = 1;
-    g->weight = 256;
+    g->weight = g->own_weight = 256;
     g->report = g->running = g->movable = true;
     return g;
 }

@@ -1,6 +1,7 @@
 /* A domain with a hostile environment. See world.h. */
 #include "tests/sim/hostile/world.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,7 +26,12 @@ static void set_memory(struct hw *w, struct hw_guest *g, uint64_t kb)
     if (!g->hostile && kb < needs && kb < g->in->target_kb)
         fail_once(w->failure, "%s, which has used %.0f MiB of late, is shrunk to %.0f MiB",
                   g->in->name, (double)g->peak_kb / 1024, (double)kb / 1024);
+    if (kb < (g->in->min_kb ? g->in->min_kb : g->in->own_kb))
+        fail_once(w->failure, "%s is shrunk below its guarantee", g->in->name);
+    bool grows = kb > g->in->target_kb && kb > g->in->current_kb;
     g->in->target_kb = kb;
+    if (grows && charged(w, g->host, true) > w->total_kb)
+        fail_once(w->failure, "%s is given memory that is promised to another guest", g->in->name);
 }
 
 static void effect(struct balancers *all, unsigned host, const struct policy_effect *fx)
@@ -85,7 +91,8 @@ static void draw_guest(struct hw *w, unsigned env, uint64_t kb, bool hostile)
     g->next_peak = w->all.now + vi_rng_below(&w->rng, 480) * VI_SEC;
     g->epoch = 1;
     in->vcpus = hostile ? 1 + vi_rng_below(&w->rng, 4) : 1;
-    in->current_kb = in->target_kb = kb;
+    in->current_kb = in->target_kb = in->own_kb = kb;
+    in->min_kb = n % 4 ? kb / 4 : 0;
     in->max_kb = hostile ? kb * (1 + vi_rng_below(&w->rng, 16)) : 2 * kb;
 }
 
@@ -174,7 +181,6 @@ static void report(struct hw *w, struct hw_guest *g)
     if (g->hostile)
         claims = (uint64_t)((double)in->current_kb * level(w, g, g->memory));
     in->available_kb = in->current_kb > claims ? in->current_kb - claims : 0;
-    in->steal_ms += (uint64_t)(g->demand_pct > g->got_pct ? (g->demand_pct - g->got_pct) * 10 : 0);
     if (!g->hostile)
         return;
     if (g->memory == HW_SWAPS)
@@ -183,10 +189,6 @@ static void report(struct hw *w, struct hw_guest *g)
         in->available_kb = wild(&w->rng, 30);
         in->total_kb = wild(&w->rng, 30);
     }
-    if (g->cpu == HW_ABSURD || g->cpu == HW_RANDOM)
-        in->steal_ms = wild(&w->rng, 8);
-    if (g->cpu == HW_HUNGRY)
-        in->steal_ms += 1000U * in->vcpus;
 }
 
 static void want(struct hw *w, struct hw_guest *g)
@@ -237,7 +239,7 @@ static void share_cpu(struct hw *w, unsigned host)
         for (unsigned k = 0; k < n; k++)
             same += of[k]->env == of[i]->env;
         wants[i] = of[i]->demand_pct;
-        weights[i] = of[i]->in->weight;
+        weights[i] = of[i]->in->weight * fmax(1, ceil(wants[i] / 100));
         shares[i] = 100.0 / same;
     }
     policy_divide(capacity, n, wants, weights, got);
@@ -245,6 +247,7 @@ static void share_cpu(struct hw *w, unsigned host)
     for (unsigned i = 0; i < n; i++) {
         of[i]->got_pct = got[i];
         of[i]->in->cpu_time_ns += (uint64_t)(got[i] * 1e7);
+        of[i]->in->steal_ms += (uint64_t)((wants[i] - got[i]) * 10);
         of[i]->fair_s += due[i] / 100;
         of[i]->got_s += got[i] / 100;
     }
@@ -350,9 +353,20 @@ static void arrived(struct balancers *all, unsigned guest)
 
 /* ---- a second ---- */
 
+/* A guest comes only when others have given up the memory that was promised to it. */
+static void wait_for_memory(struct hw *w)
+{
+    for (unsigned k = 0; k < w->all.n_moving; k++) {
+        struct balanced_guest *g = &w->all.guest[w->all.moving[k]];
+        if (charged(w, g->to, true) > w->total_kb)
+            g->arrives += VI_SEC;
+    }
+}
+
 void hw_second(struct hw *w)
 {
     w->all.now += VI_SEC;
+    wait_for_memory(w);
     balancers_end_migrations(&w->all, arrived);
     for (unsigned i = 0; i < w->all.n_guests; i++)
         want(w, &w->guest[i]);
@@ -370,8 +384,8 @@ void hw_second(struct hw *w)
             w->host[n].next += w->all.cfg.period;
             evaluate(w, n);
         }
-        if (charged(w, n, true) > w->total_kb)
+        if (charged(w, n, false) > w->total_kb)
             fail_once(w->failure, "host %u has given %.0f MiB more than it has", n,
-                      (double)(charged(w, n, true) - w->total_kb) / 1024);
+                      (double)(charged(w, n, false) - w->total_kb) / 1024);
     }
 }

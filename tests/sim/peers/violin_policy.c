@@ -26,8 +26,10 @@ static void one_guest(struct vn_host *h, struct policy_guest *p, const struct gu
     p->domid = c->domid;
     p->vcpus = 1;
     p->weight = g->weight;
+    p->own_weight = 256;
     p->cpu_time_ns = (uint64_t)(g->cpu_s * 1e9);
     p->current_kb = p->target_kb = g->kb;
+    p->own_kb = w->s->env[g->env].kb;
     p->max_kb = w->s->env[g->env].max_kb;
     p->report = true;
     p->sequence = (uint64_t)(vn_now(h) / REPORTS_EVERY) + 1;
@@ -137,6 +139,22 @@ static unsigned priority_of(const struct violin *v, const struct vi_id *env)
     return e == PW_NOWHERE ? 50 : v->pw->s->env[e].priority;
 }
 
+/* An environment that waits for memory asks again and again, as by `violin env create`. Its room is
+ * promised as soon as this host has it, with what other guests would give up. */
+static uint64_t promised_to_new(const struct vn_host *h)
+{
+    const struct pw_world *w = h->v->pw;
+    uint64_t idle_kb = policy_reclaimable_kb(h->policy);
+
+    for (unsigned e = 0; idle_kb && e < w->s->n_envs; e++) {
+        const struct pw_env *d = &w->s->env[e];
+        if (w->env[e].state == PW_WAITS && d->start <= w->now && d->domain == h->m.domain &&
+            d->kb <= pw_free_kb(w, h->m.n) + idle_kb)
+            return d->kb;
+    }
+    return 0;
+}
+
 static void evaluate(struct vn_host *h)
 {
     static struct policy_guest guests[POLICY_GUESTS];
@@ -154,7 +172,7 @@ static void evaluate(struct vn_host *h)
     s->arrivals = handover_promised(h->sim->handovers, &s->reserved_kb, &s->reserved_pct);
     (void)envmove_leased(h->sim->moves, &leased_kb, &leased_pct);
     h->leased_kb = leased_kb;
-    s->reserved_kb += leased_kb;
+    s->reserved_kb += leased_kb + promised_to_new(h);
     s->reserved_pct += leased_pct;
     if (s->arrivals > h->v->count.most_arrivals)
         h->v->count.most_arrivals = s->arrivals;

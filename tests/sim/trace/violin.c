@@ -53,7 +53,7 @@ static void divide(struct violin *v, unsigned host)
 
     for (unsigned k = 0; k < n; k++) {
         want[k] = got[k] = v->w->guest[h->guest[k]].demand;
-        share[k] = v->all.guest[h->guest[k]].is.weight;
+        share[k] = v->all.guest[h->guest[k]].is.weight * fmax(1, ceil(want[k]));
     }
     if (h->demand > h->capacity)
         policy_divide(h->capacity, n, want, share, got);
@@ -71,6 +71,8 @@ static const struct policy_guest *measure(struct violin *v, unsigned guest)
     in->cpu_time_ns = (uint64_t)(g->cpu_s * 1e9);
     in->steal_ms = (uint64_t)(g->steal_s * 1e3);
     in->current_kb = in->target_kb = in->max_kb = in->total_kb = is->kb;
+    if (!in->own_kb)
+        in->own_kb = is->kb;
     in->sequence = (uint64_t)(v->w->now / VI_SEC) + 1;
     in->available_kb = is->kb - (uint64_t)((double)is->kb * USED);
     if (is->max_kb) {

@@ -209,6 +209,8 @@ static const struct {
     {"env rule web never a host3 --json", "env.rule {name web kind never guests [a] host host3}\n"},
     {"env rule web --remove 2", "env.rule.remove {name web number 2}\n"},
     {"env priority web 70", "env.priority {name web priority 70}\n"},
+    {"env memory web", "env.show {name web}\n"},
+    {"env memory web --min-memory 1G", "env.memory {name web min_mib 1024}\n"},
     {"env migration web", "env.show {name web}\n"},
     {"env migration web --max-pause 300ms", "env.migration {name web max_pause_ms 300}\n"},
     {"env migration web --packing off --sharing yes",

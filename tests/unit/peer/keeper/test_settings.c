@@ -58,9 +58,10 @@ static void any_settings_are_read_again_and_give_a_valid_guest(void **state)
     (void)state;
     vi_rng_seed(&rng, 31);
     for (unsigned i = 0; i < 5000; i++) {
-        struct guest_settings read, s = {unset_or(&rng, GUEST_MIB_MIN, GUEST_MIB_MAX),
-                                         unset_or(&rng, GUEST_MIB_MIN, GUEST_MIB_MAX),
-                                         unset_or(&rng, 1, GUEST_VCPUS_MAX), unset_or(&rng, 1, 3)};
+        struct guest_settings read,
+            s = {unset_or(&rng, GUEST_MIB_MIN, GUEST_MIB_MAX),
+                 unset_or(&rng, GUEST_MIB_MIN, GUEST_MIB_MAX), unset_or(&rng, 1, GUEST_VCPUS_MAX),
+                 unset_or(&rng, 1, 3), unset_or(&rng, 1, GUEST_MIB_MAX)};
         assert_true(guest_settings_write(&s, d.options));
         guest_settings_apply(&d);
         assert_null(hv_description_fault(&d));

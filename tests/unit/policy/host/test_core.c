@@ -163,6 +163,7 @@ static void test_the_latest_are_kept(void **unused)
     struct vi_id nobody = ph_id('g', 5);
     vi_time before = INT64_MAX;
     (void)unused;
+    h.guest[g].weight = 100;
     ph_open(&h);
     h.obeys = false; /* so that every evaluation asks for the weight again */
     h.pct[g] = 10;

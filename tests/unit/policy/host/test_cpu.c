@@ -102,8 +102,8 @@ static void test_three_to_one(void **unused)
     contend(2, 6);
     assert_true(near(ph_view(&h, a).entitlement_pct, 281.25));
     assert_true(near(ph_view(&h, b).entitlement_pct, 93.75));
-    assert_int_equal(h.guest[a].weight, 720);
-    assert_int_equal(h.guest[b].weight, 240);
+    assert_int_equal(h.guest[a].weight, 384);
+    assert_int_equal(h.guest[b].weight, 128);
     memset(&h.t, 0, sizeof h.t);
     contend(2, 50);
     assert_int_equal(h.t.weights, 0); /* and so it stays */
@@ -134,9 +134,9 @@ static void test_environment_divides_its_shares(void **unused)
     h.guest[c].env = h.env[1].id;
     ph_open(&h);
     contend(3, 6);
-    assert_int_equal(h.guest[a].weight, 240);
-    assert_int_equal(h.guest[b].weight, 240);
-    assert_int_equal(h.guest[c].weight, 480);
+    assert_int_equal(h.guest[a].weight, 192);
+    assert_int_equal(h.guest[b].weight, 192);
+    assert_int_equal(h.guest[c].weight, 384);
 }
 
 /* One that needs little leaves the rest to the other, whatever its shares. */
@@ -185,7 +185,7 @@ static void test_range(void **unused)
     assert_true(near(ph_view(&h, g).entitlement_pct, e));
     ph_evaluate(&h);
     assert_true(near(ph_view(&h, g).entitlement_pct, 2 * e)); /* above: doubled */
-    assert_int_equal(h.guest[g].weight, lround(2 * e * 2.56));
+    assert_int_equal(h.guest[g].weight, 256);                 /* CPU isn't short */
     h.pct[g] =
         190; /* doubling isn't enough: to the middle of the range, and never beyond its VCPUs */
     ph_run(&h, 4);
@@ -209,7 +209,7 @@ static void test_follows_down(void **unused)
     h.pct[g] = 0;
     ph_run(&h, 20);
     assert_true(near(ph_view(&h, g).entitlement_pct, 5)); /* never less than this */
-    assert_int_equal(h.guest[g].weight, 13);
+    assert_int_equal(h.guest[g].weight, 256);
 }
 
 /* Down to the peak of what is remembered, whatever the moment. */
@@ -223,18 +223,18 @@ static void test_follows_down_to_the_peak(void **unused)
         ph_open(&h);
         h.pct[g] = 150;
         ph_run(&h, 20);
-        h.t.weights = 0;
         for (unsigned i = 0; i < 30; i++) {
             h.pct[g] = (i + phase) & 1 ? 5 : 20;
             ph_evaluate(&h);
+            assert_true(ph_view(&h, g).entitlement_pct > 34); /* not down too far and up again */
         }
         assert_true(near(ph_view(&h, g).entitlement_pct, 20 / 0.575));
-        assert_int_equal(h.t.weights, 1); /* at once, not down too far and up again */
         ph_close(&h);
     }
 }
 
-/* Weight changes in 500 evaluations, when 30 have gone by. */
+/* Weight changes beside a busy guest of another environment in 500 evaluations, when 30 have gone
+ * by. */
 static unsigned changes(double (*load)(unsigned i, struct vi_rng *rng), bool report)
 {
     struct vi_rng rng;
@@ -243,6 +243,10 @@ static unsigned changes(double (*load)(unsigned i, struct vi_rng *rng), bool rep
     vi_rng_seed(&rng, 3);
     g = ph_guest(&h, 512, 256, 512);
     h.guest[g].report = report;
+    ph_guest(&h, 512, 256, 512);
+    h.guest[1].env = ph_id('e', 1);
+    h.guest[1].vcpus = 4;
+    h.pct[1] = 400;
     ph_open(&h);
     for (unsigned i = 0; i < 530; i++) {
         h.pct[g] = load(i, &rng);
@@ -293,90 +297,93 @@ static void test_small_loads_do_not_flap(void **unused)
     }
 }
 
-static void test_small_differences_stay(void **unused)
+/* Two guests whose weights should be 384 and 128 once they contend. */
+static void three_to_one(void)
 {
-    unsigned g = ph_guest(&h, 512, 256, 512);
-    (void)unused;
-    h.guest[g].vcpus = 1;
+    ph_guest(&h, 512, 256, 512);
+    ph_guest(&h, 512, 256, 512);
+    h.env[0].shares = 300;
+    second_environment(100);
+    h.guest[1].env = h.env[1].id;
     ph_open(&h);
-    h.pct[g] = 100;
-    h.guest[g].weight = 245; /* 256 is less than 5 % more */
-    ph_run(&h, 10);
-    assert_int_equal(h.t.weights, 0);
-    h.guest[g].weight = 243;
-    ph_evaluate(&h);
-    assert_int_equal(h.t.weights, 1);
-    assert_int_equal(h.t.weight.weight, 256);
-    assert_int_equal(h.t.weight.domid, h.guest[g].domid);
 }
 
-/* Use at the entitlement, without a report, may hide any demand. */
-static void test_without_report(void **unused)
+static void test_small_differences_stay(void **unused)
 {
-    unsigned g = ph_guest(&h, 512, 256, 512);
     (void)unused;
-    h.cfg.range_high = 0.99;
-    h.guest[g].report = false;
-    ph_open(&h);
-    h.pct[g] = 40;
-    ph_run(&h, 20);
-    h.pct[g] = ph_view(&h, g).entitlement_pct * 0.985;
-    ph_run(&h, 3);
-    assert_true(ph_view(&h, g).entitlement_pct > 1.9 * h.pct[g]);
+    three_to_one();
+    contend(2, 6);
+    h.t.weights = 0;
+    h.guest[0].weight = 366; /* 384 is less than 5 % more */
+    contend(2, 10);
+    assert_int_equal(h.t.weights, 0);
+    h.guest[0].weight = 365;
+    contend(2, 1);
+    assert_int_equal(h.t.weights, 1);
+    assert_int_equal(h.t.weight.weight, 384);
+    assert_int_equal(h.t.weight.domid, h.guest[0].domid);
 }
 
 static void test_left_alone(void **unused)
 {
-    unsigned frozen = ph_guest(&h, 512, 256, 512), paused = ph_guest(&h, 512, 256, 512);
     (void)unused;
-    h.guest[frozen].frozen = true;
+    three_to_one();
+    unsigned paused = ph_guest(&h, 512, 256, 512);
+    h.guest[0].frozen = h.guest[1].frozen = true;
     h.guest[paused].running = false;
-    ph_open(&h);
-    h.pct[frozen] = 150;
-    ph_run(&h, 20);
+    contend(2, 20);
     assert_int_equal(h.t.weights, 0);
     assert_true(near(ph_view(&h, paused).entitlement_pct, 0));
-    h.guest[frozen].frozen = false;
-    ph_evaluate(&h);
+    h.guest[0].frozen = false;
+    contend(2, 1);
     assert_int_equal(h.t.weights, 1);
 }
 
 static void test_weight_has_bounds(void **unused)
 {
-    unsigned g = ph_guest(&h, 512, 256, 512);
     (void)unused;
-    h.s.cpus = 1024;
-    h.guest[g].vcpus = 512;
-    ph_open(&h);
-    h.pct[g] = 51200;
-    ph_run(&h, 10);
-    assert_int_equal(h.guest[g].weight, 65535);
+    three_to_one();
+    h.guest[0].own_weight = 65535;
+    h.guest[1].own_weight = 1;
+    contend(2, 10);
+    assert_int_equal(h.guest[0].weight, 65535);
+    assert_int_equal(h.guest[1].weight, 1);
     h.s.cpus = 0; /* a host that tells nothing of itself */
-    ph_run(&h, 10);
-    assert_int_equal(h.guest[g].weight, 1);
+    contend(2, 10);
+    assert_int_equal(h.guest[0].weight, 65535);
 }
 
 static void test_observing(void **unused)
 {
-    unsigned g = ph_guest(&h, 512, 256, 512);
     (void)unused;
     h.cfg.automatic = false;
-    ph_open(&h);
-    h.pct[g] = 23;
-    ph_run(&h, 20);
+    three_to_one();
+    contend(2, 20);
     assert_int_equal(h.t.weights, 0);
     assert_true(h.t.of_kind[POLICY_WEIGHT] > 0);
     assert_false(h.t.decision[POLICY_WEIGHT].done);
     policy_set_automatic(h.p, true);
-    ph_evaluate(&h);
-    assert_int_equal(h.t.weights, 1);
+    contend(2, 1);
+    assert_int_equal(h.t.weights, 2);
     assert_true(h.t.decision[POLICY_WEIGHT].done);
-    assert_int_equal(h.t.weight.weight, 102); /* what it would have been all the time */
+    assert_int_equal(h.t.weight.weight, 128);
+}
+
+static void test_an_old_list_is_weighed_once(void **unused)
+{
+    (void)unused;
+    three_to_one();
+    h.guest[0].weight = 100;
+    h.obeys = false;
+    h.s.at = h.now;
+    ph_run(&h, 5);
+    assert_int_equal(h.t.weights, 1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_an_old_list_is_weighed_once, set_up_empty, tear_down),
         cmocka_unit_test(test_divide),
         cmocka_unit_test(test_divide_is_fair),
         cmocka_unit_test_setup_teardown(test_three_to_one, set_up_empty, tear_down),
@@ -389,7 +396,6 @@ int main(void)
         cmocka_unit_test(test_follows_down_to_the_peak),
         cmocka_unit_test_setup_teardown(test_small_loads_do_not_flap, set_up_empty, tear_down),
         cmocka_unit_test_setup_teardown(test_small_differences_stay, set_up_empty, tear_down),
-        cmocka_unit_test_setup_teardown(test_without_report, set_up_empty, tear_down),
         cmocka_unit_test_setup_teardown(test_left_alone, set_up_empty, tear_down),
         cmocka_unit_test_setup_teardown(test_weight_has_bounds, set_up_empty, tear_down),
         cmocka_unit_test_setup_teardown(test_observing, set_up_empty, tear_down),

@@ -80,7 +80,7 @@ static void test_steal(void **unused)
     ph_run(&h, 3);
     assert_true(near(ph_view(&h, g).used_pct, 60));
     assert_true(near(ph_view(&h, g).demand_pct, 90));
-    h.guest[g].steal_ms = 0; /* the guest's word goes backwards: the hypervisor's figure stands */
+    h.guest[g].steal_ms = 0; /* the counter begins anew */
     h.steal[g] = 0;
     ph_evaluate(&h);
     assert_true(ph_view(&h, g).measured);
@@ -89,13 +89,15 @@ static void test_steal(void **unused)
     ph_evaluate(&h);
     assert_true(near(ph_view(&h, g).demand_pct, 200));
     assert_true(near(ph_view(&h, g).used_pct, 60));
-    h.guest[g].report = false; /* gone */
+    h.guest[g].report = false; /* dom0 measures it */
     h.guest[g].steal_ms = 0;
     ph_evaluate(&h);
     assert_true(ph_view(&h, g).measured);
     assert_true(near(ph_view(&h, g).demand_pct, 60));
-    h.guest[g].report = true; /* back, with all that was stolen since it started */
-    h.guest[g].steal_ms = 100000;
+    h.steal[g] = 30;
+    ph_evaluate(&h);
+    assert_true(near(ph_view(&h, g).demand_pct, 90));
+    h.guest[g].cap = 60; /* no host would give it more */
     ph_evaluate(&h);
     assert_true(near(ph_view(&h, g).demand_pct, 60));
 }
@@ -157,6 +159,7 @@ static unsigned balloons(void (*twist)(struct policy_host *), uint64_t used_mib)
     set_up(NULL);
     ph_guest(&h, 1024, used_mib, 2048);
     h.twist = twist;
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 200);
     n = h.t.memories;

@@ -142,6 +142,7 @@ static void test_left_alone(void **unused)
     h.cfg.shrink_window = 50 * VI_SEC;
     h.guest[frozen].frozen = h.guest[idle].frozen = true;
     h.guest[paused].running = false;
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 60);
     assert_int_equal(h.t.memories, 0);
@@ -198,7 +199,7 @@ static void test_never_too_much(void **unused)
         h.s.total_kb = 4096 * PH_MIB;
         h.cfg.shrink_window = 50 * VI_SEC;
         for (unsigned i = 0; i < 6; i++)
-            ph_guest(&h, 400, 200, 300 + vi_rng_below(&rng, 3000));
+            h.guest[ph_guest(&h, 400, 200, 300 + vi_rng_below(&rng, 3000))].min_kb = i * PH_MIB;
         ph_open(&h);
         for (unsigned step = 0; step < 200; step++) {
             uint64_t charged = h.s.dom0_kb;
@@ -289,6 +290,7 @@ static void test_shrunk_after_a_window(void **unused)
 {
     unsigned g = ph_guest(&h, 1000, 115, 1000);
     (void)unused;
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 108); /* nine tenths of ten minutes */
     assert_int_equal(h.t.memories, 0);
@@ -383,11 +385,12 @@ static void test_balloon_stuck(void **unused)
     h.obeys = false;
     h.cfg.shrink_window = 100 * VI_SEC;
     h.s.total_kb = (512 + 128 + 1200) * PH_MIB;
+    h.guest[g].min_kb = PH_MIB;
     ph_open(&h);
     for (unsigned i = 0; i < 30 && !h.t.of_kind[POLICY_SHRINK]; i++)
         ph_evaluate(&h);
     asked = h.t.memory.kb;
-    assert_int_equal(asked, 500 * PH_MIB);
+    assert_int_equal(asked, 796 * PH_MIB); /* what the other one lacks */
     h.guest[g].target_kb = asked;
     ph_run(&h, 11);
     assert_false(ph_view(&h, g).stuck);
@@ -395,7 +398,7 @@ static void test_balloon_stuck(void **unused)
     assert_true(ph_view(&h, g).stuck);
     assert_int_equal(h.t.of_kind[POLICY_STUCK], 1);
     assert_non_null(strstr(h.t.decision[POLICY_STUCK].text,
-                           "does not follow: it has 1000 MiB, and should have 500"));
+                           "does not follow: it has 1000 MiB, and should have 796"));
     assert_int_equal(free_mib(), 0);
     assert_true(ph_view(&h, full).short_of_memory); /* nothing was given away that isn't there */
     ph_run(&h, 100);
@@ -462,6 +465,7 @@ static void test_swap_stops_shrinking(void **unused)
     (void)unused;
     h.obeys = false;
     h.cfg.shrink_window = 100 * VI_SEC;
+    ph_nearly_full(&h);
     ph_open(&h);
     for (unsigned i = 0; i < 40 && !h.t.of_kind[POLICY_SHRINK]; i++)
         ph_evaluate(&h);
@@ -486,6 +490,7 @@ static void test_in_steps(void **unused)
     unsigned g = ph_guest(&h, 2000, 115, 2000);
     (void)unused;
     h.cfg.shrink_window = 100 * VI_SEC; /* twenty evaluations, each peak of two */
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 10);
     h.used_kb[g] = 575 * PH_MIB;
@@ -508,6 +513,7 @@ static void test_not_after_growing(void **unused)
     unsigned g = ph_guest(&h, 1000, 760, 4000);
     (void)unused;
     h.cfg.shrink_window = 100 * VI_SEC;
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 3);
     assert_int_equal(mib_of(g), 2000);
@@ -527,12 +533,13 @@ static void test_window_is_known(void **unused)
     (void)unused;
     h.cfg.shrink_window = 100 * VI_SEC;
     h.guest[g].report = false;
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 60);
     h.guest[g].report = true;
     ph_run(&h, 18);
     assert_int_equal(h.t.memories, 0);
-    ph_run(&h, 4);
+    ph_run(&h, 2);
     assert_int_equal(h.t.memories, 1);
 }
 
@@ -541,6 +548,7 @@ static void test_floor(void **unused)
     unsigned g = ph_guest(&h, 1000, 1, 1000);
     (void)unused;
     h.cfg.shrink_window = 100 * VI_SEC;
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 60);
     assert_int_equal(mib_of(g), 64);
@@ -553,6 +561,7 @@ static void test_swapping_is_not_shrunk(void **unused)
     (void)unused;
     h.cfg.shrink_window = 100 * VI_SEC;
     h.guest[g].swap_kb = 1;
+    ph_nearly_full(&h);
     ph_open(&h);
     ph_run(&h, 100);
     assert_int_equal(h.t.memories, 0);
@@ -568,12 +577,13 @@ static void test_shrink_then_grow(void **unused)
     (void)unused;
     h.cfg.shrink_window = 100 * VI_SEC;
     h.s.total_kb = (512 + 128 + 3000) * PH_MIB;
+    h.guest[idle].min_kb = PH_MIB;
     ph_open(&h);
     ph_run(&h, 17);
     h.used_kb[g] = 900 * PH_MIB;
     ph_run(&h, 20);
-    assert_int_equal(mib_of(idle), 400);
-    assert_int_equal(mib_of(g), 2000); /* with the first half that came free */
+    assert_int_equal(mib_of(idle), 636); /* and a tenth of the host is free */
+    assert_int_equal(mib_of(g), 2000);
 }
 
 /* ---- observing ---- */
@@ -604,9 +614,11 @@ static void decide(bool automatic, struct policy_decision first[3][POLICY_FAILED
     h.cfg.shrink_window = 100 * VI_SEC;
     h.s.total_kb = (512 + 128 + 4000 + 100) * PH_MIB;
     a = ph_guest(&h, 1000, 900, 4000);
-    ph_guest(&h, 2000, 230, 2000);
+    h.guest[ph_guest(&h, 2000, 230, 2000)].min_kb = PH_MIB;
     c = ph_guest(&h, 1000, 500, 1000);
     h.guest[c].movable = false;
+    h.guest[c].env = ph_id('e', 1);
+    h.s.cpus = 1;
     ph_open(&h);
     h.pct[a] = 30;
     h.pct[c] = 140;

@@ -255,10 +255,34 @@ static void test_empty_last(void **unused)
     assert_true(ph_probed(&h, empty));
 }
 
+static void test_lenders_are_squeezed_to_fit(void **unused)
+{
+    (void)unused;
+    host(200, 300);
+    h.used_kb[a] = h.used_kb[b] = 40 * PH_MIB;
+    h.guest[a].min_kb = h.guest[b].min_kb = 128 * PH_MIB;
+    ph_open(&h);
+    half_an_hour();
+    assert_int_equal(h.t.moves, 2);
+    assert_int_equal(h.t.move.needs.kb, 128 * PH_MIB);
+}
+
+static void test_nobody_is_squeezed_in_vain(void **unused)
+{
+    (void)unused;
+    host(200, 200);
+    h.used_kb[a] = h.used_kb[b] = 40 * PH_MIB;
+    h.guest[a].min_kb = h.guest[b].min_kb = 128 * PH_MIB;
+    nobody_leaves();
+    assert_int_equal(h.t.memories, 0);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_lenders_are_squeezed_to_fit, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_nobody_is_squeezed_in_vain, set_up, tear_down),
         T(test_to_the_fullest_that_fits),
         T(test_balance_stays),
         T(test_not_all_fit),

@@ -11,6 +11,7 @@ static void open_with(uint64_t mib, uint64_t used_mib)
     ph_init(&h);
     ph_guest(&h, mib, used_mib, 8192);
     h.silent[0] = h.guest[0].by_tools = true;
+    ph_nearly_full(&h);
     ph_open(&h);
 }
 

@@ -1,0 +1,22 @@
+/* Follows an earlier release's changes of a guest's weight or memory back through the history, to
+ * the value that its operator had set. Pure. */
+#ifndef PEER_POLICY_TRAIL_H
+#define PEER_POLICY_TRAIL_H
+
+#include "peer/daemon/events.h"
+
+struct trail {
+    double value; /* begin with the present one */
+    enum {
+        TRAIL_OPEN,   /* older records may tell more */
+        TRAIL_FOUND,  /* the policy hasn't set this value */
+        TRAIL_ARRIVED /* the guest has brought it from another host */
+    } state;
+};
+
+/* Has the policy of an earlier release changed a weight by this record? */
+bool trail_is_reweighting(const struct event *ev);
+/* Takes a guest's records, the latest first. `mib` is the trail of its memory. */
+void trail_follow(struct trail *weight, struct trail *mib, const struct event *ev);
+
+#endif

@@ -1,0 +1,230 @@
+/* Reclaims guests' idle memory when it is needed, and returns what they have lent when it is free
+ * again. No guest is taken below its guarantee. */
+#include "policy/host/internal.h"
+
+/* A host is nearly full if less than one in so many parts of its memory is free. */
+#define CUSHION 10
+/* The free memory may differ from that cushion by one in so many parts before balloons move. */
+#define PLAY 8
+/* A new domain needs page tables beside what it was promised: less than one in so many parts. */
+#define TABLES 64
+
+static uint64_t lesser(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t greater(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* By how much a exceeds b, if that is worth moving a balloon. */
+static uint64_t beyond(uint64_t a, uint64_t b)
+{
+    return a > b + STEP_KB ? a - b : 0;
+}
+
+/* ---- a guest ---- */
+
+static bool may_change(const struct guest_state *g)
+{
+    return g->used && g->in.running && !g->in.frozen;
+}
+
+static uint64_t own_kb(const struct guest_state *g)
+{
+    return lesser(g->in.own_kb, g->in.max_kb);
+}
+
+static uint64_t least_kb(const struct policy *p, const struct guest_state *g)
+{
+    return g->in.min_kb ? lesser(own_kb(g), greater(g->in.min_kb, p->cfg.floor_kb)) : own_kb(g);
+}
+
+uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g)
+{
+    return policy_undoes(p) ? own_kb(g) : least_kb(p, g);
+}
+
+/* What it has beyond `least`, and beyond the size of which its peak use is that part. */
+static uint64_t unused_kb(const struct policy *p, const struct guest_state *g, uint64_t least,
+                          double part)
+{
+    if (!may_change(g) || g->stuck || !g->report_good || !g->peaks || g->in.swap_kb)
+        return 0;
+
+    uint64_t keeps = (uint64_t)((double)policy_peak_kb(g) / part);
+    uint64_t in_range = (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;
+    return beyond(g->in.target_kb,
+                  greater(greater(keeps, in_range), greater(least, p->cfg.floor_kb)));
+}
+
+uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_state *g)
+{
+    if (now - g->grown_at < p->cfg.shrink_window || g->peaks < PEAKS || g->wanted_kb)
+        return 0;
+    return unused_kb(p, g, least_kb(p, g), (p->cfg.range_low + p->cfg.range_high) / 2);
+}
+
+int64_t policy_owed_kb(const struct policy *p)
+{
+    uint64_t kb = 0;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        kb += may_change(g) ? beyond(policy_guaranteed_kb(p, g), g->in.target_kb) : 0;
+    return (int64_t)kb;
+}
+
+int64_t policy_releasing_kb(const struct policy *p)
+{
+    uint64_t kb = 0;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        kb += may_change(g) && !g->stuck ? beyond(g->in.current_kb, g->in.target_kb) : 0;
+    return (int64_t)kb;
+}
+
+/* ---- reclaiming ---- */
+
+enum need { FOR_GUARANTEE, FOR_GUEST, FOR_PACKING, FOR_CUSHION, FOR_LENDER };
+
+static uint64_t offers(const struct policy *p, vi_time now, const struct guest_state *g,
+                       enum need need)
+{
+    if (need == FOR_GUARANTEE) /* what a guest has borrowed is called in without waiting */
+        return unused_kb(p, g, own_kb(g), p->cfg.range_high);
+    if (need == FOR_LENDER)
+        return lesser(policy_idle_kb(p, now, g), beyond(g->in.target_kb, own_kb(g)));
+    if (need != FOR_CUSHION)
+        return policy_idle_kb(p, now, g);
+
+    /* Nobody waits for the cushion, so it is taken in halves while these stay below the range. */
+    if ((g->shrunk_at && now - g->shrunk_at < p->cfg.shrink_window / PEAKS) ||
+        g->in.current_kb > g->in.target_kb + 2 * STEP_KB || !policy_report_is_of_this_size(g))
+        return 0;
+
+    uint64_t idle = policy_idle_kb(p, now, g), half = g->in.target_kb / 2;
+    return (double)policy_peak_kb(g) < p->cfg.range_low * (double)half ? lesser(idle, half) : idle;
+}
+
+/* Guests give up what they have borrowed before any lends its own, and the largest offer is taken
+ * first. Returns whose turn it is, and how much it has left; *kb is 0 if nobody has any. */
+static unsigned next_to_give(const struct policy *p, const uint64_t *offer, const uint64_t *gives,
+                             uint64_t *kb)
+{
+    unsigned best = 0;
+    *kb = 0;
+    for (int own = 0; own < 2 && !*kb; own++)
+        for (unsigned i = 0; i < p->top; i++) {
+            const struct guest_state *g = &p->guests[i];
+            uint64_t most = own ? offer[i] : lesser(offer[i], beyond(g->in.target_kb, own_kb(g)));
+            if (most > gives[i] + *kb) {
+                *kb = most - gives[i];
+                best = i;
+            }
+        }
+    return best;
+}
+
+static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
+{
+    static const char *const why[] = {[FOR_GUARANTEE] = "; another guest lacks its own memory",
+                                      [FOR_GUEST] = "; another guest needs it",
+                                      [FOR_PACKING] = "; it fits on another host then",
+                                      [FOR_CUSHION] = "; this host is nearly full",
+                                      [FOR_LENDER] = "; another guest has lent it"};
+    uint64_t offer[POLICY_GUESTS] = {0}, gives[POLICY_GUESTS] = {0}, part = 1;
+
+    for (unsigned i = 0; i < p->top; i++)
+        offer[i] = offers(p, now, &p->guests[i], need);
+    for (unsigned n = 0; n < CHANGES && kb > 0 && part; n++) {
+        unsigned i = next_to_give(p, offer, gives, &part);
+        part = lesser(part, greater((uint64_t)kb, 2 * STEP_KB));
+        gives[i] += part;
+        kb -= (int64_t)part;
+    }
+
+    for (unsigned i = 0; i < p->top; i++)
+        if (gives[i])
+            policy_set_target(p, now, &p->guests[i], p->guests[i].in.target_kb - gives[i],
+                              why[need]);
+}
+
+/* ---- returning ---- */
+
+/* A guest that was squeezed for packing leaves the room to those that follow it. */
+static uint64_t due_kb(const struct policy *p, vi_time now, const struct guest_state *g)
+{
+    bool packed = p->cfg.pack && g->came_at && now - g->came_at < p->cfg.shrink_window;
+    return packed ? 0 : own_kb(g);
+}
+
+/* Returns what is left of kb. A guest gets a part of what it lacks only if that is `least`. */
+static int64_t give_back(struct policy *p, vi_time now, int64_t kb, bool all, uint64_t least)
+{
+    unsigned n = 0;
+    for (struct guest_state *g = p->guests; g < p->guests + p->top && n < CHANGES; g++) {
+        uint64_t lacks =
+            beyond(all ? due_kb(p, now, g) : policy_guaranteed_kb(p, g), g->in.target_kb);
+        /* What its balloon hasn't given up yet costs nothing. */
+        uint64_t has = all ? 0 : lesser(lacks, beyond(g->in.current_kb, g->in.target_kb));
+        uint64_t gets = lesser(lacks, has + (kb > 0 ? (uint64_t)kb : 0));
+        if (!may_change(g) || !lacks || gets < lesser(lacks, least))
+            continue;
+
+        policy_set_target(p, now, g, g->in.target_kb + gets, "; it gets back what it has lent");
+        kb -= (int64_t)(gets - has);
+        n++;
+    }
+    return kb;
+}
+
+/* What guests need again of the memory that they have lent. */
+static int64_t called_in_kb(const struct policy *p)
+{
+    uint64_t kb = 0;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        if (may_change(g))
+            kb += beyond(greater(lesser(g->wanted_kb, own_kb(g)), policy_guaranteed_kb(p, g)),
+                         g->in.target_kb);
+    return (int64_t)kb;
+}
+
+void policy_keep_guarantees(struct policy *p, vi_time now, int64_t spare)
+{
+    p->undoing = policy_undoes(p);
+    /* A guarantee comes before the host's reserve, as it did when the guest was started. */
+    spare = give_back(p, now, spare + (int64_t)p->cfg.reserve_kb, false, STEP_KB);
+
+    int64_t owed = called_in_kb(p);
+    int64_t lacks = owed + (int64_t)p->cfg.reserve_kb - spare - policy_releasing_kb(p);
+    if (owed && lacks > 0)
+        reclaim(p, now, lacks, FOR_GUARANTEE);
+    p->undoing = false;
+}
+
+/* `over` is free beyond the cushion. Memory that its borrower no longer uses is free, too. */
+static void end_loans(struct policy *p, vi_time now, int64_t over, uint64_t least)
+{
+    int64_t lacks = -give_back(p, now, over, true, least) - policy_releasing_kb(p), lent = 0;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        lent += may_change(g) ? (int64_t)beyond(due_kb(p, now, g), g->in.target_kb) : 0;
+    if (lent)
+        reclaim(p, now, lent + lacks, FOR_LENDER);
+}
+
+void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed)
+{
+    int64_t cushion = (int64_t)p->load.total_kb / CUSHION;
+    int64_t left = spare - needed - policy_owed_kb(p) - (int64_t)p->snapshot_reserved_kb / TABLES;
+    int64_t soon = left + policy_releasing_kb(p);
+
+    if (p->emptying && p->squeezing)
+        reclaim(p, now, INT64_MAX, FOR_PACKING);
+    else if (soon < 0 &&
+             (needed || soon + (int64_t)p->cfg.reserve_kb < 0 || p->snapshot_reserved_kb))
+        reclaim(p, now, STEP_KB - soon, FOR_GUEST); /* a balloon may stop a little early */
+    else if (soon < cushion - cushion / PLAY)
+        reclaim(p, now, cushion - soon, FOR_CUSHION);
+    else if (p->cfg.automatic)
+        end_loans(p, now, left - cushion, greater((uint64_t)cushion / PLAY, 3 * STEP_KB));
+}
