@@ -124,7 +124,10 @@ def hvm_moves_by_xl():
 def hvm_moves():
     """it moves live to the other host and back with its device model, and its TCP connection goes on"""
     booted(h1, "hvm")
-    return often(lambda: there_and_back("hvm", violin_migrate), (TIMES + 1) // 2)  # each is two moves
+    configured = guest(h1, "hvm")["configured_mib"]
+    figures = often(lambda: there_and_back("hvm", violin_migrate), (TIMES + 1) // 2)  # each is two moves
+    assert guest(h1, "hvm")["configured_mib"] == configured, guest(h1, "hvm")
+    return {**figures, "configured_mib": configured}
 
 
 @fact

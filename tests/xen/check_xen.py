@@ -138,6 +138,81 @@ def shares():
             "ratio": round(ratio, 2), "explained_ratio": round(e, 2)}
 
 
+def xen_weights():
+    return {w[0]: int(w[2]) for w in map(str.split, h1.sh("xl sched-credit2").splitlines()) if len(w) == 4 and w[1].isdigit()}
+
+
+@fact
+@follows(None)
+def shares_by_vcpus():
+    """busy guests of 1 and 4 vCPUs without a reporter get the shares that explain names; leaving auto restores their weights"""
+    h1.calm = False
+    lab.boot((h1,))
+    first_peer()
+    h1.violin("env create other --shares 100")
+    wait_for("its bridge", lambda: all("bridge" in e for e in h1.json("env list")), 60)
+    vcpus = {"one": 1, "four": 4}
+    for name, env in (("four", "other"), ("one", "batch")):
+        h1.create(name, bridge(env), f"00:16:3e:09:01:0{vcpus[name]}", 128, 128, "report=no", vcpus=vcpus[name], weight=300)
+        wait_for("it has booted", lambda: "DOMU-UP" in h1.guest_log(name), 900)
+    idle = wait_for("idle guests want little", lambda: [d for d in [sum(guest(h1, g).get("demand_pct", 99) for g in vcpus)] if d < 30])[0]
+    for name, n in vcpus.items():
+        h1.type(name, "(while :; do :; done) & " * n)
+    wait_for("dom0 sees what they want", lambda: all(guest(h1, g)["demand_pct"] > 93 * n for g, n in vcpus.items()))
+
+    def as_named():
+        lines = [line.split() for line in h1.sh("xl list; sleep 30; xl list").splitlines()]
+        times = {g: [float(w[-1]) for w in lines if w[0] == g] for g in vcpus}
+        used = {g: t[1] - t[0] for g, t in times.items()}
+        got = 100 * used["one"] / sum(used.values())
+        named = h1.json("explain one")["numbers"]["cpu_entitlement_pct"]
+        if abs(got - named) > 7 or abs(named - 50) > 1:
+            raise RuntimeError(f"it gets {got:.0f} %, and explain names {named:.0f} %")
+        return {"one_gets_pct": round(got, 1), "one_named_pct": round(named, 1), "guests_cpu_s": round(sum(used.values()), 1)}
+    figures = wait_for("they get their shares", as_named, 300)
+    weights = xen_weights()
+    assert weights["Domain-0"] >= 0.95 * weights["one"] > 300, weights
+
+    h1.violin("mode observe")
+    wait_for("all have their own", lambda: xen_weights() == {"Domain-0": 256, "one": 300, "four": 300})
+
+    h1.sh("xl sched-credit2 -d one -w 400; violin mode auto")
+    wait_for("the policy builds on that", lambda: guest(h1, "one")["configured_weight"] == 400 < xen_weights()["one"])
+    h1.sh("violin pause; xl destroy four")  # beside four busy vCPUs, an emulated dom0 needs a quarter of an hour for a reboot
+    h1.stop()
+    old = h1.domid("one")
+    h1.type("one", "reboot -f")
+    wait_for("xl has started it with the policy's weight", lambda: h1.domid("one") not in (None, old) and xen_weights()["one"] > 400, 600)
+    h1.start()
+    h1.sh("violin mode observe; violin resume")
+    wait_for("the next agent knows their own", lambda: xen_weights() == {"Domain-0": 256, "one": 400})
+    h1.sh("xl destroy one")
+    return {**figures, "idle_demand_pct": round(idle, 1), **{f"weight_{g}": w for g, w in weights.items()}}
+
+
+@fact
+@follows(starts)
+def lends():
+    """a guest with a min-memory lends to a nearly full host, and has all again after a restart of Violin in mode observe"""
+    h1.stop()
+    h1.configure(shrink_window=10, min_memory=192, **{"memory-reserve": 300})
+    h1.start()
+    h1.create("lender", bridge("web"), "00:16:3e:09:01:05", 256, 256, "")
+    wait_for("it has lent", lambda: reported(h1, "lender") and guest(h1, "lender")["memory_mib"] < 200, 600)
+    lent = guest(h1, "lender")
+    assert (lent["target_mib"], lent["configured_mib"]) == (192, 256), lent
+
+    h1.stop()
+    h1.configure(mode="observe")
+    h1.start()
+    wait_for("it has all again", lambda: reported(h1, "lender") and guest(h1, "lender")["memory_mib"] > 255)
+    h1.sh("xl mem-set lender 224")
+    wait_for("the operator's size counts", lambda: guest(h1, "lender")["configured_mib"] == 224)
+    idle = guest(h1, "lender")
+    h1.sh("xl destroy lender")
+    return {"lent_mib": 64, "idle_cpu_pct": round(idle["cpu_pct"], 1), "idle_demand_pct": round(idle["demand_pct"], 1)}
+
+
 @fact
 @follows(starts)
 def joins():
