@@ -225,25 +225,39 @@ static unsigned on_host(struct hw *w, unsigned host, struct hw_guest **out)
     return n;
 }
 
-/* The CPU by weight; beside it what each is due: by the shares of the environments, divided among
- * their guests here. */
+/* The environments are due equal parts, and so are the guests of an honest one. */
+static void find_due(struct hw_guest **of, unsigned n, double capacity, double *due)
+{
+    double all[HW_ENVS] = {0}, parts[HW_ENVS], equal[HW_GUESTS];
+    for (unsigned i = 0; i < HW_GUESTS; i++)
+        equal[i] = 1;
+    for (unsigned i = 0; i < n; i++)
+        all[of[i]->env] += of[i]->demand_pct;
+    policy_divide(capacity, HW_ENVS, all, equal, parts);
+
+    for (unsigned e = 0; e < HW_ENVS; e++) {
+        double wants[HW_GUESTS] = {0}, gets[HW_GUESTS];
+        for (unsigned i = 0; i < n; i++)
+            wants[i] = of[i]->env == e ? of[i]->demand_pct : 0;
+        policy_divide(parts[e], n, wants, equal, gets);
+        for (unsigned i = 0; i < n; i++)
+            due[i] += gets[i];
+    }
+}
+
+/* The CPU by the weight of each busy vCPU; beside it what each guest is due. */
 static void share_cpu(struct hw *w, unsigned host)
 {
     struct hw_guest *of[HW_GUESTS];
-    double wants[HW_GUESTS] = {0}, weights[HW_GUESTS] = {0}, shares[HW_GUESTS] = {0},
-           got[HW_GUESTS], due[HW_GUESTS];
+    double wants[HW_GUESTS] = {0}, weights[HW_GUESTS] = {0}, got[HW_GUESTS], due[HW_GUESTS] = {0};
     unsigned n = on_host(w, host, of);
     double capacity = 100.0 * w->cpus - w->all.cfg.dom0_pct;
     for (unsigned i = 0; i < n; i++) {
-        unsigned same = 0;
-        for (unsigned k = 0; k < n; k++)
-            same += of[k]->env == of[i]->env;
         wants[i] = of[i]->demand_pct;
         weights[i] = of[i]->in->weight * fmax(1, ceil(wants[i] / 100));
-        shares[i] = 100.0 / same;
     }
     policy_divide(capacity, n, wants, weights, got);
-    policy_divide(capacity, n, wants, shares, due);
+    find_due(of, n, capacity, due);
     for (unsigned i = 0; i < n; i++) {
         of[i]->got_pct = got[i];
         of[i]->in->cpu_time_ns += (uint64_t)(got[i] * 1e7);
