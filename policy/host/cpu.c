@@ -39,6 +39,7 @@ static double desired(const struct policy *p, const struct guest_state *g)
 struct division {
     struct shares s;
     struct guest_state *of[POLICY_GUESTS];
+    double more[POLICY_GUESTS]; /* than its share, to be in its range */
 };
 
 static struct share_env *env_of(const struct policy *p, struct shares *s, const struct vi_id *id)
@@ -102,7 +103,7 @@ static void add_unmanaged(struct shares *s, const struct policy_snapshot *from)
  * range. */
 static void entitle(struct policy *p, struct division *v)
 {
-    double more[POLICY_GUESTS] = {0}, gets[POLICY_GUESTS], left = policy_capacity(p);
+    double *more = v->more, gets[POLICY_GUESTS], left = policy_capacity(p);
     struct shares *s = &v->s;
 
     shares_divide(s, left);

@@ -2,6 +2,7 @@
 #include "policy/host/shares.h"
 
 #include <math.h>
+#include <string.h>
 
 #define NOISE    0.1 /* so much of a CPU doesn't keep one more vCPU busy */
 #define ROUNDING 1e-6
@@ -100,8 +101,8 @@ static void among_envs(struct shares *s)
 
 void shares_divide(struct shares *s, double capacity)
 {
-    double rate = by_claims(s, 0, s->n, capacity);
-    s->rate = sum_of(s->want, s->n) > capacity ? rate : 0;
+    memcpy(s->got, s->want, s->n * sizeof *s->got);
+    s->rate = sum_of(s->want, s->n) > capacity ? by_claims(s, 0, s->n, capacity) : 0;
     for (unsigned k = 0; k < s->n_envs; k++)
         s->env[k].factor = 1;
     if (s->rate > 0)
