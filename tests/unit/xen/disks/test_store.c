@@ -168,6 +168,13 @@ static void a_handovers(void **state)
     assert_int_equal(kind_of(&a), DISK_ARRIVING);
     for (int i = 0; i < 2; i++, again())
         assert_int_equal(disk_store_discard(s, &c, &a, why, sizeof why), 0);
+    assert_int_equal(kind_of(&a), DISK_OLD); /* nothing was written to it */
+    assert_int_equal(disk_store_find(s, &a)->generation, 2);
+
+    assert_int_equal(disk_store_make(s, &c, &a, "web", 2048, true, why, sizeof why), 0);
+    disk_store_set_partial(s, &a, true);
+    for (int i = 0; i < 2; i++, again())
+        assert_int_equal(disk_store_discard(s, &c, &a, why, sizeof why), 0);
     assert_int_equal(disk_store_count(s), 0);
     assert_int_equal(size_of(&a), -1);
 }
