@@ -21,8 +21,8 @@ static void on_listed(void *arg, int err)
                   "the disk is revived, but not listed yet: see `violin disk list`");
         return;
     }
-    daemon_tell(r->d, EVENT_OF_DISK, k->record.name, "disk %s is revived from its old copy",
-                k->record.name);
+    daemon_record(r->d, EVENT_OF_DISK, k->record.name, "disk %s is revived from its old copy",
+                  k->record.name);
 
     struct vi_writer *w = rpc_begin_map(r->call);
     disks_write(r->d, w, k);

@@ -32,12 +32,12 @@ static void tell_change(struct daemon *d, unsigned place, const struct disk_reco
         !(was = host_disk(d, &r->id)))
         return;
     if (was->record.replacements < r->replacements)
-        daemon_tell(d, EVENT_OF_DISK, r->name,
-                    "disk %s: %s was replaced, and its guest has the new one", r->name, r->below);
+        daemon_record(d, EVENT_OF_DISK, r->name,
+                      "disk %s: %s was replaced, and its guest has the new one", r->name, r->below);
     if (was->record.below[0] && !r->below[0])
-        daemon_tell(d, EVENT_OF_DISK, r->name,
-                    "disk %s: %s can't be used again, so its new copy is in disk-folder", r->name,
-                    was->record.below);
+        daemon_record(d, EVENT_OF_DISK, r->name,
+                      "disk %s: %s can't be used again, so its new copy is in disk-folder", r->name,
+                      was->record.below);
 }
 
 static void take(struct daemon *d, int err, const struct disk_info *disks, unsigned n,

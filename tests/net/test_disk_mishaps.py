@@ -6,7 +6,7 @@ from pathlib import Path
 
 from harness import main, part, test
 from lab import Lab, wait_for
-from mortal import events, kill
+from mortal import kill
 
 lab = Lab(hosts=3, settings={"mode": "observe", "settle-time": 0},
           conf=lambda n: {"hypervisor": "none"} if n == 3 else {})
@@ -127,7 +127,7 @@ def the_standby_follows_the_operator():
         h1.violin("guest", "start", "web", timeout=200)
         wait_for("the standby has it", lambda: standby.read_bytes() == data, 200)
         wait_for("it is whole", lambda: disks(h1)["web"]["state"] == "true copy, mirrored to host2", 200)
-    wait_for("the operator is told", lambda: "web.img was replaced" in str(events(h1)))
+    wait_for("the operator is told", lambda: "web.img was replaced" in str(h1.json("history", "--kind", "disk")))
 
 
 with lab:
