@@ -215,7 +215,8 @@ bool guests_is_off(const struct daemon *d, const struct kept_guest *g)
 static void follow_weight(struct daemon *d, struct kept_guest *g, const struct hv_guest *have)
 {
     struct hv_description desc;
-    if (g->watch.devices == have->own_weight || !guest_described(&g->is, &desc))
+    if (!host_recalled(d) || g->watch.devices == have->own_weight ||
+        !guest_described(&g->is, &desc))
         return;
 
     g->watch.devices = have->own_weight;

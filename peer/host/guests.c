@@ -327,6 +327,16 @@ const struct hv_host *host_machine(const struct daemon *d)
     return &d->host->machine;
 }
 
+bool host_recalled(const struct daemon *d)
+{
+    return d->host->recalled;
+}
+
+void host_set_recalled(struct daemon *d)
+{
+    d->host->recalled = true;
+}
+
 bool host_recovered(const struct daemon *d)
 {
     return d->host->recovered;

@@ -142,6 +142,9 @@ struct agent_client *host_agent(const struct daemon *d);
  * guests are on their way. */
 bool host_recovered(const struct daemon *d);
 void host_set_recovered(struct daemon *d);
+/* Does the list have the operator's memory and weights, which an earlier release didn't note? */
+bool host_recalled(const struct daemon *d);
+void host_set_recalled(struct daemon *d);
 
 struct host *host_new(const struct host_hooks *hooks);
 int host_guests_open(struct daemon *d, int link_fd, char *why, size_t cap);

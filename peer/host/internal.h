@@ -40,7 +40,8 @@ struct host {
     unsigned machine_asked; /* answers that are on their way */
     struct host_disks *disks;
     struct host_copy copies[HOST_COPIES];
-    bool recovered;          /* the journal was read, and its migrations are resumed */
+    bool recovered; /* the journal was read, and its migrations are resumed */
+    bool recalled;
     const char *domain_mode; /* NULL: none is set */
     char own_mode[16];       /* of the configuration */
     vi_time paused_until;    /* by the wall clock; 0: not paused */

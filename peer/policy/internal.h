@@ -63,7 +63,9 @@ struct operator_orders {
     bool said_empty; /* an event has said that the host can be switched off */
     vi_time placement_again;
     vi_time lacking_since; /* guarantees.c; 0: every guest has what is its own */
-    bool recalled;         /* recall.c is done */
+    int64_t recall_from;   /* recall.c: the next domain id */
+    unsigned recalling;    /* its requests that are under way */
+    vi_time recalled_at;   /* when the last of them has ended */
 };
 
 /* policy.c */

@@ -166,7 +166,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
     p->current_kb = g->current_kb;
     p->target_kb = g->target_kb;
-    p->own_kb = g->own_kb;
+    p->own_kb = host_recalled(d) ? g->own_kb : g->target_kb;
     p->min_kb = policy_min_kb(d, g, e);
     p->max_kb = quotas_max_kb(d, g);
     p->report = g->report.present;
@@ -241,6 +241,7 @@ static void evaluate(struct daemon *d, vi_time now)
     (void)host_promised(d, HOST_BY_ANY, &s->reserved_kb, &s->reserved_pct);
     host_snapshot_taken(d, s->reserved_kb);
     d->orders->figures_of = host_figures_of(d);
+    policy_recall(d);
     list_guests(d, s);
     for (const struct env *e = envs_first(d); e && s->n_envs < POLICY_ENVS; e = envs_next(d, e))
         if (e->local_guests) {
@@ -252,7 +253,6 @@ static void evaluate(struct daemon *d, vi_time now)
     s->envs = envs;
     places_rules_snapshot(d, s);
     ethernet_traffic_snapshot(d, now, s);
-    policy_recall(d);
     policy_step(d->policy, now, &ev);
     policy_warn_of_guarantees(d, now);
     policy_placement_evaluated(d, now);

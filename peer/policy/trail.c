@@ -50,3 +50,16 @@ void trail_follow(struct trail *weight, struct trail *mib, const struct event *e
     if (mib->state == TRAIL_OPEN)
         mib->state = TRAIL_ARRIVED;
 }
+
+double trail_weight(const struct trail *t, const struct trail_host *h, double has)
+{
+    bool cut_off = t->state == TRAIL_OPEN && h->pruned && (h->automatic || t->value != has);
+    return h->reweighted && (t->state == TRAIL_ARRIVED || cut_off) ? 0 : t->value;
+}
+
+double trail_mib(const struct trail *t, const struct trail_host *h, double boot_mib)
+{
+    if (fabs(t->value - boot_mib) <= 1)
+        return boot_mib;
+    return h->automatic || h->reweighted ? fmax(t->value, boot_mib) : t->value;
+}

@@ -30,8 +30,9 @@ struct protected_guest {
 
     /* own.c and warn.c */
     vi_time needed_at, began;
-    uint32_t domid; /* that was described; 0: none by this process */
-    bool ends;      /* its present protection must end */
+    uint32_t domid;       /* that was described; 0: none by this process */
+    uint32_t told_weight; /* its own, when that was last compared with the recipe */
+    bool ends;            /* its present protection must end */
     bool said_holds;
     uint64_t fits_also; /* a `made_of` for which the recipe is good enough; see take_recipe() */
 

@@ -183,7 +183,10 @@ static int take_recipe(struct protected_guest *pg, struct recipe *r)
         if (!same_disks || v.role != SURVIVE_OWNER)
             return VI_EAGAIN;
         /* A new weight isn't worth another recipe, which needs other standby copies. */
+        uint32_t weight = r->description.weight;
         r->description.weight = pg->recipe.description.weight;
+        if (!starts_the_same(pg, r))
+            r->description.weight = weight;
     }
     pg->fits_also = r->n_disks && has_standby(pg) && starts_the_same(pg, r) ? r->made_of : 0;
     if (pg->fits_also)
@@ -224,6 +227,20 @@ static void describe(struct protected_guest *pg, const struct hv_guest *g)
         busy += other->busy && vi_id_is_zero(&other->owner);
     if (!pg->busy && busy < DESCRIBED_AT_ONCE && daemon_now() >= pg->again)
         pg->busy = h->ops->describe(h, g->domid, &g->uuid, on_described, pg) == 0;
+}
+
+static void tell_of_weight(struct protected_guest *pg, const struct hv_guest *g,
+                           const struct env *e)
+{
+    if (!host_recalled(pg->d) || pg->told_weight == g->own_weight)
+        return;
+
+    pg->told_weight = g->own_weight;
+    if (pg->recipe.description.weight != g->own_weight)
+        daemon_record(pg->d, EVENT_OF_GUEST, g->name,
+                      "a failover would start %s with CPU weight %u instead of %u: use `violin env "
+                      "unprotect %s`, and protect it again",
+                      g->name, pg->recipe.description.weight, g->own_weight, e->def.name);
 }
 
 /* ---- disks that grow ---- */
@@ -344,6 +361,8 @@ static void look_at(struct daemon *d, const struct hv_guest *g, const struct env
         describe(pg, g);
     else if (!has_replica && !pg->ends && !protected_shares_disk(pg))
         enrol(d, g);
+    else if (has_replica)
+        tell_of_weight(pg, g, e);
 }
 
 /* Its record, if this host could start it again. `xl` may have given its disks to a new guest. */

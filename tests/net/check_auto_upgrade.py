@@ -8,17 +8,35 @@ from lab import Lab, wait_for
 
 if "RELEASED" not in os.environ:
     sys.exit("RELEASED=PROGRAM is missing: `make check-upgrade` builds it")
-lab = Lab(hosts=2, memory=8192, settings={"mode": "auto", "evaluation-period": 1, "shrink-window": 10})
-new, old = lab.hosts
-old.program = os.environ["RELEASED"]
+lab = Lab(hosts=3, memory=8192, settings={"evaluation-period": 1, "shrink-window": 10, "moves-per-hour": 0})
+new, old, observer = lab.hosts
+old.program = observer.program = os.environ["RELEASED"]
 lab.form()
 bridge = new.json("env", "create", "e")["bridge"]
-wait_for("both know the environment", lambda: old.json("env", "list"))
+wait_for("all know the environment", lambda: old.json("env", "list") and observer.json("env", "list"))
+for acting in (new, old):
+    acting.violin("mode", "auto")
+# The first release tells no configured memory, keeps no guest that is off, and simulates no `xl mem-set`.
+IS_FIRST = "max-pause" not in old.violin("config", "print").stdout
 
 
 def has(host, name, memory, weight):
     wait_for(f"{name} has {memory} MiB and weight {weight}",
              lambda: [int(host.sim_guest(name)[k]) for k in ("memory", "weight")] == [memory, weight], 180)
+
+
+def upgrade(host):
+    host.stop()
+    host.program = lab.program
+    host.start()
+
+
+def is_evaluated(host, name):
+    wait_for("it is evaluated", lambda: any(g["name"] == name and g.get("watched_s", 0) > 3 for g in host.json("guests")))
+
+
+def migrate(name, source, to):
+    wait_for(f"{name} has migrated", lambda: source.violin("migrate", name, to.name, timeout=120), 120)
 
 
 @test
@@ -38,24 +56,51 @@ def a_guest_that_comes_from_it():
     old.violin("migrate", "moves", new.name, timeout=120)
     assert new.sim_guest("moves")["weight"] == "256"
     assert any("xl sched-credit2 -d moves" in r["text"] for r in new.json("history", "moves")["records"])
-    if "max-pause" in old.violin("config", "print").stdout:  # the first release tells no configured memory
+    if not IS_FIRST:
         has(new, "moves", 256, 256)
 
 
 @test
 def the_upgrade():
     """memory and weight are back, and the operator's next weight outlasts a restart"""
-    old.stop()
-    old.program = lab.program
-    old.start()
+    if not IS_FIRST:
+        lab.guest(observer, "off", bridge=bridge, memory=128, maxmem=128, used=70, cpu=1, weight=13)
+        migrate("off", observer, old)
+        wait_for("it is stopped", lambda: old.violin("guest", "stop", "off", timeout=120))
+    upgrade(old)
     has(old, "stays", 256, 1000)
+    if not IS_FIRST:
+        wait_for("it starts", lambda: old.violin("guest", "start", "off", timeout=120))
+        has(old, "off", 128, 256)
 
     old.sim("weight stays 13")
     old.stop()
     old.start()
-    wait_for("it is evaluated", lambda: old.json("guests")[0].get("watched_s", 0) > 3 if old.json("guests") else None)
+    is_evaluated(old, "stays")
     has(old, "stays", 256, 13)
 
+
+def sizes_set_by_xl():
+    """they stay if the release only observed, over a migration and over the upgrade"""
+    sizes = {"less": 192, "more": 384, "leaves": 192}
+    for name, mib in sizes.items():
+        lab.guest(observer, name, bridge=bridge, memory=256, maxmem=512, used=20, cpu=1, weight=64)
+        observer.sim(f"mem-set {name} {mib}")
+        has(observer, name, mib, 64)
+    is_evaluated(observer, "leaves")
+    migrate("leaves", observer, new)
+    upgrade(observer)
+
+    for name, mib in sizes.items():
+        host, = lab.where(name)
+        is_evaluated(host, name)
+        wait_for("it counts as configured", lambda h=host, pair=(name, mib): pair in
+                 [(g["name"], g["configured_mib"]) for g in h.json("guests")])
+        has(host, name, mib, 64)
+
+
+if not IS_FIRST:
+    test(sizes_set_by_xl)
 
 if __name__ == "__main__":
     try:

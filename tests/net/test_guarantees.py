@@ -162,6 +162,8 @@ def for_a_guest_whose_host_has_died():
     h1.violin("env", "protect", "b")
     wait_for("it is protected", lambda: [g for g in h1.json("env", "protection", "b")["guests"] if g["holds"]], 180)
     assert target(h1, "idle") == 6000
+    h2.sim("weight ward 500")
+    wait_for("the stale weight is named", lambda: "weight 256 instead of 500" in str(h2.json("history", "ward")))
     kill(h2)
     has(h1, "ward", state="running", memory_mib=5000)
 

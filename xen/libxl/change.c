@@ -10,7 +10,8 @@ static void change_own(struct backend_op *op)
     struct backend_dom *dom = backend_find(op->lx, op->domid);
     bool weight = op->setting == HV_SET_OWN_WEIGHT;
 
-    if (!weight)
+    if (op->setting == HV_SET_MEMORY ||
+        (!weight && dom && op->value > backend_memory_boot(op->lx, dom)))
         backend_memory_keep(op->lx, &op->uuid, op->domid, op->value);
     if (weight && !op->value) {
         bool by_xl =

@@ -606,7 +606,11 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
         g->target_kb = g->cfg.memory_kb = value;
         g->own_kb = 0;
         break;
-    case HV_SET_OWN_MEMORY: g->own_kb = g->cfg.memory_kb = value; break;
+    case HV_SET_OWN_MEMORY:
+        g->own_kb = value;
+        if (value > g->cfg.memory_kb)
+            g->cfg.memory_kb = value;
+        break;
     case HV_SET_OWN_WEIGHT: g->own_weight = value ? (uint32_t)value : HV_WEIGHT; break;
     case HV_SET_VCPUS: g->cfg.vcpus = (uint32_t)value; break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;

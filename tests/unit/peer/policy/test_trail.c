@@ -44,11 +44,37 @@ static void it_ends_at_an_arrival(void **unused)
     assert_true(weight.value == 40 && weight.state == TRAIL_ARRIVED);
 }
 
+static void a_weight_is_lost_only_if_the_policy_may_have_set_it(void **unused)
+{
+    struct trail_host host = {.reweighted = true, .pruned = true};
+    (void)unused;
+    weight = (struct trail){.value = 64};
+    assert_true(trail_weight(&weight, &host, 64) == 64);
+    assert_true(trail_weight(&weight, &host, 13) == 0);
+
+    host.automatic = true;
+    assert_true(trail_weight(&weight, &host, 64) == 0);
+    host.pruned = false;
+    assert_true(trail_weight(&weight, &host, 13) == 64);
+}
+
+static void a_smaller_size_counts_only_where_the_policy_never_acted(void **unused)
+{
+    const struct trail_host observed = {0}, acted = {.reweighted = true};
+    (void)unused;
+    mib = (struct trail){.value = 2048};
+    assert_true(trail_mib(&mib, &observed, 8192) == 2048);
+    assert_true(trail_mib(&mib, &acted, 8192) == 8192);
+    assert_true(trail_mib(&mib, &acted, 1024) == 2048);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_ends_where_somebody_else_has_set_a_value),
         cmocka_unit_test(it_ends_at_an_arrival),
+        cmocka_unit_test(a_weight_is_lost_only_if_the_policy_may_have_set_it),
+        cmocka_unit_test(a_smaller_size_counts_only_where_the_policy_never_acted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
