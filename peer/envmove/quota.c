@@ -355,7 +355,7 @@ static bool note_wish(struct daemon *d, const struct hv_guest *g, const struct f
     if (t->is.seen_at != host_guests(d)->at)
         quota_wish(&t->is, host_guests(d)->at,
                    &(struct quota_facts){kb_of(g), g->max_kb, g->cpu_time_ns, g->domid, g->vcpus,
-                                         is_short(d, g)});
+                                         is_short(d, g), g->own_kb});
     return first;
 }
 

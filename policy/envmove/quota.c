@@ -29,6 +29,7 @@ void quota_wish(struct quota_guest *g, vi_time now, const struct quota_facts *f)
         g->before_kb = g->kb;
     g->kb = f->kb;
     g->wish_kb = f->short_of_memory ? most(f->kb, least(f->max_kb, HEADROOM * f->kb)) : f->kb;
+    g->wish_kb = most(g->wish_kb, least(f->max_kb, f->own_kb));
     g->most_kb = least(most(g->most_kb, f->kb), g->wish_kb);
 
     g->cpu_time_ns = f->cpu_time_ns;

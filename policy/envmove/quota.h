@@ -20,6 +20,7 @@ struct quota_facts {
     uint64_t kb, max_kb, cpu_time_ns;
     uint32_t domid, vcpus;
     bool short_of_memory;
+    uint64_t own_kb; /* what it was configured with, and wants back if it has lent some */
 };
 
 /* Zeroed, it is a guest that has just come. */

@@ -200,6 +200,7 @@ struct policy {
     struct policy_load load;
     struct host_io io;
     uint64_t snapshot_reserved_kb, reclaimable_kb;
+    int64_t teardown_kb;  /* what Xen is still freeing of guests that reboot */
     bool undoing;         /* what is decided just now is done although the policy only observes */
     vi_time weighed_by;   /* cpu.c: `at` of the last snapshot */
     unsigned next_weight; /* cpu.c: whose turn it is, if not all weights could be changed */
@@ -319,6 +320,8 @@ uint64_t policy_peak_kb(const struct guest_state *g);
 /* lend.c: what a guest is owed whatever it uses; what it would give up if that were needed. */
 uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g);
 uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_state *g);
+/* Its `min-memory`, or else all that it was configured with. */
+uint64_t policy_minimum_kb(const struct guest_state *g);
 /* What guests lack of their guarantees, and what their balloons are still giving up. */
 int64_t policy_owed_kb(const struct policy *p);
 int64_t policy_releasing_kb(const struct policy *p);

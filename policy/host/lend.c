@@ -37,9 +37,14 @@ static uint64_t own_kb(const struct guest_state *g)
     return lesser(g->in.own_kb, g->in.max_kb);
 }
 
+uint64_t policy_minimum_kb(const struct guest_state *g)
+{
+    return g->in.min_kb ? lesser(own_kb(g), g->in.min_kb) : own_kb(g);
+}
+
 static uint64_t least_kb(const struct policy *p, const struct guest_state *g)
 {
-    return g->in.min_kb ? lesser(own_kb(g), greater(g->in.min_kb, p->cfg.floor_kb)) : own_kb(g);
+    return greater(policy_minimum_kb(g), lesser(own_kb(g), p->cfg.floor_kb));
 }
 
 uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g)
@@ -81,6 +86,12 @@ int64_t policy_releasing_kb(const struct policy *p)
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
         kb += may_change(g) && !g->stuck ? beyond(g->in.current_kb, g->in.target_kb) : 0;
     return (int64_t)kb;
+}
+
+/* What will be free without anybody's doing. */
+static int64_t coming_kb(const struct policy *p)
+{
+    return policy_releasing_kb(p) + p->teardown_kb;
 }
 
 /* ---- reclaiming ---- */
@@ -196,7 +207,7 @@ void policy_keep_guarantees(struct policy *p, vi_time now, int64_t spare)
     spare = give_back(p, now, spare + (int64_t)p->cfg.reserve_kb, false, STEP_KB);
 
     int64_t owed = called_in_kb(p);
-    int64_t lacks = owed + (int64_t)p->cfg.reserve_kb - spare - policy_releasing_kb(p);
+    int64_t lacks = owed + (int64_t)p->cfg.reserve_kb - spare - coming_kb(p);
     if (owed && lacks > 0)
         reclaim(p, now, lacks, FOR_GUARANTEE);
     p->undoing = false;
@@ -205,7 +216,7 @@ void policy_keep_guarantees(struct policy *p, vi_time now, int64_t spare)
 /* `over` is free beyond the cushion. Memory that its borrower no longer uses is free, too. */
 static void end_loans(struct policy *p, vi_time now, int64_t over, uint64_t least)
 {
-    int64_t lacks = -give_back(p, now, over, true, least) - policy_releasing_kb(p), lent = 0;
+    int64_t lacks = -give_back(p, now, over, true, least) - coming_kb(p), lent = 0;
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
         lent += may_change(g) ? (int64_t)beyond(due_kb(p, now, g), g->in.target_kb) : 0;
     if (lent)
@@ -216,7 +227,7 @@ void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed)
 {
     int64_t cushion = (int64_t)p->load.total_kb / CUSHION;
     int64_t left = spare - needed - policy_owed_kb(p) - (int64_t)p->snapshot_reserved_kb / TABLES;
-    int64_t soon = left + policy_releasing_kb(p);
+    int64_t soon = left + coming_kb(p);
 
     if (p->emptying && p->squeezing)
         reclaim(p, now, INT64_MAX, FOR_PACKING);

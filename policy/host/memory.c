@@ -240,16 +240,32 @@ static uint64_t charged_in_all(const struct policy *p, const struct policy_snaps
     return kb;
 }
 
-/* Returns what may be given; less than 0 if more is promised than there is. It counts both the
- * host's books (charges, reserve, promises) and what is really free. */
-static int64_t spare(const struct policy *p, const struct policy_snapshot *s)
+static int64_t free_by_book(const struct policy *p, const struct policy_snapshot *s)
 {
-    int64_t book = (int64_t)(s->total_kb - charged_in_all(p, s));
-    int64_t real = (int64_t)(s->free_kb - s->held_kb);
+    return (int64_t)(s->total_kb - charged_in_all(p, s));
+}
+
+static int64_t free_in_fact(const struct policy *p, const struct policy_snapshot *s)
+{
+    int64_t kb = (int64_t)(s->free_kb - s->held_kb);
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
         if (g->seen)
-            real -= (int64_t)(charged(&g->in) - g->in.current_kb); /* given, but not taken yet */
+            kb -= (int64_t)(charged(&g->in) - g->in.current_kb); /* given, but not taken yet */
+    return kb;
+}
+
+/* Returns what may be given; less than 0 if more is promised than there is. */
+static int64_t spare(const struct policy *p, const struct policy_snapshot *s)
+{
+    int64_t book = free_by_book(p, s), real = free_in_fact(p, s);
     return (book < real ? book : real) - (int64_t)(p->cfg.reserve_kb + s->reserved_kb);
+}
+
+/* A dying domain is in no list, but its pages aren't free yet. */
+static void note_teardown(struct policy *p, const struct policy_snapshot *s)
+{
+    uint64_t missing = s->held_kb ? positive(free_by_book(p, s) - free_in_fact(p, s)) : 0;
+    p->teardown_kb = (int64_t)(missing < s->held_kb ? missing : s->held_kb);
 }
 
 static void say_short(struct policy *p, vi_time now, struct guest_state *g)
@@ -350,6 +366,22 @@ static void name_shortages(struct policy *p, vi_time now, const struct hungry *o
     }
 }
 
+/* A guarantee that this host can't keep is a reason to migrate. `lacks` is for all of them. */
+static void name_debts(struct policy *p, vi_time now, uint64_t lacks)
+{
+    for (struct guest_state *g = p->guests; g < p->guests + p->top && lacks > STEP_KB; g++) {
+        uint64_t due = policy_guaranteed_kb(p, g);
+        if (!g->in.running || g->in.frozen || g->stuck || g->short_kb ||
+            due <= g->in.target_kb + STEP_KB)
+            continue;
+
+        g->desired_kb = due;
+        g->short_kb = due - g->in.target_kb < lacks ? due - g->in.target_kb : lacks;
+        lacks -= g->short_kb;
+        say_short(p, now, g);
+    }
+}
+
 static uint64_t reclaimable(const struct policy *p, vi_time now)
 {
     uint64_t kb = (uint64_t)policy_releasing_kb(p);
@@ -389,12 +421,15 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
     qsort(over, n, sizeof *over, by_need);
 
     p->load.total_kb = s->total_kb;
+    note_teardown(p, s);
     policy_keep_guarantees(p, now, spare(p, s));
     grow(p, now, over, n, positive(spare(p, s) - policy_owed_kb(p)));
     policy_lend(p, now, spare(p, s), needed_here(p));
 
-    int64_t left = spare(p, s) - policy_owed_kb(p);
-    name_shortages(p, now, over, n, positive((int64_t)reclaimable(p, now) + (left < 0 ? left : 0)));
+    int64_t left = spare(p, s) + p->teardown_kb - policy_owed_kb(p);
+    int64_t comes = (int64_t)reclaimable(p, now) + (left < 0 ? left : 0);
+    name_shortages(p, now, over, n, positive(comes));
+    name_debts(p, now, positive(-comes - (int64_t)p->cfg.reserve_kb));
     count_memory(p, now, s);
 }
 
@@ -420,6 +455,7 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
     p->snapshot_reserved_kb = s->reserved_kb;
     p->load.guests = s->n_guests;
     p->load.total_kb = s->total_kb;
+    note_teardown(p, s);
     if (spare(p, s) < 0)
         policy_lend(p, now, spare(p, s), needed_here(p));
     count_memory(p, now, s);

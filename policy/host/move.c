@@ -92,6 +92,8 @@ void policy_needs_of(const struct guest_state *g, struct policy_needs *n)
     n->kb = g->short_kb ? g->desired_kb : g->in.target_kb;
     if (n->kb < g->in.current_kb)
         n->kb = g->in.current_kb;
+    if (n->kb < policy_minimum_kb(g))
+        n->kb = policy_minimum_kb(g);
     n->kb += g->in.extra_kb;
     n->pct = g->demand_pct;
     n->crowds = false;

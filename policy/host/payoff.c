@@ -85,9 +85,11 @@ static double momentary_gain(const struct policy *p, const struct guest_state *g
     double before = unserved(wanted, policy_capacity(p));
     double after = unserved(wanted - g->demand_pct, policy_capacity(p));
     double pct = before - after + memory_loss(p, hungry ? hungry : g);
-    /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. */
+    /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. So is
+     * a guarantee. */
     if (hungry && hungry->in.current_kb &&
-        (double)hungry->used_kb > 0.9 * (double)hungry->in.current_kb)
+        ((double)hungry->used_kb > 0.9 * (double)hungry->in.current_kb ||
+         hungry->in.target_kb + STEP_KB < policy_minimum_kb(hungry)))
         pct += 100;
     return pct / 100.0 * (double)p->cfg.horizon / 1e6;
 }

@@ -98,6 +98,8 @@ static void drop_gone(struct backend *lx)
         }
         struct backend_dom gone = lx->doms[i];
         lx->doms[i] = lx->doms[--lx->n_doms];
+        if (gone.state == HV_SHUTDOWN && gone.reason == HV_POWEROFF)
+            backend_own_forget(lx, &gone.uuid);
         tell(lx, HV_EV_GONE, &gone);
     }
 }

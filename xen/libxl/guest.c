@@ -213,6 +213,7 @@ void backend_step_destroy(struct backend_op *op)
         !backend_shared_of_guest(op))
         return;
     backend_memory_forget(op->lx, &op->uuid);
+    backend_own_forget(op->lx, &op->uuid);
     backend_will_destroy(op);
     backend_started(op, libxl_domain_destroy(op->lx->ctx, op->domid, backend_how(op, destroyed)),
                     "destroying");

@@ -602,6 +602,8 @@ bool backend_own_write(struct backend *lx, struct backend_dom *dom, uint64_t *fi
                        uint64_t value);
 /* The operation has built a domain with its own weight. own_kb 0: what it has is its own. */
 void backend_own_built(const struct backend_op *op, uint64_t own_kb);
+/* The guest has ended for good: its next domain has what its operator chooses then. */
+void backend_own_forget(struct backend *lx, const struct vi_id *uuid);
 const struct own_value *backend_dom0_weight(struct backend *lx);
 void backend_step_dom0_weight(struct backend_op *op);
 

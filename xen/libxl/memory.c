@@ -526,7 +526,8 @@ void backend_memory_appeared(struct backend *lx, struct backend_dom *dom)
         backend_memory_keep(lx, &dom->uuid, dom->domid, grown ? m.boot_kb : 0);
         return;
     }
-    (void)backend_own_write(lx, dom, &dom->own.kb.own, m.boot_kb);
+    if (backend_own_look(lx, dom) && dom->own.kb.own < m.boot_kb)
+        (void)backend_own_write(lx, dom, &dom->own.kb.own, m.boot_kb);
     more = backend_free_kb(lx);
     if (boot - kb < more)
         more = boot - kb;

@@ -91,6 +91,12 @@ void backend_own_built(const struct backend_op *op, uint64_t own_kb)
         dom->own = o;
 }
 
+void backend_own_forget(struct backend *lx, const struct vi_id *uuid)
+{
+    char id[VI_UUID_TEXT];
+    (void)backend_xs_write(lx, NULL, BACKEND_OWN "/%s", vi_uuid_format(uuid, id));
+}
+
 /* ---- dom0 */
 
 const struct own_value *backend_dom0_weight(struct backend *lx)

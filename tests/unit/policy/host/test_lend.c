@@ -144,6 +144,35 @@ static void held_memory_is_given_to_nobody(void **unused)
     assert_int_equal(policy_own_load(h.p)->free_kb, 0);
 }
 
+static void nobody_lends_what_xen_is_still_freeing(void **unused)
+{
+    (void)unused;
+    run(30);
+    h.free_fixed = true;
+    h.s.held_kb = 3000 * PH_MIB;
+    h.s.total_kb += h.s.held_kb;
+    run(5);
+    assert_int_equal(h.t.memories, 0);
+}
+
+static void a_guarantee_that_cant_be_kept_here_is_kept_elsewhere(void **unused)
+{
+    struct policy_needs needs;
+    (void)unused;
+    h.guest[IDLE].current_kb = h.guest[IDLE].target_kb = 1000 * PH_MIB;
+    h.guest[IDLE].min_kb = 0;
+    h.guest[OTHER].movable = false;
+    h.s.dom0_kb += 4400 * PH_MIB;
+    unsigned small = ph_peer(&h, 1500, 0), large = ph_peer(&h, 8000, 0);
+
+    for (int i = 0; i < 10 && !h.t.probes; i++)
+        run(1);
+    assert_true(ph_probed(&h, large));
+    assert_false(ph_probed(&h, small));
+    assert_int_equal(policy_needs(h.p, &h.guest[IDLE].uuid, &needs), 0);
+    assert_int_equal(needs.kb, 4000 * PH_MIB);
+}
+
 static void a_guest_that_boots_again_lends_nothing_yet(void **unused)
 {
     (void)unused;
@@ -190,6 +219,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_shrunk_guest_is_restored_without_a_report, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(held_memory_is_given_to_nobody, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nobody_lends_what_xen_is_still_freeing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_guarantee_that_cant_be_kept_here_is_kept_elsewhere,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_guest_that_boots_again_lends_nothing_yet, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(leaving_auto_returns_all_that_is_not_in_use, set_up,
