@@ -38,6 +38,7 @@ struct foreign {
     pthread_mutex_t mutex;
     /* A user gets few instances of inotify, so it is made for the first disk. */
     int epoll, inotify;
+    bool news; /* since foreign_poll() */
     struct watched *all;
 };
 
@@ -103,10 +104,13 @@ static void take_event(struct foreign *f, const struct inotify_event *e)
         bool lost = e->mask & IN_Q_OVERFLOW || (w->watch == e->wd && e->mask & IN_IGNORED);
         bool closed = w->watch == e->wd && e->mask & IN_CLOSE_WRITE;
 
-        if (closed && expected_of(w))
+        if (closed && expected_of(w)) {
             w->expected--;
-        else if (lost || closed)
+            continue;
+        }
+        if (lost || closed)
             w->closed_at = disk_nanoseconds(now);
+        f->news |= lost || w->watch == e->wd;
     }
 }
 
@@ -148,10 +152,13 @@ static int add_watch(struct foreign *f, const char *path)
 
 /* ---- foreign.h */
 
-void foreign_poll(struct foreign *f)
+bool foreign_poll(struct foreign *f)
 {
     enter(f);
+    bool news = f->news;
+    f->news = false;
     pthread_mutex_unlock(&f->mutex);
+    return news;
 }
 
 void foreign_watch(struct foreign *f, const struct vi_id *id, const char *path)

@@ -22,7 +22,8 @@ struct foreign *foreign_new(void);
 void foreign_free(struct foreign *f);
 /* It is readable when something may have happened, until foreign_poll(). */
 int foreign_fd(const struct foreign *f);
-void foreign_poll(struct foreign *f);
+/* False: it was only this process's own doing. */
+bool foreign_poll(struct foreign *f);
 
 /* Begins anew, with what is at path now. If the kernel refuses, the disk isn't watched. */
 void foreign_watch(struct foreign *f, const struct vi_id *id, const char *path);

@@ -646,7 +646,8 @@ static void on_foreign(uv_poll_t *poll, int status, int events)
 
     (void)status;
     (void)events;
-    foreign_poll(disk_store_foreign(h->store));
+    if (!foreign_poll(disk_store_foreign(h->store)))
+        return;
     disk_ways_check_foreign(h);
     disk_uses_tend_soon(h);
 }
