@@ -81,6 +81,7 @@ WANTED = {"disk_probe": [
     "a slow standby gives signs of life, and stays",
     "one that gets nothing gives none",
     "a standby whose disk fails is given up",
+    "its next copy is in the folder",
     "writes wait when the own disk fails",
     "the promoted copy has every write",
     "the former owner needs only the differences",

@@ -249,6 +249,22 @@ static void mend(int host, int kept)
     close(kept);
 }
 
+/* Its contents couldn't be noted when it became an old copy. The later scenarios need it again. */
+static void a_failed_volume_is_left_alone(void)
+{
+    struct result r;
+
+    mirror_from(0);
+    said("its next copy is in the folder", !listed(1).record.below[0] && goes_on(), "");
+    cut();
+    release(0);
+
+    DO(step(1, &copy, &disk, DISK_STEP_DISCARD));
+    DO(ASK(r, hosts[1]->ops->remove(hosts[1], &disk, on_done, &r)));
+    DO(ASK(r, hosts[1]->ops->adopt(hosts[1], &disk, names[1], below[1], on_done, &r)));
+    DO(step(1, &copy, &disk, DISK_STEP_RETIRE));
+}
+
 static void disks_fail(void)
 {
     struct request q;
@@ -260,6 +276,7 @@ static void disks_fail(void)
     release(0);
     said("a standby whose disk fails is given up", succeeds(&q) && well && goes_on(), served.why);
     mend(1, kept);
+    a_failed_volume_is_left_alone();
     mirror_from(0);
     kept = spoil(0);
     said("writes wait when the own disk fails", waits() && listed(0).hold == DISK_OWN_FAILED, "");
@@ -336,7 +353,10 @@ static void the_hosts_swap(void)
     start_writer(guests);
     DO(!goes_on());
     cut();
-    said("and follows as the standby", waits() && !bad_blocks(below[1]), "");
+    bool held = waits();
+    unsigned bad = bad_blocks(below[1]);
+    snprintf(WHY, "writes %s, %u bad blocks", held ? "wait" : "go on", bad);
+    said("and follows as the standby", held && !bad, trouble);
     writer.stop = true;
     release(0);
     stop_writer();
