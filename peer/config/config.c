@@ -190,7 +190,8 @@ static const struct key keys[] = {
            "few hosts, so that the others can be switched off. Use the same value on all hosts of "
            "a domain."),
     K_WHOLE("memory-reserve", memory_reserve, 128, 0, 1048576, "MiB",
-            "Memory that Xen keeps free on this host. Guests never get it. dom0's own memory isn't "
+            "Memory that Xen keeps free on this host. Guests get it only to have their configured "
+            "memory. dom0's own memory isn't "
             "part of it."),
     K_WHOLE("dom0-cpu", dom0_cpu, 25, 0, 3200, "percent of one CPU", "CPU that is kept for dom0."),
     K_WHOLE("evaluation-period", evaluation_period, 5, 1, 3600, "s",

@@ -92,6 +92,7 @@ static void grow_to(struct policy *p, vi_time now, struct guest_state *g, uint64
     if (g->in.target_kb != kb)
         return;
     g->mem_above = 0;
+    g->n_rising = 0; /* or one jump would pass for a trend, and have as much again reclaimed */
     g->grown_at = now;
 }
 

@@ -64,6 +64,22 @@ static void a_neighbour_borrows_and_nobody_migrates(void **unused)
     assert_int_equal(h.t.probes + h.t.of_kind[POLICY_SHORT], 0);
 }
 
+static void one_jump_takes_no_more_than_it_needs(void **unused)
+{
+    (void)unused;
+    h.guest[OTHER].current_kb = h.guest[OTHER].target_kb = h.guest[OTHER].own_kb = 1000 * PH_MIB;
+    h.used_kb[OTHER] = 100 * PH_MIB;
+    h.s.dom0_kb += 3000 * PH_MIB;
+    run(30);
+
+    h.used_kb[OTHER] = 980 * PH_MIB;
+    for (int i = 0; i < 15; i++) {
+        run(1);
+        assert_true(mib_of(IDLE) >= 4000 + 1360 - 1000 - 1000); /* its doubling, and the tenth */
+    }
+    assert_int_equal(mib_of(OTHER), 2000);
+}
+
 static void the_floor_is_a_lower_bound(void **unused)
 {
     (void)unused;
@@ -206,6 +222,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(nothing_is_taken_without_need, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_lent_without_a_minimum, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_neighbour_borrows_and_nobody_migrates, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(one_jump_takes_no_more_than_it_needs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_floor_is_a_lower_bound, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_promise_is_reclaimed_at_once_and_returned, set_up,
                                         tear_down),
