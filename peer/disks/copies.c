@@ -85,6 +85,8 @@ static bool take_copy(void *state, unsigned host, int err, const uint8_t *body, 
     struct disk_copies *q = state;
     q->roll.host[host].answered = !err && !decode_as(diskcopy, &q->copy[host], body, len);
     q->copy[host].here &= q->roll.host[host].answered;
+    if (err == VI_ETIMEDOUT)
+        q->silent = q->roll.host[host].name;
     if (err == DISKCOPY_REMOVED)
         q->removed = q->roll.host[host].answered = true;
     return false;

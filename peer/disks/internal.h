@@ -42,6 +42,7 @@ struct disk_copies {
     void (*then)(struct disk_copies *q, const struct disk_info *here);
     bool force, only_checks; /* for `then` */
     bool removed;            /* an operator has just removed the true copy */
+    const char *silent;      /* a host whose answer didn't come in time */
     struct roll roll;
     struct diskcopy copy[ROLL_MAX];
 };

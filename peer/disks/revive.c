@@ -40,6 +40,17 @@ static void on_revived(void *arg, int err, const char *detail)
         on_listed(r, err);
 }
 
+/* A host that doesn't answer, but doesn't count as dead yet; or NULL. */
+static const char *host_in_doubt(const struct disk_copies *q)
+{
+    struct gossip_member m;
+
+    for (size_t pos = 0; gossip_member_next(q->d->gossip, &pos, &m);)
+        if (m.state == GOSSIP_SUSPECT)
+            return net_member_name(q->d, &m.id);
+    return q->silent;
+}
+
 /* False: the call has its error. */
 static bool is_best_copy(const struct disk_copies *q, const struct disk_info *k, bool force)
 {
@@ -57,6 +68,13 @@ static bool is_best_copy(const struct disk_copies *q, const struct disk_info *k,
                 q->call, VI_ESTATE,
                 "%s has a newer copy of %s: see `violin disk show %s`, or add `--force`",
                 q->roll.host[i].name, name, name);
+
+    const char *silent = force ? NULL : host_in_doubt(q);
+    if (silent)
+        return rpc_refuse(q->call, VI_EAGAIN,
+                          "%s doesn't answer, and may still use %s: try again when `violin "
+                          "members` shows it as dead",
+                          silent, name);
 
     if (k->partial && !force)
         return rpc_refuse(q->call, VI_ESTATE,

@@ -35,6 +35,10 @@ def migrate(guest, source, to):
     wait_for("that is over", lambda: not any(h.status()["handovers"]["active"] for h in (source, to)))
 
 
+def host2_is_dead():
+    return {m["name"]: m["state"] for m in h1.json("members")} == {"host1": "alive", "host2": "dead", "host3": "alive"}
+
+
 def environment(name):
     bridge = h1.json("env", "create", name)["bridge"]
     wait_for("all know it", lambda: all(h.json("env", "show", name) for h in lab.hosts))
@@ -64,6 +68,9 @@ def the_last_copy_stays_and_is_revived():
     h1.violin("disk", "remove", "db")
 
     kill(h2)
+    early = refused(h1, "disk", "revive", "web")
+    assert "host2 doesn't answer" in early or host2_is_dead(), early
+    wait_for("it counts as dead", host2_is_dead, 120)
     wait_for("it no longer gives way", lambda: not disks(h1)["web"].get("spare"), 120)
     assert "last copy" in refused(h1, "disk", "remove", "web")
     advice = refused(h1, "disk", "create", "web", "2M")
