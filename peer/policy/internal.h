@@ -66,6 +66,10 @@ struct operator_orders {
     int64_t recall_from;   /* recall.c: the next domain id */
     unsigned recalling;    /* its requests that are under way */
     vi_time recalled_at;   /* when the last of them has ended */
+
+    /* The guests of the latest snapshot. */
+    struct policy_guest managed[HV_GUESTS_MAX];
+    struct policy_unmanaged unmanaged[HV_GUESTS_MAX];
 };
 
 /* policy.c */

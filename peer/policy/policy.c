@@ -195,8 +195,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
 
 static void list_guests(struct daemon *d, struct policy_snapshot *s)
 {
-    static struct policy_guest guests[HV_GUESTS_MAX];
-    static struct policy_unmanaged unmanaged[HV_GUESTS_MAX];
+    struct policy_guest *guests = d->orders->managed;
+    struct policy_unmanaged *unmanaged = d->orders->unmanaged;
     uint64_t arrived_kb = host_arrived_kb(d);
 
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
