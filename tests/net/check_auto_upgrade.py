@@ -32,7 +32,8 @@ def upgrade(host):
 
 
 def is_evaluated(host, name):
-    wait_for("it is evaluated", lambda: any(g["name"] == name and g.get("watched_s", 0) > 3 for g in host.json("guests")))
+    wait_for("it is evaluated",
+             lambda: any(g["name"] == name and g.get("watched_s", 0) > 3 for g in host.json("guests")))
 
 
 def migrate(name, source, to):
