@@ -91,6 +91,22 @@ def leaves(name, address, disks, looks=lambda: None):
     return figures
 
 
+def files_are_free_while_off():
+    """The operator resizes one of web's files and replaces the other, and it starts on both."""
+    hashes = rests(h2, "web", ["xvda", "xvdb"])
+    h2.type("web", "poweroff -f")
+    wait_for("its devices are gone", lambda: "violin-" not in h2.sh("ls /dev/mapper"), 240)
+    wait_for("its server has ended", lambda: not h2.sh("cat /sys/block/nbd*/pid 2>/dev/null; true").strip(), 240)
+    h2.sh(f"cd {FILES}; qemu-img check web-data.qcow2 && qemu-img resize -f qcow2 web-data.qcow2 12M && "
+          "cp web.img new && mv new web.img")
+    wait_for("it is off", lambda: " off" in h2.violin("guests"), 240)
+
+    h2.sh("violin guest start web", timeout=900)
+    begins_with(h2, "web", {"xvda": hashes["xvda"]}, starts=1)
+    assert "deleted" not in h2.sh("cat /sys/block/loop*/loop/backing_file")
+    assert "12 MiB" in h2.violin("disk list") and "web.img was replaced" in h2.violin("history --kind disk --json")
+
+
 # ---- facts --------------------------------------------------------------------------------------
 
 @fact
@@ -145,10 +161,12 @@ vif = [ 'bridge=xenbr0' ]""", "xvda", "xvdb")
 @fact
 @follows(grub_runs)
 def grub_moves():
-    """it leaves live; each file arrives in its format, and it reboots on a host that had no GRUB"""
+    """it leaves live, and reboots on a host that had no GRUB; its files keep their formats, and are free when off"""
     h2.sh("rm -r /usr/lib/grub-xen")
-    return leaves("web", "192.168.77.12", {"xvda": Disk("raw", FILES + "/web.img", "/mnt/as-is/web.img"),
-                                           "xvdb": Disk("qcow2", FILES + "/web-data.qcow2")})
+    figures = leaves("web", "192.168.77.12", {"xvda": Disk("raw", FILES + "/web.img", "/mnt/as-is/web.img"),
+                                              "xvdb": Disk("qcow2", FILES + "/web-data.qcow2")})
+    files_are_free_while_off()
+    return figures
 
 
 @fact
