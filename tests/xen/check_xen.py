@@ -336,11 +336,12 @@ def growing(source, target, name):
 
 def grower():
     """A guest of memory= CONFIGURED and maxmem= MOST that xl makes, and where it is."""
+    for h in (h1, h2):
+        h.violin("mode observe")  # these facts set its memory by hand; saved hosts come back in their configured mode
     at = next((h for h in (h1, h2) if copies("grower") == [h.name]), None)
     if at:
         return at
     for h in (h1, h2):
-        h.violin("mode observe")
         h.sh("xl destroy mover", check=False)
     h1.violin("env migration web --packing no")  # these facts need a copy that lasts
     h1.create("grower", bridge("web"), "00:16:3e:09:00:06", CONFIGURED, MOST, "ip4=10.9.0.6/24")
