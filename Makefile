@@ -24,6 +24,7 @@ endif
 
 comma     := ,
 HOOK      := xen/libxl/hook/rounds.c
+AGENT     := $(wildcard deploy/guest/agent/*.c)
 SRC       := $(filter-out peer/main.c $(HOOK),$(sort $(shell find gossip overlay policy xen peer -name '*.c')))
 OBJ       := $(SRC:%.c=$(BUILD)/obj/%.o)
 SIMSRC    := $(sort $(shell find tests/sim -name '*.c'))
@@ -144,8 +145,18 @@ $(BUILD)/commit: always
 # The status page is put into this file.
 $(patsubst %,$(BUILD)/%/peer/web/files.o,obj faults/obj fuzz/obj): $(wildcard peer/web/page/*)
 
-# The reporter is put into this one, for the seeds of cloud images.
-$(patsubst %,$(BUILD)/%/peer/provision/seed.o,obj faults/obj fuzz/obj): $(wildcard deploy/guest/violin-report*)
+# The guests' agent runs in any Linux, so it is static, and has no sanitizer.
+$(BUILD)/violin-report: $(AGENT) xen/report.c xen/memory_watch.c deploy/guest/agent/agent.h xen/memory_watch.h xen/hypervisor.h
+	@echo '  LINK   $@'
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(VCFLAGS) -O2 -static -s -Wl,--gc-sections -o $@ $(filter %.c,$^)
+$(BUILD)/violin-report.base64: $(BUILD)/violin-report
+	$(Q)gzip -9n <$< | base64 >$@
+
+# It is put into this file, for the seeds of cloud images.
+SEEDERS := $(patsubst %,$(BUILD)/%/peer/provision/seed.o,obj faults/obj fuzz/obj)
+$(SEEDERS): $(wildcard deploy/guest/violin-report*) $(BUILD)/violin-report.base64
+$(SEEDERS): private VCFLAGS += -Wa,-I$(BUILD)
 
 $(BUILD)/obj/%.o: %.c
 	@echo '  CC     $<'
@@ -175,7 +186,7 @@ $(BUILD)/wrapped: $(filter $(BUILD)/obj/tests/sim/machines/%,$(SIMOBJ))
 	$(Q)nm $^ | sed -n 's/.* T __wrap_\(.*\)$$/--wrap=\1 --undefined=__wrap_\1/p' >$@
 
 compile_commands.json: always
-	$(Q)for f in $(SRC) $(HOOK) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c); do \
+	$(Q)for f in $(SRC) $(HOOK) $(AGENT) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c); do \
 	    printf '{"directory": "%s", "file": "%s", "command": "%s -c %s"},\n' '$(CURDIR)' $$f '$(CC) $(VCFLAGS) $(CFLAGS)' $$f; \
 	done | sed '1s/^/[/; $$s/,$$/]/' >$@
 

@@ -21,6 +21,7 @@ install: $(BUILD)/violin $(BUILD)/rounds.so
 	$(call prefixed,violin-web.service,644,lib/systemd/system/violin-web.service)
 	$(call prefixed,xendomains.conf,644,lib/systemd/system/xendomains.service.d/violin.conf)
 	install -D -m 644 $(BUILD)/rounds.so $(DESTDIR)$(PREFIX)/lib/violin/rounds.so
+	install -m 755 $(BUILD)/violin-report $(DESTDIR)$(PREFIX)/lib/violin/violin-report
 	$(call prefixed,host-stops,755,lib/violin/host-stops)
 	$(call prefixed,xendomains.py,755,lib/violin/xendomains/xen)
 	install -D -m 644 deploy/violin.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/violin.conf

@@ -22,6 +22,7 @@
 #include "peer/base/err.h"
 #include "peer/base/id.h"
 #include "peer/base/io.h"
+#include "peer/base/pressure.h"
 #include "xen/cpu.h"
 #include "xen/obstacles.h"
 
@@ -99,7 +100,10 @@ struct hv_report {
     /* changes with every report; the reader judges by its own clock how old the report is */
     uint64_t sequence;
     uint64_t total_kb, available_kb, swap_used_kb;
-    uint64_t steal_ms; /* over all vcpus, cumulative */
+    uint64_t steal_ms;        /* over all vcpus, cumulative */
+    struct pressure pressure; /* if it is known, `sequence` is the guest's clock in ms */
+    bool urgent;  /* it was sent before its time, because the use of memory has changed */
+    bool hotplug; /* the guest would use memory beyond the maximum that it booted with */
 };
 
 struct hv_guest {
@@ -243,7 +247,9 @@ enum hv_setting {
     /* Only own_kb or own_weight, where an earlier release has overwritten the operator's. A weight
      * of 0 stands for the one that `xl` has built the domain with, but at least HV_WEIGHT. */
     HV_SET_OWN_MEMORY,
-    HV_SET_OWN_WEIGHT
+    HV_SET_OWN_WEIGHT,
+    /* KiB: only tells the guest's agent how far its total may grow (xen/memory_watch.h) */
+    HV_SET_LIMIT
 };
 
 enum hv_event_kind {
@@ -259,6 +265,7 @@ enum hv_event_kind {
     HV_EV_NO_SOFT_RESET,
     /* A round of the guest's copy has ended, and the next waits for `steer`. */
     HV_EV_ROUND,
+    HV_EV_REPORT, /* an urgent one */
 };
 
 struct hv_event {
@@ -266,7 +273,8 @@ struct hv_event {
     uint32_t domid;
     struct vi_id uuid;
     enum hv_reason reason;
-    uint64_t changed_kb; /* HV_EV_ROUND: memory that would have to be sent again */
+    uint64_t changed_kb;     /* HV_EV_ROUND: memory that would have to be sent again */
+    struct hv_report report; /* HV_EV_REPORT */
 };
 
 enum hv_step {
@@ -424,6 +432,9 @@ bool hv_vdev_ok(const char *vdev);
 /* Parses the report that a guest writes to xenstore (deploy/guest/): one line of key=value
  * pairs. Returns 0, or VI_EPROTO with report->present false. Pure, in xen/report.c. */
 int hv_report_parse(struct hv_report *report, const char *text, size_t len);
+/* Writes that line, and returns its length. */
+#define HV_REPORT_MAX 512
+size_t hv_report_format(const struct hv_report *report, char out[HV_REPORT_MAX]);
 /* The same for data/meminfo_free, which other guest tools write. has_kb: the guest's memory. */
 int hv_report_parse_tools(struct hv_report *report, const char *text, size_t len, uint64_t has_kb);
 

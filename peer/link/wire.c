@@ -37,6 +37,26 @@ void link_read_description(struct vi_reader *r, void *d)
 /* clang-format off */
 #define IO_COUNTERS(T, m) F_TUPLE(F_EACH(T, m, F_ANY(T, m[0])))
 
+#define REPORT(T) F_TUPLE( \
+    F_UINT(T, report.by, HV_BY_TOOLS), \
+    F_ANY(T, report.sequence), \
+    F_ANY(T, report.total_kb), \
+    F_ANY(T, report.available_kb), \
+    F_ANY(T, report.swap_used_kb), \
+    F_ANY(T, report.steal_ms), \
+    F_BOOL(T, report.hotplug), \
+    F_OR_NIL(T, report.pressure.known, F_TUPLE( \
+        F_ANY(T, report.pressure.free_kb), \
+        F_ANY(T, report.pressure.cache_kb), \
+        F_ANY(T, report.pressure.active_kb), \
+        F_ANY(T, report.pressure.rise_kb), \
+        F_ANY(T, report.pressure.limit_kb), \
+        F_ANY(T, report.pressure.read_kb), \
+        F_ANY(T, report.pressure.refault_kb), \
+        F_ANY(T, report.pressure.swap_in_kb), \
+        F_ANY(T, report.pressure.stall_ms), \
+        F_ANY(T, report.pressure.kills))))
+
 const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(hv_host, boot_id),
     F_TEXT(hv_host, kind),
@@ -81,13 +101,7 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
         F_BYTES(hv_guest, disks[0].hash),
         F_TEXT(hv_guest, disks[0].storage_id),
         F_BYTES(hv_guest, disks[0].id))),
-    F_OR_NIL(hv_guest, report.present, F_TUPLE(
-        F_UINT(hv_guest, report.by, HV_BY_TOOLS),
-        F_ANY(hv_guest, report.sequence),
-        F_ANY(hv_guest, report.total_kb),
-        F_ANY(hv_guest, report.available_kb),
-        F_ANY(hv_guest, report.swap_used_kb),
-        F_ANY(hv_guest, report.steal_ms))),
+    F_OR_NIL(hv_guest, report.present, REPORT(hv_guest)),
     F_BOOL(hv_guest, movable),
     F_TEXT(hv_guest, why_not),
     F_TEXT(hv_guest, obstacles.text),
@@ -108,11 +122,13 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_BOOL(hv_guest, restarts_at_crash)));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
-    F_UINT(hv_event, kind, HV_EV_ROUND),
+    F_UINT(hv_event, kind, HV_EV_REPORT),
     F_ANY(hv_event, domid),
     F_BYTES(hv_event, uuid),
     F_UINT(hv_event, reason, HV_WATCHDOG),
-    F_OPTIONAL(F_UINT(hv_event, changed_kb, UINT64_C(1) << 40))));
+    F_ADDED(
+        F_UINT(hv_event, changed_kb, UINT64_C(1) << 40),
+        F_OR_NIL(hv_event, report.present, REPORT(hv_event)))));
 
 const struct codec link_description = CODEC(hv_description, CODEC_UNBOUNDED,
     F_CUSTOM_ALL(link_write_description, link_read_description));

@@ -21,6 +21,7 @@
     TEXT("cat >" to " <<'END_OF_FILE'\\n")                                                         \
     ".incbin \"deploy/guest/" file "\"\n" TEXT("END_OF_FILE\\n")
 #define REPORTER "/usr/local/share/violin/guest/violin-report"
+#define AGENT    REPORTER ".new"
 
 /* clang-format off */
 __asm__(".section .rodata\n.global seed_vendor_data\nseed_vendor_data:\n"
@@ -29,6 +30,11 @@ __asm__(".section .rodata\n.global seed_vendor_data\nseed_vendor_data:\n"
     TEXT("mkdir -p /usr/local/share/violin/guest\\n")
     HERE_DOCUMENT(REPORTER, "violin-report")
     TEXT("chmod 755 " REPORTER "\\n")
+    TEXT("# The script stays only where the agent doesn't run.\\n")
+    TEXT("base64 -d <<'END_OF_FILE' | gzip -d >" AGENT " && chmod 755 " AGENT " &&\\n")
+    ".incbin \"violin-report.base64\"\n"
+    TEXT("END_OF_FILE\\n")
+    TEXT(AGENT " --help >/dev/null && mv " AGENT " " REPORTER " || rm -f " AGENT "\\n")
     TEXT("if [ -d /run/systemd/system ]; then\\n")
     HERE_DOCUMENT("/etc/systemd/system/violin-report.service", "violin-report.service")
     TEXT("systemctl enable --now --no-block violin-report\\n")

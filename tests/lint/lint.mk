@@ -1,6 +1,6 @@
 # Part of the Makefile: linters and the formatter.
 
-LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(SRC) $(HOOK) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c))
+LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(SRC) $(HOOK) $(AGENT) peer/main.c $(SIMSRC) $(UNITSRC) $(wildcard tests/fuzz/*.c))
 ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr --error-exitcode=1 --cppcheck-build-dir=$(BUILD)/lint/analysis \
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
 lint: need-analysis
@@ -9,7 +9,7 @@ lint: need-analysis
 	$(Q)$(RUN) linters "$(PYTHON) tests/lint/tools.py"
 	$(Q)$(MAKE) -j2 linted
 	@mkdir -p $(BUILD)/lint/analysis
-	$(Q)$(ANALYSE) -j2 gossip overlay policy xen peer
+	$(Q)$(ANALYSE) -j2 gossip overlay policy xen peer deploy/guest
 .PHONY: linted
 linted: $(LINTED)
 $(BUILD)/lint/%.ok: %.c

@@ -88,7 +88,8 @@ static void change_crash(struct backend_op *op)
 void backend_step_change(struct backend_op *op)
 {
     enum hv_guest_state state;
-    if (!backend_guest_state(op, &state, NULL) || !backend_alone(op))
+    if (!backend_guest_state(op, &state, NULL) ||
+        (op->setting != HV_SET_LIMIT && !backend_alone(op)))
         return;
     if (state != HV_RUNNING && op->setting < HV_SET_OWN_MEMORY) {
         backend_finish(op, VI_ESTATE, "it is %s", hv_state_name(state));
@@ -103,5 +104,6 @@ void backend_step_change(struct backend_op *op)
     case HV_SET_CRASH: change_crash(op); break;
     case HV_SET_OWN_MEMORY:
     case HV_SET_OWN_WEIGHT: change_own(op); break;
+    case HV_SET_LIMIT: backend_report_limit(op); break;
     }
 }

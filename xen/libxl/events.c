@@ -27,8 +27,10 @@ static void tell(struct backend *lx, enum hv_event_kind kind, const struct backe
         ev.domid = dom->domid;
         ev.uuid = dom->uuid;
         ev.reason = dom->reason;
-        if (kind == HV_EV_GONE)
+        if (kind == HV_EV_GONE) {
             consoles_forget(lx->consoles, dom->domid);
+            backend_report_unwatch(lx, dom);
+        }
     }
     if (lx->base.on_event && !lx->closing)
         lx->base.on_event(lx->base.event_arg, &ev);
@@ -194,6 +196,8 @@ bool backend_watches(struct backend *lx)
             backend_target_touched(lx, v[XS_WATCH_PATH]);
         else if (strcmp(v[XS_WATCH_TOKEN], CONFIG_TOKEN) == 0)
             config_touched(lx, v[XS_WATCH_PATH]);
+        else if (strcmp(v[XS_WATCH_TOKEN], BACKEND_REPORT_TOKEN) == 0)
+            backend_report_touched(lx, v[XS_WATCH_PATH]);
         else
             domains = true;
         free(v);

@@ -207,30 +207,6 @@ void backend_step_host(struct backend_op *op)
 
 /* ---- list */
 
-static void read_tools(struct backend *lx, struct hv_guest *g)
-{
-    char path[64], *text;
-    unsigned len = 0;
-
-    snprintf(path, sizeof path, "/local/domain/%u/data/meminfo_free", g->domid);
-    text = xs_read(lx->xs, XBT_NULL, path, &len);
-    (void)hv_report_parse_tools(&g->report, text, len, g->current_kb);
-    free(text);
-}
-
-static void read_report(struct backend *lx, uint32_t domid, struct hv_report *report)
-{
-    char path[64];
-    unsigned len = 0;
-
-    memset(report, 0, sizeof *report);
-    snprintf(path, sizeof path, "/local/domain/%u/data/violin", domid);
-    char *text = xs_read(lx->xs, XBT_NULL, path, &len);
-    if (text)
-        hv_report_parse(report, text, len);
-    free(text);
-}
-
 static void read_sched(struct backend *lx, uint32_t domid, struct hv_guest *g)
 {
     libxl_domain_sched_params s;
@@ -288,9 +264,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     memcpy(g->boot, st->boot, sizeof g->boot);
     memcpy(g->vifs, st->vifs, sizeof g->vifs);
     memcpy(g->disks, st->disks, sizeof g->disks);
-    read_report(lx, info->domid, &g->report);
-    if (!g->report.present)
-        read_tools(lx, g);
+    backend_report_read(lx, dom, g);
     g->n_files = st->n_files;
     memcpy(g->files, st->files, sizeof g->files);
     g->pauses = backend_pauses(lx, st->type);

@@ -62,6 +62,12 @@ struct backend_static {
 };
 
 /* A domain as the last scan saw it. */
+struct report_watch {
+    bool set;
+    unsigned writes;
+    vi_time until; /* so long `writes` counts, or the watch isn't set again */
+};
+
 struct backend_dom {
     uint32_t domid;
     struct vi_id uuid;
@@ -84,6 +90,7 @@ struct backend_dom {
     struct balloon_watch balloon;
     struct guest_own own; /* all zeros until own.c has seen the domain */
     struct steal steal;
+    struct report_watch reports;
     struct backend_static st;
 };
 
@@ -289,6 +296,14 @@ struct backend_static *backend_static_of(struct backend *lx, struct backend_dom 
 void backend_step_host(struct backend_op *op);
 void backend_step_list(struct backend_op *op);
 int backend_host_facts(struct backend *lx);
+
+/* ---- reports.c */
+#define BACKEND_REPORT_TOKEN "report"
+/* Fills in g->report. A guest that has the agent is watched from then on. */
+void backend_report_read(struct backend *lx, struct backend_dom *dom, struct hv_guest *g);
+void backend_report_unwatch(struct backend *lx, const struct backend_dom *dom);
+void backend_report_touched(struct backend *lx, const char *path);
+void backend_report_limit(struct backend_op *op);
 
 /* ---- cpu.c: what guests see of the CPU */
 /* Reads what this host offers. Call it again when another libxl context has been opened. */

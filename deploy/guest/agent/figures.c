@@ -1,0 +1,101 @@
+/* Reads what Linux tells about its memory. A figure that a kernel lacks is 0. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "deploy/guest/agent/agent.h"
+#include "peer/base/amount.h"
+
+#define STEAL_COLUMN 8
+#define DMA_ZONE_KB  (16 * 1024) /* it stays free for old devices */
+
+static const char *text_of(int fd, char *text, size_t cap)
+{
+    ssize_t n = pread(fd, text, cap - 1, 0);
+
+    text[n > 0 ? n : 0] = '\0';
+    return text;
+}
+
+const char *figures_file(const char *path, char *text, size_t cap)
+{
+    int fd = open(path, O_RDONLY);
+
+    (void)text_of(fd, text, cap);
+    if (fd >= 0)
+        close(fd);
+    return text;
+}
+
+static uint64_t number(const char *text, const char *key)
+{
+    const char *at = strstr(text, key);
+    return at ? strtoull(at + strlen(key), NULL, 10) : 0;
+}
+
+bool figures_open(struct figures *f)
+{
+    f->meminfo = open("/proc/meminfo", O_RDONLY);
+    f->vmstat = open("/proc/vmstat", O_RDONLY);
+    f->stat = open("/proc/stat", O_RDONLY);
+    f->pressure = open("/proc/pressure/memory", O_RDONLY);
+    f->min_free = open("/proc/sys/vm/min_free_kbytes", O_RDONLY);
+    return strstr(text_of(f->meminfo, f->memory, sizeof f->memory), "MemAvailable:") != NULL;
+}
+
+void figures_look(struct figures *f, struct memory_look *look)
+{
+    const char *text = text_of(f->meminfo, f->memory, sizeof f->memory);
+
+    look->total_kb = number(text, "MemTotal:");
+    look->available_kb = vi_lesser(number(text, "MemAvailable:"), look->total_kb);
+    look->swap_free_kb = number(text, "SwapFree:");
+}
+
+static uint64_t steal_ms(const struct figures *f)
+{
+    char text[256] = "", *at = text + strlen("cpu");
+    uint64_t ticks = 0;
+
+    (void)text_of(f->stat, text, sizeof text);
+    for (int i = 0; i < STEAL_COLUMN; i++)
+        ticks = strtoull(at, &at, 10);
+    return ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
+}
+
+static void read_counters(const struct figures *f, struct pressure *p)
+{
+    uint64_t page_kb = (uint64_t)sysconf(_SC_PAGESIZE) / 1024;
+    char text[16384];
+    size_t len = 0;
+    ssize_t n;
+
+    while ((n = pread(f->vmstat, text + len, sizeof text - 1 - len, (off_t)len)) > 0)
+        len += (size_t)n; /* it comes a page at a time */
+    text[len] = '\0';
+
+    p->read_kb = number(text, "\npgpgin ");
+    /* Linux before 5.9 has only the second name. */
+    p->refault_kb = page_kb * (number(text, "\nworkingset_refault_file ") +
+                               number(text, "\nworkingset_refault "));
+    p->swap_in_kb = page_kb * number(text, "\npswpin ");
+    p->kills = number(text, "\noom_kill ");
+    p->stall_ms = number(text_of(f->pressure, text, sizeof text), "total=") / 1000;
+}
+
+void figures_report(const struct figures *f, struct hv_report *r)
+{
+    struct pressure *p = &r->pressure;
+    char text[32];
+    /* kswapd evicts cache until about so much is free. */
+    uint64_t kept_kb = number(text_of(f->min_free, text, sizeof text), "") * 3 / 2 + DMA_ZONE_KB;
+
+    r->swap_used_kb = vi_excess(number(f->memory, "SwapTotal:"), number(f->memory, "SwapFree:"));
+    r->steal_ms = steal_ms(f);
+    p->known = true;
+    p->free_kb = vi_excess(number(f->memory, "MemFree:"), kept_kb);
+    p->active_kb = number(f->memory, "Active(file):");
+    p->cache_kb = p->active_kb + number(f->memory, "Inactive(file):");
+    read_counters(f, p);
+}

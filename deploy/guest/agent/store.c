@@ -1,0 +1,68 @@
+/* Talks to xenstore through the kernel's xenbus device, which takes one request for each write. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "deploy/guest/agent/agent.h"
+#include "peer/base/amount.h"
+
+#include <xen/io/xs_wire.h>
+
+#define REPORT_NODE "data/violin"
+#define LIMIT_NODE  "data/violin-limit"
+#define FLAGS       (O_RDWR | O_NONBLOCK)
+
+bool store_open(struct store *s)
+{
+    s->fd = open("/dev/xen/xenbus", FLAGS);
+    if (s->fd < 0)
+        s->fd = open("/proc/xen/xenbus", FLAGS);
+    if (s->fd < 0 && !mount("xenfs", "/proc/xen", "xenfs", 0, NULL))
+        s->fd = open("/proc/xen/xenbus", FLAGS);
+    return s->fd >= 0;
+}
+
+/* Its type serves as its id, which the answer repeats even if it is an error. */
+static bool request(const struct store *s, uint32_t type, const char *node,
+                    const struct hv_report *r)
+{
+    struct {
+        struct xsd_sockmsg head;
+        char body[sizeof LIMIT_NODE + HV_REPORT_MAX];
+    } m = {.head = {.type = type, .req_id = type, .len = (uint32_t)strlen(node) + 1}};
+
+    memcpy(m.body, node, m.head.len);
+    if (r)
+        m.head.len += (uint32_t)hv_report_format(r, m.body + m.head.len);
+    return write(s->fd, &m, sizeof m.head + m.head.len) > 0;
+}
+
+bool store_report(const struct store *s, const struct hv_report *r)
+{
+    return request(s, XS_WRITE, REPORT_NODE, r) && request(s, XS_READ, LIMIT_NODE, NULL);
+}
+
+bool store_listen(struct store *s, uint64_t *limit_kb)
+{
+    struct xsd_sockmsg head;
+    ssize_t n = read(s->fd, s->answers + s->len, sizeof s->answers - s->len);
+    if (n <= 0)
+        return n < 0 && (errno == EAGAIN || errno == EINTR);
+
+    for (s->len += (size_t)n; s->len >= sizeof head;) {
+        char text[24] = "";
+        memcpy(&head, s->answers, sizeof head);
+        if (head.len > s->len - sizeof head)
+            break;
+
+        memcpy(text, s->answers + sizeof head, vi_lesser(head.len, sizeof text - 1));
+        if (head.req_id == XS_READ)
+            *limit_kb = head.type == XS_READ ? strtoull(text, NULL, 10) : 0;
+        s->len -= sizeof head + head.len;
+        memmove(s->answers, s->answers + sizeof head + head.len, s->len);
+    }
+    return true;
+}
