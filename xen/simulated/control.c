@@ -20,7 +20,7 @@
 #include "xen/simulated/memory.h"
 
 #define CONNECTIONS_MAX 16
-#define LIST_ITEM       464
+#define LIST_ITEM       496
 
 struct connection;
 
@@ -265,12 +265,12 @@ static void do_list(struct sim *s, struct connection *c)
             "%s name=%s uuid=%s domid=%" PRIu32 " state=%s incoming=%d memory=%" PRIu64
             " target=%" PRIu64 " maxmem=%" PRIu64 " used=%" PRIu64 " cpu=%.0f weight=%" PRIu32
             " cap=%" PRIu32 " slowed=%" PRIu32 " cpu_ms=%" PRIu64 " steal_ms=%" PRIu64
-            " mac=%02x:%02x:%02x:%02x:%02x:%02x bridge=%s",
+            " kills=%" PRIu64 " mac=%02x:%02x:%02x:%02x:%02x:%02x bridge=%s",
             i ? ";" : "", g->cfg.name, vi_uuid_format(&g->cfg.uuid, uuid), g->domid,
             hv_state_name(g->state), g->incoming, g->current_kb / 1024, g->target_kb / 1024,
             g->cfg.max_kb / 1024, g->cfg.load.used_kb / 1024, g->cfg.load.cpu, g->cfg.weight,
-            g->cfg.cap, g->slowed, g->cpu_time_ns / 1000000, g->steal_ns / 1000000, m[0], m[1],
-            m[2], m[3], m[4], m[5], g->cfg.vifs[0].bridge);
+            g->cfg.cap, g->slowed, g->cpu_time_ns / 1000000, g->steal_ns / 1000000, g->kernel.kills,
+            m[0], m[1], m[2], m[3], m[4], m[5], g->cfg.vifs[0].bridge);
         if (at >= cap - 2)
             break;
     }
@@ -291,6 +291,21 @@ static void do_load(struct sim *s, struct connection *c, struct sim_guest *g, co
     g->cfg.load = copy.cfg.load;
     sim_save(s, g);
     say(c, "ok");
+}
+
+static void do_outside(struct sim *s, struct connection *c, struct sim_guest *g, const char *rest)
+{
+    char *text;
+    uint64_t kb = strtoull(rest, &text, 10);
+    if (g->cfg.load.reporter != SIM_IS_OUTSIDE || kb < SIM_GUEST_MIN_KB || kb > g->cfg.max_kb) {
+        say(c, "error this needs reporter=outside, and KiB in the guest's range");
+        return;
+    }
+
+    g->current_kb = kb;
+    if (*text && !hv_report_parse(&g->report, text, strlen(text)) && g->report.urgent)
+        sim_emit_report(s, g);
+    say(c, "ok %" PRIu64 " %" PRIu64, g->target_kb, g->kernel.watch.limit_kb);
 }
 
 /* As `xl mem-set`, which Violin can't prevent. */
@@ -354,6 +369,10 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
         do_load(s, c, g, rest);
         return;
     }
+    if (!strcmp(what, "outside")) {
+        do_outside(s, c, g, rest);
+        return;
+    }
     if (!strcmp(what, "mem-set")) {
         do_mem_set(s, c, g, rest);
         return;
@@ -403,7 +422,7 @@ static void on_line(struct connection *c, char *line)
 {
     static const char *const with_guest[] = {"load",    "destroy",    "shutdown", "reboot",
                                              "crash",   "rename",     "verify",   "mem-set",
-                                             "unpause", "fail-disks", "weight"};
+                                             "unpause", "fail-disks", "weight",   "outside"};
     struct sim *s = c->control->sim;
     char *rest = line + strcspn(line, " ");
     if (*rest)

@@ -115,6 +115,7 @@ struct sim {
 vi_time sim_now(struct sim *s); /* advances the model to the present time, and returns that */
 void sim_emit(struct sim *s, enum hv_event_kind kind, uint32_t domid, const struct vi_id *uuid,
               enum hv_reason reason);
+void sim_emit_report(struct sim *s, struct sim_guest *g);
 void sim_save(struct sim *s, const struct sim_guest *g);
 /* Removes the guest from the model and the folder, with its veth if that is here, and emits
  * HV_EV_GONE. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/amount.h"
 #include "xen/libxl/guest_memory.h"
 
 #define FIRST_DOMID     1
@@ -51,20 +52,25 @@ static uint64_t free_kb(const struct sim_model *m)
     return taken < m->host.total_kb ? m->host.total_kb - taken : 0;
 }
 
+static bool has_balloon(const struct sim_guest *g)
+{
+    return g->state == HV_RUNNING && g->cfg.load.reporter != SIM_IS_OUTSIDE;
+}
+
 static void move_balloons(struct sim_model *m, vi_time dt)
 {
     uint64_t most = (uint64_t)dt * SIM_BALLOON_KB_S / (uint64_t)VI_SEC;
     for (unsigned i = 0; i < m->n; i++) { /* shrink first, which frees memory for the others */
         struct sim_guest *g = &m->guests[i];
-        if (g->state == HV_RUNNING && g->current_kb > g->target_kb) {
-            uint64_t down = g->current_kb - g->target_kb;
-            g->current_kb -= down < most ? down : most;
-        }
+        uint64_t least =
+            vi_greater(g->target_kb, sim_has_kernel(g) ? (uint64_t)g->kernel.used_kb + 1 : 0);
+        if (has_balloon(g))
+            g->current_kb -= vi_lesser(vi_excess(g->current_kb, least), most);
     }
     uint64_t spare = free_kb(m);
     for (unsigned i = 0; i < m->n; i++) {
         struct sim_guest *g = &m->guests[i];
-        if (g->state != HV_RUNNING || g->current_kb >= g->target_kb)
+        if (!has_balloon(g) || g->current_kb >= g->target_kb)
             continue;
         uint64_t up = g->target_kb - g->current_kb;
         up = up < most ? up : most;
@@ -103,7 +109,9 @@ static void count_io(struct sim_model *m, unsigned k, vi_time dt)
 
 static void report(struct sim_guest *g)
 {
-    uint64_t used = g->cfg.load.used_kb;
+    uint64_t used = sim_has_kernel(g) ? (uint64_t)g->kernel.used_kb : g->cfg.load.used_kb;
+    if (g->cfg.load.reporter == SIM_HAS_AGENT)
+        sim_kernel_report(g);
     if (g->cfg.load.reporter == SIM_HAS_TOOLS) {
         char text[24];
         int n = snprintf(text, sizeof text, "%llu",
@@ -115,6 +123,8 @@ static void report(struct sim_guest *g)
 
     g->report.present = true;
     g->report.by = HV_BY_VIOLIN;
+    g->report.hotplug = g->cfg.load.hotplug;
+    g->report.pressure.known = false;
     g->report.sequence++;
     g->report.total_kb = g->current_kb;
     g->report.available_kb = used < g->current_kb ? g->current_kb - used : 0;
@@ -140,6 +150,8 @@ void sim_model_advance(struct sim_model *m, vi_time now)
             const struct sim_guest *g = &m->guests[i];
             if (g->state == HV_RUNNING && g->next_report > m->now && g->next_report < to)
                 to = g->next_report;
+            if (sim_has_kernel(g) && to > m->now + SIM_KERNEL_STEP)
+                to = m->now + SIM_KERNEL_STEP;
         }
         vi_time dt = to - m->now;
         m->now = to;
@@ -152,6 +164,8 @@ void sim_model_advance(struct sim_model *m, vi_time now)
             /* percent × µs × 10 = ns of one CPU */
             g->cpu_time_ns += (uint64_t)(g->granted * (double)dt * 10.0);
             g->steal_ns += (uint64_t)((sim_cpu_wanted(g) - g->granted) * (double)dt * 10.0);
+            if (g->state == HV_RUNNING && sim_has_kernel(g))
+                sim_kernel_run(g, m->now, dt);
             if (g->state == HV_RUNNING && g->next_report <= m->now) {
                 report(g);
                 g->next_report = m->now + SIM_REPORT_EVERY;
@@ -596,7 +610,7 @@ void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight)
 
 int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what, uint64_t value)
 {
-    if (g->state != HV_RUNNING || g->sending)
+    if (g->state != HV_RUNNING || (g->sending && what != HV_SET_LIMIT))
         return VI_ESTATE;
     if (what == HV_SET_MEMORY && value > g->current_kb + free_kb(m))
         return VI_EFULL;
@@ -612,6 +626,7 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
             g->cfg.memory_kb = value;
         break;
     case HV_SET_OWN_WEIGHT: g->own_weight = value ? (uint32_t)value : HV_WEIGHT; break;
+    case HV_SET_LIMIT: g->kernel.watch.limit_kb = value; break;
     case HV_SET_VCPUS: g->cfg.vcpus = (uint32_t)value; break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;
     }

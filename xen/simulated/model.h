@@ -15,6 +15,7 @@
 #ifndef XEN_SIMULATED_MODEL_H
 #define XEN_SIMULATED_MODEL_H
 
+#include "xen/simulated/kernel.h"
 #include "xen/storage_id.h"
 
 #define SIM_BALLOON_KB_S (512 * 1024)
@@ -36,12 +37,23 @@ struct sim_host_config {
     uint32_t uplink_mib_s, disk_mib_s; /* 0: SIM_IO_MIB_S */
 };
 
-enum sim_reporter { SIM_REPORTS, SIM_HAS_TOOLS, SIM_IS_SILENT };
+enum sim_reporter {
+    SIM_REPORTS, /* the shell script */
+    SIM_HAS_TOOLS,
+    SIM_IS_SILENT,
+    SIM_HAS_AGENT,
+    SIM_IS_OUTSIDE /* a real guest elsewhere, whose reports and size the owner fills in */
+};
 
 struct sim_load {
     enum sim_reporter reporter;
     double cpu;       /* percent of one CPU that the guest wants; only up to 100 × vcpus counts */
     uint64_t used_kb; /* memory that the guest needs */
+    bool hotplug;     /* as in its report */
+    /* With any of these, or with the agent, kernel.h manages its memory. */
+    uint64_t rate_kb_s;                  /* how fast it takes used_kb */
+    uint64_t working_set_kb, reads_kb_s; /* files that it reads again and again */
+    uint64_t scans_kb_s;                 /* files that it reads once */
     uint64_t dirty_kb_s;
     uint32_t writes;             /* random blocks of 4 KiB per second that it writes to its disks */
     uint32_t rest_s;             /* how long its balloon takes to come to rest before a migration */
@@ -104,6 +116,7 @@ struct sim_guest {
     double granted; /* percent of one CPU that it got since the last advance */
     vi_time next_report;
     struct hv_report report;
+    struct sim_kernel kernel;
 };
 
 struct sim_model;

@@ -51,6 +51,15 @@ void sim_emit(struct sim *s, enum hv_event_kind kind, uint32_t domid, const stru
         s->hv.on_event(s->hv.event_arg, &e);
 }
 
+void sim_emit_report(struct sim *s, struct sim_guest *g)
+{
+    struct hv_event e = {
+        .kind = HV_EV_REPORT, .domid = g->domid, .uuid = g->cfg.uuid, .report = g->report};
+    g->kernel.urges = false;
+    if (s->hv.on_event && !s->closing)
+        s->hv.on_event(s->hv.event_arg, &e);
+}
+
 void sim_save(struct sim *s, const struct sim_guest *g)
 {
     if (sim_store_save(s->dir, g))
@@ -499,7 +508,17 @@ static int op_detach(struct hypervisor *h, uint32_t domid, const struct vi_id *u
 
 static void on_write(uv_timer_t *t)
 {
-    sim_disks_write(t->data);
+    struct sim *s = t->data;
+    vi_time now = 0;
+
+    sim_disks_write(s);
+    for (unsigned i = 0; i < sim_model_count(s->model); i++) {
+        struct sim_guest *g = sim_model_at(s->model, i);
+        if (!now && sim_has_kernel(g))
+            now = sim_now(s);
+        if (g->kernel.urges)
+            sim_emit_report(s, g);
+    }
 }
 
 /* Opens the disks of guests that were here before this process started. */

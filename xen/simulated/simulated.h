@@ -31,9 +31,11 @@
  *   create KEY=VALUE…      makes a guest, see below
  *   list                   one item per guest, separated by "; ": name= uuid= domid= state=
  *                          incoming=0|1 memory= target= maxmem= used= cpu= weight= cap= cpu_ms=
- *                          steal_ms= mac= bridge= slowed=
+ *                          steal_ms= mac= bridge= slowed= kills=
  *   load NAME [cpu=…] [used=…] [dirty=…] [writes=…] [rest=…]   changes a guest's load
  *             [sends=…] [receives=…] [disk-io=…]   MiB/s that are only counted; also for `create`
+ *   outside NAME KB [REPORT]   a guest with `reporter=outside` has so much memory now, and has
+ *                          written this report: `ok TARGET_KB LIMIT_KB`
  *   verify NAME            compares the guest's disks with what it has written to them:
  *                          `ok blocks=N bad=N errors=N`
  *   fail-disks NAME        lets every further write of the guest to this host's disks fail
@@ -60,7 +62,10 @@
  *   cpu=PERCENT used=MIB dirty=MIB   its load; `dirty` is per second, and less in the
  *                          proportion in which a migration slows the guest
  *   dumps=NAME             it has real memory and changes, and its stream has Xen's format
- *   reporter=violin|tools|none   who in the guest reports its memory
+ *   reporter=violin|agent|tools|none|outside   who reports its memory; `violin` is the script
+ *   hotplug=yes            it reports that it can take memory beyond its maximum
+ *   rate=MIB working-set=MIB reads=MIB scans=MIB   its programs and its page cache (kernel.h);
+ *                          all but the working set are per second; also for `load`
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described
  *   movable=no             the guest can't migrate
  *   unread=yes             it is listed without devices, as one whose configuration libxl lacks

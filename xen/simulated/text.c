@@ -29,7 +29,7 @@ static const char *const actions[] = {"destroy", "restart", "preserve", NULL};
 static const char *const states[] = {"running", "paused", "suspended", "shutdown", NULL};
 static const char *const reasons[] = {"none",  "poweroff", "reboot", "suspend",
                                       "crash", "watchdog", NULL};
-static const char *const reporters[] = {"violin", "tools", "none", NULL};
+static const char *const reporters[] = {"violin", "tools", "none", "agent", "outside", NULL};
 static const char *const types[] = {"pvh", "hvm", "pv", NULL};
 
 /* A key whose value is one member of the guest. */
@@ -66,6 +66,11 @@ static const struct key keys[] = {
     {"dirty", MIB, AT(cfg.load.dirty_kb_s)},
     {"writes", NUMBER, AT(cfg.load.writes), .optional = true, .most = SIM_WRITES_MAX},
     {"reporter", CHOICE, AT(cfg.load.reporter), .optional = true, .words = reporters},
+    {"hotplug", YESNO, AT(cfg.load.hotplug), .optional = true},
+    {"rate", MIB, AT(cfg.load.rate_kb_s), .optional = true},
+    {"working-set", MIB, AT(cfg.load.working_set_kb), .optional = true},
+    {"reads", MIB, AT(cfg.load.reads_kb_s), .optional = true},
+    {"scans", MIB, AT(cfg.load.scans_kb_s), .optional = true},
     {"rest", NUMBER, AT(cfg.load.rest_s), .optional = true, .most = 3600},
     {"sends", NUMBER, AT(cfg.load.io_mib_s[IO_SENT]), .optional = true, .most = SIM_IO_MOST},
     {"receives", NUMBER, AT(cfg.load.io_mib_s[IO_RECEIVED]), .optional = true, .most = SIM_IO_MOST},
