@@ -285,6 +285,7 @@ static const struct host_hooks host_hooks = {
     .relieved_next = protect_relieved_next,
     .given = guests_disowned,
     .shut_down = guests_shut_down,
+    .reported = policy_reported,
     .copied = handover_copied,
 };
 

@@ -20,6 +20,7 @@
     X(BALLOON, "balloon", "a guest", "The policy has changed its memory, or suggests it.") \
     X(WEIGHT, "weight", "a guest", "The policy has changed its CPU weight, or suggests it.") \
     X(SHORT, "short", "a guest", "It lacks memory or CPU.") \
+    X(OOM, "oom", "a guest", "Its kernel has killed a process for lack of memory.") \
     X(DRAIN, "drain", "a host", "It is being emptied, is empty, or takes guests again.") \
     X(SLEEP, "sleep", "a host", \
       "The word `change` is `asleep`, `waking`, `awake`, `failed` (to wake or to sleep) or " \

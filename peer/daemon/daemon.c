@@ -236,6 +236,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_ABSENT] = "absent",
                                                [WARN_AWAY] = "absent",
                                                [WARN_CRASHED] = "crashed",
+                                               [WARN_OOM] = "oom",
                                                [WARN_GUARANTEE] = "guarantee",
                                                [WARN_SLOW] = "standby",
                                                [WARN_ROOM] = "room",

@@ -122,6 +122,7 @@ enum warning {
     WARN_ABSENT,     /* protected guests are on an absent host, and aren't started elsewhere */
     WARN_AWAY,       /* an absent host may have guests that aren't protected */
     WARN_CRASHED,    /* a guest is down after a crash, or crashes again and again */
+    WARN_OOM,        /* a guest's kernel has killed a process for lack of memory */
     WARN_GUARANTEE,  /* a guest lacks the memory or the weight that its operator gave it */
     WARN_SLOW,       /* a standby holds a guest's writes up */
     WARN_ROOM,       /* a file system that Violin writes to is full */

@@ -330,7 +330,10 @@ static void begin_round(struct daemon *d, const struct federation_domain *f)
 static bool is_short(const struct daemon *d, const struct hv_guest *g)
 {
     const struct hv_report *r = &g->report;
+    struct policy_view v;
 
+    if (policy_view(d->policy, daemon_now(), &g->uuid, &v) && v.suffers)
+        return true;
     return r->present &&
            (r->swap_used_kb || (double)r->total_kb - (double)r->available_kb >=
                                    (d->cfg.range_high - SHORT_BEFORE) * (double)r->total_kb);

@@ -472,3 +472,16 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
     LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
     return 0;
 }
+
+void handover_call_off(struct daemon *d, const struct vi_id *guest, const char *why)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = v.id, .why = why};
+        const struct transit *t = handover_transit(d, &v.id);
+        if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) && t &&
+            !t->wish.ordered)
+            (void)handovers_step(d->handovers, daemon_now(), &ev);
+    }
+}

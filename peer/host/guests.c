@@ -140,6 +140,17 @@ static void no_soft_reset(struct daemon *d, const struct vi_id *uuid)
                                          : "it failed, and the agent's log has the reason");
 }
 
+/* It can't wait for a new list, which takes long on a host with many guests. */
+static void take_report(struct daemon *d, const struct hv_event *ev)
+{
+    const struct hv_guest *g = host_guest(d, &ev->uuid);
+    if (!g || g->domid != ev->domid)
+        return;
+
+    d->host->guests.guest[g - d->host->guests.guest].report = ev->report;
+    d->host->hooks->reported(d);
+}
+
 static void on_hv_event(void *arg, const struct hv_event *ev)
 {
     struct daemon *d = arg;
@@ -151,6 +162,7 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
     case HV_EV_BACK: (void)d->host->hv->ops->host(d->host->hv, on_host, d); break;
     case HV_EV_NO_SOFT_RESET: no_soft_reset(d, &ev->uuid); break;
     case HV_EV_ROUND: d->host->hooks->copied(d, ev); return;
+    case HV_EV_REPORT: take_report(d, ev); return;
     case HV_EV_CHANGED:
         if (ev->reason == HV_SUSPEND)
             d->host->hooks->copied(d, ev);

@@ -81,6 +81,7 @@ struct host_hooks {
     /* The guest belongs to another host, which this host didn't know any more. */
     void (*given)(struct daemon *d, const struct vi_id *guest);
     void (*shut_down)(struct daemon *d, const struct hv_event *ev); /* a guest has */
+    void (*reported)(struct daemon *d); /* the list has got a guest's urgent report */
     /* A round of a guest's copy has ended, or the guest was suspended. */
     void (*copied)(struct daemon *d, const struct hv_event *ev);
 };

@@ -1,4 +1,5 @@
-/* Says why a guest isn't ballooned, and why it can't grow. */
+/* Shows a guest's memory pressure and the host's headroom, and says why a guest isn't ballooned, or
+ * can't grow. */
 #include "peer/policy/internal.h"
 
 #include <string.h>
@@ -41,6 +42,24 @@ static const char *why_no_growth(const struct hv_guest *g, const struct policy_v
     return v->short_of_memory ? "this host has no memory left" : NULL;
 }
 
+void policy_write_headroom(struct daemon *d, struct vi_writer *w)
+{
+    struct policy_headroom h = policy_headroom(d->policy);
+
+    put_uint(w, "headroom_mib", h.kept_kb / 1024);
+    put_uint(w, "headroom_wanted_mib", h.wanted_kb / 1024);
+}
+
+void policy_write_pressure(struct vi_writer *w, const struct hv_guest *g,
+                           const struct policy_view *v)
+{
+    put_number(w, "memory_pressure_pct", v->stall_pct);
+    put_number(w, "refault_kib_s", v->refault_kb_s);
+    put_number(w, "swap_in_kib_s", v->swap_in_kb_s);
+    put_uint(w, "cache_mib", g->report.pressure.cache_kb / 1024);
+    put_uint(w, "oom_kills", v->kills);
+}
+
 void policy_write_balloon(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
 {
     struct policy_view v;
@@ -55,6 +74,9 @@ void policy_write_balloon(struct daemon *d, struct vi_writer *w, const struct hv
         put_text(w, "why_no_balloon", why);
     if ((why = why_no_growth(g, &v)))
         put_text(w, "why_no_growth", why);
-    if (v.fresh_report && g->report.swap_used_kb)
+    put_flag(w, "too_small", v.too_small);
+    if (v.has_agent)
+        policy_write_pressure(w, g, &v);
+    else if (v.fresh_report && g->report.swap_used_kb)
         put_text(w, "why_no_shrinking", "the guest has memory in swap");
 }

@@ -67,10 +67,19 @@ struct operator_orders {
     unsigned recalling;    /* its requests that are under way */
     vi_time recalled_at;   /* when the last of them has ended */
 
+    bool reported; /* reports.c: an urgent one has come */
+    vi_time reports_after;
+
     /* The guests of the latest snapshot. */
     struct policy_guest managed[HV_GUESTS_MAX];
     struct policy_unmanaged unmanaged[HV_GUESTS_MAX];
 };
+
+/* reports.c */
+vi_time policy_reports_due(const struct daemon *d);
+void policy_reports_taken(struct daemon *d, vi_time began);
+void policy_tell_limit(struct daemon *d, const struct policy_effect *fx);
+void policy_warn_of_kills(struct daemon *d, vi_time now);
 
 /* policy.c */
 /* Has the policy figures that are younger than this? If not, it soon gets them. */

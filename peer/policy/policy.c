@@ -137,6 +137,8 @@ vi_time policy_next_turn(const struct daemon *d)
     vi_time core =
         host_hypervisor_there(d) && host_recovered(d) ? policy_deadline(d->policy) : VI_NEVER;
     vi_time off = policy_off_deadline(d);
+    if (policy_reports_due(d) < core)
+        core = policy_reports_due(d);
     return core < off ? core : off;
 }
 
@@ -175,6 +177,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->total_kb = g->report.total_kb;
     p->available_kb = g->report.available_kb;
     p->swap_kb = g->report.swap_used_kb;
+    p->pressure = g->report.pressure;
     p->steal_ms = g->steal_ns / 1000000;
     p->running = g->state == HV_RUNNING && !g->incoming;
     p->frozen = host_is_moving(d, &g->uuid);
@@ -221,12 +224,13 @@ static void list_guests(struct daemon *d, struct policy_snapshot *s)
     s->free_kb += arrived_kb;
 }
 
-static void evaluate(struct daemon *d, vi_time now)
+static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
 {
     static struct policy_env envs[POLICY_ENVS];
-    struct policy_event ev = {.kind = POLICY_EV_EVALUATE};
+    struct policy_event ev = {.kind = kind};
     struct policy_snapshot *s = &ev.snapshot;
     s->at = host_guests(d)->at;
+    s->asked_at = host_figures_of(d);
     s->cpus = host_machine(d)->cpus;
     s->total_kb = host_machine(d)->total_kb;
     s->free_kb = host_machine(d)->free_kb;
@@ -251,10 +255,15 @@ static void evaluate(struct daemon *d, vi_time now)
             envs[s->n_envs++].shares = e->def.shares;
         }
     s->envs = envs;
+    if (kind == POLICY_EV_REPORTED) {
+        policy_step(d->policy, now, &ev);
+        return;
+    }
     places_rules_snapshot(d, s);
     ethernet_traffic_snapshot(d, now, s);
     policy_step(d->policy, now, &ev);
     policy_warn_of_guarantees(d, now);
+    policy_warn_of_kills(d, now);
     policy_placement_evaluated(d, now);
     envmove_evaluated(d);
 }
@@ -362,7 +371,8 @@ static void say(struct daemon *d, const struct policy_decision *dec)
         [POLICY_GROW] = EVENT_OF_BALLOON,  [POLICY_SHRINK] = EVENT_OF_BALLOON,
         [POLICY_WEIGHT] = EVENT_OF_WEIGHT, [POLICY_SHORT] = EVENT_OF_SHORT,
         [POLICY_MOVE] = EVENT_OF_MOVING,   [POLICY_REFUSE] = EVENT_OF_REFUSED,
-        [POLICY_STUCK] = EVENT_OF_BALLOON, [POLICY_FAILED] = EVENT_OF_FAILED};
+        [POLICY_STUCK] = EVENT_OF_BALLOON, [POLICY_KILLED] = EVENT_OF_OOM,
+        [POLICY_FAILED] = EVENT_OF_FAILED};
     struct event *ev = daemon_event(d, kinds[dec->kind], dec->name, "%s%s",
                                     dec->done ? "" : "would do: ", dec->text);
     const struct hv_guest *g = host_guest(d, &dec->guest);
@@ -403,6 +413,11 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         (void)host_hypervisor(d)->ops->set_memory(host_hypervisor(d), fx->domid, &fx->guest, fx->kb,
                                                   on_done, d);
         host_look_again(d);
+        break;
+    case POLICY_FX_LIMIT: policy_tell_limit(d, fx); break;
+    case POLICY_FX_STAY:
+        handover_call_off(d, &fx->guest,
+                          "it is running out of memory, and can't grow while it migrates");
         break;
     case POLICY_FX_SCHED:
         if (!fx->domid)
@@ -467,7 +482,11 @@ void policy_turn(struct daemon *d, vi_time now)
         policy_hurry(d->policy, now);
     }
     if (policy_deadline(d->policy) <= now && host_hypervisor_there(d) && host_recovered(d))
-        evaluate(d, now);
+        evaluate(d, now, POLICY_EV_EVALUATE);
+    if (policy_reports_due(d) <= now) {
+        evaluate(d, now, POLICY_EV_REPORTED);
+        policy_reports_taken(d, now);
+    }
     while ((fx = policy_effect(d->policy))) {
         copy = *fx;
         perform(d, now, &copy);
@@ -577,6 +596,7 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
     put_uint(w, "memory_reserve_mib", (uint64_t)d->cfg.memory_reserve);
     put_number(w, "memory_promised_mib", MIB(kb));
     put_number(w, "memory_reclaimable_mib", MIB(policy_reclaimable_kb(d->policy)));
+    policy_write_headroom(d, w);
     put_uint(w, "dom0_weight", host_machine(d)->dom0_weight);
     policy_io_write(w, l);
     vi_close(w);
@@ -660,6 +680,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     if (cpu) {
         put_number(w, "cpu_pct", v.used_pct);
         put_number(w, "demand_pct", v.demand_pct);
+        put_number(w, "cpu_wait_pct", v.wait_pct);
         put_number(w, "forecast_pct", v.forecast_pct);
         put_number(w, "watched_s", (double)v.watched / 1e6);
         put_number(w, "entitlement_pct", v.entitlement_pct);

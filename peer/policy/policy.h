@@ -13,6 +13,8 @@ vi_time policy_next_turn(const struct daemon *d);
 void policy_close(struct daemon *d);
 /* The hypervisor has a new list of guests; host_guests() still returns the one before. */
 void policy_guests_change(struct daemon *d, const struct hv_guest *guests, unsigned n);
+/* reports.c: that list has got a guest's urgent report. */
+void policy_reported(struct daemon *d);
 /* The mode has changed, or an operator has paused the policy or ended the pause. */
 void policy_mode(struct daemon *d);
 /* The configuration has changed. */
@@ -33,6 +35,10 @@ int policy_answer_history(struct daemon *d, const uint8_t *body, size_t len, uin
 
 void policy_write_load(struct daemon *d, struct vi_writer *w); /* `load` in status */
 void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
+/* balloon.c: fields of a map; the second are of a guest that has the agent. */
+void policy_write_headroom(struct daemon *d, struct vi_writer *w);
+void policy_write_pressure(struct vi_writer *w, const struct hv_guest *g,
+                           const struct policy_view *v);
 /* obstacles.c: the fields of a map that tell what keeps a guest here, and its pause. */
 void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
 /* What another host's summary says; nothing if it has none. */

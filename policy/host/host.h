@@ -11,6 +11,7 @@
 #include "peer/base/clock.h"
 #include "peer/base/id.h"
 #include "peer/base/io.h"
+#include "peer/base/pressure.h"
 #include "peer/base/rng.h"
 #include "policy/host/rules.h"
 
@@ -103,6 +104,7 @@ struct policy_guest {
     /* It is of other guest tools: rare, only new if it differs, and without swap. */
     bool by_tools;
     uint64_t sequence, total_kb, available_kb, swap_kb;
+    struct pressure pressure; /* if it is known, `sequence` is the guest's clock in ms */
     bool running;
     bool frozen; /* a handover is under way, so the policy must not touch it */
     bool movable;
@@ -139,7 +141,8 @@ struct policy_talk {
 };
 
 struct policy_snapshot {
-    vi_time at; /* when the counters were read; 0: now */
+    vi_time at;       /* when the counters were read; 0: now */
+    vi_time asked_at; /* targets that were set since then may not show yet; 0: all do */
     uint32_t cpus;
     uint64_t total_kb, free_kb, dom0_kb;
     struct io_host io;
@@ -209,14 +212,15 @@ struct policy_needs {
 
 enum policy_event_kind {
     POLICY_EV_EVALUATE,
-    POLICY_EV_PROBED, /* the answer to a POLICY_FX_PROBE, or that none came */
-    POLICY_EV_MOVED,  /* a POLICY_FX_MOVE has ended, or a migration that an operator ordered */
-    POLICY_EV_ARRIVED /* a guest came from another host */
+    POLICY_EV_REPORTED, /* a guest's report can't wait for the next evaluation */
+    POLICY_EV_PROBED,   /* the answer to a POLICY_FX_PROBE, or that none came */
+    POLICY_EV_MOVED,    /* a POLICY_FX_MOVE has ended, or a migration that an operator ordered */
+    POLICY_EV_ARRIVED   /* a guest came from another host */
 };
 
 struct policy_event {
     enum policy_event_kind kind;
-    struct policy_snapshot snapshot; /* EVALUATE; must stay valid during the step */
+    struct policy_snapshot snapshot; /* EVALUATE, REPORTED; must stay valid during the step */
     /* PROBED: the guest that it was about, and who answered. MOVED. ARRIVED: the guest, and where
      * it came from. */
     struct vi_id guest, peer;
@@ -249,6 +253,7 @@ enum policy_decision_kind {
     POLICY_MOVE,
     POLICY_REFUSE,
     POLICY_STUCK,
+    POLICY_KILLED,
     POLICY_FAILED
 };
 const char *policy_decision_text(enum policy_decision_kind k); /* "grow" … */
@@ -267,6 +272,8 @@ struct policy_decision {
 
 enum policy_effect_kind {
     POLICY_FX_MEMORY, /* set the balloon target of `guest` to `kb` */
+    POLICY_FX_LIMIT,  /* tell the agent of `guest` that its total may reach `kb` */
+    POLICY_FX_STAY,   /* give up the migration of `guest`, unless a person has ordered it */
     POLICY_FX_SCHED,  /* set the CPU weight of `guest`, or of dom0 if `domid` is 0 */
     /* send `data` to `peer`, a question about `guest`; answer with POLICY_EV_PROBED */
     POLICY_FX_PROBE,
@@ -308,6 +315,9 @@ vi_time policy_deadline(const struct policy *p);
  * next POLICY_EV_EVALUATE is due now, or a second after the one before. If it comes before its
  * time, it only finds out how much room there is, tells other hosts, and goes on draining. */
 void policy_hurry(struct policy *p, vi_time now);
+/* Do programs wait for memory that other guests are giving up? Then each new figure of the host is
+ * worth a POLICY_EV_REPORTED. */
+bool policy_awaits_memory(const struct policy *p);
 /* For tests, after any step: returns the invariant that is broken, as a sentence, or NULL if all
  * hold. */
 const char *policy_broken(const struct policy *p);
@@ -337,6 +347,12 @@ int policy_has_room(const struct policy *p, const struct policy_needs *needs, ui
 /* Returns the memory that counts as free although guests still have it. They give it up when a
  * snapshot has promised it. */
 uint64_t policy_reclaimable_kb(const struct policy *p);
+/* The free memory that is kept for guests' sudden growth: as it should be, and as it is. It counts
+ * as free for an operator's orders, but not for balancing. */
+struct policy_headroom {
+    uint64_t wanted_kb, kept_kb;
+};
+struct policy_headroom policy_headroom(const struct policy *p);
 /* Answers a probe's question. Returns the answer's length, or VI_EPROTO. A yes promises the room to
  * `from` for a moment. NULL promises it to nobody: a host of another domain asks, and its questions
  * must not keep room from this domain. */
@@ -406,7 +422,16 @@ struct policy_view {
     uint32_t weight;
     vi_time report_age; /* VI_NEVER: there was none yet */
     bool short_of_memory, short_of_cpu;
-    bool stuck; /* its balloon doesn't follow its target */
+    bool stuck;       /* its balloon doesn't follow its target */
+    double wait_pct;  /* of one CPU, for which its vCPUs have waited */
+    bool too_small;   /* it has needed more than its maximum for a while */
+    uint64_t idle_kb; /* what it would lend if it had a `min-memory` */
+
+    bool has_agent; /* the rest is known */
+    bool suffers;   /* its working set doesn't fit */
+    double stall_pct, refault_kb_s, swap_in_kb_s;
+    uint64_t kills;
+    vi_time killed_at; /* the latest kill that was seen on this host; 0: none */
 };
 bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
                  struct policy_view *out);

@@ -2,6 +2,7 @@
 #ifndef POLICY_INTERNAL_H
 #define POLICY_INTERNAL_H
 
+#include "peer/base/amount.h"
 #include "peer/base/codec.h"
 #include "peer/base/queue.h"
 #include "policy/host/host.h"
@@ -10,6 +11,8 @@
 #define PEAKS   10 /* each has the peak of a tenth of the shrink window */
 #define PROBES  3
 #define STEP_KB 4096 /* smaller changes of memory aren't worth the effort */
+/* A host is nearly full if less than one in so many parts of its memory is free. */
+#define CUSHION 10
 /* Most weights, and most loans, that one evaluation changes: the agent takes 200 requests a second.
  */
 #define CHANGES    64
@@ -72,6 +75,31 @@ struct gone_guest {
     struct guest_history history;
 };
 
+/* What is made of an agent's reports (need.c), and done about them (grow.c). */
+struct guest_need {
+    bool known;
+    uint64_t hidden_kb;        /* of its memory, that its kernel doesn't count in its total */
+    struct pressure last, was; /* the latest report, and the one of a period ago */
+    uint64_t last_ms, was_ms;
+    double stall_pct, refault_kb_s, swap_in_kb_s;
+    uint32_t suffers;     /* a bit for each period */
+    uint64_t cache_to_kb; /* the size that it wants for its page cache; 0: none */
+
+    double harm_kb;   /* recent refaults and swap-ins, less the harmless rate */
+    uint64_t step_kb; /* of its cache, taken at stepped_at */
+    vi_time stepped_at, spared_until;
+    unsigned back_offs;
+
+    uint64_t share_kb;  /* the size that is its share of what guests want */
+    uint64_t lacks_kb;  /* what its programs and its cache didn't get */
+    uint64_t told_kb;   /* its limit */
+    vi_time burst_at;   /* when it last grew for its programs */
+    uint64_t new_kills; /* that people haven't been told of */
+    vi_time killed_at;
+    uint64_t
+        killed_with_kb; /* its size then; 0: it used little, so a cgroup's limit was the cause */
+};
+
 struct guest_state {
     bool used, seen; /* seen: it was in the latest snapshot */
     bool awaited;    /* it came from another host, and was in no snapshot yet */
@@ -80,6 +108,8 @@ struct guest_state {
     uint32_t apart;  /* a bit for each evaluation: it would talk less over the network elsewhere */
     struct policy_guest in;
     struct guest_io io;
+    struct guest_need need;
+    unsigned cramped; /* evaluations in a row in which it needed more than its maximum */
     /* When the guest was last measured. */
     vi_time last_at;
     uint64_t last_cpu_ns, last_steal_ms, last_sequence;
@@ -126,6 +156,7 @@ struct guest_state {
     uint64_t wanted_kb;
     uint64_t short_kb; /* memory that the host couldn't give it */
     bool short_cpu;
+    bool short_ahead;
     /* When each kind of decision was last reported, so that a refusal isn't reported again and
      * again. */
     vi_time said[POLICY_FAILED + 1];
@@ -200,6 +231,10 @@ struct policy {
     struct policy_load load;
     struct host_io io;
     uint64_t snapshot_reserved_kb, reclaimable_kb;
+    struct policy_headroom headroom;
+    uint32_t headroom_low; /* a bit for each evaluation */
+    bool awaits_memory;
+    vi_time listed_at;    /* `asked_at` of the snapshot */
     int64_t teardown_kb;  /* what Xen is still freeing of guests that reboot */
     bool undoing;         /* what is decided just now is done although the policy only observes */
     vi_time weighed_by;   /* cpu.c: `at` of the last snapshot */
@@ -275,8 +310,9 @@ bool policy_seek(struct policy *p, vi_time now, const struct guest_state *g,
 bool policy_seek_waits(struct policy *p, vi_time now);
 bool policy_report_is_of_this_size(const struct guest_state *g);
 bool policy_report_plausible(const struct policy_guest *in);
-/* Takes only the sizes of its memory, as between two full evaluations. */
-void policy_measure_size(struct guest_state *g, vi_time now, const struct policy_guest *in);
+/* Takes only the sizes of its memory and its agent's report, as between two full evaluations. */
+void policy_measure_memory(struct policy *p, vi_time now, struct guest_state *g,
+                           const struct policy_guest *in);
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
                     const struct policy_guest *in);
 /* forecast.c: these take a guest's new demand, then all guests when they are measured. The last one
@@ -317,6 +353,24 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
 void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
                        const char *why);
 uint64_t policy_peak_kb(const struct guest_state *g);
+void policy_say_short(struct policy *p, vi_time now, struct guest_state *g);
+/* need.c: does it have the agent, with a good report? The other functions are for such guests. */
+bool policy_has_agent(const struct guest_state *g);
+/* `at_rest`: its balloon hasn't moved since the report. */
+void policy_need_measure(const struct policy *p, vi_time now, struct guest_state *g, bool at_rest);
+void policy_say_kills(struct policy *p, vi_time now, struct guest_state *g);
+/* The size of which its programs will use that part in a second. */
+uint64_t policy_need_kb(const struct guest_state *g, vi_time now, double part);
+/* What it can give up: without losing cache; of its cache in all; and of its cache just now. */
+uint64_t policy_free_kb(const struct guest_state *g);
+uint64_t policy_cold_kb(const struct guest_state *g, vi_time now);
+uint64_t policy_cache_step_kb(const struct guest_state *g, vi_time now);
+/* grow.c: serves the guests that have the agent. `left` may be given, but `others` of it only to
+ * programs. `full` is true in a full evaluation. */
+void policy_grow_agents(struct policy *p, vi_time now, int64_t left, uint64_t others, bool full);
+void policy_tell_limits(struct policy *p, vi_time now, int64_t left, bool full);
+/* `comes` is free or will be reclaimed. */
+void policy_name_needs(struct policy *p, vi_time now, uint64_t comes);
 /* lend.c: what a guest is owed whatever it uses; what it would give up if that were needed. */
 uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g);
 uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_state *g);
@@ -330,10 +384,17 @@ int64_t policy_releasing_kb(const struct policy *p);
  * `needed`, and else returns what was lent. */
 void policy_keep_guarantees(struct policy *p, vi_time now, int64_t spare);
 void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed);
+/* The first reclaims for programs that wait, and the second takes borrowed cache beyond guests'
+ * shares. The third tells how much the first could get of a guest within seconds. */
+void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t kb);
+void policy_reclaim_shares(struct policy *p, vi_time now, int64_t kb);
+uint64_t policy_burst_kb(const struct policy *p, vi_time now, const struct guest_state *g);
+/* What it would lend of its own if it had a `min-memory`. */
+uint64_t policy_lendable_kb(const struct policy *p, vi_time now, const struct guest_state *g);
 /* Adds up the CPU demand of the guests that are here or awaited. */
 void policy_sum_demand(struct policy *p);
-/* Only finds out how much memory is free and which guests are gone, reclaims what is promised, and
- * adds up the CPU demand. */
+/* Only finds out how much memory is free and which guests are gone, reclaims what is promised,
+ * serves urgent reports, and adds up the CPU demand. */
 void policy_count_room(struct policy *p, vi_time now, const struct policy_snapshot *s);
 /* Returns NULL, or why the guest can't be on that host (its CPU, Xen's version) or mustn't (a
  * rule); or the rule that keeps it where it is. The text is valid until the next call. */

@@ -18,7 +18,8 @@ static bool runs(const struct guest_state *g)
 /* Was it requested in the latest full evaluation, whose figures are still there? */
 static bool just_asked(const struct policy *p, const struct guest_state *g)
 {
-    return g->asked_at && g->asked_at == p->evaluated_at && !g->awaited;
+    return g->asked_at && g->asked_at == p->evaluated_at && !g->awaited &&
+           !(policy_has_agent(g) && g->report_at > g->asked_at);
 }
 
 static bool beyond_its_maximum(const struct policy *p, const struct guest_state *g)

@@ -2,22 +2,13 @@
  * again. No guest is taken below its guarantee. */
 #include "policy/host/internal.h"
 
-/* A host is nearly full if less than one in so many parts of its memory is free. */
-#define CUSHION 10
-/* The free memory may differ from that cushion by one in so many parts before balloons move. */
+/* The free memory may differ from the cushion by one in so many parts before balloons move. */
 #define PLAY 8
 /* A new domain needs page tables beside what it was promised: less than one in so many parts. */
 #define TABLES 64
-
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
+/* A guest with the agent stays so far below the top of its range, and keeps so much available. */
+#define BELOW_TOP    0.9
+#define AVAILABLE_KB (96 * 1024)
 
 /* By how much a exceeds b, if that is worth moving a balloon. */
 static uint64_t beyond(uint64_t a, uint64_t b)
@@ -34,17 +25,17 @@ static bool may_change(const struct guest_state *g)
 
 static uint64_t own_kb(const struct guest_state *g)
 {
-    return lesser(g->in.own_kb, g->in.max_kb);
+    return vi_lesser(g->in.own_kb, g->in.max_kb);
 }
 
 uint64_t policy_minimum_kb(const struct guest_state *g)
 {
-    return g->in.min_kb ? lesser(own_kb(g), g->in.min_kb) : own_kb(g);
+    return g->in.min_kb ? vi_lesser(own_kb(g), g->in.min_kb) : own_kb(g);
 }
 
 static uint64_t least_kb(const struct policy *p, const struct guest_state *g)
 {
-    return greater(policy_minimum_kb(g), lesser(own_kb(g), p->cfg.floor_kb));
+    return vi_greater(policy_minimum_kb(g), vi_lesser(own_kb(g), p->cfg.floor_kb));
 }
 
 uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g)
@@ -52,24 +43,58 @@ uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *
     return policy_undoes(p) ? own_kb(g) : least_kb(p, g);
 }
 
-/* What it has beyond `least`, and beyond the size of which its peak use is that part. */
-static uint64_t unused_kb(const struct policy *p, const struct guest_state *g, uint64_t least,
-                          double part)
+/* What it has beyond `least`, and beyond what keeps it in its range. */
+static uint64_t beyond_use(const struct policy *p, vi_time now, const struct guest_state *g,
+                           uint64_t least)
 {
-    if (!may_change(g) || g->stuck || !g->report_good || !g->peaks || g->in.swap_kb)
+    bool agent = policy_has_agent(g);
+    if (!may_change(g) || g->stuck || !g->report_good || !g->peaks || (g->in.swap_kb && !agent))
         return 0;
 
-    uint64_t keeps = (uint64_t)((double)policy_peak_kb(g) / part);
-    uint64_t in_range = (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;
-    return beyond(g->in.target_kb,
-                  greater(greater(keeps, in_range), greater(least, p->cfg.floor_kb)));
+    uint64_t in_range = agent ? vi_greater(policy_need_kb(g, now, BELOW_TOP * p->cfg.range_high),
+                                           g->used_kb + AVAILABLE_KB)
+                              : (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;
+    return beyond(g->in.target_kb, vi_greater(in_range, vi_greater(least, p->cfg.floor_kb)));
+}
+
+static uint64_t idle_above(const struct policy *p, vi_time now, const struct guest_state *g,
+                           uint64_t least)
+{
+    double middle = (p->cfg.range_low + p->cfg.range_high) / 2;
+    if (now - g->grown_at < p->cfg.shrink_window || g->peaks < PEAKS || g->wanted_kb)
+        return 0;
+
+    uint64_t kb =
+        beyond_use(p, now, g, vi_greater(least, (uint64_t)((double)policy_peak_kb(g) / middle)));
+    return policy_has_agent(g) ? vi_lesser(kb, policy_free_kb(g) + policy_cold_kb(g, now)) : kb;
 }
 
 uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_state *g)
 {
-    if (now - g->grown_at < p->cfg.shrink_window || g->peaks < PEAKS || g->wanted_kb)
-        return 0;
-    return unused_kb(p, g, least_kb(p, g), (p->cfg.range_low + p->cfg.range_high) / 2);
+    return idle_above(p, now, g, least_kb(p, g));
+}
+
+uint64_t policy_lendable_kb(const struct policy *p, vi_time now, const struct guest_state *g)
+{
+    uint64_t kb = policy_has_agent(g) && !g->in.min_kb
+                      ? vi_lesser(idle_above(p, now, g, 0), policy_free_kb(g))
+                      : 0;
+    return vi_excess(kb, vi_excess(g->in.target_kb, own_kb(g)));
+}
+
+static uint64_t beyond_share(const struct guest_state *g)
+{
+    return policy_has_agent(g) ? beyond(g->in.target_kb, vi_greater(g->need.share_kb, own_kb(g)))
+                               : 0;
+}
+
+/* A guest with the agent gets its memory back in time, so nobody waits for its window. */
+uint64_t policy_burst_kb(const struct policy *p, vi_time now, const struct guest_state *g)
+{
+    if (!policy_has_agent(g))
+        return policy_idle_kb(p, now, g);
+    return vi_lesser(beyond_use(p, now, g, least_kb(p, g)),
+                     vi_greater(policy_free_kb(g) + policy_cold_kb(g, now), beyond_share(g)));
 }
 
 int64_t policy_owed_kb(const struct policy *p)
@@ -96,15 +121,24 @@ static int64_t coming_kb(const struct policy *p)
 
 /* ---- reclaiming ---- */
 
-enum need { FOR_GUARANTEE, FOR_GUEST, FOR_PACKING, FOR_CUSHION, FOR_LENDER };
+enum need { FOR_GUARANTEE, FOR_BURST, FOR_SHARE, FOR_GUEST, FOR_PACKING, FOR_CUSHION, FOR_LENDER };
 
 static uint64_t offers(const struct policy *p, vi_time now, const struct guest_state *g,
                        enum need need)
 {
     if (need == FOR_GUARANTEE) /* what a guest has borrowed is called in without waiting */
-        return unused_kb(p, g, own_kb(g), p->cfg.range_high);
+        return beyond_use(
+            p, now, g,
+            vi_greater(own_kb(g), policy_has_agent(g)
+                                      ? 0
+                                      : (uint64_t)((double)policy_peak_kb(g) / p->cfg.range_high)));
+    if (need == FOR_BURST)
+        return policy_burst_kb(p, now, g);
+    if (need == FOR_SHARE)
+        return vi_lesser(beyond_use(p, now, g, own_kb(g)),
+                         vi_lesser(beyond_share(g), g->in.target_kb / PLAY));
     if (need == FOR_LENDER)
-        return lesser(policy_idle_kb(p, now, g), beyond(g->in.target_kb, own_kb(g)));
+        return vi_lesser(policy_idle_kb(p, now, g), beyond(g->in.target_kb, own_kb(g)));
     if (need != FOR_CUSHION)
         return policy_idle_kb(p, now, g);
 
@@ -114,7 +148,32 @@ static uint64_t offers(const struct policy *p, vi_time now, const struct guest_s
         return 0;
 
     uint64_t idle = policy_idle_kb(p, now, g), half = g->in.target_kb / 2;
-    return (double)policy_peak_kb(g) < p->cfg.range_low * (double)half ? lesser(idle, half) : idle;
+    return (double)policy_peak_kb(g) < p->cfg.range_low * (double)half ? vi_lesser(idle, half)
+                                                                       : idle;
+}
+
+/* How much of its offer is taken now. Cache goes in steps, unless the guest has no right to it. */
+static uint64_t at_once(vi_time now, const struct guest_state *g, enum need need, bool cache)
+{
+    if (!policy_has_agent(g) || (cache && (need == FOR_GUARANTEE || need == FOR_SHARE)))
+        return UINT64_MAX;
+
+    uint64_t kb = policy_free_kb(g) + (cache ? policy_cache_step_kb(g, now) : 0);
+    return beyond(vi_greater(kb, cache && need == FOR_BURST ? beyond_share(g) : 0), 0);
+}
+
+static void take(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb, const char *why)
+{
+    uint64_t to = g->in.target_kb - kb;
+    uint64_t step = policy_has_agent(g)
+                        ? vi_lesser(vi_excess(kb, policy_free_kb(g)), policy_cache_step_kb(g, now))
+                        : 0;
+
+    policy_set_target(p, now, g, to, why);
+    if (step && g->in.target_kb == to) {
+        g->need.step_kb = step;
+        g->need.stepped_at = now;
+    }
 }
 
 /* Guests give up what they have borrowed before any lends its own, and the largest offer is taken
@@ -127,7 +186,8 @@ static unsigned next_to_give(const struct policy *p, const uint64_t *offer, cons
     for (int own = 0; own < 2 && !*kb; own++)
         for (unsigned i = 0; i < p->top; i++) {
             const struct guest_state *g = &p->guests[i];
-            uint64_t most = own ? offer[i] : lesser(offer[i], beyond(g->in.target_kb, own_kb(g)));
+            uint64_t most =
+                own ? offer[i] : vi_lesser(offer[i], beyond(g->in.target_kb, own_kb(g)));
             if (most > gives[i] + *kb) {
                 *kb = most - gives[i];
                 best = i;
@@ -139,25 +199,40 @@ static unsigned next_to_give(const struct policy *p, const uint64_t *offer, cons
 static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
 {
     static const char *const why[] = {[FOR_GUARANTEE] = "; another guest lacks its own memory",
+                                      [FOR_BURST] = "; another guest needs it now",
+                                      [FOR_SHARE] = "; it has more than its share",
                                       [FOR_GUEST] = "; another guest needs it",
                                       [FOR_PACKING] = "; it fits on another host then",
                                       [FOR_CUSHION] = "; this host is nearly full",
                                       [FOR_LENDER] = "; another guest has lent it"};
-    uint64_t offer[POLICY_GUESTS] = {0}, gives[POLICY_GUESTS] = {0}, part = 1;
+    uint64_t offer[POLICY_GUESTS] = {0}, gives[POLICY_GUESTS] = {0}, part;
+    unsigned n = 0;
 
-    for (unsigned i = 0; i < p->top; i++)
-        offer[i] = offers(p, now, &p->guests[i], need);
-    for (unsigned n = 0; n < CHANGES && kb > 0 && part; n++) {
-        unsigned i = next_to_give(p, offer, gives, &part);
-        part = lesser(part, greater((uint64_t)kb, 2 * STEP_KB));
-        gives[i] += part;
-        kb -= (int64_t)part;
+    for (int cache = 0; cache < 2 && kb > 0; cache++) {
+        for (unsigned i = 0; i < p->top; i++)
+            offer[i] = vi_lesser(offers(p, now, &p->guests[i], need),
+                                 at_once(now, &p->guests[i], need, cache));
+        for (part = 1; n < CHANGES && kb > 0 && part; n++) {
+            unsigned i = next_to_give(p, offer, gives, &part);
+            part = vi_lesser(part, vi_greater((uint64_t)kb, 2 * STEP_KB));
+            gives[i] += part;
+            kb -= (int64_t)part;
+        }
     }
 
     for (unsigned i = 0; i < p->top; i++)
         if (gives[i])
-            policy_set_target(p, now, &p->guests[i], p->guests[i].in.target_kb - gives[i],
-                              why[need]);
+            take(p, now, &p->guests[i], gives[i], why[need]);
+}
+
+void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t kb)
+{
+    reclaim(p, now, kb - coming_kb(p), FOR_BURST);
+}
+
+void policy_reclaim_shares(struct policy *p, vi_time now, int64_t kb)
+{
+    reclaim(p, now, kb - coming_kb(p), FOR_SHARE);
 }
 
 /* ---- returning ---- */
@@ -177,9 +252,9 @@ static int64_t give_back(struct policy *p, vi_time now, int64_t kb, bool all, ui
         uint64_t lacks =
             beyond(all ? due_kb(p, now, g) : policy_guaranteed_kb(p, g), g->in.target_kb);
         /* What its balloon hasn't given up yet costs nothing. */
-        uint64_t has = all ? 0 : lesser(lacks, beyond(g->in.current_kb, g->in.target_kb));
-        uint64_t gets = lesser(lacks, has + (kb > 0 ? (uint64_t)kb : 0));
-        if (!may_change(g) || !lacks || gets < lesser(lacks, least))
+        uint64_t has = all ? 0 : vi_lesser(lacks, beyond(g->in.current_kb, g->in.target_kb));
+        uint64_t gets = vi_lesser(lacks, has + (kb > 0 ? (uint64_t)kb : 0));
+        if (!may_change(g) || !lacks || gets < vi_lesser(lacks, least))
             continue;
 
         policy_set_target(p, now, g, g->in.target_kb + gets, "; it gets back what it has lent");
@@ -195,7 +270,7 @@ static int64_t called_in_kb(const struct policy *p)
     uint64_t kb = 0;
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
         if (may_change(g))
-            kb += beyond(greater(lesser(g->wanted_kb, own_kb(g)), policy_guaranteed_kb(p, g)),
+            kb += beyond(vi_greater(vi_lesser(g->wanted_kb, own_kb(g)), policy_guaranteed_kb(p, g)),
                          g->in.target_kb);
     return (int64_t)kb;
 }
@@ -237,5 +312,5 @@ void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed)
     else if (soon < cushion - cushion / PLAY)
         reclaim(p, now, cushion - soon, FOR_CUSHION);
     else if (p->cfg.automatic)
-        end_loans(p, now, left - cushion, greater((uint64_t)cushion / PLAY, 3 * STEP_KB));
+        end_loans(p, now, left - cushion, vi_greater((uint64_t)cushion / PLAY, 3 * STEP_KB));
 }

@@ -80,10 +80,14 @@ static void measure_memory(const struct policy *p, struct guest_state *g, vi_tim
     const struct policy_guest *in = &g->in;
     double u;
     g->mem_above <<= 1;
-    if (!g->report_good || !policy_report_is_of_this_size(g))
+    if (policy_has_agent(g)) {
+        policy_need_measure(p, now, g,
+                            policy_report_is_of_this_size(g) && now - g->asked_at > p->cfg.period);
+    } else if (g->report_good && policy_report_is_of_this_size(g)) {
+        g->used_kb = vi_excess(in->current_kb, in->available_kb) + in->swap_kb;
+    } else {
         return; /* an absent, old or implausible report is no reason to change memory */
-    g->used_kb = in->current_kb > in->available_kb ? in->current_kb - in->available_kb : 0;
-    g->used_kb += in->swap_kb;
+    }
     remember_peak(p, g, now);
     u = in->current_kb ? (double)g->used_kb / (double)in->current_kb : 0;
     g->mem_above |= u > p->cfg.range_high;
@@ -121,22 +125,52 @@ static void take_report(const struct policy *p, vi_time now, struct guest_state 
         policy_report_plausible(in) && g->report_at != VI_NEVER && now - g->report_at <= stale;
 }
 
-void policy_measure_size(struct guest_state *g, vi_time now, const struct policy_guest *in)
+/* Memory that was given a moment ago must not pass for free. */
+static uint64_t target_of(const struct policy *p, const struct guest_state *g,
+                          const struct policy_guest *in)
 {
+    return p->listed_at && g->asked_at >= p->listed_at ? g->asked_kb : in->target_kb;
+}
+
+static void measure_size(const struct policy *p, struct guest_state *g, vi_time now,
+                         const struct policy_guest *in)
+{
+    uint64_t target = target_of(p, g, in);
     uint64_t was = g->in.current_kb, is = in->current_kb;
     if ((is > was ? is - was : was - is) > RESIZED_KB)
         g->resized = true;
     if (in->domid != g->in.domid || in->own_kb != g->in.own_kb)
         g->grown_at = now; /* it boots, or its operator has just chosen its size */
-    if (in->target_kb != g->in.target_kb)
+    if (in->domid != g->in.domid)
+        g->need = (struct guest_need){.killed_at = g->need.killed_at};
+    if (target != g->in.target_kb)
         g->short_kb = 0;
     if (in->own_kb != g->in.own_kb || in->min_kb != g->in.min_kb)
         g->asked_at = 0;
 
     g->in.current_kb = in->current_kb;
-    g->in.target_kb = in->target_kb;
+    g->in.target_kb = target;
     g->in.own_kb = in->own_kb;
     g->in.min_kb = in->min_kb;
+}
+
+void policy_measure_memory(struct policy *p, vi_time now, struct guest_state *g,
+                           const struct policy_guest *in)
+{
+    measure_size(p, g, now, in);
+    if (!in->report || !in->pressure.known || in->domid != g->in.domid)
+        return;
+
+    take_report(p, now, g, in, false);
+    g->in.max_kb = in->max_kb;
+    g->in.sequence = in->sequence;
+    g->in.total_kb = in->total_kb;
+    g->in.available_kb = in->available_kb;
+    g->in.pressure = in->pressure;
+    if (policy_has_agent(g)) {
+        policy_need_measure(p, now, g, false);
+        remember_peak(p, g, now);
+    }
 }
 
 void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
@@ -156,7 +190,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
         g->grown_at = g->seen_at = now;
         g->entitlement = 0;
     } else {
-        policy_measure_size(g, now, in);
+        measure_size(p, g, now, in);
         if (g->resized)
             g->resized_at = now;
         g->resized = false;
@@ -168,6 +202,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
         g->stopped_at = in->running ? 0 : now;
     take_report(p, now, g, in, first);
     g->in = *in;
+    g->in.target_kb = target_of(p, g, in);
     measure_memory(p, g, now);
     if (!first) {
         judge_cpu(p, g);

@@ -1,4 +1,5 @@
-/* Keeps the books of the host's memory, and gives more to guests that need it. lend.c finds it. */
+/* Keeps the books of the host's memory, and gives more to guests that need it and have no agent.
+ * grow.c serves the others, and lend.c finds the memory. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #define STUCK_FOR (10 * VI_MIN)
 /* if the hypervisor doesn't accept a target, it is set again after this time */
 #define ASK_AGAIN VI_MIN
+#define CRAMPED   0.95 /* of its maximum */
 #define MIB(kb)   ((double)(kb) / 1024.0)
 
 static uint64_t charged(const struct policy_guest *g)
@@ -42,20 +44,19 @@ static double evaluations_since(const struct policy *p, uint32_t bits)
  * this one. */
 static bool in_vain(const struct guest_state *g, vi_time now, uint64_t kb)
 {
+    bool bursts = policy_has_agent(g) && g->in.pressure.rise_kb > STEP_KB;
     return g->asked_kb == kb && g->in.target_kb != kb && g->asked_at &&
-           now - g->asked_at < ASK_AGAIN;
+           now - g->asked_at < (bursts ? VI_SEC : ASK_AGAIN);
 }
 
-void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
+static void say_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
                        const char *why)
 {
     enum policy_decision_kind kind = kb > g->in.target_kb ? POLICY_GROW : POLICY_SHRINK;
-    double u = g->in.current_kb ? (double)g->used_kb / (double)g->in.current_kb : 0;
+    uint64_t has = policy_has_agent(g) ? g->in.target_kb : g->in.current_kb;
+    double u = has ? (double)g->used_kb / (double)has : 0;
     struct policy_decision *d;
-    struct policy_effect *fx;
     char uses[64] = "";
-    if (in_vain(g, now, kb))
-        return;
     if (g->report_good)
         snprintf(uses, sizeof uses, ", it uses %.0f MiB (%.0f %%)", MIB(g->used_kb), u * 100);
     d = policy_decide(p, now, g, kind, "%s: memory %.0f → %.0f MiB%s%s", g->in.name,
@@ -70,9 +71,17 @@ void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uin
         policy_number(d, "evaluations", evaluations_since(p, g->mem_above));
         policy_say(p, d);
     }
-    if (!policy_acts(p))
+}
+
+void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
+                       const char *why)
+{
+    if (in_vain(g, now, kb))
         return;
-    fx = policy_push(p, POLICY_FX_MEMORY);
+
+    /* It comes first, because a decision is written to the disk. */
+    struct policy_effect *fx = policy_acts(p) ? policy_push(p, POLICY_FX_MEMORY) : NULL;
+    say_target(p, now, g, kb, why);
     if (!fx)
         return;
     fx->guest = g->in.uuid;
@@ -80,9 +89,9 @@ void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uin
     fx->kb = kb;
     g->asked_kb = kb;
     g->asked_at = now;
-    g->in.target_kb = kb;
-    if (kind == POLICY_SHRINK)
+    if (kb <= g->in.target_kb)
         g->shrunk_at = now;
+    g->in.target_kb = kb;
 }
 
 /* A guest that needed more gives nothing up for a whole window. */
@@ -140,7 +149,7 @@ static void watch_balloon(struct policy *p, vi_time now, struct guest_state *g)
 /* If the guest swaps while its balloon still gives memory back, it keeps what it has left. */
 static void stop_shrinking(struct policy *p, vi_time now, struct guest_state *g)
 {
-    bool swaps = g->in.report && g->in.swap_kb > g->swap_was_kb;
+    bool swaps = g->in.report && !policy_has_agent(g) && g->in.swap_kb > g->swap_was_kb;
     g->swap_was_kb = g->in.swap_kb;
     if (!swaps || g->in.frozen || g->stuck || g->in.target_kb + STEP_KB > g->in.current_kb ||
         !g->shrunk_at)
@@ -187,7 +196,7 @@ static uint64_t growth_ahead(const struct policy *p, const struct guest_state *g
 {
     uint64_t want = next_size(g);
     if (!g->used || !g->in.running || !g->report_good || g->in.frozen || g->stuck ||
-        want <= g->in.target_kb)
+        policy_has_agent(g) || want <= g->in.target_kb)
         return 0;
     if (!(g->mem_above & 1U) && expected_use(p, g) <= p->cfg.range_high * (double)g->in.target_kb)
         return 0;
@@ -269,7 +278,7 @@ static void note_teardown(struct policy *p, const struct policy_snapshot *s)
     p->teardown_kb = (int64_t)(missing < s->held_kb ? missing : s->held_kb);
 }
 
-static void say_short(struct policy *p, vi_time now, struct guest_state *g)
+void policy_say_short(struct policy *p, vi_time now, struct guest_state *g)
 {
     struct policy_decision *d =
         policy_decide(p, now, g, POLICY_SHORT, "%s wants %.0f MiB more than this host has left",
@@ -338,8 +347,8 @@ static void grow(struct policy *p, vi_time now, struct hungry *over, unsigned n,
 
 /* ---- the host ---- */
 
-/* What the guests here lack, or will soon. */
-static int64_t needed_here(const struct policy *p)
+/* What the guests without an agent lack, or will soon. */
+static uint64_t needed_without_agent(const struct policy *p)
 {
     uint64_t kb = 0;
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
@@ -350,12 +359,21 @@ static int64_t needed_here(const struct policy *p)
                 : 0;
         kb += ahead > lacks ? ahead : lacks;
     }
-    return (int64_t)kb;
+    return kb;
+}
+
+/* A page cache grows only beside the headroom. */
+static int64_t needed_here(const struct policy *p)
+{
+    uint64_t kb = 0;
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        kb += g->need.lacks_kb;
+    return (int64_t)(needed_without_agent(p) + (kb < STEP_KB ? 0 : kb + p->headroom.wanted_kb));
 }
 
 /* A guest isn't short of what others are giving up for it, so nobody migrates for that. */
-static void name_shortages(struct policy *p, vi_time now, const struct hungry *over, unsigned n,
-                           uint64_t comes)
+static uint64_t name_shortages(struct policy *p, vi_time now, const struct hungry *over, unsigned n,
+                               uint64_t comes)
 {
     for (unsigned i = 0; i < n; i++) {
         struct guest_state *g = over[i].g;
@@ -363,8 +381,9 @@ static void name_shortages(struct policy *p, vi_time now, const struct hungry *o
         comes -= covered;
         g->short_kb -= covered;
         if (g->short_kb)
-            say_short(p, now, g);
+            policy_say_short(p, now, g);
     }
+    return comes;
 }
 
 /* A guarantee that this host can't keep is a reason to migrate. `lacks` is for all of them. */
@@ -379,7 +398,7 @@ static void name_debts(struct policy *p, vi_time now, uint64_t lacks)
         g->desired_kb = due;
         g->short_kb = due - g->in.target_kb < lacks ? due - g->in.target_kb : lacks;
         lacks -= g->short_kb;
-        say_short(p, now, g);
+        policy_say_short(p, now, g);
     }
 }
 
@@ -395,11 +414,18 @@ static void count_memory(struct policy *p, vi_time now, const struct policy_snap
 {
     int64_t left = spare(p, s) - policy_owed_kb(p);
 
+    p->headroom.kept_kb = vi_lesser(positive(left), p->headroom.wanted_kb);
     p->reclaimable_kb = p->cfg.automatic ? reclaimable(p, now) : 0;
     if (p->cfg.automatic)
-        left += (int64_t)p->reclaimable_kb - needed_here(p);
+        left += (int64_t)p->reclaimable_kb - (int64_t)needed_without_agent(p);
     p->load.charged_kb = charged_in_all(p, s) - p->reclaimable_kb;
     p->load.free_kb = positive(left);
+}
+
+static bool is_cramped(const struct guest_state *g)
+{
+    return g->report_good && g->in.target_kb + STEP_KB >= g->in.max_kb &&
+           (g->need.suffers & 3 || (double)g->used_kb > CRAMPED * (double)g->in.max_kb);
 }
 
 void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snapshot *s)
@@ -411,12 +437,17 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
         if (!g->used || !g->in.running)
             continue;
         g->short_kb = 0;
+        g->short_ahead = false;
         g->desired_kb = g->in.target_kb;
+        g->cramped = is_cramped(g) ? g->cramped + 1 : 0;
+        policy_say_kills(p, now, g);
         watch_balloon(p, now, g);
         remember_rise(g);
         stop_shrinking(p, now, g);
-        if (g->report_good && !g->in.frozen && !g->stuck && g->in.current_kb &&
-            (policy_k_of_n(p, g->mem_above) || still_wanted(p, g)))
+        if (policy_has_agent(g))
+            g->wanted_kb = 0;
+        else if (g->report_good && !g->in.frozen && !g->stuck && g->in.current_kb &&
+                 (policy_k_of_n(p, g->mem_above) || still_wanted(p, g)))
             over[n++] = (struct hungry){.g = g, .priority = policy_priority_of(p, g)};
     }
     qsort(over, n, sizeof *over, by_need);
@@ -424,12 +455,14 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
     p->load.total_kb = s->total_kb;
     note_teardown(p, s);
     policy_keep_guarantees(p, now, spare(p, s));
+    policy_grow_agents(p, now, spare(p, s) - policy_owed_kb(p), needed_without_agent(p), true);
     grow(p, now, over, n, positive(spare(p, s) - policy_owed_kb(p)));
     policy_lend(p, now, spare(p, s), needed_here(p));
 
     int64_t left = spare(p, s) + p->teardown_kb - policy_owed_kb(p);
     int64_t comes = (int64_t)reclaimable(p, now) + (left < 0 ? left : 0);
-    name_shortages(p, now, over, n, positive(comes));
+    policy_name_needs(p, now, name_shortages(p, now, over, n, positive(comes)) + positive(left));
+    policy_tell_limits(p, now, left, true);
     name_debts(p, now, positive(-comes - (int64_t)p->cfg.reserve_kb));
     count_memory(p, now, s);
 }
@@ -445,7 +478,7 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
             continue;
         g->seen = true;
         g->in.frozen = in->frozen;
-        policy_measure_size(g, now, in);
+        policy_measure_memory(p, now, g, in);
     }
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
@@ -457,6 +490,8 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
     p->load.guests = s->n_guests;
     p->load.total_kb = s->total_kb;
     note_teardown(p, s);
+    policy_grow_agents(p, now, spare(p, s) - policy_owed_kb(p), needed_without_agent(p), false);
+    policy_tell_limits(p, now, spare(p, s) - policy_owed_kb(p), false);
     if (spare(p, s) < 0)
         policy_lend(p, now, spare(p, s), needed_here(p));
     count_memory(p, now, s);

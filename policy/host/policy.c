@@ -138,8 +138,8 @@ const struct policy_effect *policy_effect(struct policy *p)
 
 const char *policy_decision_text(enum policy_decision_kind k)
 {
-    static const char *const text[] = {"grow", "shrink", "weight", "short",
-                                       "move", "refuse", "stuck",  "failed"};
+    static const char *const text[] = {"grow",   "shrink", "weight", "short", "move",
+                                       "refuse", "stuck",  "killed", "failed"};
     return (unsigned)k < ARRAY_SIZE(text) ? text[k] : "?";
 }
 
@@ -149,7 +149,8 @@ struct policy_decision *policy_decide(struct policy *p, vi_time now, struct gues
     struct policy_decision *d;
     char text[POLICY_TEXT];
     va_list ap;
-    bool repeats = !policy_acts(p) || kind == POLICY_SHORT || kind == POLICY_REFUSE;
+    bool repeats =
+        !policy_acts(p) || kind == POLICY_SHORT || kind == POLICY_REFUSE || kind == POLICY_KILLED;
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
@@ -336,6 +337,14 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     publish(p);
 }
 
+static void reported(struct policy *p, vi_time now, const struct policy_snapshot *s)
+{
+    if (!p->evaluated_at)
+        return;
+    take_newcomers(p, now, s);
+    policy_count_room(p, now, s);
+}
+
 /* A guest has left. Until the next evaluation the latest figures are used, corrected by the guests
  * that left and came since. Otherwise a host that was just filled would still look empty, and one
  * that made room would still look full. */
@@ -388,8 +397,10 @@ void policy_step(struct policy *p, vi_time now, const struct policy_event *ev)
 {
     p->n_peers = p->looked = p->replaced = p->searches = 0;
     p->io.migrated |= ev->kind == POLICY_EV_MOVED || ev->kind == POLICY_EV_ARRIVED;
+    p->listed_at = ev->snapshot.asked_at;
     switch (ev->kind) {
     case POLICY_EV_EVALUATE: evaluate(p, now, ev); break;
+    case POLICY_EV_REPORTED: reported(p, now, &ev->snapshot); break;
     case POLICY_EV_PROBED: policy_probed(p, now, ev); break;
     case POLICY_EV_MOVED:
         p->dying_since = 0;
@@ -483,6 +494,11 @@ bool policy_beyond_range(const struct policy *p, const struct policy_needs *n, d
         snprintf(why, cap, "%s", policy_saturated(&p->load));
         return true;
     }
+    if (vi_excess(p->load.free_kb, n->kb) < p->headroom.wanted_kb) {
+        snprintf(why, cap, "it keeps %.0f MiB for its guests' growth",
+                 (double)p->headroom.wanted_kb / 1024);
+        return true;
+    }
     /* A host that is filled further would be the next one to be short. But a guest that wants
      * nearly a whole host may come to an empty one, because no host has more for it. */
     if (level <= policy_capacity(p) * 1.005 || p->level_pct + reserved_pct < ALONE)
@@ -520,9 +536,11 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
     if (decode_as(policy_needs, &needs, question, len))
         return VI_EPROTO;
     policy_promised(p, now, from, &reserved_kb, &reserved_pct);
+    struct policy_needs all = {.kb = needs.kb + vi_excess(reserved_kb, p->snapshot_reserved_kb),
+                               .pct = needs.pct};
     room.fits = policy_can_take(p, &needs, reserved_kb, reserved_pct, arrivals, room.why,
                                 sizeof room.why) == 0 &&
-                !policy_beyond_range(p, &needs, reserved_pct, room.why, sizeof room.why);
+                !policy_beyond_range(p, &all, reserved_pct, room.why, sizeof room.why);
     if (room.fits && from)
         promise(p, now, from, &needs);
     if (reserved_kb > p->snapshot_reserved_kb)
@@ -567,6 +585,18 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
     v->short_of_memory = g->short_kb > 0;
     v->short_of_cpu = g->short_cpu;
     v->stuck = g->stuck;
+    v->wait_pct = fmax(g->demand_pct - g->used_pct, 0);
+    v->too_small = g->cramped >= 2 * p->cfg.of ||
+                   (g->need.killed_with_kb + STEP_KB >= g->in.max_kb && g->need.killed_at &&
+                    now - g->need.killed_at < 24 * VI_HOUR);
+    v->idle_kb = policy_lendable_kb(p, now, g);
+    v->has_agent = policy_has_agent(g);
+    v->suffers = g->need.suffers & 1;
+    v->stall_pct = g->need.stall_pct;
+    v->refault_kb_s = g->need.refault_kb_s;
+    v->swap_in_kb_s = g->need.swap_in_kb_s;
+    v->kills = g->in.pressure.kills;
+    v->killed_at = g->need.killed_at;
     memcpy(v->io_bytes_s, g->io.rate, sizeof v->io_bytes_s);
     return true;
 }
