@@ -31,6 +31,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     if (known && v.measured) {
         put_number(w, "cpu_used_pct", v.used_pct);
         put_number(w, "cpu_demand_pct", v.demand_pct);
+        put_number(w, "cpu_wait_pct", v.wait_pct);
         put_number(w, "cpu_entitlement_pct", v.entitlement_pct);
         put_number(w, "cpu_utilisation", v.cpu_utilisation);
         put_number(w, "network_sent_mib_s", v.io_bytes_s[IO_SENT] / 1048576);
@@ -41,6 +42,10 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
         put_number(w, "memory_used_mib", MIB(v.used_kb));
         put_number(w, "memory_utilisation", v.memory_utilisation);
         put_number(w, "memory_desired_mib", MIB(v.desired_kb));
+    }
+    if (known && v.has_agent) {
+        policy_write_pressure(w, g, &v);
+        policy_write_headroom(d, w);
     }
     vi_close(w);
 }

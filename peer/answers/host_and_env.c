@@ -170,6 +170,8 @@ static void explain_host(struct places_hosts *v)
     put_number(w, "cpu_capacity_pct", x->host.capacity_pct);
     put_number(w, "memory_total_mib", MIB(x->host.total_kb));
     put_number(w, "memory_free_mib", MIB(x->host.free_kb));
+    if (own)
+        policy_write_headroom(d, w);
     put_number(w, "range_low", x->host.range_low);
     put_number(w, "range_high", x->host.range_high);
     put_uint(w, "arriving", x->host.arrivals);

@@ -107,6 +107,7 @@ void answers_do_todo(struct daemon *d, struct rpc_call *call)
 {
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", d->me.name);
+    answers_write_sizes(d, w);
     put_text(w, "mode", host_paused(d) ? "paused" : d->cfg.mode);
     put_array_of(w, "suggestions", answers_todo_count(d));
     (void)of_guests(d, w);

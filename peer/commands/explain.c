@@ -111,13 +111,20 @@ static void print_numbers(const msgpack_object *numbers)
         {"memory_mib", "memory", CLI_MIB},
         {"memory_used_mib", "  used", CLI_MIB},
         {"memory_utilisation", "  used part", CLI_RATIO},
+        {"cache_mib", "  page cache", CLI_MIB},
+        {"memory_pressure_pct", "  pressure (time stalled)", CLI_PERCENT},
+        {"refault_kib_s", "  refaults, KiB/s", CLI_COUNT},
+        {"swap_in_kib_s", "  swap-ins, KiB/s", CLI_COUNT},
+        {"oom_kills", "  OOM kills since it booted", CLI_COUNT},
         {"memory_desired_mib", "  it should have", CLI_MIB},
         {"configured_mib", "  configured", CLI_MIB},
         {"min_mib", "  lends down to", CLI_MIB},
         {"memory_maximum_mib", "  maximum", CLI_MIB},
+        {"headroom_mib", "  its host's headroom", CLI_MIB},
         {"vcpus", "CPUs", CLI_COUNT},
         {"cpu_used_pct", "  used, of one CPU", CLI_PERCENT},
         {"cpu_demand_pct", "  demand", CLI_PERCENT},
+        {"cpu_wait_pct", "  waits for a CPU", CLI_PERCENT},
         {"cpu_entitlement_pct", "  entitled to", CLI_PERCENT},
         {"cpu_utilisation", "  demand, of its entitlement", CLI_RATIO},
         {"weight", "  weight", CLI_COUNT},
@@ -240,6 +247,9 @@ static void print_host(const msgpack_object *r)
                    : cli_text_is(r, "draining", "drained") ? ", drained"
                                                            : "");
     printf("  memory  %.0f of %.0f MiB used, %.0f free\n", total - left, total, left);
+    if (cli_get_number(r, "headroom_wanted_mib", 0) > 0)
+        printf("          %.0f MiB of that are headroom for its guests' growth; it aims at %.0f\n",
+               cli_get_number(r, "headroom_mib", 0), cli_get_number(r, "headroom_wanted_mib", 0));
     printf("  CPU     %.0f %% demanded of %.0f %%\n", cli_get_number(r, "cpu_wanted_pct", 0),
            cli_get_number(r, "cpu_capacity_pct", 0));
     if (cli_get(r, "uplink_used_pct"))

@@ -29,6 +29,7 @@ static const struct cli_field status_fields[] = {
     {"load.cpu_capacity_pct", "  of", CLI_PERCENT},
     {"load.memory_charged_mib", "memory of guests and dom0", CLI_MIB},
     {"load.memory_reclaimable_mib", "  idle in guests, counted as free", CLI_MIB},
+    {"load.headroom_mib", "  headroom, counted as free", CLI_MIB},
     {"load.memory_promised_mib", "  promised to guests that come", CLI_MIB},
     {"load.memory_reserve_mib", "  reserved", CLI_MIB},
     {"load.memory_free_mib", "  free", CLI_MIB},

@@ -191,8 +191,39 @@ static void guest_labels(FILE *out, const char *metric, const struct guest *g)
     label(out, ",", "uuid", g->guest, "uuid");
 }
 
+static const struct figure of_details[] = {
+    {"violin_guest_cpu_wait_cores", "CPU that the guest waits for.", "cpu_wait_pct", 0.01},
+    {"violin_guest_memory_pressure_ratio", "Part of the time in which its tasks stall for memory.",
+     "memory_pressure_pct", 0.01},
+    {"violin_guest_refault_bytes_per_second", "Evicted page cache that the guest reads again.",
+     "refault_kib_s", 1024},
+    {"violin_guest_oom_kills_total", "Processes that the guest has killed for lack of memory.",
+     "oom_kills", 1}};
+
+static bool write_details(FILE *out, const struct guest *all, unsigned n,
+                          const msgpack_object *hosts)
+{
+    unsigned n_details;
+    struct guest *details = all_guests(hosts, &n_details);
+    if (!details)
+        return false;
+
+    for (const struct figure *f = of_details; f < of_details + ARRAY_SIZE(of_details); f++) {
+        head(out, f->name, strstr(f->name, "_total") ? "counter" : "gauge", f->help);
+        for (unsigned i = 0; i < n; i++) {
+            const struct guest *of = bsearch(&all[i], details, n_details, sizeof *of, by_uuid);
+            if (!of || !cli_get(of->guest, f->key))
+                continue;
+            guest_labels(out, f->name, &all[i]);
+            sample(out, cli_get_number(of->guest, f->key, 0) * f->unit);
+        }
+    }
+    free(details);
+    return true;
+}
+
 /* False: there is no memory. */
-static bool write_guests(FILE *out, const msgpack_object *hosts)
+static bool write_guests(FILE *out, const msgpack_object *hosts, const msgpack_object *details)
 {
     unsigned n;
     struct guest *all = all_guests(hosts, &n);
@@ -216,8 +247,9 @@ static bool write_guests(FILE *out, const msgpack_object *hosts)
         guest_labels(out, "violin_guest_short", &all[i]);
         sample(out, cli_get(all[i].guest, "short_of") != NULL);
     }
+    bool good = !details || write_details(out, all, n, cli_get(details, "hosts"));
     free(all);
-    return true;
+    return good;
 }
 
 /* ---- protection ---- */
@@ -354,7 +386,7 @@ bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_c
     write_own(out, m->status);
     if (m->members)
         write_members(out, m->members);
-    if (m->guests && !write_guests(out, cli_get(m->guests, "hosts")))
+    if (m->guests && !write_guests(out, cli_get(m->guests, "hosts"), m->details))
         return false;
     if (m->protection && cli_length(cli_get(m->protection, "environments")))
         write_protection(out, m->protection);

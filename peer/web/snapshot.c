@@ -23,7 +23,8 @@ struct text {
 struct snapshot {
     const char *socket;
     struct metrics_counts counts;
-    double day_at; /* when the whole day was asked for; 0: never */
+    double day_at;            /* when the whole day was asked for; 0: never */
+    msgpack_unpacked details; /* the answer of that time, for the metrics */
 
     pthread_mutex_t lock; /* for what follows */
     pthread_cond_t wanted, made;
@@ -188,8 +189,9 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
 static struct text write_part(const struct snapshot *s, const struct round *r,
                               enum snapshot_part part)
 {
-    const struct metrics_of m = {result(r, STATUS), result(r, MEMBERS), result(r, GUESTS),
-                                 result(r, NEWS), result(r, PROTECTION)};
+    const struct metrics_of m = {result(r, STATUS),     result(r, MEMBERS),
+                                 result(r, GUESTS),     result(r, NEWS),
+                                 result(r, PROTECTION), s->details.zone ? &s->details.data : NULL};
     struct text t = {.p = NULL};
     FILE *out = open_memstream(&t.p, &t.len);
     bool good = out != NULL;
@@ -204,6 +206,23 @@ static struct text write_part(const struct snapshot *s, const struct round *r,
     return t;
 }
 
+/* Unpacking makes a copy only if the zone owns the bytes, too. */
+static void keep_details(struct snapshot *s, const msgpack_object *details)
+{
+    msgpack_sbuffer bytes;
+    msgpack_packer packer;
+
+    msgpack_sbuffer_init(&bytes);
+    msgpack_packer_init(&packer, &bytes, msgpack_sbuffer_write);
+    if (details && !msgpack_pack_object(&packer, *details) &&
+        msgpack_unpack_next(&s->details, bytes.data, bytes.size, NULL) == MSGPACK_UNPACK_SUCCESS &&
+        s->details.zone && msgpack_zone_push_finalizer(s->details.zone, free, bytes.data))
+        return;
+
+    msgpack_unpacked_destroy(&s->details);
+    msgpack_sbuffer_destroy(&bytes);
+}
+
 static void make(struct snapshot *s)
 {
     struct text part[SNAPSHOT_PARTS];
@@ -212,6 +231,8 @@ static void make(struct snapshot *s)
     bool day;
     ask_all(s, &r);
     day = r.whole_day || r.why; /* it isn't asked for each time */
+    if (day)
+        keep_details(s, result(&r, DETAILS));
     if (result(&r, NEWS))
         metrics_count(&s->counts, result(&r, NEWS));
     for (unsigned i = 0; i < SNAPSHOT_PARTS; i++)

@@ -27,6 +27,13 @@ static void write_guest(struct vi_writer *w, const struct details_guest *g)
         put_number(w, "cpu_used_pct", g->cpu_used_pct);
     if (g->reports)
         put_uint(w, "memory_used_mib", g->used_kb / 1024);
+    if (g->tells_wait)
+        put_number(w, "cpu_wait_pct", g->cpu_wait_pct);
+    if (g->has_agent) {
+        put_number(w, "memory_pressure_pct", g->stall_pct);
+        put_number(w, "refault_kib_s", g->refault_kb_s);
+        put_uint(w, "oom_kills", g->kills);
+    }
     if (g->disks_kb)
         put_uint(w, "disks_mib", g->disks_kb / 1024);
 

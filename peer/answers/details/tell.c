@@ -35,6 +35,12 @@ static void describe(struct daemon *d, const struct hv_guest *g, struct details_
         x->cpu_used_pct = v.used_pct;
         x->reports = v.fresh_report;
         x->used_kb = v.used_kb;
+        x->tells_wait = v.measured;
+        x->cpu_wait_pct = v.wait_pct;
+        x->has_agent = v.has_agent;
+        x->stall_pct = v.stall_pct;
+        x->refault_kb_s = v.refault_kb_s < UINT32_MAX ? v.refault_kb_s : UINT32_MAX;
+        x->kills = v.kills;
     }
     if (!x->measured)
         x->measured = envs_unmanaged_cpu(d, g, &x->cpu_used_pct);

@@ -18,6 +18,12 @@ static const struct codec guest_codec = CODEC(details_guest, CODEC_UNBOUNDED, F_
     F_ANY(details_guest, disks_kb),
     F_BIN(details_guest, mac, n_macs),
     F_BIN(details_guest, address, n_addresses),
+    F_ADDED(
+        F_OR_NIL(details_guest, tells_wait, F_ROUNDED(details_guest, cpu_wait_pct, 1, UINT32_MAX)),
+        F_OR_NIL(details_guest, has_agent, F_TUPLE(
+            F_ROUNDED(details_guest, stall_pct, 10, 1000),
+            F_ROUNDED(details_guest, refault_kb_s, 1, UINT32_MAX),
+            F_ANY(details_guest, kills)))),
     F_LATER));
 
 const struct codec details_page_codec = CODEC(details_page, CODEC_UNBOUNDED, F_TUPLE(
