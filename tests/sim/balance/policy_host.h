@@ -34,7 +34,8 @@ struct policy_host {
     unsigned n_peers, looks, looked; /* how often others were asked for, and how many at most */
     bool obeys;                      /* weights and balloons are set as asked, at once */
     void (*twist)(struct policy_host *h); /* last change of a snapshot, or NULL */
-    struct ph_tally t;
+    void (*perform)(struct policy_host *h, const struct policy_effect *fx); /* or NULL */
+struct ph_tally t;
 };
 
 struct vi_id ph_id(char kind, unsigned n);

@@ -1,6 +1,7 @@
 /* Guest reports: what a guest may say and what is refused. */
 #include <string.h>
 
+#include "peer/base/rng.h"
 #include "tests/unit/unit.h"
 #include "xen/hypervisor.h"
 
@@ -76,6 +77,33 @@ static void test_too_long_and_none(void **unused)
     assert_int_equal(hv_report_parse(&r, NULL, 0), VI_EPROTO);
 }
 
+/* Whatever the agent measures, its line fits and is read back. */
+static void test_written_and_read(void **unused)
+{
+    struct vi_rng rng;
+    (void)unused;
+    vi_rng_seed(&rng, 1);
+    for (unsigned n = 0; n < 1000; n++) {
+        uint64_t v[12];
+        char text[HV_REPORT_MAX], again[HV_REPORT_MAX];
+        for (unsigned i = 0; i < 12; i++)
+            v[i] = vi_rng_u64(&rng) >> n % 64;
+        struct hv_report r, sent = {.sequence = v[0], .total_kb = v[1] | 1, .available_kb = v[1], .swap_used_kb = v[0], .steal_ms = v[0], .urgent = n % 3 == 0,
+                                    .pressure = {true, v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9], v[10], v[11]}};
+
+        size_t len = hv_report_format(&sent, text);
+        assert_int_equal(len, strlen(text));
+        assert_int_equal(hv_report_parse(&r, text, len), 0);
+        assert_true(r.pressure.known && r.urgent == sent.urgent && (n % 64 < 11 || r.pressure.kills == v[11]));
+        hv_report_format(&r, again);
+        assert_string_equal(again, text);
+
+        *strstr(text, "kills=") = 'x';
+        assert_int_equal(hv_report_parse(&r, text, len), 0);
+        assert_true(!r.pressure.known && !r.urgent && !r.pressure.free_kb);
+    }
+}
+
 static void test_guest_tools(void **unused)
 {
     static const char *const bad[] = {"",    "-1",   "12 kB",       " 12",
@@ -109,7 +137,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_good),  cmocka_unit_test(test_order_newline_and_later_words),
         cmocka_unit_test(test_bad),   cmocka_unit_test(test_too_long_and_none),
-        cmocka_unit_test(test_names), cmocka_unit_test(test_guest_tools),
+        cmocka_unit_test(test_names), cmocka_unit_test(test_guest_tools),cmocka_unit_test(test_written_and_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
