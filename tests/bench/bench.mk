@@ -3,7 +3,7 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-migrate,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-migrate bench-adapt,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
@@ -19,7 +19,10 @@ SAMPLES      ?= $(BUILD)/samples
 bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
 bench-migrate: export SAMPLES := $(SAMPLES)
-bench-migrate: export VIOLIN := $(abspath $(BUILD)/violin)
+bench-migrate bench-adapt: export VIOLIN := $(abspath $(BUILD)/violin)
+# The release before guests had an agent. Its speed doesn't count.
+bench-adapt: need-migrate $(BUILD)/released/0773e67/violin
+bench-adapt: export LAST_RELEASE := $(abspath $(BUILD)/released/0773e67/violin)
 # The build of check-upgrade isn't optimised, and would be too easy to beat.
 $(BUILD)/optimised/%/violin: | need-upgrade
 	$(call build_release,$(CFLAGS))

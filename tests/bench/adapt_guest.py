@@ -1,0 +1,124 @@
+"""A real Linux guest in plain QEMU, with Violin's agent, whose balloon follows a real peer.
+
+This file stands in for xenstore: the agent's reports go to a twin in the peer's simulated hypervisor, and the twin's
+target goes to QEMU's balloon."""
+import json
+import select
+import socket
+import struct
+import subprocess
+import threading
+import time
+
+from lab import wait_for
+
+MAX_MIB = 2048
+HEAD = struct.Struct("<4I")  # of a xenstore message: type, request, transaction, length
+XS_READ = 2
+PREPARE = ("set -e; modprobe -a virtio_balloon virtio_console; mkdir -p /dev/xen /dev/shm; "
+           "mount -t tmpfs shm /dev/shm; ln -sfn /proc/self/fd /dev/fd; ln -s /dev/vport* /dev/xen/xenbus; "
+           "install /dev/vdb /run/violin-report; /run/violin-report >/dev/console 2>&1 &")
+
+
+def connect(path):
+    s = socket.socket(socket.AF_UNIX)
+    wait_for(f"QEMU listens on {path}", lambda: s.connect_ex(path) == 0, 60)
+    return s
+
+
+class Guest:
+    def __init__(self, name, image, agent, folder):
+        self.name, at = name, f"{folder}/{name}"
+        self.rule = None  # (guest, report or "") → (target, limit) in KiB
+        self.target_kb = self.kb = MAX_MIB << 10
+        self.limit_kb, self.report, self.failure = 0, {}, None
+        self.lock = threading.Lock()
+        self.qemu = subprocess.Popen([
+            "qemu-system-x86_64", "-nodefaults", "-display", "none", "-nic", "none", "-no-reboot", "-smp", "2",
+            "-m", str(MAX_MIB), "-device", "virtio-balloon", "-kernel", "kernel", "-initrd", "ramdisk",
+            "-append", "root=/dev/vda rw console=ttyS0 loglevel=1 mitigations=off tsc=reliable panic=-1 init=/serve",
+            "-drive", "file=root.img,format=raw,if=virtio,snapshot=on",
+            "-drive", f"file={agent},format=raw,if=virtio,readonly=on",
+            "-drive", "driver=null-co,size=1T,if=virtio",
+            "-serial", f"file:{name}.console", "-serial", f"unix:{at}.shell,server=on,wait=off",
+            "-chardev", f"socket,id=store,path={at}.store,server=on,wait=off",
+            "-device", "virtio-serial", "-device", "virtserialport,chardev=store",
+            "-qmp", f"unix:{at}.qmp,server=on,wait=off"], cwd=image)
+        self.at = at
+
+    def boot(self):
+        shell = connect(f"{self.at}.shell")
+        shell.settimeout(900)
+        self.shell, self.monitor = shell.makefile("rwb", 0), connect(f"{self.at}.qmp").makefile("rwb")
+        self.store = connect(f"{self.at}.store")
+        self.qmp("qmp_capabilities")
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def prepare(self):
+        self.answer()
+        self.do(PREPARE)
+        wait_for(f"the agent of {self.name} reports", lambda: self.report, 60)
+
+    def close(self):
+        self.qemu.kill()
+        self.qemu.wait()
+
+    def qmp(self, command, **arguments):
+        self.monitor.write(json.dumps({"execute": command, "arguments": arguments}).encode())
+        self.monitor.flush()
+        return next(a for a in map(json.loads, self.monitor) if "return" in a or "error" in a)["return"]
+
+    def answer(self):
+        text = ""
+        while not (line := next(self.shell).decode()).startswith("ended "):
+            text += line
+        return int(line.split()[1]), text
+
+    def do(self, command, check=True):
+        self.shell.write(command.encode() + b"\n")
+        status, text = self.answer()
+        if self.failure or (status and check):
+            raise RuntimeError(f"{self.name}: {command}: {self.failure or text}")
+        return text
+
+    def counter(self, name):
+        return int(self.do(f"grep -w {name} /proc/vmstat").split()[1])
+
+    def follow(self, rule):
+        with self.lock:
+            self.rule = rule
+
+    def resize(self, mib):
+        self.follow(lambda guest, report: (mib << 10, 0))
+        self.wait_size(mib)
+
+    def wait_size(self, mib):
+        wait_for(f"{self.name} has {mib} MiB", lambda: self.kb == mib << 10, 300)
+
+    def take_request(self):
+        """Answers the agent, and returns its report if that is what it has sent."""
+        kind, request, _, length = HEAD.unpack(self.store.recv(HEAD.size, socket.MSG_WAITALL))
+        report = self.store.recv(length, socket.MSG_WAITALL).decode().partition("\0")[2]
+        answer = str(self.limit_kb).encode() if kind == XS_READ else b"OK\0"
+        self.store.sendall(HEAD.pack(kind, request, 0, len(answer)) + answer)
+        if report:
+            self.report = {k: int(v) for k, v in (word.split("=") for word in report.split())}
+        return report
+
+    def serve(self):
+        alert_until = 0
+        try:
+            while True:
+                rest = 0.02 if time.monotonic() < alert_until else 0.1
+                report = self.take_request() if select.select([self.store], [], [], rest)[0] else ""
+                if "urgent=1" in report:
+                    alert_until = time.monotonic() + 0.2
+                if abs(self.kb - self.target_kb) >= 4 or report:
+                    self.kb = self.qmp("query-balloon")["actual"] >> 10
+                with self.lock:
+                    target, self.limit_kb = self.rule(self, report) if self.rule else (self.target_kb, 0)
+                if target != self.target_kb:
+                    self.qmp("balloon", value=target << 10)
+                    self.target_kb = target
+        except (OSError, RuntimeError, StopIteration, struct.error) as e:
+            self.failure = e

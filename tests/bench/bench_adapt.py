@@ -1,0 +1,174 @@
+#!/usr/bin/python3
+"""bench_adapt.py: unmodified programs on real Linux kernels, whose memory a real peer decides on.
+
+QUICK=1 measures less often. CASES= and SYSTEMS= choose some by their names, and V=1 shows the peer's decisions.
+deploy/doc/performance.md describes the cases. It fails if a process is killed under Violin, and prints the other aims.
+"""
+import contextlib
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import time
+
+from report import ROOT, Report
+
+sys.path.insert(0, os.path.join(ROOT, "tests", "net"))
+from adapt_guest import MAX_MIB, Guest  # noqa: E402
+from adapt_systems import RESERVE_MIB, SYSTEMS  # noqa: E402
+
+QUICK = os.environ.get("QUICK", "0") != "0"
+RUNS, ROUNDS = (5, 2) if QUICK else (21, 6)
+SMALL_MIB, TURN_MIB, PEAK_MIB = 512, 384, 1280
+POSTGRES = "cd /; PATH=$(echo /usr/lib/postgresql/*/bin):$PATH setpriv --reuid postgres"
+PGBENCH = f"{POSTGRES} pgbench --no-vacuum --select-only --protocol prepared"
+QUERIES = 3000
+UNITS = {"seconds": "s", "kills": "processes", "lent": "MiB", "read": "KiB/query", "grown": "MiB"}
+
+
+def job(processes, mib, then="true"):
+    """Each dd fills a buffer, and keeps it until all have, and until `then` has run with each one's output."""
+    return (f"for i in $(seq {processes}); do exec {{fd}}< <(dd if=/dev/zero bs={mib // processes}M count=1 "
+            "iflag=fullblock status=none); all+=($fd); done; for fd in ${all[@]}; do head -c1 <&$fd; done >/dev/null; "
+            f"for fd in ${{all[@]}}; do {then} <&$fd; done")
+
+
+def timed(guest, command):
+    began = time.monotonic()
+    guest.do(command, check=False)
+    return time.monotonic() - began
+
+
+@contextlib.contextmanager
+def beside(guest, command):
+    group = guest.do(f"set -m; ({command}) >/dev/null 2>&1 & echo $!").strip()
+    yield
+    guest.do(f"kill -KILL -- -{group}", check=False)
+
+
+def warm(db, seconds):
+    """Reads all data, again and again, until it comes from the cache. The time begins anew when the guest grows."""
+    size, until = db.kb, time.monotonic() + seconds
+    while time.monotonic() < until:
+        read = db.counter("pgpgin")
+        db.do(f"{POSTGRES} psql -c \"select pg_prewarm(oid, 'read') from pg_class where relname ~ '^pgbench'\"")
+        if db.counter("pgpgin") - read < 1024:
+            return
+        if db.kb > size:
+            size, until = db.kb, time.monotonic() + seconds
+
+
+def queries(db):
+    read = db.counter("pgpgin")
+    rates = [float(re.search(r"tps = ([\d.]+)", db.do(f"{PGBENCH} --transactions {QUERIES}"))[1]) for _ in range(RUNS)]
+    return {"seconds": [QUERIES / rate for rate in rates], "read": [(db.counter("pgpgin") - read) / QUERIES / RUNS]}
+
+
+def with_neighbour(system, db, neighbour, command):
+    warm(db, 60)
+    had = neighbour.kb
+    with contextlib.ExitStack() as stack:
+        with beside(db, f"{PGBENCH} --time 3600"):
+            system.start()
+            stack.enter_context(beside(neighbour, command))
+            system.settle()
+        return {**queries(db), "lent": [MAX_MIB - db.kb / 1024], "grown": [(neighbour.kb - had) / 1024]}
+
+
+def database(system, db, neighbour):
+    return with_neighbour(system, db, neighbour, job(1, 800, "sleep 3600"))
+
+
+def scan(system, db, neighbour):
+    return with_neighbour(system, db, neighbour, "cksum /dev/vdc")
+
+
+def database_small(system, db):
+    system.start()
+    warm(db, 25)
+    return queries(db)
+
+
+def burst(system, guest):
+    seconds = []
+    system.start()
+    for i in range(10):
+        system.reset(guest, lend=i % 2)
+        seconds.append(timed(guest, job(8, 3 * SMALL_MIB)))
+    return {"seconds": seconds}
+
+
+def turns(system, *guests):
+    """A peak includes the 200 MiB that an idle guest uses."""
+    system.start()
+    return {"seconds": [sum(timed(g, job(4, PEAK_MIB - 200, "cksum")) for g in guests) for _ in range(ROUNDS)]}
+
+
+# The function, its guests' configured MiB, and the host's. The first guest has PostgreSQL running, if that is needed.
+FULL_MIB = MAX_MIB + SMALL_MIB + RESERVE_MIB
+CASES = {"burst": (burst, [SMALL_MIB], FULL_MIB),
+         "turns": (turns, [TURN_MIB] * 3, 3 * PEAK_MIB * 6 // 10),
+         "database": (database, [MAX_MIB, SMALL_MIB], FULL_MIB),
+         "scan": (scan, [MAX_MIB, SMALL_MIB], FULL_MIB),
+         "database-small": (database_small, [SMALL_MIB], 16384)}
+# Of Violin: the case, the metric, the system by whose figure it is divided, and its bounds.
+AIMS = [("burst", "seconds", "ample", 0, 1.5), ("turns", "seconds", "ample", 0, 1.5),
+        ("database", "lent", None, MAX_MIB / 4, MAX_MIB), ("database", "seconds", "fixed", 0, 1.1),
+        ("scan", "read", None, 0, 0.5), ("database-small", "seconds", "fixed", 0, 1 / 3),
+        *((case, "kills", None, 0, 0) for case in CASES)]
+
+
+def chosen(variable, table):
+    names = os.environ.get(variable, "").replace(",", " ").split() or list(table)
+    if set(names) - set(table):
+        sys.exit(f"{variable} may name: {' '.join(table)}")
+    return [name for name in table if name in names]
+
+
+def measure(report, case, name, guests):
+    run, sizes, host_mib = CASES[case]
+    guests, began = guests[:len(sizes)], time.monotonic()
+    with contextlib.closing(SYSTEMS[name](dict(zip(guests, sizes)), host_mib)) as system:
+        if run not in (burst, turns):
+            guests[0].do("pidof postgres || service postgresql start")
+        kills = sum(g.counter("oom_kill") for g in guests)
+        figures = run(system, *guests)
+        figures["kills"] = [sum(g.counter("oom_kill") for g in guests) - kills]
+    for metric, values in figures.items():
+        report.add(case, name, metric, UNITS[metric], values)
+    print(f"{case}, {name}: {figures['kills'][0]} killed; it took {time.monotonic() - began:.0f} s", flush=True)
+
+
+def judge(report):
+    median = {(r["case"], r["system"], r["metric"]): r["median"] for r in report.rows}
+    for case, metric, other, least, most in AIMS:
+        if (case, "violin", metric) in median and (not other or (case, other, metric) in median):
+            value = median[case, "violin", metric] / (median[case, other, metric] if other else 1)
+            print(f"{'met   ' if least <= value <= most else 'MISSED'} {case}: {metric} {value:.2f}"
+                  f"{f' × {other}' if other else ''}; the aim is {least:g} to {most:.4g}")
+    return any(median.get((case, "violin", "kills")) for case in CASES)
+
+
+def main():
+    cases, systems, report = chosen("CASES", CASES), chosen("SYSTEMS", SYSTEMS), Report("adapt")
+    build = os.path.dirname(os.environ["VIOLIN"])
+    subprocess.run([os.path.join(ROOT, "tests", "bench", "adapt_image.sh"), f"{build}/adapt"], check=True)
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
+        guests = []
+        for name in ("first", "second", "third")[:max(len(CASES[case][1]) for case in cases)]:
+            guests.append(Guest(name, f"{build}/adapt", f"{build}/violin-report", folder))
+            stack.callback(guests[-1].close)
+            guests[-1].boot()
+        for guest in guests:
+            guest.prepare()
+        for case in cases:
+            for system in systems:
+                measure(report, case, system, guests)
+    report.notes = {"emulated": True, "note": "a job of which a process was killed has ended early"}
+    report.write()
+    return judge(report)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
