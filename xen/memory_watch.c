@@ -74,7 +74,7 @@ bool memory_watch_look(struct memory_watch *w, const struct memory_look *look)
 
     if (is > was + vi_greater(look->available_kb / 8, NOISE_KB) || was > is + look->total_kb / 8)
         return since >= REPORT_GAP;
-    if (w->hold_kb)
+    if (w->hold_kb || (is > look->available_kb && is > was + NOISE_KB + look->total_kb / 1024))
         return since >= ASK_AGAIN;
     return w->shrunk_at && look->at - w->shrunk_at < TELL_FOR && since >= TELL_AGAIN;
 }

@@ -2,11 +2,10 @@
  * headroom for that. need.c tells what they need, and lend.c reclaims it. */
 #include "policy/host/internal.h"
 
-#define NEARLY_OUT 0.9 /* of its memory */
-
 /* In the order in which they are served. */
 enum claim {
     LENT,     /* what it needs again of its own */
+    DANGER,   /* what its programs can't do without */
     PROGRAMS, /* to the top of its range */
     AHEAD,    /* to the middle */
     CACHE,
@@ -32,19 +31,22 @@ static bool may_grow(const struct guest_state *g)
 static struct claimant claims_of(const struct policy *p, vi_time now, struct guest_state *g)
 {
     struct claimant c = {.g = g, .priority = policy_priority_of(p, g)};
-    uint64_t least = policy_need_kb(g, now, p->cfg.range_high);
+    uint64_t bare = policy_bare_kb(g, now);
+    uint64_t least = vi_greater(bare, policy_need_kb(g, now, p->cfg.range_high));
     double middle = (p->cfg.range_low + p->cfg.range_high) / 2;
 
     if (least > g->in.target_kb + STEP_KB) {
+        c.claim[DANGER] = vi_lesser(bare, g->in.max_kb);
         c.claim[PROGRAMS] = vi_lesser(least, g->in.max_kb);
-        c.claim[AHEAD] = vi_lesser(policy_need_kb(g, now, middle), g->in.max_kb);
+        c.claim[AHEAD] = vi_lesser(vi_greater(least, policy_need_kb(g, now, middle)), g->in.max_kb);
     }
     c.claim[CACHE] = vi_lesser(g->need.cache_to_kb, g->in.max_kb);
 
     uint64_t needs = vi_greater(c.claim[PROGRAMS], c.claim[CACHE]);
     c.claim[LENT] = vi_lesser(needs, g->in.own_kb);
     /* What its balloon hasn't given up yet costs nothing. */
-    c.gets = vi_greater(g->in.target_kb, vi_lesser(needs, g->in.current_kb));
+    c.gets = vi_greater(g->in.target_kb,
+                        vi_lesser(vi_greater(c.claim[LENT], c.claim[DANGER]), g->in.current_kb));
     return c;
 }
 
@@ -167,6 +169,21 @@ static void grant(struct policy *p, vi_time now, const struct claimant *c)
         g->need.burst_at = now;
 }
 
+/* `debt`: what the host has promised beyond its free memory. */
+static void reclaim_for(struct policy *p, vi_time now, const struct claimants *all, int64_t debt,
+                        bool full)
+{
+    int64_t lack = (int64_t)find_shares(p, now, all), danger = (int64_t)unmet(all, DANGER);
+
+    if (unmet(all, PROGRAMS) >= STEP_KB) {
+        policy_reclaim_for_burst(p, now, danger ? danger + debt : 0,
+                                 (int64_t)unmet(all, AHEAD) + debt);
+        p->awaits_memory = policy_releasing_kb(p) > 0;
+    }
+    if (full && lack)
+        policy_reclaim_shares(p, now, (int64_t)unmet(all, LENT), lack);
+}
+
 void policy_grow_agents(struct policy *p, vi_time now, int64_t left, uint64_t others, bool full)
 {
     struct claimants all;
@@ -185,19 +202,14 @@ void policy_grow_agents(struct policy *p, vi_time now, int64_t left, uint64_t ot
     if (!all.n)
         return;
 
-    kb = serve(p, &all, PROGRAMS, serve(p, &all, LENT, kb));
+    for (enum claim claim = LENT; claim <= PROGRAMS; claim++)
+        kb = serve(p, &all, claim, kb);
     kb = serve(p, &all, AHEAD, vi_excess(kb, others));
     (void)serve(p, &all, CACHE, vi_excess(kb, p->headroom.wanted_kb));
     for (unsigned i = 0; i < all.n; i++)
         grant(p, now, &all.at[i]);
 
-    uint64_t lack = find_shares(p, now, &all), waits = unmet(&all, PROGRAMS);
-    if (waits >= STEP_KB) {
-        policy_reclaim_for_burst(p, now, (int64_t)waits - (left < 0 ? left : 0));
-        p->awaits_memory = policy_releasing_kb(p) > 0;
-    } else if (lack && full) {
-        policy_reclaim_shares(p, now, (int64_t)lack);
-    }
+    reclaim_for(p, now, &all, left < 0 ? -left : 0, full);
 }
 
 static uint64_t for_bursts(const struct policy *p, vi_time now)
@@ -213,7 +225,7 @@ static void keep_here(struct policy *p, vi_time now, const struct guest_state *g
 {
     uint64_t lacks = vi_excess(vi_lesser(policy_need_kb(g, now, p->cfg.range_high), g->in.max_kb),
                                g->in.target_kb);
-    bool runs_out = policy_need_kb(g, now, NEARLY_OUT) > g->in.target_kb && g->in.pressure.rise_kb;
+    bool runs_out = policy_bare_kb(g, now) > g->in.target_kb && g->in.pressure.rise_kb;
     struct policy_effect *fx = runs_out && lacks > 4 * STEP_KB && more >= (int64_t)lacks
                                    ? policy_push(p, POLICY_FX_STAY)
                                    : NULL;

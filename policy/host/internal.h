@@ -143,6 +143,14 @@ struct guest_state {
     unsigned failures;
     vi_time shrunk_at, asked_at; /* when we last changed its memory target */
     uint64_t asked_kb, swap_was_kb;
+    /* A higher target that it may have reached since its size was read; and when that was lowered.
+     */
+    uint64_t reached_kb;
+    vi_time lowered_at;
+    /* The target that people were last told of, and the reason of the later ones; 0: there are
+     * none. */
+    uint64_t said_kb;
+    const char *unsaid;
     /* The target that its balloon should reach, and the smallest distance from it so far. */
     uint64_t follow_kb, behind_kb;
     unsigned follow_since; /* evaluations without progress since then */
@@ -361,6 +369,8 @@ void policy_need_measure(const struct policy *p, vi_time now, struct guest_state
 void policy_say_kills(struct policy *p, vi_time now, struct guest_state *g);
 /* The size of which its programs will use that part in a second. */
 uint64_t policy_need_kb(const struct guest_state *g, vi_time now, double part);
+/* With less than this they are in danger. */
+uint64_t policy_bare_kb(const struct guest_state *g, vi_time now);
 /* What it can give up: without losing cache; of its cache in all; and of its cache just now. */
 uint64_t policy_free_kb(const struct guest_state *g);
 uint64_t policy_cold_kb(const struct guest_state *g, vi_time now);
@@ -384,10 +394,12 @@ int64_t policy_releasing_kb(const struct policy *p);
  * `needed`, and else returns what was lent. */
 void policy_keep_guarantees(struct policy *p, vi_time now, int64_t spare);
 void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed);
-/* The first reclaims for programs that wait, and the second takes borrowed cache beyond guests'
- * shares. The third tells how much the first could get of a guest within seconds. */
-void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t kb);
-void policy_reclaim_shares(struct policy *p, vi_time now, int64_t kb);
+/* Reclaims without waiting for a window: cache, too, for the programs in danger, and free memory
+ * for all that programs want. */
+void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t danger_kb, int64_t wanted_kb);
+/* Reclaims from borrowers what lenders need again, and what guests lack of their shares. */
+void policy_reclaim_shares(struct policy *p, vi_time now, int64_t lent_kb, int64_t shares_kb);
+/* What a burst could get of this guest within seconds. */
 uint64_t policy_burst_kb(const struct policy *p, vi_time now, const struct guest_state *g);
 /* What it would lend of its own if it had a `min-memory`. */
 uint64_t policy_lendable_kb(const struct policy *p, vi_time now, const struct guest_state *g);

@@ -31,7 +31,9 @@ static bool shrunk_too_far(const struct policy *p, const struct guest_state *g)
 {
     return just_asked(p, g) && g->shrunk_at == g->asked_at &&
            (g->asked_kb < p->cfg.floor_kb ||
-            (double)g->used_kb > p->cfg.range_high * (double)g->asked_kb);
+            (policy_has_agent(g) && g->asked_kb >= g->in.own_kb
+                 ? g->asked_kb < policy_bare_kb(g, g->asked_at)
+                 : (double)g->used_kb > p->cfg.range_high * (double)g->asked_kb));
 }
 
 static bool lends_unasked(const struct policy *p, const struct guest_state *g)

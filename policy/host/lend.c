@@ -6,9 +6,10 @@
 #define PLAY 8
 /* A new domain needs page tables beside what it was promised: less than one in so many parts. */
 #define TABLES 64
-/* A guest with the agent stays so far below the top of its range, and keeps so much available. */
-#define BELOW_TOP    0.9
-#define AVAILABLE_KB (96 * 1024)
+/* So that it doesn't ask again at once, a guest with the agent stays so far below the top of its
+ * range, or at least so far from danger. */
+#define BELOW_TOP 0.9
+#define SAFE_KB   (32 * 1024)
 
 /* By how much a exceeds b, if that is worth moving a balloon. */
 static uint64_t beyond(uint64_t a, uint64_t b)
@@ -52,7 +53,7 @@ static uint64_t beyond_use(const struct policy *p, vi_time now, const struct gue
         return 0;
 
     uint64_t in_range = agent ? vi_greater(policy_need_kb(g, now, BELOW_TOP * p->cfg.range_high),
-                                           g->used_kb + AVAILABLE_KB)
+                                           policy_bare_kb(g, now) + SAFE_KB)
                               : (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;
     return beyond(g->in.target_kb, vi_greater(in_range, vi_greater(least, p->cfg.floor_kb)));
 }
@@ -82,10 +83,13 @@ uint64_t policy_lendable_kb(const struct policy *p, vi_time now, const struct gu
     return vi_excess(kb, vi_excess(g->in.target_kb, own_kb(g)));
 }
 
-static uint64_t beyond_share(const struct guest_state *g)
+/* This may take it out of its range. */
+static uint64_t beyond_share(vi_time now, const struct guest_state *g)
 {
-    return policy_has_agent(g) ? beyond(g->in.target_kb, vi_greater(g->need.share_kb, own_kb(g)))
-                               : 0;
+    if (!may_change(g) || g->stuck || !policy_has_agent(g))
+        return 0;
+    return beyond(g->in.target_kb, vi_greater(vi_greater(g->need.share_kb, own_kb(g)),
+                                              policy_bare_kb(g, now) + SAFE_KB));
 }
 
 /* A guest with the agent gets its memory back in time, so nobody waits for its window. */
@@ -93,8 +97,9 @@ uint64_t policy_burst_kb(const struct policy *p, vi_time now, const struct guest
 {
     if (!policy_has_agent(g))
         return policy_idle_kb(p, now, g);
-    return vi_lesser(beyond_use(p, now, g, least_kb(p, g)),
-                     vi_greater(policy_free_kb(g) + policy_cold_kb(g, now), beyond_share(g)));
+    return vi_greater(vi_lesser(beyond_use(p, now, g, least_kb(p, g)),
+                                policy_free_kb(g) + policy_cold_kb(g, now)),
+                      vi_lesser(beyond_share(now, g), vi_excess(g->in.target_kb, p->cfg.floor_kb)));
 }
 
 int64_t policy_owed_kb(const struct policy *p)
@@ -109,7 +114,9 @@ int64_t policy_releasing_kb(const struct policy *p)
 {
     uint64_t kb = 0;
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
-        kb += may_change(g) && !g->stuck ? beyond(g->in.current_kb, g->in.target_kb) : 0;
+        kb += may_change(g) && !g->stuck
+                  ? beyond(vi_greater(g->in.current_kb, g->reached_kb), g->in.target_kb)
+                  : 0;
     return (int64_t)kb;
 }
 
@@ -121,7 +128,18 @@ static int64_t coming_kb(const struct policy *p)
 
 /* ---- reclaiming ---- */
 
-enum need { FOR_GUARANTEE, FOR_BURST, FOR_SHARE, FOR_GUEST, FOR_PACKING, FOR_CUSHION, FOR_LENDER };
+/* Those up to FOR_SHARE wait for no window. */
+enum need {
+    FOR_GUARANTEE,
+    FOR_DANGER,
+    FOR_BURST,
+    FOR_OWNER,
+    FOR_SHARE,
+    FOR_GUEST,
+    FOR_PACKING,
+    FOR_CUSHION,
+    FOR_LENDER
+};
 
 static uint64_t offers(const struct policy *p, vi_time now, const struct guest_state *g,
                        enum need need)
@@ -132,11 +150,15 @@ static uint64_t offers(const struct policy *p, vi_time now, const struct guest_s
             vi_greater(own_kb(g), policy_has_agent(g)
                                       ? 0
                                       : (uint64_t)((double)policy_peak_kb(g) / p->cfg.range_high)));
-    if (need == FOR_BURST)
+    if (need == FOR_DANGER)
         return policy_burst_kb(p, now, g);
+    if (need == FOR_BURST)
+        return vi_lesser(policy_burst_kb(p, now, g), beyond_use(p, now, g, 0));
+    if (need == FOR_OWNER)
+        return vi_lesser(policy_burst_kb(p, now, g), beyond_share(now, g));
     if (need == FOR_SHARE)
-        return vi_lesser(beyond_use(p, now, g, own_kb(g)),
-                         vi_lesser(beyond_share(g), g->in.target_kb / PLAY));
+        return vi_lesser(beyond_use(p, now, g, 0),
+                         vi_lesser(beyond_share(now, g), g->in.target_kb / PLAY));
     if (need == FOR_LENDER)
         return vi_lesser(policy_idle_kb(p, now, g), beyond(g->in.target_kb, own_kb(g)));
     if (need != FOR_CUSHION)
@@ -155,11 +177,13 @@ static uint64_t offers(const struct policy *p, vi_time now, const struct guest_s
 /* How much of its offer is taken now. Cache goes in steps, unless the guest has no right to it. */
 static uint64_t at_once(vi_time now, const struct guest_state *g, enum need need, bool cache)
 {
-    if (!policy_has_agent(g) || (cache && (need == FOR_GUARANTEE || need == FOR_SHARE)))
+    if (!policy_has_agent(g) || (cache && need == FOR_GUARANTEE))
         return UINT64_MAX;
 
-    uint64_t kb = policy_free_kb(g) + (cache ? policy_cache_step_kb(g, now) : 0);
-    return beyond(vi_greater(kb, cache && need == FOR_BURST ? beyond_share(g) : 0), 0);
+    uint64_t step = cache && need != FOR_BURST ? policy_cache_step_kb(g, now) : 0;
+    return beyond(
+        vi_greater(policy_free_kb(g) + step, cache && need <= FOR_SHARE ? beyond_share(now, g) : 0),
+        0);
 }
 
 static void take(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb, const char *why)
@@ -199,7 +223,9 @@ static unsigned next_to_give(const struct policy *p, const uint64_t *offer, cons
 static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
 {
     static const char *const why[] = {[FOR_GUARANTEE] = "; another guest lacks its own memory",
-                                      [FOR_BURST] = "; another guest needs it now",
+                                      [FOR_DANGER] = "; another guest is running out",
+                                      [FOR_BURST] = "; another guest needs it",
+                                      [FOR_OWNER] = "; another guest has lent it",
                                       [FOR_SHARE] = "; it has more than its share",
                                       [FOR_GUEST] = "; another guest needs it",
                                       [FOR_PACKING] = "; it fits on another host then",
@@ -225,14 +251,16 @@ static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
             take(p, now, &p->guests[i], gives[i], why[need]);
 }
 
-void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t kb)
+void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t danger_kb, int64_t wanted_kb)
 {
-    reclaim(p, now, kb - coming_kb(p), FOR_BURST);
+    reclaim(p, now, wanted_kb - coming_kb(p), FOR_BURST);
+    reclaim(p, now, danger_kb - coming_kb(p), FOR_DANGER);
 }
 
-void policy_reclaim_shares(struct policy *p, vi_time now, int64_t kb)
+void policy_reclaim_shares(struct policy *p, vi_time now, int64_t lent_kb, int64_t shares_kb)
 {
-    reclaim(p, now, kb - coming_kb(p), FOR_SHARE);
+    reclaim(p, now, lent_kb - coming_kb(p), FOR_OWNER);
+    reclaim(p, now, shares_kb - coming_kb(p), FOR_SHARE);
 }
 
 /* ---- returning ---- */

@@ -15,9 +15,9 @@
 #define CRAMPED   0.95 /* of its maximum */
 #define MIB(kb)   ((double)(kb) / 1024.0)
 
-static uint64_t charged(const struct policy_guest *g)
+static uint64_t charged(const struct guest_state *g)
 {
-    return g->current_kb > g->target_kb ? g->current_kb : g->target_kb;
+    return vi_greater(vi_greater(g->in.current_kb, g->in.target_kb), g->reached_kb);
 }
 
 uint64_t policy_peak_kb(const struct guest_state *g)
@@ -52,17 +52,21 @@ static bool in_vain(const struct guest_state *g, vi_time now, uint64_t kb)
 static void say_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
                        const char *why)
 {
-    enum policy_decision_kind kind = kb > g->in.target_kb ? POLICY_GROW : POLICY_SHRINK;
+    uint64_t from = g->said_kb ? g->said_kb : g->in.target_kb;
+    enum policy_decision_kind kind = kb > from ? POLICY_GROW : POLICY_SHRINK;
     uint64_t has = policy_has_agent(g) ? g->in.target_kb : g->in.current_kb;
     double u = has ? (double)g->used_kb / (double)has : 0;
     struct policy_decision *d;
     char uses[64] = "";
+    g->said_kb = 0;
+    if (kb == from)
+        return;
     if (g->report_good)
         snprintf(uses, sizeof uses, ", it uses %.0f MiB (%.0f %%)", MIB(g->used_kb), u * 100);
-    d = policy_decide(p, now, g, kind, "%s: memory %.0f → %.0f MiB%s%s", g->in.name,
-                      MIB(g->in.target_kb), MIB(kb), uses, why);
+    d = policy_decide(p, now, g, kind, "%s: memory %.0f → %.0f MiB%s%s", g->in.name, MIB(from),
+                      MIB(kb), uses, why);
     if (d) {
-        policy_number(d, "before_mib", MIB(g->in.target_kb));
+        policy_number(d, "before_mib", MIB(from));
         policy_number(d, "after_mib", MIB(kb));
         policy_number(d, "used_mib", MIB(g->used_kb));
         policy_number(d, "peak_mib", MIB(policy_peak_kb(g)));
@@ -73,6 +77,13 @@ static void say_target(struct policy *p, vi_time now, struct guest_state *g, uin
     }
 }
 
+/* A burst takes many steps. The first is told at once, and the others as one. */
+static void say_the_rest(struct policy *p, vi_time now, struct guest_state *g)
+{
+    if (g->said_kb)
+        say_target(p, now, g, g->asked_kb, g->unsaid);
+}
+
 void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
                        const char *why)
 {
@@ -81,7 +92,15 @@ void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uin
 
     /* It comes first, because a decision is written to the disk. */
     struct policy_effect *fx = policy_acts(p) ? policy_push(p, POLICY_FX_MEMORY) : NULL;
-    say_target(p, now, g, kb, why);
+    bool goes_on =
+        g->asked_at > p->evaluated_at && (kb < g->in.target_kb) == (g->shrunk_at == g->asked_at);
+    if (fx && goes_on && policy_has_agent(g)) {
+        g->said_kb = g->said_kb ? g->said_kb : g->in.target_kb;
+        g->unsaid = why;
+    } else {
+        say_the_rest(p, now, g);
+        say_target(p, now, g, kb, why);
+    }
     if (!fx)
         return;
     fx->guest = g->in.uuid;
@@ -89,6 +108,10 @@ void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uin
     fx->kb = kb;
     g->asked_kb = kb;
     g->asked_at = now;
+    if (g->in.target_kb > vi_greater(kb, g->in.current_kb + STEP_KB)) {
+        g->reached_kb = charged(g);
+        g->lowered_at = now;
+    }
     if (kb <= g->in.target_kb)
         g->shrunk_at = now;
     g->in.target_kb = kb;
@@ -246,7 +269,7 @@ static uint64_t charged_in_all(const struct policy *p, const struct policy_snaps
 {
     uint64_t kb = s->dom0_kb + s->held_kb;
     for (unsigned i = 0; i < p->top; i++)
-        kb += p->guests[i].seen ? charged(&p->guests[i].in) : 0;
+        kb += p->guests[i].seen ? charged(&p->guests[i]) : 0;
     return kb;
 }
 
@@ -260,7 +283,7 @@ static int64_t free_in_fact(const struct policy *p, const struct policy_snapshot
     int64_t kb = (int64_t)(s->free_kb - s->held_kb);
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
         if (g->seen)
-            kb -= (int64_t)(charged(&g->in) - g->in.current_kb); /* given, but not taken yet */
+            kb -= (int64_t)(charged(g) - g->in.current_kb); /* given, but not taken yet */
     return kb;
 }
 
@@ -440,6 +463,7 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
         g->short_ahead = false;
         g->desired_kb = g->in.target_kb;
         g->cramped = is_cramped(g) ? g->cramped + 1 : 0;
+        say_the_rest(p, now, g);
         policy_say_kills(p, now, g);
         watch_balloon(p, now, g);
         remember_rise(g);

@@ -4,6 +4,9 @@
 #include "policy/host/internal.h"
 
 #define RISE_LASTS (2 * VI_SEC)
+/* Programs are in danger if they use more than this part, or have less than this left. */
+#define BARE_PART 0.9
+#define BARE_KB   (64 * 1024)
 /* Refaults and swap-ins up to this rate, and as much again for each GiB, do no harm. */
 #define HARMLESS_KB_S 12.0
 /* A sign of harm is that they exceed it by so many seconds' worth. */
@@ -159,6 +162,11 @@ uint64_t policy_need_kb(const struct guest_state *g, vi_time now, double part)
 {
     uint64_t rise = now - g->report_at < RISE_LASTS ? g->in.pressure.rise_kb : 0;
     return (uint64_t)((double)(g->used_kb + vi_lesser(rise, g->used_kb)) / part);
+}
+
+uint64_t policy_bare_kb(const struct guest_state *g, vi_time now)
+{
+    return vi_greater(policy_need_kb(g, now, BARE_PART), policy_need_kb(g, now, 1) + BARE_KB);
 }
 
 uint64_t policy_free_kb(const struct guest_state *g)

@@ -29,7 +29,9 @@ void lh_open(struct linux_host *h, uint64_t mib)
     s->total_kb = mib * PH_MIB + s->dom0_kb + h->ph.cfg.reserve_kb;
     s->guests = h->ph.guest;
     s->envs = h->ph.env;
-    h->model = sim_model_new(&(struct sim_host_config){.cpus = s->cpus, .total_kb = s->total_kb, .dom0_kb = s->dom0_kb}, h->ph.now);
+    h->model = sim_model_new(
+        &(struct sim_host_config){.cpus = s->cpus, .total_kb = s->total_kb, .dom0_kb = s->dom0_kb},
+        h->ph.now);
     ph_open(&h->ph);
 }
 
@@ -39,12 +41,19 @@ void lh_close(struct linux_host *h)
     sim_model_free(h->model);
 }
 
-struct sim_guest *lh_guest(struct linux_host *h, uint64_t min_mib, uint64_t mib, uint64_t max_mib, uint64_t used_mib)
+struct sim_guest *lh_guest(struct linux_host *h, uint64_t min_mib, uint64_t mib, uint64_t max_mib,
+                           uint64_t used_mib)
 {
     unsigned n = ph_guest(&h->ph, mib, used_mib, max_mib);
     struct policy_guest *in = &h->ph.guest[n];
-    struct sim_guest_config c = {.uuid = in->uuid, .vcpus = in->vcpus, .memory_kb = in->own_kb, .max_kb = in->max_kb,
-        .load = {.reporter = SIM_HAS_AGENT, .cpu = 10, .used_kb = used_mib * PH_MIB, .rate_kb_s = 1000 * PH_MIB}};
+    struct sim_guest_config c = {.uuid = in->uuid,
+                                 .vcpus = in->vcpus,
+                                 .memory_kb = in->own_kb,
+                                 .max_kb = in->max_kb,
+                                 .load = {.reporter = SIM_HAS_AGENT,
+                                          .cpu = 10,
+                                          .used_kb = used_mib * PH_MIB,
+                                          .rate_kb_s = 1000 * PH_MIB}};
 
     memcpy(c.name, in->name, sizeof c.name);
     in->min_kb = min_mib * PH_MIB;
@@ -101,7 +110,9 @@ static void step(struct linux_host *h)
     h->overcommitted |= charged > ph->s.total_kb;
 
     if (due || news)
-        policy_step(ph->p, ph->now, &(struct policy_event){.kind = due ? POLICY_EV_EVALUATE : POLICY_EV_REPORTED, .snapshot = ph->s});
+        policy_step(ph->p, ph->now,
+                    &(struct policy_event){.kind = due ? POLICY_EV_EVALUATE : POLICY_EV_REPORTED,
+                                           .snapshot = ph->s});
 }
 
 /* Effects take a step to reach the guests. */

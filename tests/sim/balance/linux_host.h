@@ -16,7 +16,8 @@ struct linux_host {
 void lh_open(struct linux_host *h, uint64_t mib);
 void lh_close(struct linux_host *h);
 /* A guest with the agent, in an environment of its own. min_mib 0: it doesn't lend. */
-struct sim_guest *lh_guest(struct linux_host *h, uint64_t min_mib, uint64_t mib, uint64_t max_mib, uint64_t used_mib);
+struct sim_guest *lh_guest(struct linux_host *h, uint64_t min_mib, uint64_t mib, uint64_t max_mib,
+                           uint64_t used_mib);
 void lh_run(struct linux_host *h, vi_time span);
 
 #endif

@@ -167,8 +167,8 @@ void ph_take_effects(struct policy_host *h)
     struct ph_tally *t = &h->t;
     while ((fx = policy_effect(h->p))) {
         if (h->perform)
- h->perform(h, fx);
-if (h->obeys && (fx->kind == POLICY_FX_SCHED || fx->kind == POLICY_FX_MEMORY))
+            h->perform(h, fx);
+        if (h->obeys && (fx->kind == POLICY_FX_SCHED || fx->kind == POLICY_FX_MEMORY))
             obey(h, fx);
         switch (fx->kind) {
         case POLICY_FX_SCHED: t->weights++, t->weight = *fx; break;

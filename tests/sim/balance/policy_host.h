@@ -35,7 +35,7 @@ struct policy_host {
     bool obeys;                      /* weights and balloons are set as asked, at once */
     void (*twist)(struct policy_host *h); /* last change of a snapshot, or NULL */
     void (*perform)(struct policy_host *h, const struct policy_effect *fx); /* or NULL */
-struct ph_tally t;
+    struct ph_tally t;
 };
 
 struct vi_id ph_id(char kind, unsigned n);

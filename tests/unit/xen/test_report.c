@@ -88,13 +88,20 @@ static void test_written_and_read(void **unused)
         char text[HV_REPORT_MAX], again[HV_REPORT_MAX];
         for (unsigned i = 0; i < 12; i++)
             v[i] = vi_rng_u64(&rng) >> n % 64;
-        struct hv_report r, sent = {.sequence = v[0], .total_kb = v[1] | 1, .available_kb = v[1], .swap_used_kb = v[0], .steal_ms = v[0], .urgent = n % 3 == 0,
-                                    .pressure = {true, v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9], v[10], v[11]}};
+        struct hv_report r, sent = {.sequence = v[0],
+                                    .total_kb = v[1] | 1,
+                                    .available_kb = v[1],
+                                    .swap_used_kb = v[0],
+                                    .steal_ms = v[0],
+                                    .urgent = n % 3 == 0,
+                                    .pressure = {true, v[2], v[3], v[4], v[5], v[6], v[7], v[8],
+                                                 v[9], v[10], v[11]}};
 
         size_t len = hv_report_format(&sent, text);
         assert_int_equal(len, strlen(text));
         assert_int_equal(hv_report_parse(&r, text, len), 0);
-        assert_true(r.pressure.known && r.urgent == sent.urgent && (n % 64 < 11 || r.pressure.kills == v[11]));
+        assert_true(r.pressure.known && r.urgent == sent.urgent &&
+                    (n % 64 < 11 || r.pressure.kills == v[11]));
         hv_report_format(&r, again);
         assert_string_equal(again, text);
 
@@ -135,9 +142,13 @@ static void test_names(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_good),  cmocka_unit_test(test_order_newline_and_later_words),
-        cmocka_unit_test(test_bad),   cmocka_unit_test(test_too_long_and_none),
-        cmocka_unit_test(test_names), cmocka_unit_test(test_guest_tools),cmocka_unit_test(test_written_and_read),
+        cmocka_unit_test(test_good),
+        cmocka_unit_test(test_order_newline_and_later_words),
+        cmocka_unit_test(test_bad),
+        cmocka_unit_test(test_too_long_and_none),
+        cmocka_unit_test(test_names),
+        cmocka_unit_test(test_guest_tools),
+        cmocka_unit_test(test_written_and_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

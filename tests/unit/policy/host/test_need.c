@@ -210,7 +210,8 @@ static void a_working_set_grows_its_guest_and_a_scan_does_not(void **unused)
 {
     (void)unused;
     lh_open(&h, 16 * unit);
-    struct sim_guest *db = warm(guest(0, 2, 8), 4), *scans = guest(0, 2, 8), *tight = warm(guest(0, 2, 2), 4);
+    struct sim_guest *db = warm(guest(0, 2, 8), 4), *scans = guest(0, 2, 8),
+                     *tight = warm(guest(0, 2, 2), 4);
     scans->cfg.load.scans_kb_s = kb(1);
     minutes(30);
 
