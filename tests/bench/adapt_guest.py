@@ -17,7 +17,7 @@ HEAD = struct.Struct("<4I")  # of a xenstore message: type, request, transaction
 XS_READ = 2
 PREPARE = ("set -e; modprobe -a virtio_balloon virtio_console; mkdir -p /dev/xen /dev/shm; "
            "mount -t tmpfs shm /dev/shm; ln -sfn /proc/self/fd /dev/fd; ln -s /dev/vport* /dev/xen/xenbus; "
-           "install /dev/vdb /run/violin-report; /run/violin-report >/dev/console 2>&1 &")
+           "install /dev/vdb /violin-report; /violin-report >/dev/console 2>&1 &")
 
 
 def connect(path):
