@@ -68,7 +68,7 @@ const struct manual_section manual_after[] = {
      "Network\tGive eth0 the address of `violin.address`, and at a head eth1 what the network "
      "outside wants.\n"
      "Power\tHave /sbin/poweroff, which the kernel runs when it is asked to power off.\n"
-     "Memory\tRun the reporter violin-report, or Xen's guest tools. What memory a guest uses only "
+     "Memory\tRun the agent violin-report, or Xen's guest tools. What memory a guest uses only "
      "the guest "
      "knows; without reports, violin never takes memory from it."},
     {"Exit status", "0\tThe command was carried out.\n"

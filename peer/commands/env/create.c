@@ -329,7 +329,7 @@ const struct cli_command cli_env_create_commands[] = {
          "disks migrate with their guest and are removed with it (see `violin disk`); its host "
          "starts it, even after a reboot, only from the true copy.\n"
          "Cloud images\tThe image becomes xvda. The last disk is the guest's own seed, from which "
-         "cloud-init takes its name, address, keys, user data and the reporter. These are two of "
+         "cloud-init takes its name, address, keys, user data and violin-report. These are two of "
          "the 4 disks. The hosts need `qemu-img`. See violin-cloud(7).\n"
          "Head\tA guest called NAME-head. Its second network card is in the bridge that "
          "`outside-bridge` names in its host's configuration, and it stays on that host. If no "
