@@ -248,6 +248,7 @@ enum hv_setting {
      * of 0 stands for the one that `xl` has built the domain with, but at least HV_WEIGHT. */
     HV_SET_OWN_MEMORY,
     HV_SET_OWN_WEIGHT,
+    HV_SET_MAX_MEMORY, /* KiB: a higher maximum, for a guest that hotplugs memory */
     /* KiB: only tells the guest's agent how far its total may grow (xen/memory_watch.h) */
     HV_SET_LIMIT
 };

@@ -274,6 +274,8 @@ static bool can_have(const struct agent_guest *g, enum hv_setting what, uint64_t
         return true;
     if (what == HV_SET_OWN_WEIGHT)
         return value <= HV_WEIGHT_MAX;
+    if (what == HV_SET_MAX_MEMORY)
+        return value >= g->max_kb;
     if (what == HV_SET_MEMORY || what == HV_SET_OWN_MEMORY)
         return value >= TARGET_MIN && value <= g->max_kb;
     return what == HV_SET_VCPUS ? value >= 1 && value <= g->vcpus : value <= HV_ACT_PRESERVE;
@@ -298,6 +300,16 @@ static int check_bounds(struct agent_job *j, const char **why)
     return 0;
 }
 
+/* The next request may use the new maximum before a list has shown it. */
+static void on_changed(void *job, int err, const char *detail)
+{
+    struct agent_job *j = job;
+    struct agent_guest *g = known(j->a, j->q.domid, &j->q.uuid);
+    if (g && !err && j->q.setting == HV_SET_MAX_MEMORY)
+        g->max_kb = j->q.value;
+    agent_answer(j, err, detail);
+}
+
 static int run_on_guest(struct agent_job *j, const char **why)
 {
     struct hypervisor *h = j->a->hv;
@@ -316,7 +328,7 @@ static int run_on_guest(struct agent_job *j, const char **why)
         return h->ops->set_sched(h, q->domid, &q->uuid, q->weight, q->cap, agent_done, j);
     case AGENT_CHANGE:
         return h->ops->change
-                   ? h->ops->change(h, q->domid, &q->uuid, q->setting, q->value, agent_done, j)
+                   ? h->ops->change(h, q->domid, &q->uuid, q->setting, q->value, on_changed, j)
                    : VI_EUNSUPPORTED;
     case AGENT_SUSPEND:
         err = take_stream(j, &fd);

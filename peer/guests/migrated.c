@@ -29,7 +29,8 @@ static uint64_t devices_of(const struct hv_guest *g)
     struct vi_id all;
     vi_id_hash(&all, g->name, g->disks, g->n_disks * sizeof *g->disks, g->vifs,
                g->n_vifs * sizeof *g->vifs);
-    return vi_bucket(&all, sizeof all) + g->domid + ((uint64_t)g->own_weight << 32);
+    return vi_bucket(&all, sizeof all) + g->domid + (g->max_kb << 8) +
+           ((uint64_t)g->own_weight << 32);
 }
 
 struct describing {

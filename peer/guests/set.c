@@ -28,8 +28,9 @@ struct setting {
     uint32_t domid; /* 0: it is off */
     bool made;
     char name[HV_NAME_MAX];
-    unsigned n, next;
-    struct change change[5];
+    uint32_t max_mib; /* of the running guest */
+    unsigned n;
+    struct change change[5], *asked;
 };
 
 /* ---- the running guest ---- */
@@ -60,31 +61,46 @@ static void go_on(struct setting *s);
 static void on_changed(void *arg, int err, const char *detail)
 {
     struct setting *s = arg;
-    struct change *c = &s->change[s->next++];
+    struct change *c = s->asked;
     struct kept_guest *g = keeper_find(s->d->keeper, &s->guest);
     c->at_once = !err;
     if (err)
         snprintf(c->why, sizeof c->why, "%s", detail[0] ? detail : vi_strerror(err));
+    if (!err && c->what == HV_SET_MAX_MEMORY)
+        s->max_mib = c->value;
     if (g && !err && c->what == HV_SET_CRASH)
         g->watch.ends_at_crash = c->value - 1 == HV_ACT_DESTROY;
     go_on(s);
 }
 
+/* The maximum goes first, since the memory may need it. NULL: all is done. */
+static struct change *next_change(struct setting *s)
+{
+    struct change *next = NULL;
+    for (struct change *c = s->change; s->domid && c < s->change + s->n; c++)
+        if (!c->at_once && !c->why[0] && (!next || c->what == HV_SET_MAX_MEMORY))
+            next = c;
+    return next;
+}
+
 static void go_on(struct setting *s)
 {
     struct hypervisor *h = host_hypervisor(s->d);
-    while (s->next < s->n && (!s->domid || s->change[s->next].why[0] || s->change[s->next].at_once))
-        s->next++;
-    if (s->next == s->n) {
+    struct change *c = next_change(s);
+    if (c && c->what == HV_SET_MEMORY && c->value > s->max_mib) {
+        snprintf(c->why, sizeof c->why, "it runs with a maximum of %u MiB", s->max_mib);
+        c = next_change(s);
+    }
+    if (!c) {
         host_look_again(s->d);
         answer(s);
         return;
     }
 
-    const struct change *c = &s->change[s->next];
-    uint64_t value = c->what == HV_SET_MEMORY  ? (uint64_t)c->value * 1024
+    s->asked = c;
+    uint64_t value = c->what == HV_SET_VCPUS   ? c->value
                      : c->what == HV_SET_CRASH ? c->value - 1
-                                               : c->value;
+                                               : (uint64_t)c->value * 1024;
     int err = h->ops->change ? h->ops->change(h, s->domid, &s->guest, c->what, value, on_changed, s)
                              : VI_EUNSUPPORTED;
     if (err)
@@ -101,17 +117,16 @@ static struct change *add(struct setting *s, const char *name, enum hv_setting w
 static void plan(struct setting *s, const struct guest_settings *to, const struct hv_guest *g)
 {
     struct change *c;
-    if (to->mib) {
-        c = add(s, "memory_mib", HV_SET_MEMORY, to->mib);
-        if (g && to->mib > g->max_kb / 1024)
-            snprintf(c->why, sizeof c->why, "it was started with a maximum of %llu MiB",
-                     (unsigned long long)g->max_kb / 1024);
-    }
+    s->max_mib = g ? (uint32_t)(g->max_kb / 1024) : 0;
+    if (to->mib)
+        (void)add(s, "memory_mib", HV_SET_MEMORY, to->mib);
     if (to->max_mib) {
-        c = add(s, "max_mib", HV_SET_MEMORY, to->max_mib);
-        c->at_once = g && to->max_mib == g->max_kb / 1024;
-        if (g && !c->at_once)
-            snprintf(c->why, sizeof c->why, "a running guest's maximum can't change");
+        c = add(s, "max_mib", HV_SET_MAX_MEMORY, to->max_mib);
+        c->at_once = to->max_mib == s->max_mib;
+        if (to->max_mib < s->max_mib)
+            snprintf(c->why, sizeof c->why, "a running guest's maximum can only rise");
+        else if (g && !c->at_once && !g->report.hotplug)
+            snprintf(c->why, sizeof c->why, "no agent in it reports that it can hotplug memory");
     }
     if (to->min_mib != UNSAID) /* the policy reads it from the record */
         add(s, "min_mib", HV_SET_MEMORY, to->min_mib)->at_once = g != NULL;
@@ -244,6 +259,9 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
     *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
                           .made = m.kept->is.origin == ORIGIN_MADE};
     snprintf(s->name, sizeof s->name, "%s", m.name);
+    /* The memory needs a maximum that has been waiting for the next start. */
+    if (!to.max_mib && m.listed && m.listed->report.hotplug && to.mib > m.listed->max_kb / 1024)
+        to.max_mib = (uint32_t)(desc.max_kb / 1024);
     plan(s, &to, m.listed);
     go_on(s);
 }

@@ -81,6 +81,7 @@ def at_once_and_later():
     changes = h1.json("guest", "set", "shop-1", "--memory", "512", "--vcpus", "3")["changes"]
     assert [(c["setting"], c["value"], c["at_once"]) for c in changes] == [
         ("memory_mib", 512, False), ("max_mib", 512, False), ("vcpus", 3, False)]
+    assert "maximum of 256 MiB" in changes[0]["why"] and "hotplug" in changes[1]["why"]
     wait_for("it has migrated", lambda: order("migrate shop-1 host3") or True)
     has_size("shop-1", 192, 256, 1)
     order("guest stop shop-1")
@@ -95,6 +96,28 @@ def at_once_and_later():
     assert "not an action" in fails(h1, "guest set shop-1 --on-crash dance")
     for line in "", "--vcpus 0", "--memory 1", "--memory much":
         fails(h1, f"guest set shop-1 {line}", 2)
+
+
+@test
+def a_guest_that_hotplugs():
+    """its maximum rises at once, and outlasts a reboot, a migration and a backup"""
+    lab.guest(h3, "db", bridge=bridge, memory=64, maxmem=64, used=16, hotplug="yes")
+    wait_for("it reports", lambda: "96 MiB, at once" in order("guest set db --max-memory 96 --on-crash restart"))
+    assert order("guest set db --memory 128").startswith(
+        "db: memory 128 MiB, at once\ndb: maximum memory 128 MiB, at once\n")
+    has_size("db", 128, 128, 1)
+    assert "at once" in order("guest set db --max-memory 512")
+    crashes_and_returns("db")
+    has_size("db", 128, 512, 1)
+    wait_for("it has migrated", lambda: order("migrate db host2") or True)
+    has_size("db", 128, 512, 1)
+
+    order(f"guest backup db {lab.dir}/db.tar")
+    assert "next start: a running guest's maximum can only rise" in order("guest set db --max-memory 256")
+    has_size("db", 128, 512, 1)
+    order(f"guest restore {lab.dir}/db.tar --name twin")
+    order("guest start twin")
+    has_size("twin", 128, 512, 1)
 
 
 part("removal", begin)

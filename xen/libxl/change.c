@@ -1,8 +1,5 @@
 /* What an operator changes about a running guest: its memory, its vCPUs and `on_crash`. Each is put
  * where a reboot and a description find it. */
-#include <stdlib.h>
-#include <string.h>
-
 #include "xen/libxl/internal.h"
 
 static void change_own(struct backend_op *op)
@@ -64,7 +61,7 @@ static void change_crash(struct backend_op *op)
     struct backend *lx = op->lx;
     const struct backend_dom *dom = backend_find(lx, op->domid);
     libxl_domain_config *c = &op->config;
-    char *json = NULL;
+    bool stored = false;
     if (!dom || dom->mark != BACKEND_MARK_OWNED) {
         backend_finish(op, VI_EUNSUPPORTED, "`xl` has started it, and goes by its file");
         return;
@@ -75,14 +72,12 @@ static void change_crash(struct backend_op *op)
         if (c->on_watchdog == c->on_crash)
             c->on_watchdog = action;
         c->on_crash = action;
-        json = libxl_domain_config_to_json(lx->ctx, c);
+        stored = backend_store(lx, op->domid, c);
     }
-    if (json && libxl_userdata_store(lx->ctx, op->domid, "libxl-json", (const uint8_t *)json,
-                                     (int)strlen(json) + 1) == 0)
+    if (stored)
         backend_finish(op, 0, "%s", "");
     else
         backend_finish(op, VI_EIO, "libxl can't store its configuration");
-    free(json);
 }
 
 void backend_step_change(struct backend_op *op)
@@ -100,6 +95,7 @@ void backend_step_change(struct backend_op *op)
     op->config_set = true;
     switch (op->setting) {
     case HV_SET_MEMORY: change_memory(op); break;
+    case HV_SET_MAX_MEMORY: backend_change_maximum(op); break;
     case HV_SET_VCPUS: change_vcpus(op); break;
     case HV_SET_CRASH: change_crash(op); break;
     case HV_SET_OWN_MEMORY:

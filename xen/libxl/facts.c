@@ -242,6 +242,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
 
     if (!dom || memcmp(dom->uuid.b, libxl_uuid_bytearray_const(&info->uuid), VI_ID_SIZE) != 0)
         return false; /* the table is full */
+    backend_look_at_maximum(lx, dom);
     const struct backend_static *st = backend_static_of(lx, dom);
     memset(g, 0, sizeof *g);
     g->domid = info->domid;

@@ -82,6 +82,7 @@ struct backend_dom {
     bool held;
     bool stays_held;    /* Setting it back failed, which has been logged. It is tried again. */
     uint64_t target_kb; /* its memory target when it was last listed */
+    uint64_t paged_kb;  /* the maximum for which its paging pool was checked */
     bool memory_known;  /* backend_memory_appeared() has run for it */
     bool serial_known;  /* its serial port is recorded, or it has none */
     bool steered;       /* its next copy waits after each round */
@@ -401,6 +402,7 @@ int backend_present(struct backend *lx, uint32_t domid, const struct vi_id *uuid
                     libxl_domain_config *c);
 /* The same as libxl stored it when the guest was made. False: there is none. */
 bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c);
+bool backend_store(struct backend *lx, uint32_t domid, libxl_domain_config *c);
 
 /* ---- device_model.c */
 /* Does an HVM guest's device model keep it from migrating? Then why says it. */
@@ -540,6 +542,12 @@ bool backend_alone(struct backend_op *op);
 void backend_step_set_sched(struct backend_op *op);
 /* change.c */
 void backend_step_change(struct backend_op *op);
+/* maximum.c */
+void backend_change_maximum(struct backend_op *op);
+/* Notices a new maximum, whoever has set it. It changes nothing about the domain. */
+void backend_look_at_maximum(struct backend *lx, struct backend_dom *dom);
+/* Call it before a guest is resized: it enlarges the paging pool after `xl mem-max`. */
+void backend_follow_maximum(struct backend *lx, struct backend_dom *dom);
 void backend_step_unpause(struct backend_op *op);
 void backend_step_pause(struct backend_op *op);
 void backend_step_resume(struct backend_op *op);

@@ -266,8 +266,10 @@ bool backend_set_memory(struct backend_op *op)
                        (unsigned long long)free_kb);
         return false;
     }
-    if (dom)
+    if (dom) {
         note_boot(lx, dom);
+        backend_follow_maximum(lx, dom);
+    }
     int rc = resize(lx, op->domid, op->kb);
     if (rc)
         backend_finish(op, VI_EINVAL,

@@ -21,6 +21,16 @@ bool backend_stored(struct backend *lx, uint32_t domid, libxl_domain_config *c)
     return good;
 }
 
+bool backend_store(struct backend *lx, uint32_t domid, libxl_domain_config *c)
+{
+    char *json = libxl_domain_config_to_json(lx->ctx, c);
+    bool good = json && libxl_userdata_store(lx->ctx, domid, "libxl-json", (const uint8_t *)json,
+                                             (int)strlen(json) + 1) == 0;
+
+    free(json);
+    return good;
+}
+
 /* vCPUs that were switched on or off meanwhile. */
 static void read_vcpus(struct backend *lx, uint32_t domid, libxl_bitmap *vcpus)
 {

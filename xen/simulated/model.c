@@ -627,6 +627,7 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
         break;
     case HV_SET_OWN_WEIGHT: g->own_weight = value ? (uint32_t)value : HV_WEIGHT; break;
     case HV_SET_LIMIT: g->kernel.watch.limit_kb = value; break;
+    case HV_SET_MAX_MEMORY: g->cfg.max_kb = value; break;
     case HV_SET_VCPUS: g->cfg.vcpus = (uint32_t)value; break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;
     }
