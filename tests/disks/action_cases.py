@@ -452,6 +452,39 @@ def a_volume_is_free_when_its_guest_has_ended():
     sh("lvchange -an a/web")
 
 
+@test
+def a_saved_guest_finds_its_device():
+    device = on_qcow2()
+    with open(device):
+        ask("guest 1 running", "list 1")
+        put(device, "october", 4096, 1024)
+        put(device, "ordered", kib=1024, flush=False)
+    ask("guest 1 saved", "list 1")
+    was = content(device)
+    sh(f"qemu-img convert -U -O qcow2 {QCOW2} /media/backup && cp /media/backup {QCOW2}")
+    for meanwhile in ["list 1"], ["close 1", "open 1", "list 1"]:
+        ask(*meanwhile)
+        assert content(device) == was and kib_of("ordered", device) == 1024
+
+    ask("guest 1 running", "guest 1 gone", "list 1")
+    sh(f"qemu-img resize {QCOW2} 16M")
+
+
+@test
+def a_saved_guest_gets_no_other_disk():
+    device = on_file()
+    ask("guest 0 running", "guest 0 saved", "list 0", "close 0")
+    sh(f"dmsetup remove {os.path.basename(device)}; losetup -D")  # as after the host's reboot
+    ask("open 0", "list 0")
+    assert kib_of("january", device) == KIB
+
+    replace_file()
+    ask("list 0")
+    assert not glob.glob("/sys/block/dm-*")
+    ask("start 0", "guest 0 running", "guest 0 saved", "list 0", "migrate 0", "list 0")
+    assert not glob.glob("/media/0/*.saved") and len(glob.glob("/sys/block/dm-*")) == 1
+
+
 def replace_file(kib=KIB):
     put(ONE + "/new", "restore", kib=kib)
     os.rename(ONE + "/new", FILE)

@@ -160,7 +160,7 @@ static bool wants_device(const struct disk_host *h, const struct disk_record *r)
     if (r->kind != DISK_TRUE || !disk_is_at_home(r) || h->files)
         return disk_has_device(r);
     disk_device_name(r->name, name);
-    return !disk_below(name, below, why, sizeof why);
+    return !disk_below(name, below, why, sizeof why) || disk_store_is_saved(h->store, r);
 }
 
 /* A known device isn't looked up again, until disk_host_lost_device(). */
@@ -188,6 +188,7 @@ static void look_at_store(struct disk_host *h)
         if (h->next[i].device[0])
             h->next[i].use = was->use;
         h->next[i].use.copied = was->use.copied;
+        h->next[i].use.news = was->use.news;
     }
     memcpy(h->seen, h->next, n * sizeof h->seen[0]);
     h->n_seen = n;

@@ -53,6 +53,8 @@ int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t c
 
 /* The disk keeps its device for some minutes, or until a guest that runs is listed with it. */
 void disk_host_reserve(struct disks *s, const struct vi_id *id);
+/* The same without a time limit, and beyond this agent's end: `xl` is saving the disk's guest. */
+void disk_host_saved(struct disks *s, const struct vi_id *id);
 
 /* For plain files (`files`): disk_host_named() finds a disk by its name. Whoever writes to a disk's
  * file calls disk_host_wrote() for each write of len bytes at the offset `at`, so that a copy under

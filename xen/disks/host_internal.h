@@ -103,11 +103,15 @@ struct disk_ailing {
     struct disk_damage damage;
 };
 
+/* What the store is still to be told about a disk's guest. */
+enum disk_news { NEWS_NONE, NEWS_SAVED, NEWS_RUNS };
+
 /* Who needs a disk's device. */
 struct disk_use {
     bool copied; /* a mirror, a serve or a backup, when the store's thread was last asked to look */
     bool listed; /* a guest in the hypervisor's last list */
     bool ran;    /* such a guest has run since the device was made */
+    enum disk_news news;
     vi_time reserved_until;
     vi_time idle_since; /* 0: somebody had it open at the last look */
 };

@@ -34,7 +34,8 @@ static void rest_if_idle(struct disk_host *h, struct disk_seen *d)
         d->use.idle_since = used ? 0 : now;
     pthread_mutex_unlock(&h->lock);
 
-    bool wanted = was.copied || was.listed || now < was.reserved_until;
+    bool wanted = was.copied || was.listed || now < was.reserved_until || was.news == NEWS_SAVED ||
+                  disk_store_is_saved(h->store, &d->record);
     bool goes = !wanted && disk_is_at_home(&d->record) &&
                 (was.ran || (was.idle_since && now - was.idle_since >= IDLE_LEAST));
     if (!used && (goes || !was.idle_since))
@@ -80,8 +81,12 @@ void disk_uses_tend(struct disk_host *h)
     for (struct disk_seen *d = h->seen; d < h->seen + h->n_seen; d++) {
         pthread_mutex_lock(&h->lock);
         bool copied = d->use.copied;
+        enum disk_news news = d->use.news;
+        d->use.news = NEWS_NONE;
         pthread_mutex_unlock(&h->lock);
 
+        if (news != NEWS_NONE && d->record.kind == DISK_TRUE && disk_is_at_home(&d->record))
+            disk_store_set_saved(h->store, &d->record.id, news == NEWS_SAVED);
         if (d->record.kind == DISK_TRUE)
             tend_true(h, d, copied);
         else
@@ -147,7 +152,8 @@ static void note_guest(struct disk_host *h, const struct hv_guest *g)
             continue;
         d->use.listed = true;
         if (g->state == HV_RUNNING)
-            d->use = (struct disk_use){.copied = d->use.copied, .listed = true, .ran = true};
+            d->use = (struct disk_use){
+                .copied = d->use.copied, .listed = true, .ran = true, .news = NEWS_RUNS};
     }
 }
 
@@ -183,6 +189,19 @@ void disk_host_reserve(struct disks *s, const struct vi_id *id)
     if (d)
         d->use.reserved_until = vi_clock_boottime() + RESERVED;
     pthread_mutex_unlock(&h->lock);
+}
+
+void disk_host_saved(struct disks *s, const struct vi_id *id)
+{
+    struct disk_host *h = (struct disk_host *)s;
+
+    pthread_mutex_lock(&h->lock);
+    struct disk_seen *d = seen_of(h, id);
+    if (d && d->device[0])
+        d->use.news = NEWS_SAVED;
+    pthread_mutex_unlock(&h->lock);
+
+    disk_uses_tend_soon(h);
 }
 
 void disk_host_close_file(struct disks *s, const struct vi_id *id, int fd)

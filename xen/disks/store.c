@@ -95,8 +95,7 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
         store_remove_file(s, r, VISITOR);
     if (is.kind != DISK_OLD)
         is.worth = DISK_MAY_BE_LAST;
-    if (is.kind == DISK_TRUE)
-        store_remove_file(s, r, PARTIAL);
+    store_remove_file(s, r, is.kind == DISK_TRUE ? PARTIAL : SAVED);
     s->disks[there ? (size_t)(there - s->disks) : s->n++] = is;
     return 0;
 }
@@ -114,6 +113,7 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
         store_remove_file(s, r, ".img");
     store_remove_file(s, r, ".disk");
     store_remove_file(s, r, PARTIAL);
+    store_remove_file(s, r, SAVED);
     store_remove_file(s, r, VISITOR);
     store_remove_file(s, r, IDENTITY);
     (void)fsync(s->fd);

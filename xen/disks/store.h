@@ -209,6 +209,10 @@ const char *disk_old_advice(const struct disk_record *r, char out[DISK_OLD_ADVIC
  */
 void disk_store_set_partial(const struct disk_store *s, const struct vi_id *id, bool partial);
 bool disk_store_is_partial(const struct disk_store *s, const struct vi_id *id);
+/* Does a guest that `xl` has saved wait for this true copy? None waits for one that was replaced.
+ */
+void disk_store_set_saved(const struct disk_store *s, const struct vi_id *id, bool saved);
+bool disk_store_is_saved(const struct disk_store *s, const struct disk_record *r);
 
 /* Enlarges a true copy and its device, also while a guest uses it. No copy of it may be under way.
  * A raw file gets zeros at its end. VI_EUNSUPPORTED: anything else must be large enough already.

@@ -22,6 +22,7 @@ struct disk_store {
 /* Files beside a record: see store_identity.c and store_old.c. */
 #define IDENTITY ".identity"
 #define PARTIAL  ".partial"
+#define SAVED    ".saved"
 #define VISITOR  ".visitor"
 
 struct file {

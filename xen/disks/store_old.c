@@ -1,4 +1,5 @@
-/* What an old copy is still good for. See store.h. Its marks are empty files beside its record. */
+/* What an unused copy is still good for. See store.h. Its marks are empty files beside its record.
+ */
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -48,6 +49,17 @@ void disk_store_set_partial(const struct disk_store *s, const struct vi_id *id, 
 bool disk_store_is_partial(const struct disk_store *s, const struct vi_id *id)
 {
     return has_mark(s, id, PARTIAL);
+}
+
+void disk_store_set_saved(const struct disk_store *s, const struct vi_id *id, bool saved)
+{
+    set_mark(s, id, SAVED, saved);
+}
+
+bool disk_store_is_saved(const struct disk_store *s, const struct disk_record *r)
+{
+    return has_mark(s, &r->id, SAVED) && !disk_store_is_missing(s, r) &&
+           !disk_store_seems_replaced(s, r);
 }
 
 enum disk_worth store_worth_of(const struct disk_store *s, const struct disk_record *r)

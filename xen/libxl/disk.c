@@ -121,6 +121,15 @@ static void reserve_for_xl(struct backend *lx, const struct hv_guest *g)
             disk_host_reserve(lx->disks, &g->disks[i].id);
 }
 
+void backend_disks_saved(struct backend *lx, struct backend_dom *dom)
+{
+    const struct backend_static *st = dom->st.read_at ? &dom->st : backend_static_of(lx, dom);
+
+    for (unsigned i = 0; i < st->n_disks; i++)
+        if (st->disks[i].kind == HV_DISK_MOVABLE)
+            disk_host_saved(lx->disks, &st->disks[i].id);
+}
+
 void backend_disks_listed(struct backend *lx, struct hv_guest *guests, unsigned n)
 {
     if (!lx->disks)

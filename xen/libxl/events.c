@@ -117,6 +117,11 @@ static void act_where_due(struct backend *lx)
             backend_unslow(lx, dom);
         if (dom->held && dom->state == HV_RUNNING && !backend_busy(lx, dom->domid, NULL))
             backend_let_go(lx, dom);
+        if (dom->state == HV_SUSPENDED && !dom->acted && lx->disks) {
+            dom->acted = true;
+            if (!backend_busy(lx, dom->domid, NULL))
+                backend_disks_saved(lx, dom);
+        }
         if (dom->state == HV_SHUTDOWN && dom->mark == BACKEND_MARK_OWNED && !dom->acted &&
             !backend_busy(lx, dom->domid, NULL)) {
             dom->acted = true;

@@ -75,7 +75,7 @@ struct backend_dom {
     enum hv_guest_state state;
     enum hv_reason reason;
     enum backend_mark mark;
-    bool acted; /* its on_* action for this shutdown has begun */
+    bool acted; /* what this shutdown or suspension calls for has begun */
     bool seen;
     /* its memory target was changed for a migration, and must be set back if the guest goes on
      * here */
@@ -485,6 +485,8 @@ bool backend_disk_moves(struct backend *lx, const libxl_device_disk *k, struct v
 void backend_disk_why_local(struct backend *lx, const libxl_device_disk *k, struct obstacles *o);
 /* Call it with a description that is handed out: its disks must be found by their ids later. */
 void backend_disk_keep(struct backend *lx, const struct hv_description *d);
+/* Another program has suspended the guest. `xl restore` will expect the same devices. */
+void backend_disks_saved(struct backend *lx, struct backend_dom *dom);
 /* Call it with each list of all guests. It adds what only that shows to their obstacles. */
 void backend_disks_listed(struct backend *lx, struct hv_guest *guests, unsigned n);
 /* Fills k with this disk as `vdev` for op's guest. Fails if another guest has the disk. `create`

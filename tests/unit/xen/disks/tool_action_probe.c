@@ -86,14 +86,16 @@ static int start(int h, const char *word)
            disk_host_device(hosts[h], &id, false, path, r.why, sizeof r.why) || SAY("%s", path);
 }
 
-/* The hypervisor lists the guest as "running" or "rebooting", or it is "gone". */
+/* The hypervisor lists the guest as "running" or "rebooting", or it is "gone" or "saved". */
 static int guest_is(int h, const char *state)
 {
     static struct hv_guest g = {.n_disks = 1};
 
     g.state = strcmp(state, "running") ? HV_SHUTDOWN : HV_RUNNING;
     g.disks[0] = (struct hv_disk){.kind = HV_DISK_MOVABLE, .id = id};
-    disk_host_guests(hosts[h], &g, strcmp(state, "gone") != 0);
+    if (!strcmp(state, "saved"))
+        disk_host_saved(hosts[h], &id);
+    disk_host_guests(hosts[h], &g, g.state == HV_RUNNING || !strcmp(state, "rebooting"));
     return 0;
 }
 
