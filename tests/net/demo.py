@@ -2,205 +2,193 @@
 """demo.py: the main job before your eyes, on four simulated hosts with four real peers.
 
 Each host is a network namespace that runs the real program; guests are namespaces on the hosts'
-real TAPs and bridges. Only the hypervisor below is simulated. Load is replayed from a trace (below);
-everything that happens is decided by the peers. KEEP=1 leaves it running."""
-import json, os, signal, sys, threading, time
+real TAPs and bridges. Only the hypervisor below is simulated. This script sets the guests' load, and
+the peers decide everything else. KEEP=1 leaves it running."""
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import threading
+import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import ROOT, Lab, wait_for
+from lab import ROOT, Host, Lab, wait_for
 from timeline import timeline_svg
 
-OUT = os.path.join(ROOT, "build", "demo")
+OUT = pathlib.Path(ROOT, "build", "demo")
+TRAFFIC = OUT / "traffic.json"
 COLOUR = sys.stdout.isatty() and not os.environ.get("NO_COLOR")
-WIDTH = 24
+BOLD, FAINT, RED, GREEN, BLUE, CYAN = 1, 2, 31, 32, 34, 36
+SHOWN = {"balloon": GREEN, "moving": BLUE, "moved": BLUE, "failed": RED}
+SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "settle-time": 0, "log-level": "info",
+            "web-user": "daemon"}
+PATIENCE = 120  # seconds
 
-# What the guests do, second by second: (at, guest, {numbers}). used in MiB, cpu in percent of one CPU.
-TRACE = [
-    (0, "alice-1", {"used": 110, "cpu": 20}),
-    (8, "alice-1", {"used": 215}),             # outgrows its 256 MiB: the balloon
-    (22, "bob-1", {"cpu": 100}),               # two guests that want the same CPU: the weights
-    (22, "carol-1", {"cpu": 100}),
-    (36, "alice-2", {"used": 690, "cpu": 60}),  # more than its host has left: it must move
-]
+# Sizes are in MiB. A guest's name begins with that of its environment.
+GUESTS = {"alice-1": (0, {"memory": 1024, "maxmem": 2048, "used": 400, "ip": "10.9.0.1"}),
+          "bob-1": (0, {"memory": 1536, "maxmem": 1536, "cpu": 1}),
+          "carol-1": (0, {"memory": 512, "maxmem": 512, "cpu": 1}),
+          "alice-2": (1, {"memory": 512, "maxmem": 512, "ip": "10.9.0.2", "movable": "yes"}),
+          "carol-2": (1, {"memory": 512, "maxmem": 512})}
+BOBS_MINIMUM = 768
+GUARANTEED = {name: sizes["memory"] for name, (_, sizes) in GUESTS.items()} | {"bob-1": BOBS_MINIMUM}
+JOB = 1800
+CELL = 128  # of a bar
 
 
-def paint(text, code):
+def paint(text: str, code: int) -> str:
     return f"\033[{code}m{text}\033[0m" if COLOUR else text
 
 
-def bar(part, whole, mark=None):
-    n = 0 if not whole else max(0, min(WIDTH, round(WIDTH * part / whole)))
-    text = "█" * n + "·" * (WIDTH - n)
-    colour = 31 if whole and part / whole > 0.9 else 33 if whole and part / whole > 0.75 else 32
-    return paint(text, colour)
+def chapter(text: str) -> None:
+    print("\n" + paint(text, BOLD), flush=True)
+
+
+def connection() -> dict:
+    return json.loads(TRAFFIC.read_text())
+
+
+def show(*hosts: Host) -> None:
+    for host in hosts:
+        wait_for("its guests report", lambda: all("used_mib" in g for g in host.json("guests")), PATIENCE)
+        for g in sorted(host.json("guests"), key=lambda g: g["name"]):
+            used, has = g.get("used_mib", 0), g["memory_mib"]
+            bar = ("█" * round(used / CELL)).ljust(round(has / CELL), "░")
+            print(f"  {paint(host.name, CYAN)}  {g['name']:8} {bar:16} uses {used:4.0f} of {has:4.0f} MiB, "
+                  f"{GUARANTEED[g['name']]:4} guaranteed; CPU {g.get('cpu_pct', 0):3.0f} %", flush=True)
+
+
+def listed(host: Host, name: str, field: str) -> float:
+    return next((g.get(field, 0) for g in host.json("guests") if g["name"] == name), 0)
 
 
 class Demo:
-    def __init__(self):
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
         self.began = time.time()
-        self.events, self.samples = [], []
-        self.lock = threading.Lock()
+        self.events: list[dict] = []
+        self.samples: list[dict] = []
         self.stopped = threading.Event()
 
-    def say(self, text, code=0):
-        stamp = f"{time.time() - self.began:5.1f} s "
-        with self.lock:
-            print(paint(stamp, 2) + (paint(text, code) if code else text), flush=True)
+    def say(self, text: str) -> None:
+        print(paint(f"{time.time() - self.began:5.1f} s  ", FAINT) + text + "\n", end="", flush=True)
 
-    def follow(self, host):
-        """Events of one peer, as it says them."""
-        import subprocess
+    def follow(self, host: Host) -> None:
+        """Prints a peer's events, but only the first of each kind about a guest."""
         p = subprocess.Popen([self.lab.program, "-c", host.conf, "events", "--follow", "--json"],
                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL,
                              text=True, start_new_session=True)
         self.lab.procs.append(p)
+        said = set()
         for line in p.stdout:
-            try:
-                e = json.loads(line)
-            except ValueError:
+            if self.stopped.is_set() or (e := json.loads(line))["kind"] not in SHOWN:
                 continue
-            e["host"] = host.name
-            e["t"] = round(e.get("at", time.time()) - self.began, 2)
-            self.events.append(e)
-            if e["kind"] in SHOWN and not self.stopped.is_set():
-                self.say(f"{paint(host.name, 36)}  {e['text']}", SHOWN[e["kind"]])
+            self.events.append(e | {"host": host.name, "t": round(e["at"] - self.began, 2)})
+            if (e["kind"], e["subject"]) not in said:
+                said.add((e["kind"], e["subject"]))
+                self.say(f"{paint(host.name, CYAN)}  {paint(e['text'], SHOWN[e['kind']])}")
 
-    def sample(self):
-        """Bars every few seconds: how full each host is and what each guest has."""
-        while not self.stopped.wait(1.0):
-            now = round(time.time() - self.began, 2)
-            picture = []
+    def sample(self) -> None:
+        while not self.stopped.wait(1):
             for h in self.lab.hosts:
                 try:
-                    s, guests = h.status(), h.json("guests")
+                    self.samples.append({"t": time.time() - self.began, "host": h.name, "load": h.status()["load"],
+                                         "guests": h.json("guests")})
                 except (RuntimeError, ValueError):
                     continue
-                picture.append((h.name, s, guests))
-                self.samples.append({"t": now, "host": h.name, "load": s.get("load", {}),
-                                     "guests": [{k: g.get(k) for k in
-                                                 ("name", "state", "memory_mib", "used_mib", "cpu_pct", "entitlement_pct")}
-                                                for g in guests]})
-            if int(now) % 8 == 0:
-                self.show(picture)
 
-    def show(self, picture):
-        with self.lock:
-            print()
-            for name, s, guests in picture:
-                load = s.get("load", {})
-                mem, total = load.get("memory_charged_mib", 0), load.get("memory_total_mib", 0)
-                cpu, cap = load.get("cpu_demand_pct", 0), load.get("cpu_capacity_pct", 0)
-                print(f"   {paint(name, 36)}  memory {bar(mem, total)} {mem:5.0f}/{total:.0f} MiB   "
-                      f"cpu {bar(cpu, cap)} {cpu:4.0f}/{cap:.0f} %")
-                for g in guests:
-                    used, have = g.get("used_mib"), g.get("memory_mib", 0)
-                    print(f"            {g['name']:9} {bar(used or 0, have)} {used if used is not None else 0:5.0f}"
-                          f"/{have:.0f} MiB   cpu {g.get('cpu_pct', 0):4.0f} % of {g.get('entitlement_pct', 0):.0f} %"
-                          f"  weight {g.get('weight', 0)}")
-            print(flush=True)
-
-    def set_up(self):
-        self.say("four hosts, each a network namespace with the real program in it", 1)
-        self.lab = Lab(hosts=4, cpus=1, memory=2048, settings={
-            "mode": "auto", "evaluation-period": 1, "shrink-window": 3600, "settle-time": 0, "log-level": "info", "web-user": "daemon"})
-        lab = self.lab
+    def set_up(self) -> None:
+        chapter("Four simulated hosts run the real program in mode auto. Two have guests.")
+        lab, first = self.lab, self.lab.hosts[0]
         lab.form("demo")
-        self.say("they know each other: " + ", ".join(m["name"] for m in lab.hosts[0].json("members")))
-        a = lab.hosts[0]
-        self.env = {}
-        for name, shares in (("alice", 100), ("bob", 300), ("carol", 100)):
-            self.env[name] = a.json("env", "create", name, "--shares", str(shares))
+        bridges = {name: first.json("env", "create", name)["bridge"] for name in ("alice", "bob", "carol")}
+        first.violin("env", "memory", "bob", "--min-memory", f"{BOBS_MINIMUM}M")
         for h in lab.hosts:
-            wait_for(f"{h.name} knows the environments", lambda h=h: len(h.json("env", "list")) == 3)
+            wait_for(f"{h.name} knows the environments", lambda: len(h.json("env", "list")) == len(bridges))
             threading.Thread(target=self.follow, args=(h,), daemon=True).start()
-        bridge = {n: e["bridge"] for n, e in self.env.items()}
-        lab.guest(lab.hosts[0], "alice-1", "10.9.0.1", bridge["alice"], memory=256, maxmem=1024)
-        lab.guest(lab.hosts[2], "alice-2", "10.9.0.2", bridge["alice"], memory=768, maxmem=1536, used=400)
-        lab.guest(lab.hosts[2], "alice-3", "10.9.0.3", bridge["alice"], memory=768, maxmem=768, used=480, cpu=5, movable="no")
-        lab.guest(lab.hosts[1], "bob-1", "10.9.0.1", bridge["bob"], memory=512, used=250, movable="no")
-        lab.guest(lab.hosts[1], "carol-1", "10.9.0.1", bridge["carol"], memory=512, used=250, movable="no")
-        self.say("guests of three environments run; alice-2 holds a TCP connection to alice-1 from now on")
-        here = os.path.dirname(os.path.abspath(__file__))
-        self.traffic = os.path.join(OUT, "traffic.json")
-        if os.path.exists(self.traffic):
-            os.unlink(self.traffic)
-        traffic = os.path.join(here, "traffic.py")
-        lab.in_guest("alice-1", sys.executable, traffic, "serve", "10.9.0.1", "7000")
-        lab.in_guest("alice-2", sys.executable, traffic, "talk", "10.9.0.1", "7000", self.traffic)
-        wait_for("the connection carries data", lambda: self.connection()["answered"] > 10, 40)
-
-    def connection(self):
-        with open(self.traffic) as f:
-            return json.load(f)
-
-    def replay(self):
-        start = time.monotonic()
+        for name, (host, words) in GUESTS.items():
+            lab.guest(lab.hosts[host], name, bridge=bridges[name.split("-")[0]], **{"movable": "no", **words})
+        for name, (host, _) in GUESTS.items():
+            wait_for(f"{name} is measured", lambda: listed(lab.hosts[host], name, "watched_s") > 2, PATIENCE)
         threading.Thread(target=self.sample, daemon=True).start()
-        for at, guest, numbers in TRACE:
-            time.sleep(max(0, start + at - time.monotonic()))
-            where = self.lab.where(guest)
-            if where:
-                where[0].sim(f"load {guest} " + " ".join(f"{k}={v}" for k, v in numbers.items()))
-                what = " and ".join(f"{v} MiB" if k == "used" else f"{v} % of a CPU" for k, v in numbers.items())
-                self.say(f"load: {guest} now uses {what}", 35)
-        wait_for("alice-2 runs on another host", lambda: [h for h in self.lab.where("alice-2") if h.n != 3], 60)
-        wait_for("its connection goes on", lambda: self.connection().get("silent_for_ms", 9e9) < 500, 30)
-        time.sleep(3)
+        show(*lab.hosts)
 
-    def report(self):
+        TRAFFIC.unlink(missing_ok=True)
+        traffic = os.path.join(ROOT, "tests", "net", "traffic.py")
+        lab.in_guest("alice-1", sys.executable, traffic, "serve", "10.9.0.1", "7000")
+        lab.in_guest("alice-2", sys.executable, traffic, "talk", "10.9.0.1", "7000", str(TRAFFIC))
+        wait_for("the connection carries data", lambda: connection()["answered"] > 10, PATIENCE)
+        self.say("alice-2 holds a TCP connection to alice-1 from now on")
+
+    def need_memory(self) -> None:
+        host, used = self.lab.hosts[0], 0
+        chapter("1. A guest grows when its job needs memory, and an idle neighbour lends.")
+        self.say("bob-1 and carol-1 are idle, and only bob-1 has a `min-memory`")
+        wait_for("bob-1 could lend", lambda: listed(host, "bob-1", "watched_s") > SETTINGS["shrink-window"], PATIENCE)
+
+        self.say(f"alice-1 starts a job of {JOB} MiB, for which {host.name} has too little free")
+        while used < JOB:
+            wait_for("alice-1 grows", lambda: int(0.95 * listed(host, "alice-1", "memory_mib")) > used, PATIENCE)
+            used = min(JOB, int(0.95 * listed(host, "alice-1", "memory_mib")))
+            host.sim(f"load alice-1 used={used}")
+        wait_for("the job has it all", lambda: listed(host, "alice-1", "used_mib") > JOB - 10, PATIENCE)
+        show(host)
+
+    def overload(self) -> None:
+        host, *empty = self.lab.hosts[1:]
+        chapter("2. An overloaded host sends a guest away.")
+        self.say(f"alice-2 and carol-2 each want 70 % of {host.name}'s only CPU")
+        for name in ("alice-2", "carol-2"):
+            host.sim(f"load {name} cpu=70")
+        wait_for("alice-2 is served", lambda: any(listed(h, "alice-2", "cpu_pct") > 68 for h in empty), PATIENCE)
+        wait_for("carol-2 is served", lambda: listed(host, "carol-2", "cpu_pct") > 68, PATIENCE)
+        before = connection()["answered"]
+        wait_for("the connection goes on", lambda: connection()["answered"] > before + 10, PATIENCE)
+        show(host, *empty)
+
+    def report(self) -> bool:
         self.stopped.set()
-        c = self.connection()
-        kinds = [e["kind"] for e in self.events]
-        moves = [e for e in self.events if e["kind"] == "moved"]
-        report = {"balloons": kinds.count("balloon"), "weight_changes": kinds.count("weight"), "moves": len(moves),
-                  "connection_longest_gap_ms": c["longest_gap_ms"], "connection_broken": c["broken"],
-                  "connection_answered": c["answered"], "duration_s": round(time.time() - self.began, 1),
-                  "events": [e for e in self.events if e["kind"] in SHOWN]}
-        with open(os.path.join(OUT, "report.json"), "w") as f:
-            json.dump(report, f, indent=1)
-        with open(os.path.join(OUT, "timeline.svg"), "w") as f:
-            f.write(timeline_svg([h.name for h in self.lab.hosts], self.samples, report["events"], c))
-        print("\n" + paint("What happened", 1))
-        for e in report["events"]:
-            print(f"  {e['t']:6.1f} s  {e['host']}  {e['text']}")
-        print(paint("\nIn short", 1))
-        print(f"  memory given by the balloon {report['balloons']} times, CPU weights changed {report['weight_changes']} "
-              f"times, guests moved {report['moves']}")
-        print(f"  the connection {'BROKE' if c['broken'] else 'held'}: {c['answered']} messages answered, "
-              f"longest silence {c['longest_gap_ms']:.0f} ms")
-        print(f"  {report['duration_s']} s in all; build/demo/report.json, build/demo/timeline.svg")
-        ok = report["balloons"] and report["weight_changes"] and report["moves"] and not c["broken"]
-        if not ok:
-            print(paint("  this is not what should have happened", 31))
-            self.lab.logs()
-        return 0 if ok else 1
+        c = connection()
+        least = {name: min(g["memory_mib"] for s in self.samples for g in s["guests"]
+                           if g["name"] == name and g["state"] == "running") for name in GUESTS}
+        below = [name for name in GUESTS if least[name] < GUARANTEED[name]]
+        lent = GUESTS["bob-1"][1]["memory"] - least["bob-1"]
+        report = {"least_mib": least, "connection": c, "events": self.events}
+        (OUT / "report.json").write_text(json.dumps(report, indent=1))
+        (OUT / "timeline.svg").write_text(timeline_svg([h.name for h in self.lab.hosts], self.samples, self.events, c))
 
-    def keep(self):
-        print(f"\nLeft running. For example:\n  build/violin -c {self.lab.hosts[0].conf} status\n"
-              f"  build/violin -c {self.lab.hosts[0].conf} top\n"
-              f"  build/violin -c {self.lab.hosts[2].conf} explain alice-2\n"
-              f"  build/violin -c {self.lab.hosts[0].conf} drain --wait\nCtrl-C ends it.")
+        chapter("In short")
+        print(f"  bob-1 lent up to {lent:.0f} MiB, and {', '.join(below) or 'no guest'} went below its guarantee.\n"
+              f"  The connection {'BROKE' if c['broken'] else 'held'}: {c['answered']} messages were answered, and the "
+              f"longest silence was {c['longest_gap_ms']:.0f} ms.\n"
+              "  More is in build/demo/timeline.svg and build/demo/report.json.")
+        return lent > 0 and not below and not c["broken"]
+
+    def keep(self) -> None:
+        chapter("The hosts run on until Ctrl-C. Try:")
+        for host, words in ((0, "status"), (0, "top"), (0, "explain bob-1"), (1, "explain alice-2")):
+            print(f"  build/violin -c {self.lab.hosts[host].conf} {words}", flush=True)
         signal.pause()
 
 
-# Which events are shown, and in which colour.
-SHOWN = {"balloon": 32, "weight": 33, "moving": 34, "moved": 34, "handover": 34, "refused": 31, "failed": 31}
-
-
-def main():
-    os.makedirs(OUT, exist_ok=True)
-    demo = Demo()
-    try:
-        demo.set_up()
-        demo.replay()
-        status = demo.report()
+def main() -> int:
+    OUT.mkdir(parents=True, exist_ok=True)
+    with Lab(hosts=4, cpus=1, memory=4096, settings=SETTINGS) as lab:
+        demo = Demo(lab)
+        try:
+            demo.set_up()
+            demo.need_memory()
+            demo.overload()
+            good = demo.report()
+        finally:
+            demo.stopped.set()
+        if not good:
+            print(paint("  This is not what should have happened.", RED))
+            lab.logs()
         if os.environ.get("KEEP") == "1":
             demo.keep()
-        return status
-    finally:
-        demo.stopped.set()
-        if hasattr(demo, "lab"):
-            demo.lab.close()
+        return 0 if good else 1
 
 
 if __name__ == "__main__":
