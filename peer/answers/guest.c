@@ -56,7 +56,7 @@ void answers_write_pace(struct daemon *d, struct vi_writer *w, const struct hv_g
     struct policy_pace pace = policy_pace(d->policy, &g->uuid, host);
 
     put_map(w, "migration");
-    put_number(w, "seconds", policy_pace_seconds(&pace, g->current_kb, host_disk_kb(d, g)));
+    put_number(w, "seconds", policy_pace_seconds(&pace, g->current_kb, host_disk_used_kb(d, g)));
     put_number(w, "memory_mib_s", MIB(pace.memory_kb_s));
     put_bool(w, "measured", pace.speed_measured);
     if (pace.pause_measured)

@@ -76,7 +76,7 @@ static void take_host(struct daemon *d, struct planning *p, const struct places_
                                  .host = at};
         own = host_guest(d, &g->uuid);
         if (own) /* other hosts don't tell of their guests' disks */
-            x->disk_kb = host_disk_kb(d, own);
+            x->disk_kb = host_disk_used_kb(d, own);
         snprintf(x->why, sizeof x->why, "%s", g->moving ? "it is migrating" : g->why_not);
     }
 }

@@ -109,6 +109,7 @@ void answers_do_todo(struct daemon *d, struct rpc_call *call)
     put_text(w, "host", d->me.name);
     answers_write_sizes(d, w);
     put_text(w, "mode", host_paused(d) ? "paused" : d->cfg.mode);
+    put_text_if_any(w, "shortage", daemon_warning(d, WARN_SHORTAGE));
     put_array_of(w, "suggestions", answers_todo_count(d));
     (void)of_guests(d, w);
     (void)of_envs(d, w);

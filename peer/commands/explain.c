@@ -414,7 +414,9 @@ static int do_todo(struct cli_client *c, struct args *a)
     if (err || a->json)
         return err;
     list = cli_get(&r, "suggestions");
-    if (!cli_length(list)) {
+    if (cli_get(&r, "shortage")) {
+        cli_warn(cli_text(&r, "shortage"));
+    } else if (!cli_length(list)) {
         const char *nothing = cli_text_is(&r, "mode", "auto")
                                   ? "nothing to do: in mode auto the policy acts by itself"
                                   : "nothing to do";
@@ -450,6 +452,7 @@ const struct cli_command cli_explain_commands[] = {
      .args = "",
      .what = "Show what the policy would do, as commands to copy.",
      .text = "In mode `observe`, and while it is paused, the policy only makes "
-             "suggestions. A migration is shown with what it gains and costs.",
+             "suggestions. A migration is shown with what it gains and costs. In mode `auto` this "
+             "names a shortage that the policy can't relieve.",
      .ask = do_todo},
     {.name = NULL}};

@@ -241,7 +241,7 @@ static const struct key keys[] = {
             "How many guests may be migrating to this host at the same time."),
     K_WHOLE("payoff-horizon", payoff_horizon, 600, 10, 86400, "s",
             "Time within which a migration must gain more than it costs; "
-            "sixfold for a precaution."),
+            "sixfold for a precaution. A shortage that has lasted longer extends it."),
     K_REAL(
         "max-pause", max_pause, 0, 0, 86400, "s",
         "Longest pause of a guest that migrates from this host, such as 0.5. A guest that changes "

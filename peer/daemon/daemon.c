@@ -239,6 +239,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_OOM] = "oom",
                                                [WARN_GUARANTEE] = "guarantee",
                                                [WARN_SLOW] = "standby",
+                                               [WARN_SHORTAGE] = "shortage",
                                                [WARN_ROOM] = "room",
                                                [WARN_WATCHDOG] = "watchdog",
                                                [WARN_CONFIG] = "settings",

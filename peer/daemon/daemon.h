@@ -125,6 +125,7 @@ enum warning {
     WARN_OOM,        /* a guest's kernel has killed a process for lack of memory */
     WARN_GUARANTEE,  /* a guest lacks the memory or the weight that its operator gave it */
     WARN_SLOW,       /* a standby holds a guest's writes up */
+    WARN_SHORTAGE,   /* guests lack CPU, memory or bandwidth, and no migration relieves them */
     WARN_ROOM,       /* a file system that Violin writes to is full */
     WARN_WATCHDOG,   /* this host has protected guests, and no watchdog */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */

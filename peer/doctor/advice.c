@@ -60,6 +60,10 @@ static const struct advice all[] = {
     {"standby", false, "The guest's writes are as slow as its standby.",
      "Mend the standby's network or disk, or add a host with room, which then takes its place.",
      NULL},
+    {"shortage", false, "Guests get less than they need, so they run slowly or out of memory.",
+     "Do what the warning says. `violin explain GUEST` shows why the guest stays, and why each "
+     "host doesn't take it. A higher `payoff-horizon` starts long copies earlier.",
+     NULL},
     {"room", false, "Guests can't come here, nor be taken over by this host.",
      "Make room on that file system. `violin image list` and `violin disk list` show what Violin "
      "has there.",

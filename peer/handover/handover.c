@@ -430,8 +430,10 @@ static void timed(struct daemon *d, const struct handover_effect *fx)
         t->began = now;
     if (fx->state == HANDOVER_SOURCE_MIRRORING && !t->copying.disks_began)
         t->copying.disks_began = now;
-    if (fx->state == HANDOVER_SOURCE_STREAMING && t->copying.disks_began)
+    if (fx->state == HANDOVER_SOURCE_STREAMING && t->copying.disks_began) {
         t->copying.disks_took = now - t->copying.disks_began;
+        t->copying.disks_kb = g ? host_disk_used_kb(d, g) : 0;
+    }
     if (fx->state == HANDOVER_SOURCE_STREAMING && g && g->pauses)
         t->stood_kb = g->current_kb;
     if (!fx->guest->off &&

@@ -17,6 +17,7 @@ struct copying {
     uint32_t slowest;   /* the least cap that it has had; 0: none */
     vi_time written_at; /* the hypervisor was done */
     vi_time disks_began, disks_took; /* 0: not yet */
+    uint64_t disks_kb;               /* the data on them when they were copied */
 };
 
 /* Why a protected guest's disks are without their second copy in its migration. */

@@ -12,6 +12,7 @@
 
 /* If the copy was expected to take longer, its error would hide what the pause takes beside it. */
 #define SHORT_COPY VI_SEC
+#define LEAST_DATA 0.05 /* of the disks' size */
 
 static const struct vi_id the_key;
 
@@ -76,8 +77,9 @@ static uint32_t milliseconds(vi_time t)
     return whole((double)t / VI_MSEC);
 }
 
-/* With an old copy at the other host, the time tells nothing about the line. */
-static uint32_t disk_speed(const struct handover_guest *g, vi_time took)
+/* With an old copy at the other host, the time tells nothing about the link. Nor does it if the
+ * disks are nearly all holes. */
+static uint32_t disk_speed(const struct handover_guest *g, const struct copying *c)
 {
     double kb = 0;
 
@@ -86,7 +88,8 @@ static uint32_t disk_speed(const struct handover_guest *g, vi_time took)
             return 0;
         kb += (double)g->disks[i].sectors / 2;
     }
-    return per_second(kb, took);
+    return (double)c->disks_kb < LEAST_DATA * kb ? 0
+                                                 : per_second((double)c->disks_kb, c->disks_took);
 }
 
 static void measured(struct daemon *d, const struct handover_effect *fx, const struct transit *t)
@@ -98,7 +101,7 @@ static void measured(struct daemon *d, const struct handover_effect *fx, const s
                             .too_busy = fx->err && c->too_busy,
                             .bandwidth = (uint32_t)d->cfg.migration_bandwidth,
                             .memory_kb_s = per_second((double)r->cfg.memory / 1024, first),
-                            .disk_kb_s = disk_speed(fx->guest, c->disks_took)};
+                            .disk_kb_s = disk_speed(fx->guest, c)};
 
     if (r->stage == ROUNDS_UNUSED || (fx->err && !s.too_busy))
         return;

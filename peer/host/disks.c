@@ -168,13 +168,29 @@ const struct hv_guest *host_disk_guest(const struct daemon *d, const struct vi_i
     return NULL;
 }
 
-uint64_t host_disk_kb(const struct daemon *d, const struct hv_guest *g)
+static uint64_t sectors_of(const struct disk_info *k, bool used)
+{
+    struct home_wish wish;
+    return used && home_wish_decode(&wish, k->wish) ? wish.used : k->record.sectors;
+}
+
+static uint64_t disks_kb(const struct daemon *d, const struct hv_guest *g, bool used)
 {
     uint64_t sectors = 0;
     for (unsigned i = 0; i < g->n_disks; i++) {
         const struct disk_info *k =
             g->disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &g->disks[i].id) : NULL;
-        sectors += k ? k->record.sectors : 0;
+        sectors += k ? sectors_of(k, used) : 0;
     }
     return sectors / 2;
+}
+
+uint64_t host_disk_kb(const struct daemon *d, const struct hv_guest *g)
+{
+    return disks_kb(d, g, false);
+}
+
+uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g)
+{
+    return disks_kb(d, g, true);
 }

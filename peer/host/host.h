@@ -163,6 +163,8 @@ const struct disk_info *host_disk_named(const struct daemon *d, const char *name
 const struct hv_guest *host_disk_guest(const struct daemon *d, const struct vi_id *id);
 /* Size of the disks that would migrate with the guest, in KiB. */
 uint64_t host_disk_kb(const struct daemon *d, const struct hv_guest *g);
+/* The part of that which a migration copies: all but the holes of sparse files and thin volumes. */
+uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g);
 /* Asks the agent for a new list, and calls then when it has come, but never before this function
  * has returned. If this returns an error, then is never called. */
 int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg);

@@ -94,7 +94,7 @@ static struct policy_config configured(struct daemon *d)
     p.moves_per_hour = (unsigned)c->moves_per_hour;
     p.arrivals_max = (unsigned)c->arrivals_max;
     if (c->migration_bandwidth)
-        p.bandwidth_kbps = (double)c->migration_bandwidth * 1024;
+        p.bandwidth_kbps = p.bandwidth_limit_kbps = (double)c->migration_bandwidth * 1024;
     p.peers = peers_of;
     p.peer = peer_of;
     p.next_peer = next_peer;
@@ -181,8 +181,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->steal_ms = g->steal_ns / 1000000;
     p->running = g->state == HV_RUNNING && !g->incoming;
     p->frozen = host_is_moving(d, &g->uuid);
-    p->disk_kb = host_disk_kb(d, g);
-    p->has_standby = p->disk_kb && host_guest_protected(d, &g->uuid);
+    p->disk_kb = host_disk_used_kb(d, g);
+    p->has_standby = host_disk_kb(d, g) && host_guest_protected(d, &g->uuid);
     if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
         p->swaps_with = protection.swaps_with;
     p->extra_kb = g->extra_kb;
@@ -222,6 +222,24 @@ static void list_guests(struct daemon *d, struct policy_snapshot *s)
     /* It counts as promised until its guest runs, and must not count twice. */
     s->dom0_kb -= arrived_kb;
     s->free_kb += arrived_kb;
+}
+
+static void warn_of_shortage(struct daemon *d)
+{
+    static const char *const remedies[] = {
+        [POLICY_HELD] = "let a guest migrate, or stop one",
+        [POLICY_COSTLY] = "wait, or use `violin migrate`",
+        [POLICY_NO_HOST] = "add a host, or stop a guest",
+        [POLICY_FAILING] = "fix the cause that `violin history` names",
+        [POLICY_COPYING] = "wait, or stop another guest",
+    };
+    struct policy_shortage s;
+
+    if (policy_unrelieved(d->policy, &s))
+        daemon_warn(d, WARN_SHORTAGE, "this host is short of %s, and %s stays: %s; %s", s.of,
+                    s.guest, s.why, remedies[s.obstacle]);
+    else
+        daemon_warn(d, WARN_SHORTAGE, NULL);
 }
 
 static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
@@ -264,6 +282,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     policy_step(d->policy, now, &ev);
     policy_warn_of_guarantees(d, now);
     policy_warn_of_kills(d, now);
+    warn_of_shortage(d);
     policy_placement_evaluated(d, now);
     envmove_evaluated(d);
 }

@@ -86,6 +86,8 @@ static void judge(struct envmove_choice *c, const struct envmove_config *cfg, co
     double after_kb = fmin(s->missing_kb, over_kb > 0 ? over_kb : 0);
     double memory = s->total_kb > 0 ? (s->missing_kb - after_kb) / s->total_kb * n_hosts : 0;
     c->gain_s = ((s->missing_pct - after_pct) / 100 + memory) * (double)cfg->horizon / 1e6;
+    if ((double)c->size_kb / cfg->bandwidth_kbps > (double)cfg->horizon / 1e6)
+        c->gain_s = 0; /* the shortage would be over before the copy */
     c->solves = after_pct < 1 && after_kb < 1;
 }
 

@@ -69,7 +69,7 @@ struct envmove_env {
 struct envmove_guest {
     struct vi_id uuid, env;
     uint64_t kb;      /* the memory that it should have */
-    uint64_t size_kb; /* the memory that it has, which a migration would carry */
+    uint64_t size_kb; /* what a migration would carry: its memory, and the data on its disks */
     double pct;
     /* how long it has been on that host; told in steps of 10 s, to hosts that understand it */
     vi_time age;
@@ -145,7 +145,7 @@ struct envmove_config {
      * that had a guest of the move remembers this, so that each later representative hears of
      * it. */
     vi_time cooldown;
-    vi_time horizon;       /* how long a shortage is expected to last: 10 min */
+    vi_time horizon;       /* how long a shortage is expected to last at least: 10 min */
     double range_high;     /* greatest wanted utilisation of a guest: 0.75 */
     double bandwidth_kbps; /* expected KiB/s between domains: 100 000 */
     double pause_s;        /* expected pause of each guest in seconds: 0.3 */

@@ -251,7 +251,7 @@ struct envmove_short {
     bool used;
     struct vi_id host;
     unsigned n;
-    vi_time at;
+    vi_time since, at; /* its first report, and its latest */
 };
 
 struct own_message {

@@ -172,7 +172,8 @@ void envmove_decide_short(struct envmoves *s, vi_time now, const struct vi_id *h
             place = h;
     }
     if (place)
-        *place = (struct envmove_short){.used = true, .host = *host, .n = 1, .at = now};
+        *place =
+            (struct envmove_short){.used = true, .host = *host, .n = 1, .since = now, .at = now};
 }
 
 static bool overloaded(struct envmoves *s, vi_time now)
@@ -185,6 +186,16 @@ static bool overloaded(struct envmoves *s, vi_time now)
         is |= h->used && h->n >= s->cfg.needed;
     }
     return is;
+}
+
+/* A shortage is expected to go on for as long as it has lasted. */
+static vi_time horizon(const struct envmoves *s)
+{
+    vi_time most = s->cfg.horizon;
+    for (const struct envmove_short *h = s->shorts; h < s->shorts + ENVMOVE_SHORTS; h++)
+        if (h->used && h->at - h->since > most)
+            most = h->at - h->since;
+    return most;
 }
 
 struct may {
@@ -299,7 +310,10 @@ void envmove_decide_tick(struct envmoves *s, vi_time now)
     for (unsigned i = 0; i < k->n_hosts; i++)
         if (k->answered[i])
             seen[n++] = seen[i];
-    s->n_choices = envmove_choose(&s->cfg, seen, n, may_leave, &may, s->choice, ENVMOVE_CHOICES);
+
+    struct envmove_config cfg = s->cfg;
+    cfg.horizon = horizon(s);
+    s->n_choices = envmove_choose(&cfg, seen, n, may_leave, &may, s->choice, ENVMOVE_CHOICES);
     s->next_choice = 0;
     envmove_look_end(s, &s->deciding);
     next_choice(s, now);

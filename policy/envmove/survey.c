@@ -153,6 +153,7 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
             out->of_home.kb += x.size_kb;
             out->of_home.pct += x.pct;
         }
+        x.size_kb += policy_disk_kb(p, &x.uuid);
         if (vi_id_is_zero(env) || vi_id_equal(env, &guests[i].env))
             tell_of(out, &x);
     }

@@ -59,7 +59,9 @@ struct policy_config {
     vi_time forecast_after;
     vi_time max_pause; /* a guest with a longer pause_s migrates only by order, or in a drain */
     unsigned moves_per_hour, arrivals_max;
-    double bandwidth_kbps; /* KiB per second that a migration is assumed to carry */
+    /* KiB per second: what a migration is assumed to carry if the uplink tells no speed, and the
+     * most that it may (0: no limit) */
+    double bandwidth_kbps, bandwidth_limit_kbps;
     double
         saturation; /* from this part of its capacity on, uplink or disk is saturated; 0: never */
     double uplink_bytes_s, disk_bytes_s; /* their capacities; 0: as the snapshots say */
@@ -112,7 +114,7 @@ struct policy_guest {
      * Load is no reason for that. Zero: there is no such host now. */
     bool has_standby;
     struct vi_id swaps_with;
-    uint64_t disk_kb;  /* size of its disks that migrate with it */
+    uint64_t disk_kb;  /* the data on its disks that migrate with it, without holes */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
     double pause_s;    /* it can't migrate live, and would stand still so long; 0: it can */
     vi_time max_pause; /* its environment's, instead of the host's; 0: that has none */
@@ -384,6 +386,26 @@ vi_time policy_age(const struct policy *p, vi_time now, const struct vi_id *gues
  * guest that has just started. Booting is no reason to migrate it, and so it is none to move its
  * environment to another domain. */
 bool policy_in_need(const struct policy *p, vi_time now, const struct vi_id *guest);
+/* Returns how much of a guest's disks its migration copies; 0 if it isn't known here. */
+uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest);
+
+/* Why a shortage goes on. Of several obstacles, people are told the last in this list. */
+enum policy_obstacle {
+    POLICY_HELD,    /* the guest can't or mustn't migrate */
+    POLICY_COSTLY,  /* its migration doesn't pay yet */
+    POLICY_NO_HOST, /* no host takes it */
+    POLICY_FAILING, /* its last migration failed */
+    POLICY_COPYING  /* its migration has taken longer than the horizon */
+};
+
+struct policy_shortage {
+    const char *of;          /* "CPU", "memory" … */
+    const char *guest, *why; /* one whose leaving would help, and why it stays */
+    enum policy_obstacle obstacle;
+};
+/* Has the policy failed for a while to relieve this host? The texts are valid until the next step.
+ */
+bool policy_unrelieved(const struct policy *p, struct policy_shortage *out);
 
 /* ---- an environment's moves of the last hour (policy/host/budget.c) -------------------------- */
 

@@ -164,7 +164,7 @@ struct guest_state {
     uint64_t wanted_kb;
     uint64_t short_kb; /* memory that the host couldn't give it */
     bool short_cpu;
-    bool short_ahead;
+    bool short_ahead; /* short_kb is only headroom that runs low: nobody starves yet */
     /* When each kind of decision was last reported, so that a refusal isn't reported again and
      * again. */
     vi_time said[POLICY_FAILED + 1];
@@ -194,6 +194,27 @@ struct choosing {
      * read the time more slowly */
     bool lacks[PROBES];
     vi_time until;
+};
+
+/* A host that is short of memory is short of headroom, too. */
+enum shortage_kind {
+    SHORT_OF_MEMORY,
+    SHORT_OF_HEADROOM,
+    SHORT_OF_CPU,
+    SHORT_OF_IO,
+    SHORTAGE_KINDS
+};
+
+struct shortage {
+    bool is; /* in the latest evaluation */
+    vi_time lasted, rested;
+};
+
+struct obstacle {
+    struct vi_id guest;
+    enum policy_obstacle kind;
+    vi_time at; /* when it was last met; 0: there is none */
+    char why[POLICY_REASON];
 };
 
 struct env_moves {
@@ -267,6 +288,10 @@ struct policy {
     bool emptying;  /* pack.c: the guests are leaving, so that this host can be switched off */
     bool squeezing; /* while it is emptying: they fit elsewhere only without their idle memory */
     vi_time pack_again, pack_progress;
+    vi_time spare_since; /* from then on all its guests have fitted elsewhere; 0: they don't */
+    struct shortage shortage[SHORTAGE_KINDS];
+    struct obstacle obstacle;
+    vi_time leaving_for; /* how long guests have been leaving; 0: none is */
     struct choosing choosing;
     struct env_moves moves[POLICY_ENVS];
     struct vi_id self;
@@ -443,6 +468,20 @@ void policy_consider_gather(struct policy *p, vi_time now);
 void policy_budget_spent(struct policy *p, vi_time now, const struct vi_id *env, vi_time at);
 void policy_budget_watch(struct policy *p, vi_time now, const struct policy_rules *seen);
 const char *policy_budget_refuses(struct policy *p, vi_time now, const struct vi_id *env);
+/* shortage.c: counts a full evaluation. A shortage lasts if it is older than the configured
+ * horizon. Its age is then the time in which a migration must pay. */
+void policy_watch_shortages(struct policy *p, vi_time now);
+bool policy_short_of_cpu(const struct policy *p);
+bool policy_shortage_lasts(const struct policy *p);
+double policy_horizon_s(const struct policy *p);
+/* This guest's leaving would help, but it stays. These reasons have remedies of their own. */
+void policy_note_obstacle(struct policy *p, vi_time now, const struct guest_state *g,
+                          const char *why);
+#define POLICY_TOO_LONG                                                                            \
+    "copying its disks would take longer than `payoff-horizon`, and than any shortage has lasted"
+#define POLICY_TOO_DEAR   "migrating it would cost more than it gains"
+#define POLICY_HAS_FAILED "its last migration failed a short while ago"
+#define POLICY_NO_ROOM    "no other host has room for it"
 void policy_consider_move(struct policy *p, vi_time now);
 void policy_consider_drain(struct policy *p, vi_time now);
 /* move.c, for drain.c: what a guest needs on another host; notes why a host was taken or not;

@@ -12,11 +12,13 @@
 #define SOON       (8 * VI_SEC) /* after a refusal that is no failure */
 #define BACK_OFF   (20 * VI_SEC)
 /* a guest for which no host has room is left out for this long, so that others are tried */
-#define NO_PLACE     (20 * VI_SEC)
-#define LOOK_AT      64 /* random hosts that are considered first */
-#define LEAVING_MOST 3  /* at the same time, if a shortage can't wait */
+#define NO_PLACE         (20 * VI_SEC)
+#define NO_PLACE_LASTING (2 * VI_MIN) /* in a shortage that lasts, more guests get their turn */
+#define LOOK_AT          64           /* random hosts that are considered first */
+#define LEAVING_MOST     3            /* at the same time, if a shortage can't wait */
 /* The longest wait for a leaving guest's memory. An undecided handover may hold it for hours. */
 #define LINGERS_MOST VI_MIN
+#define LEAST_PART   0.02 /* of a shortage; to solve less isn't worth a migration */
 /* A host that uses less than this part of its CPU takes no precaution: its work may have ended. */
 #define QUIET 0.5
 /* What a destination will leave unserved counts for this long, in seconds. A host that is made too
@@ -61,7 +63,7 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
                "still for too long";
     if (now < g->back_off_until)
         return g->asked_in_vain ? "the hosts that were asked had no room for it a short while ago"
-                                : "its last migration failed a short while ago";
+                                : POLICY_HAS_FAILED;
     if (another_leaves(p, g))
         return "another guest of its environment is migrating";
     return policy_budget_refuses(p, now, &g->in.env);
@@ -83,7 +85,7 @@ const char *policy_rather_stays(struct policy *p, vi_time now, const struct gues
     if (!why && g->in.has_standby && !policy_swaps(g, NULL))
         why = "it is protected, and its disks would have no standby copy while it migrates";
     if (!why && payoff_disks_too_slow(p, g, NULL))
-        why = "copying its disks would take longer than a move may take to pay off";
+        why = POLICY_TOO_LONG;
     return why;
 }
 
@@ -114,12 +116,17 @@ int policy_needs(const struct policy *p, const struct vi_id *guest, struct polic
 
 /* ---- which guest ---- */
 
+static bool is_hungrier(const struct guest_state *g, const struct guest_state *than)
+{
+    return g->short_ahead == than->short_ahead ? g->short_kb > than->short_kb : than->short_ahead;
+}
+
 static struct guest_state *hungriest(struct policy *p)
 {
     struct guest_state *best = NULL;
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
-        if (g->used && g->in.running && g->short_kb && (!best || g->short_kb > best->short_kb))
+        if (g->used && g->in.running && g->short_kb && (!best || is_hungrier(g, best)))
             best = g;
     }
     return best;
@@ -137,18 +144,20 @@ static double enough(struct policy *p, vi_time now)
     return most * 0.95;
 }
 
-static bool solves(const struct policy *p, const struct guest_state *g,
-                   const struct guest_state *hungry, double least)
+/* Returns the part of the shortage that the guest's leaving solves, 0 … 1. */
+static double solves(const struct policy *p, const struct guest_state *g,
+                     const struct guest_state *hungry, double least)
 {
     if (hungry)
-        return g == hungry || g->in.current_kb >= hungry->short_kb;
-    return payoff_relief(p, g) > 0 && payoff_relief(p, g) >= least;
+        return payoff_memory_relief(g, hungry);
+    return payoff_relief(p, g) > 0 ? payoff_relief(p, g) / fmax(payoff_relief(p, g), least) : 0;
 }
 
 void policy_refuse(struct policy *p, vi_time now, struct guest_state *g, const char *why)
 {
     struct policy_decision *d =
         policy_decide(p, now, g, POLICY_REFUSE, "%s stays: %s", g->in.name, why);
+    policy_note_obstacle(p, now, g, why);
     if (!d)
         return;
     policy_number(d, "short_mib", MIB(g->short_kb));
@@ -179,7 +188,8 @@ static unsigned with_hope(struct policy_candidate *may, unsigned n, vi_time now)
     return kept;
 }
 
-/* Returns the guest that solves the shortage at the least cost, and for which a migration pays. */
+/* Returns the guest that solves the shortage at the least cost, and for which a migration pays. If
+ * the shortage lasts, a part of the solution will do: large guests may fit nowhere. */
 static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_state *hungry)
 {
     struct policy_candidate may[POLICY_GUESTS];
@@ -188,19 +198,21 @@ static struct guest_state *cheapest(struct policy *p, vi_time now, struct guest_
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
         const char *why;
-        double c;
-        if (!g->used || !g->in.running || !solves(p, g, hungry, relieves))
+        double c, part = g->used && g->in.running ? solves(p, g, hungry, relieves) : 0;
+        if (part < (policy_shortage_lasts(p) ? LEAST_PART : 1))
             continue;
         why = policy_rather_stays(p, now, g);
         c = payoff_cost(p, g);
         if (!why && payoff_gain(p, g, hungry) <= c)
-            why = "migrating it would cost more than it gains";
+            why = POLICY_TOO_DEAR;
         if (why) {
             if (g == hungry || (!hungry && g->short_cpu))
                 policy_refuse(p, now, g, why);
+            else
+                policy_note_obstacle(p, now, g, why);
             continue;
         }
-        may[n++] = (struct policy_candidate){g, c};
+        may[n++] = (struct policy_candidate){g, c / part};
     }
     return policy_pick(p, may, with_hope(may, n, now));
 }
@@ -334,13 +346,14 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
 {
     const struct choosing *c = &p->choosing;
     double net = c->gain - c->cost -
-                 payoff_lasting_loss(there, g) * (c->precaution ? PRECAUTION_LOSS_S : LOSS_S);
+                 payoff_lasting_loss(there, g) *
+                     (c->precaution ? PRECAUTION_LOSS_S : fmax(LOSS_S, policy_horizon_s(p)));
     const char *busy = policy_io_unfit(p, g, there, c->mends);
     if (busy || c->mends[0])
         return busy;
     if (net > 0 &&
         (net <= payoff_line_loss(p, g, host, c->cost) || payoff_disks_too_slow(p, g, host)))
-        return "the line to it has been too slow for this migration to pay";
+        return "the link to it is too slow for this migration to pay";
     return net <= 0                               ? "it would be too full with it before long"
            : net <= payoff_clock_loss(p, g, host) ? "reading the time would be too slow there"
                                                   : NULL;
@@ -408,8 +421,8 @@ static void ask_hosts(struct policy *p, vi_time now, struct guest_state *g,
         return;
     if (n == 0) {
         if (!mends[0])
-            g->no_place_until = now + NO_PLACE;
-        policy_refuse(p, now, g, "no other host has room for it");
+            g->no_place_until = now + (policy_shortage_lasts(p) ? NO_PLACE_LASTING : NO_PLACE);
+        policy_refuse(p, now, g, POLICY_NO_ROOM);
         return;
     }
     c->active = true;
@@ -457,12 +470,17 @@ static bool take_precaution(struct policy *p, vi_time now)
     return p->choosing.active;
 }
 
-static const char *reason(const struct policy *p, const struct guest_state *g)
+static const char *reason(struct policy *p, const struct guest_state *g)
 {
-    if (g->short_kb)
+    const struct guest_state *hungry = hungriest(p);
+
+    if (g->short_kb && !g->short_ahead)
         return "this host can't give it the memory that it needs";
     if (p->load.demand_pct > policy_capacity(p))
         return "this host can't give its guests the CPU that they want";
+    if (hungry && !p->choosing.precaution)
+        return hungry->short_ahead ? "this host will be short of memory before long"
+                                   : "another guest here needs its memory";
     return "this host will be short of CPU before long";
 }
 
@@ -493,6 +511,8 @@ static void decide_move(struct policy *p, vi_time now)
     if (best < 0) {
         g->back_off_until = now + BACK_OFF;
         g->asked_in_vain = true;
+        if (policy_shortage_lasts(p))
+            g->no_place_until = now + NO_PLACE_LASTING;
         policy_refuse(p, now, g, "the hosts that were asked have no room for it");
         if (policy_presses(p))
             policy_consider_move(p, now); /* try another guest */
@@ -595,7 +615,7 @@ void policy_consider_move(struct policy *p, vi_time now)
 {
     struct guest_state *hungry = hungriest(p), *g;
     unsigned leaving = 0;
-    bool cpu_short = false;
+    bool cpu_short = policy_short_of_cpu(p);
     if (p->choosing.active) {
         if (now < p->choosing.until)
             return;
@@ -607,9 +627,7 @@ void policy_consider_move(struct policy *p, vi_time now)
         if (p->guests[i].used && p->guests[i].in.running) {
             leaving += p->guests[i].in.frozen;
             p->leaving_pct += p->guests[i].in.frozen ? p->guests[i].demand_pct : 0;
-            cpu_short |= p->guests[i].short_cpu;
         }
-    cpu_short = cpu_short && policy_k_of_n(p, p->cpu_short);
     if (p->emptying && !hungry && !cpu_short) {
         policy_consider_pack(p, now);
         return;
@@ -620,7 +638,12 @@ void policy_consider_move(struct policy *p, vi_time now)
             return;
         hungry = NULL;
     }
-    g = hungry || cpu_short ? cheapest(p, now, hungry) : NULL;
+    g = hungry ? cheapest(p, now, hungry) : NULL;
+    /* Memory that no migration frees must not keep the host from its other tasks. */
+    if (hungry && (!g || in_vain(g, now)) && (cpu_short || hungry->short_ahead))
+        hungry = NULL;
+    if (!hungry)
+        g = cpu_short ? cheapest(p, now, NULL) : NULL;
     /* The host isn't full yet, or no single guest solves the shortage now. */
     if (!g && !hungry && !leaving && !p->cfg.pack && take_precaution(p, now))
         return;

@@ -24,7 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "policy/host/internal.h"
+#include "policy/host/payoff.h"
 
 #define FULL 0.90 /* most mean use of a host, as a part of its capacity */
 /* the mean stays this many standard deviations below capacity: short in one of twelve looks */
@@ -272,7 +272,7 @@ static unsigned in_order(struct policy *p, struct guest_state **out)
 /* A guest with a standby copy would leave its disks here, and so keep this host awake. */
 static bool stays(struct policy *p, vi_time now, const struct guest_state *g)
 {
-    return g->awaited || !g->in.running || g->in.has_standby || policy_rather_stays(p, now, g);
+    return g->awaited || !g->in.running || g->in.has_standby || policy_stays(p, now, g);
 }
 
 /* May all guests leave, and would all find room now? */
@@ -294,6 +294,17 @@ static bool all_fit(struct policy *p, vi_time now, struct guest_state **guests, 
     return true;
 }
 
+/* A host is expected to be spare for as long again as it has been. */
+static bool copies_pay(const struct policy *p, vi_time now, struct guest_state **guests, unsigned n)
+{
+    double most_s = fmax((double)p->cfg.horizon, (double)(now - p->spare_since)) / VI_SEC;
+
+    for (unsigned i = 0; i < n; i++)
+        if (guests[i]->in.disk_kb && payoff_seconds(p, guests[i], NULL) > most_s)
+            return false;
+    return true;
+}
+
 /* Does this host begin to empty itself now? */
 static bool begins(struct policy *p, vi_time now, struct guest_state **guests, unsigned n)
 {
@@ -308,7 +319,9 @@ static bool begins(struct policy *p, vi_time now, struct guest_state **guests, u
         bins_of(p, now, &bins);
         fit = all_fit(p, now, guests, n, &bins);
     }
-    if (!fit) {
+    if (!fit || !p->spare_since)
+        p->spare_since = fit ? now : 0;
+    if (!fit || !copies_pay(p, now, guests, n)) {
         /* A peer that has just started may not know the other hosts yet. */
         p->pack_again = now + (p->forecast_seen < RETRY ? p->forecast_seen : RETRY);
         return false;
@@ -381,6 +394,7 @@ void policy_consider_pack(struct policy *p, vi_time now)
     unsigned n = in_order(p, guests);
     if (!n || p->forecast_seen < p->cfg.forecast_after / EARLIER || p->load.arrivals) {
         p->emptying = false;
+        p->spare_since = 0;
         return;
     }
     if (!p->emptying) {

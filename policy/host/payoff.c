@@ -15,7 +15,7 @@
  *
  * Disks that migrate with a guest take time, in which nothing is gained. So guests without disks go
  * first. A guest whose disks would take longer than the horizon only goes because of an order or a
- * rule. */
+ * rule. The horizon grows with a shortage (shortage.c). */
 #include "policy/host/payoff.h"
 
 #include <math.h>
@@ -26,11 +26,35 @@
 #define SLOW_CLOCK 0.01
 /* A precaution has this many horizons to pay, because a forecast holds longer than a shortage. */
 #define PRECAUTION_HORIZONS 6
+#define LINK_PART           0.8 /* of a link's speed; headers and the guests' traffic take the rest */
+/* The CPU bounds one encrypted stream at about this speed (`make bench-bulk`). */
+#define STREAM_KB_S (600.0 * 1024)
+
+static double at_most(double speed, double limit)
+{
+    return limit > 0 ? fmin(speed, limit) : speed;
+}
+
+/* The slower one of the two hosts' links counts. */
+static double assumed_kb_s(const struct policy *p, const struct vi_id *host)
+{
+    double link =
+        p->cfg.uplink_bytes_s > 0 ? p->cfg.uplink_bytes_s : (double)p->io.was.uplink_bytes_s;
+    struct policy_peer there;
+
+    if (link <= 0)
+        return p->cfg.bandwidth_kbps;
+    if (host && p->cfg.peer && p->cfg.peer(p->cfg.peers_arg, p->room_at, host, &there))
+        link = at_most(link, there.load.io.uplink_bytes_s);
+    return at_most(fmin(LINK_PART * link / 1024, STREAM_KB_S), p->cfg.bandwidth_limit_kbps);
+}
 
 struct policy_pace policy_pace(const struct policy *p, const struct vi_id *guest,
                                const struct vi_id *host)
 {
-    struct policy_pace pace = {p->cfg.bandwidth_kbps, p->cfg.bandwidth_kbps, .pause_s = PAUSE_S};
+    double speed = assumed_kb_s(p, host);
+    struct policy_pace pace = {speed, at_most(speed, p->cfg.disk_bytes_s / 1024),
+                               .pause_s = PAUSE_S};
 
     if (p->cfg.pace)
         p->cfg.pace(p->cfg.peers_arg, guest, host, &pace);
@@ -42,7 +66,7 @@ double policy_pace_seconds(const struct policy_pace *pace, uint64_t memory_kb, u
     return (double)memory_kb / pace->memory_kb_s + (double)disk_kb / pace->disk_kb_s;
 }
 
-static uint64_t copied_kb(const struct guest_state *g, const struct vi_id *host)
+uint64_t payoff_copied_kb(const struct guest_state *g, const struct vi_id *host)
 {
     return policy_swaps(g, host) ? 0 : g->in.disk_kb;
 }
@@ -51,13 +75,13 @@ double payoff_seconds(const struct policy *p, const struct guest_state *g, const
 {
     struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
 
-    return policy_pace_seconds(&pace, g->in.current_kb, copied_kb(g, host));
+    return policy_pace_seconds(&pace, g->in.current_kb, payoff_copied_kb(g, host));
 }
 
 bool payoff_disks_too_slow(const struct policy *p, const struct guest_state *g,
                            const struct vi_id *host)
 {
-    return copied_kb(g, host) && payoff_seconds(p, g, host) > (double)p->cfg.horizon / 1e6;
+    return payoff_copied_kb(g, host) && payoff_seconds(p, g, host) > policy_horizon_s(p);
 }
 
 static double unserved(double demand, double capacity)
@@ -76,6 +100,11 @@ static double memory_loss(const struct policy *p, const struct guest_state *g)
                : 0;
 }
 
+double payoff_memory_relief(const struct guest_state *g, const struct guest_state *hungry)
+{
+    return g == hungry ? 1 : fmin(1, (double)g->in.current_kb / (double)hungry->short_kb);
+}
+
 /* Returns the gain in CPU seconds if g goes to a host that serves it completely, from what is
  * wanted at this moment. */
 static double momentary_gain(const struct policy *p, const struct guest_state *g,
@@ -84,14 +113,16 @@ static double momentary_gain(const struct policy *p, const struct guest_state *g
     double wanted = p->load.demand_pct - p->leaving_pct;
     double before = unserved(wanted, policy_capacity(p));
     double after = unserved(wanted - g->demand_pct, policy_capacity(p));
-    double pct = before - after + memory_loss(p, hungry ? hungry : g);
-    /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. So is
-     * a guarantee. */
+    double pct = memory_loss(p, hungry ? hungry : g);
+    /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. So
+     * are a guarantee, and the headroom that prevents such a failure. */
     if (hungry && hungry->in.current_kb &&
-        ((double)hungry->used_kb > 0.9 * (double)hungry->in.current_kb ||
+        (hungry->short_ahead || (double)hungry->used_kb > 0.9 * (double)hungry->in.current_kb ||
          hungry->in.target_kb + STEP_KB < policy_minimum_kb(hungry)))
         pct += 100;
-    return pct / 100.0 * (double)p->cfg.horizon / 1e6;
+    if (hungry)
+        pct *= payoff_memory_relief(g, hungry);
+    return (before - after + pct) / 100.0 * policy_horizon_s(p);
 }
 
 /* The same from the forecast (forecast.c): how much less this host will leave unserved without the
@@ -123,13 +154,13 @@ double payoff_clock_loss(const struct policy *p, const struct guest_state *g,
     bool slow = false;
     if (p->cfg.unsuited)
         (void)p->cfg.unsuited(p->cfg.peers_arg, &g->in.uuid, host, &slow);
-    return slow ? SLOW_CLOCK * g->demand_pct / 100 * (double)p->cfg.horizon / 1e6 : 0;
+    return slow ? SLOW_CLOCK * g->demand_pct / 100 * policy_horizon_s(p) : 0;
 }
 
 /* Returns the part of that time in which something is gained: not while its disks are copied. */
 static double gaining_part(const struct policy *p, const struct guest_state *g, double seconds)
 {
-    if (!copied_kb(g, NULL))
+    if (!payoff_copied_kb(g, NULL))
         return 1;
     return fmax(0,
                 1 - (double)g->in.disk_kb / policy_pace(p, &g->in.uuid, NULL).disk_kb_s / seconds);
@@ -138,7 +169,7 @@ static double gaining_part(const struct policy *p, const struct guest_state *g, 
 double payoff_gain(const struct policy *p, const struct guest_state *g,
                    const struct guest_state *hungry)
 {
-    double gain = momentary_gain(p, g, hungry), seconds = (double)p->cfg.horizon / 1e6;
+    double gain = momentary_gain(p, g, hungry), seconds = policy_horizon_s(p);
     if (!hungry)
         gain = fmax(gain, lasting_relief(p, g) * seconds);
     return gain * gaining_part(p, g, seconds);
@@ -150,7 +181,7 @@ static double lost_seconds(const struct policy *p, const struct guest_state *g,
 {
     struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
 
-    return policy_pace_seconds(&pace, g->in.current_kb, copied_kb(g, host)) * 0.5 +
+    return policy_pace_seconds(&pace, g->in.current_kb, payoff_copied_kb(g, host)) * 0.5 +
            fmax(pace.pause_s, g->in.pause_s);
 }
 

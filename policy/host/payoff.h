@@ -4,7 +4,9 @@
 
 #include "policy/host/internal.h"
 
-/* Returns how long its memory and its disks will take. Disks count in full, because only a host
+/* Returns how much of its disks is copied to that host. */
+uint64_t payoff_copied_kb(const struct guest_state *g, const struct vi_id *host);
+/* Returns how long its memory and its disks will take. All their data counts, because only a host
  * that is asked for room tells whether it has old copies. host NULL: to the best one. */
 double payoff_seconds(const struct policy *p, const struct guest_state *g,
                       const struct vi_id *host);
@@ -16,6 +18,8 @@ double payoff_line_loss(const struct policy *p, const struct guest_state *g,
                         const struct vi_id *host, double cost);
 /* Returns how much of what is unserved this guest's leaving would relieve. */
 double payoff_relief(const struct policy *p, const struct guest_state *g);
+/* Returns the part of the hungry guest's shortage that this guest's leaving ends, 0 … 1. */
+double payoff_memory_relief(const struct guest_state *g, const struct guest_state *hungry);
 /* Gain and cost when something is short. `hungry` is the guest that lacks memory, or NULL. */
 double payoff_gain(const struct policy *p, const struct guest_state *g,
                    const struct guest_state *hungry);

@@ -329,6 +329,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         policy_forecast_host(p, now);
         policy_plan_memory(p, now, s);
         policy_judge_host(p, now);
+        policy_watch_shortages(p, now);
     }
     if (p->load.draining)
         policy_consider_drain(p, now);
@@ -607,12 +608,19 @@ vi_time policy_age(const struct policy *p, vi_time now, const struct vi_id *gues
     return g && !g->awaited ? now - g->seen_at : 0;
 }
 
+uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+    return g ? g->in.disk_kb : 0;
+}
+
 bool policy_in_need(const struct policy *p, vi_time now, const struct vi_id *guest)
 {
     const struct guest_state *g = policy_guest_find(p, guest);
     const struct policy_decision *dec;
     unsigned pos = 0;
-    if (!g || (!g->short_kb && !g->short_cpu) || now - g->seen_at < p->cfg.settle)
+    if (!g || ((!g->short_kb || g->short_ahead) && !g->short_cpu) ||
+        now - g->seen_at < p->cfg.settle)
         return false;
     while (policy_decision_next(p, guest, &pos, &dec))
         if (dec->kind == POLICY_REFUSE || dec->kind == POLICY_MOVE)

@@ -10,7 +10,7 @@
  * about as utilised with the guest as this host, or less. And over the horizon it must save SAVES
  * times the bytes that the migration carries:
  *
- *     (bytes/s with guests there − bytes/s with guests here) × horizon > SAVES × memory
+ *     (bytes/s with guests there − bytes/s with guests here) × horizon > SAVES × (memory + disks)
  *
  * The conditions of other migrations apply, too: cool-down, no return, the environment's budget. Of
  * two guests that talk, the one with the lower id migrates, so that they never change places. The
@@ -19,7 +19,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "policy/host/internal.h"
+#include "policy/host/payoff.h"
 
 #define EQUAL_COST   1.5     /* costs up to this many times the least count as equal */
 #define BAND         0.10    /* utilisations that differ by less count as equal */
@@ -199,7 +199,7 @@ static const struct policy_peer *better_place(struct policy *p, vi_time now,
                                               const struct guest_state *g, double *saves)
 {
     const struct policy_peer *best = NULL, *peer;
-    *saves = SAVES * 1024.0 * (double)g->in.current_kb;
+    *saves = SAVES * 1024.0 * (double)(g->in.current_kb + payoff_copied_kb(g, NULL));
     for (unsigned i = 0; i < p->n_talks; i++) {
         const struct vi_id *with = other_of(&p->talks[i], g);
         const struct policy_place *q = with ? policy_place_of(p, with) : NULL;

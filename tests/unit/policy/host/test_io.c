@@ -108,6 +108,13 @@ static void a_large_guest_waits_longer(void **state)
     h.guest[0].disk_kb = 10240 * PH_MIB;
     assert_int_equal(leaves(40), -1);
     assert_int_equal(leaves(10), 0);
+
+    struct policy_shortage told;
+    begin(IO_DISK, 100, 60, 0);
+    h.guest[0].disk_kb = 102400 * PH_MIB; /* beyond the horizon */
+    assert_true(leaves(100) < 0 && !policy_unrelieved(h.p, &told));
+    assert_true(leaves(300) < 0 && policy_unrelieved(h.p, &told));
+    assert_int_equal(leaves(20), 0);
 }
 
 static void a_busy_host_is_no_destination(void **state)

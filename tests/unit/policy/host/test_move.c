@@ -559,9 +559,11 @@ static void test_pay_off_of_cpu(void **unused)
     two_busy();
     h.cfg.horizon = 5 * VI_SEC; /* it would be over before it helped */
     ph_open(&h);
-    ph_run(&h, 12);
+    ph_run(&h, 4);
     assert_int_equal(h.t.probes, 0);
     assert_true(refused("would cost more than it gains"));
+    ph_run(&h, 8); /* but it goes on */
+    assert_true(h.t.probes > 0);
 }
 
 /* Busy, but the host has enough: nothing to gain. */

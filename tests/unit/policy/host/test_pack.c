@@ -60,6 +60,16 @@ static void nobody_leaves(void)
     assert_int_equal(h.t.moves + h.t.probes, 0);
 }
 
+static void test_a_long_copy_waits_as_long(void **unused)
+{
+    (void)unused;
+    host(200, 9000);
+    h.guest[a].disk_kb = 102400 * PH_MIB; /* 34 minutes */
+    nobody_leaves();
+    half_an_hour();
+    assert_int_equal(h.t.moves, 2);
+}
+
 static void test_balance_stays(void **unused)
 {
     (void)unused;
@@ -300,6 +310,7 @@ int main(void)
         T(test_looks_again_soon_after_its_start),
         T(test_returns_only_after_a_while),
         T(test_empty_last),
+        T(test_a_long_copy_waits_as_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
