@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""mutants.py [handover|envmove|hostile|weeks|survive] ...: deliberately broken policies, each of which its test below build/tests must catch;
+"""mutants.py [handover|envmove|hostile|sizes|weeks|survive] ...: deliberately broken policies, each of which its test below build/tests must catch;
 without arguments all of them (handover's take many minutes). SEEDS=400: of envmove and hostile.
 
 A variant is one or more places in the sources changed, compiled alone and linked in front of build/libviolin.a; it is caught if
@@ -76,6 +76,17 @@ HOSTILE = [
     ("all guests lend", "policy/host/lend.c", "unused_kb(p, g, least_kb(p, g),", "unused_kb(p, g, 0,"),
     ("shares don't count", "policy/host/shares.c", "shares[k] = claim_of(s, &s->env[k], wants[k]);", "shares[k] = wants[k];"),
 ]
+SLOW_LINK = ("policy/host/payoff.c", "if (link <= 0)", "if (true)")
+FIXED_HORIZON = ("policy/host/shortage.c", "policy_shortage_lasts(p) ? longest(p) : p->cfg.horizon", "p->cfg.horizon")
+SIZES = [
+    ("a guest's weight is its whole entitlement", "policy/host/cpu.c", "v->s.weight[i] * e->factor", "g->entitlement * 2.56"),
+    ("no copy takes longer than ten minutes at 50 MiB/s", *SLOW_LINK, *FIXED_HORIZON),
+    ("the link's speed doesn't count", *SLOW_LINK),
+    ("a shortage that lasts justifies no more", *FIXED_HORIZON),
+    ("one guest must solve the whole shortage", "policy/host/move.c", "? LEAST_PART : 1", "? 1 : 1"),
+    ("a domain's shortage that lasts justifies no more", "policy/envmove/look.c", "cfg.horizon = horizon(s);", ""),
+    ("disks go to other domains for free", "policy/envmove/survey.c", "x.size_kb += policy_disk_kb(p, &x.uuid);", ""),
+]
 WEEKS = [
     ("a copy of a host speaks on", "peer/net/twin.c", "    if (a->copy != b->copy)\n        return a->copy ? 1 : -1;", "    if (a != b)\n        return -1;"),
     ("nobody is asked before a guest is started again", "peer/guests/whose.c", "    if (!w->known)\n        return ELSEWHERE_UNKNOWN;", "",
@@ -137,11 +148,12 @@ TESTS = {
     "handover": (HANDOVER, [{"ONLY": part, "PAIRS": pairs} for part, pairs in (("disk", "0"), ("back", "0"), ("stale", "0"), ("disk", "1"))]),
     "envmove": (ENVMOVE, [{"SEEDS": SEEDS}]),
     "hostile": (HOSTILE, [{"SEEDS": SEEDS}]),
+    "sizes": (SIZES, [{"SEEDS": "1"}]),
     "survive": (SURVIVE, [{"FAILURES": "1"}, {"FAILURES": "1", "ONLY": "pairs", "SEEDS": "1000"}]),
     "weeks": (WEEKS, [{"SEEDS": "1", "SEED": str(seed)} for seed in range(1, 41)]),
 }
 # Where a test's main file is, if its folder has another name, and what the linker must know.
-FOLDER = {"weeks": "machines"}
+FOLDER = {"weeks": "machines", "sizes": "peers"}
 LINK = {"weeks": [f"-Wl,@{BUILD}/wrapped", *(f"-Wl,--wrap={f}_step" for f in ("gossip", "mesh", "switch"))],
         "survive": ["-Wl,--defsym=__real_handovers_step=handovers_step"]}
 

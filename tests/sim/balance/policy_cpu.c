@@ -48,8 +48,11 @@ static double divide(struct pw_world *w, unsigned host)
 
     capacity = w->s->domain[w->host[host].domain].cpus;
     for (unsigned k = 0; k < n; k++) {
+        const struct pw_guest *g = &w->guest[h->guest[k]];
+
         wants[k] = want(w, h->guest[k]);
-        shares[k] = w->guest[h->guest[k]].weight;
+        /* Xen gives the weight to each vCPU. */
+        shares[k] = g->weight * fmax(1, w->s->env[g->env].vcpus);
     }
     policy_divide(capacity, n, wants, shares, out);
     for (unsigned k = 0; k < n; k++)

@@ -277,7 +277,7 @@ void pw_stream(struct pw_world *w, unsigned guest, unsigned to, vi_time stall, d
     g->stall = stall;
     g->hold = hold;
     g->began = w->now;
-    g->left_kb = (double)g->kb;
+    g->left_kb = (double)(g->kb + w->s->env[g->env].disk_kb);
     g->dirtied_kb = g->sent_kb = 0;
     if (stall) {
         g->stalled = true;

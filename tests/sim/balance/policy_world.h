@@ -44,7 +44,7 @@ struct pw_domain {
 };
 
 struct pw_stage {
-    double demand; /* of each guest, 0 … 1 CPU */
+    double demand; /* of each guest, in CPUs */
     double work;   /* CPU seconds of each guest; INFINITY: goes on for ever */
 };
 
@@ -59,6 +59,8 @@ struct pw_env {
     vi_time start;
     uint64_t kb, max_kb; /* of each guest: at first, and at most */
     double dirty_kbps;
+    unsigned vcpus;   /* of each guest; 0 stands for 1 */
+    uint64_t disk_kb; /* the data on each guest's disks, which a move copies */
     unsigned priority;
     bool each_host; /* one guest on each host of the domain, or none */
     unsigned n_stages, n_uses;

@@ -108,7 +108,7 @@ static void kw_domain(struct words *w, struct pw_scenario *s)
         words_whole(w, 1, PW_FILE_HOSTS - s->n_hosts, "1 to 1000 hosts, of all domains together");
     while (*words_peek(w)) {
         if (words_either(w, "memory", "cpus"))
-            d.cpus = words_whole(w, 1, 64, "1 to 64 CPUs");
+            d.cpus = words_whole(w, 1, 1024, "1 to 1024 CPUs");
         else
             d.kb = memory(w);
     }
@@ -142,6 +142,10 @@ static void of_env(struct words *w, struct pw_env *e)
         e->dirty_kbps = rate(w);
     } else if (words_take(w, "used")) {
         e->use[0].kb = memory(w);
+    } else if (words_take(w, "vcpus")) {
+        e->vcpus = words_whole(w, 1, 128, "1 to 128 vCPUs");
+    } else if (words_take(w, "data")) {
+        e->disk_kb = memory(w);
     } else if (words_take(w, "priority")) {
         e->priority = words_whole(w, 0, 100, "a priority from 0 to 100");
     } else if (words_take(w, "on")) {
@@ -149,7 +153,8 @@ static void of_env(struct words *w, struct pw_env *e)
         words_need(w, "each");
         words_need(w, "host");
     } else {
-        words_fail(w, "size, start, memory, maximum, used, dirty, priority or on each host");
+        words_fail(
+            w, "size, start, memory, maximum, used, dirty, vcpus, data, priority or on each host");
     }
 }
 
@@ -159,6 +164,7 @@ static void kw_environment(struct words *w, struct pw_scenario *s)
     struct pw_env e = {.kb = 256 * PW_MIB,
                        .dirty_kbps = 20 * 1024,
                        .priority = 50,
+                       .vcpus = 1,
                        .n_uses = 1,
                        .use = {{0, 150 * PW_MIB}}};
 
@@ -185,7 +191,7 @@ static void kw_environment(struct words *w, struct pw_scenario *s)
 static void kw_stage(struct words *w, struct pw_scenario *s)
 {
     struct pw_env *e = &s->env[environment(w, s)];
-    double demand = words_take(w, "demand") ? words_share(w) : 1, work = INFINITY;
+    double demand = e->vcpus * (words_take(w, "demand") ? words_share(w) : 1), work = INFINITY;
 
     if (words_take(w, "for"))
         work = demand * (double)words_time(w) / 1e6;

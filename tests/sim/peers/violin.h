@@ -46,6 +46,7 @@ void violin_run(struct violin *v, vi_time t);
 bool violin_grow(struct violin *v);
 /* Until all is over, or the scenario is. */
 void violin_play(struct violin *v);
+const struct policy *violin_policy(struct violin *v, unsigned host);
 
 /* Of everything that was handled and of all that came of it: the same seed makes the same run. */
 uint64_t violin_hash(const struct violin *v);

@@ -24,7 +24,8 @@ static void one_guest(struct vn_host *h, struct policy_guest *p, const struct gu
     p->env = h->v->env_id[g->env];
     snprintf(p->name, sizeof p->name, "%.20s-%u", w->s->env[g->env].name, g->index);
     p->domid = c->domid;
-    p->vcpus = 1;
+    p->vcpus = w->s->env[g->env].vcpus ? w->s->env[g->env].vcpus : 1;
+    p->disk_kb = w->s->env[g->env].disk_kb;
     p->weight = g->weight;
     p->own_weight = 256;
     p->cpu_time_ns = (uint64_t)(g->cpu_s * 1e9);
@@ -289,6 +290,11 @@ int vn_policy_probed(struct vn_host *h, const struct vi_id *from, const uint8_t 
     (void)envmove_leased(h->sim->moves, &leased_kb, &leased_pct);
     return policy_probe_answer(h->policy, vn_now(h), from, body, len, kb + leased_kb,
                                pct + leased_pct, n, out);
+}
+
+const struct policy *violin_policy(struct violin *v, unsigned host)
+{
+    return vn_host(v, host)->policy;
 }
 
 /* ---- opening ---- */
