@@ -26,7 +26,7 @@
 #define SLOW_CLOCK 0.01
 /* A precaution has this many horizons to pay, because a forecast holds longer than a shortage. */
 #define PRECAUTION_HORIZONS 6
-#define LINK_PART           0.8 /* of a link's speed; headers and the guests' traffic take the rest */
+#define LINK_PART           0.8 /* of a link; headers and guests take the rest */
 /* The CPU bounds one encrypted stream at about this speed (`make bench-bulk`). */
 #define STREAM_KB_S (600.0 * 1024)
 

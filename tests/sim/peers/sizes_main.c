@@ -45,7 +45,8 @@ static const struct story stories[] = {
      .quiet_min = 30, .served_min = 150, .moves = 1, .warns = true},
     {"only small neighbours can make room",
      HOSTS("A", 2) BALLAST("512GB")
-     GUESTS("db", "1 vcpus 16 memory 256GB maximum 320GB used 240GB", "50%") "rule db pin 1 on A 2\n"
+     GUESTS("db", "1 vcpus 16 memory 256GB maximum 320GB used 240GB", "50%")
+     "rule db pin 1 on A 2\n"
      GUESTS("small", "8 vcpus 2 memory 32GB data 32GB", "50%"),
      .served_min = 20, .moves = 2, .warns = true},
     {"the large guests fit nowhere",
