@@ -416,7 +416,7 @@ static int do_todo(struct cli_client *c, struct args *a)
     list = cli_get(&r, "suggestions");
     if (cli_get(&r, "shortage")) {
         cli_warn(cli_text(&r, "shortage"));
-    } else if (!cli_length(list)) {
+    } else if (!cli_length(list) && !cli_length(cli_get(&r, "sizes"))) {
         const char *nothing = cli_text_is(&r, "mode", "auto")
                                   ? "nothing to do: in mode auto the policy acts by itself"
                                   : "nothing to do";
@@ -427,6 +427,8 @@ static int do_todo(struct cli_client *c, struct args *a)
         if (!cli_text_is(item, "kind", "weight"))
             print_suggestion(item);
     print_weights(list);
+    for (const msgpack_object *item = NULL; cli_each(cli_get(&r, "sizes"), &item);)
+        print_suggestion(item);
     return 0;
 }
 
@@ -453,6 +455,7 @@ const struct cli_command cli_explain_commands[] = {
      .what = "Show what the policy would do, as commands to copy.",
      .text = "In mode `observe`, and while it is paused, the policy only makes "
              "suggestions. A migration is shown with what it gains and costs. In mode `auto` this "
-             "names a shortage that the policy can't relieve.",
+             "names a shortage that the policy can't relieve. In any mode it names guests that are "
+             "too small, and those that could lend memory.",
      .ask = do_todo},
     {.name = NULL}};

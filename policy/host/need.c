@@ -3,7 +3,8 @@
 
 #include "policy/host/internal.h"
 
-#define RISE_LASTS (2 * VI_SEC)
+#define RISE_LASTS   (2 * VI_SEC)
+#define HIDDEN_PARTS 16 /* of its maximum; a kernel rarely hides more */
 /* Programs are in danger if they use more than this part, or have less than this left. */
 #define BARE_PART 0.9
 #define BARE_KB   (64 * 1024)
@@ -110,6 +111,8 @@ void policy_need_measure(const struct policy *p, vi_time now, struct guest_state
 
     if (at_rest || !n->known)
         n->hidden_kb = vi_excess(in->current_kb, in->total_kb);
+    if (!n->known) /* this report may be from before it grew */
+        n->hidden_kb = vi_lesser(n->hidden_kb, in->max_kb / HIDDEN_PARTS);
     g->used_kb = reported_size(g) - in->available_kb;
 
     if (!n->known || in->sequence < n->last_ms) {

@@ -91,6 +91,9 @@ static double unserved(double demand, double capacity)
 
 static double memory_loss(const struct policy *p, const struct guest_state *g)
 {
+    if (g->short_kb && g->need.suffers & 1) /* it would use the CPU while it stalls */
+        return fmax(g->demand_pct, 100) * g->need.stall_pct / 100;
+
     /* Memory that it was given since then doesn't change how short it was found to be. */
     uint64_t had =
         g->wanted_kb && g->wanted_kb / 2 < g->in.current_kb ? g->wanted_kb / 2 : g->in.current_kb;

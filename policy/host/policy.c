@@ -583,7 +583,7 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
     v->memory_utilisation = g->in.current_kb ? (double)g->used_kb / (double)g->in.current_kb : 0;
     v->weight = g->in.weight;
     v->report_age = g->report_at == VI_NEVER ? VI_NEVER : now - g->report_at;
-    v->short_of_memory = g->short_kb > 0;
+    v->short_of_memory = g->short_kb > 0 && !g->short_ahead;
     v->short_of_cpu = g->short_cpu;
     v->stuck = g->stuck;
     v->wait_pct = fmax(g->demand_pct - g->used_pct, 0);

@@ -51,6 +51,7 @@ class Violin(Fixed):
         wait_for("the peer knows its guests", lambda: all(map(self.knows, self.sizes)))
 
     def knows(self, guest):
+        assert not guest.failure, repr(guest.failure)
         return guest.limit_kb
 
     def rule(self, guest, report):
