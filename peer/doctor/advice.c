@@ -57,6 +57,10 @@ static const struct advice all[] = {
      "Free some memory with `violin migrate`: Violin takes none that is in use. Set a guest that "
      "is paused or in no environment with `xl mem-set` and `xl sched-credit2`.",
      NULL},
+    {"oom", false, "A program in the guest has lost its work, or a service is down.",
+     "`violin todo` says if the guest's maximum is too low, and `violin guests` why it can't grow. "
+     "The guest's `dmesg` names the process, and a cgroup whose limit it has met.",
+     NULL},
     {"standby", false, "The guest's writes are as slow as its standby.",
      "Mend the standby's network or disk, or add a host with room, which then takes its place.",
      NULL},

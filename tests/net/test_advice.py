@@ -20,6 +20,7 @@ ELSEWHERE = {
     "devices": "net/test_meddling.py no warning after what it says is done",
     "drain": "net/test_drain.py no warning",
     "guarantee": "net/test_guarantees.py the warning ends",
+    "oom": "net/test_growth.py a kill is an event and a warning",
     "halted": "net/test_survive.py is paused, because this host doesn't reach",
     "image": "unit/peer/doctor/test_advice.c test_warnings_lapse",
     "mac": "net/test_copies.py another `mac=`",

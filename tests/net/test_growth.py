@@ -10,7 +10,7 @@ import tty
 from harness import main, test
 from lab import ROOT, Lab, run, wait_for
 
-SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "moves-per-hour": 0}
+SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "moves-per-hour": 0, "web-user": "daemon"}
 lab = Lab(hosts=1, cpus=1, memory=16384, settings=SETTINGS)
 host, = lab.hosts
 
@@ -68,7 +68,7 @@ def shown():
     assert numbers("reads")["memory_pressure_pct"] > 10 and numbers("idle")["memory_pressure_pct"] == 0
     assert numbers("reads")["cpu_wait_pct"] > 10
 
-    lab.spawn(host.ns, host.program, "-c", host.conf, "web", "--listen", "127.0.0.1:8080", stderr=subprocess.DEVNULL)
+    lab.spawn(host.ns, host.program, "-c", host.conf, "web", "--listen", "127.0.0.1:8080")
     get = ("import http.client; c = http.client.HTTPConnection('127.0.0.1:8080'); c.request('GET', '/metrics'); "
            "print(c.getresponse().read().decode())")
     text = wait_for("the metrics", lambda: run("ip", "netns", "exec", host.ns, "/usr/bin/python3", "-c", get).stdout)
