@@ -36,7 +36,8 @@ class Guest:
         self.qemu = subprocess.Popen([
             "qemu-system-x86_64", "-nodefaults", "-display", "none", "-nic", "none", "-no-reboot", "-smp", "2",
             "-m", str(MAX_MIB), "-device", "virtio-balloon", "-kernel", "kernel", "-initrd", "ramdisk",
-            "-append", "root=/dev/vda rw console=ttyS0 loglevel=1 mitigations=off tsc=reliable panic=-1 init=/serve",
+            "-append", "root=/dev/vda rw console=ttyS0 loglevel=1 mitigations=off tsc=reliable no_timer_check "
+            "panic=-1 init=/serve",
             "-drive", "file=root.img,format=raw,if=virtio,snapshot=on",
             "-drive", f"file={agent},format=raw,if=virtio,readonly=on",
             "-drive", "driver=null-co,size=1T,if=virtio",

@@ -303,7 +303,7 @@ static void do_outside(struct sim *s, struct connection *c, struct sim_guest *g,
     }
 
     g->current_kb = kb;
-    if (*text && !hv_report_parse(&g->report, text, strlen(text)) && g->report.urgent)
+    if (strchr(text, '=') && !hv_report_parse(&g->report, text, strlen(text)) && g->report.urgent)
         sim_emit_report(s, g);
     say(c, "ok %" PRIu64 " %" PRIu64, g->target_kb, g->kernel.watch.limit_kb);
 }
