@@ -45,6 +45,12 @@ static struct envmove_choice *entry(struct envmove_choice *all, unsigned *n,
     return &all[(*n)++];
 }
 
+/* The part of its guests' demand for which a host has CPU time. */
+static double served(const struct envmove_seen *h)
+{
+    return h->free_pct < 0 ? h->capacity_pct / (h->capacity_pct - h->free_pct) : 1;
+}
+
 static unsigned gather(struct envmove_choice *all, const struct envmove_config *cfg,
                        const struct envmove_seen *h, unsigned n_hosts)
 {
@@ -59,6 +65,7 @@ static unsigned gather(struct envmove_choice *all, const struct envmove_config *
             c->kb += g->kb;
             c->size_kb += g->size_kb;
             c->pct += g->pct;
+            c->served_pct += g->pct * served(&h[i]);
             c->age = g->age > c->age ? g->age : c->age;
             c->cost_s +=
                 ((double)g->size_kb / cfg->bandwidth_kbps / 2 + cfg->pause_s) * (g->pct + 5) / 100;

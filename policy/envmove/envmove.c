@@ -273,6 +273,10 @@ void envmoves_set_boot(struct envmoves *s, const struct vi_id *boot)
 
 void envmoves_set_automatic(struct envmoves *s, bool automatic)
 {
+    if (automatic && !s->cfg.automatic) { /* so far it only waited to repeat its advice */
+        s->decide_at = 0;
+        s->decide_wait = VI_MIN;
+    }
     s->cfg.automatic = automatic;
 }
 

@@ -358,11 +358,11 @@ int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_
 struct envmove_choice {
     struct vi_id env;
     unsigned guests;
-    uint64_t kb, size_kb; /* what it needs there, and what the migrations carry */
-    double pct;
-    double gain_s, cost_s; /* in CPU seconds */
-    vi_time age;           /* how long the environment's first guest has been in this domain */
-    bool solves;           /* nothing would be short any more */
+    uint64_t kb, size_kb;   /* what it needs there, and what the migrations carry */
+    double pct, served_pct; /* the CPU time that it wants, and about what it gets here */
+    double gain_s, cost_s;  /* in CPU seconds */
+    vi_time age;            /* how long the environment's first guest has been in this domain */
+    bool solves;            /* nothing would be short any more */
 };
 /* Lists the environments whose leaving helps the domain, the best first, and only those for which a
  * move pays. `hosts` describes the domain's hosts; guests of an environment on several hosts count

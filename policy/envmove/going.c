@@ -81,9 +81,12 @@ static void follow(struct envmoves *s, vi_time now, const struct envmove_lead *l
 {
     struct vi_id id, env = l->plan.env, domain = l->plan.domain;
     bool by_operator = envmove_is_ordered(l->ballot);
+    double cpu_part = l->cpu_part;
     vi_rng_id(s->rng, &id);
-    if (envmove_lead_start(s, now, &id, &env, &domain, 1, by_operator) == 0)
-        envmove_tell(s, &id, &env, "its other guests follow in another move");
+    if (envmove_lead_start(s, now, &id, &env, &domain, 1, by_operator))
+        return;
+    envmove_lead_find(s, &id)->cpu_part = cpu_part;
+    envmove_tell(s, &id, &env, "its other guests follow in another move");
 }
 
 static void finish(struct envmoves *s, vi_time now, struct envmove_lead *l)

@@ -155,6 +155,7 @@ struct envmove_lead {
     /* the environment has more guests than one move takes, so another move follows */
     bool more;
     bool incomplete; /* a host didn't tell which guests it has */
+    double cpu_part; /* room is asked for this part of each guest's demand */
     unsigned looks;
     enum envmove_phase phase, then; /* then: the phase after GIVING_BACK */
     struct vi_id id;

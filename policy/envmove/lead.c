@@ -82,6 +82,7 @@ int envmove_lead_start(struct envmoves *s, vi_time now, const struct vi_id *id,
     memset(l, 0, sizeof *l);
     l->used = true;
     l->by_operator = by_operator;
+    l->cpu_part = 1;
     l->id = *id;
     l->ballot = by_operator ? (uint64_t)1 << 16 : ENVMOVE_UNORDERED;
     l->ballot |= (uint64_t)(s->cfg.self.b[0] << 8 | s->cfg.self.b[1]);
@@ -209,7 +210,7 @@ static void take_guests(struct envmove_lead *l, const struct envmove_look *k)
                 break;
             }
             l->plan.g[l->plan.n++] = (struct envmove_moving){
-                .uuid = g->uuid, .from = k->host[i], .kb = g->kb, .pct = g->pct};
+                .uuid = g->uuid, .from = k->host[i], .kb = g->kb, .pct = g->pct * l->cpu_part};
         }
     envmove_lead_hosts(l);
 }

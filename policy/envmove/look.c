@@ -6,6 +6,8 @@
 
 #include "peer/base/err.h"
 
+#define WORTHWHILE 1.25 /* times the CPU time that an environment gets here */
+
 /* ---- looking ---- */
 
 static void ask_all(struct envmoves *s, vi_time now, struct envmove_look *k)
@@ -228,30 +230,40 @@ static void put_off(struct envmoves *s, vi_time now)
     s->decide_wait = vi_backoff_next(s->decide_wait, VI_MIN, 10 * VI_MIN);
 }
 
-/* Starts with the best environment that is left from the last decision. */
+/* The least part of its CPU demand for which an environment's move still pays. */
+static double least_part(const struct envmove_choice *c)
+{
+    double part = c->pct > 0 ? WORTHWHILE * c->served_pct / c->pct : 1;
+    return part < 1 && part * c->gain_s > c->cost_s ? part : 1;
+}
+
+/* Starts with the best environment that is left from the last decision. If no domain has room for
+ * all that one of them wants, a second pass settles for less CPU time. */
 static void next_choice(struct envmoves *s, vi_time now)
 {
     bool asked = s->choice_asked;
-    while (s->next_choice < s->n_choices) {
-        const struct envmove_choice *c = &s->choice[s->next_choice++];
+    while (s->next_choice < (asked ? 1 : 2) * s->n_choices) {
+        const struct envmove_choice *c = &s->choice[s->next_choice % s->n_choices];
+        double part = s->next_choice++ < s->n_choices ? 1 : least_part(c);
         struct vi_id domains[ENVMOVE_DOMAINS], id;
-        unsigned n = s->cfg.hooks.domains(s->cfg.hooks.arg, &c->env, c->kb, c->pct, domains,
+        unsigned n = s->cfg.hooks.domains(s->cfg.hooks.arg, &c->env, c->kb, c->pct * part, domains,
                                           ENVMOVE_DOMAINS);
         vi_rng_id(s->rng, &id);
         if (n > 0 && !s->cfg.automatic) {
             envmove_tell(
                 s, &id, &c->env,
                 "would move to another domain: its %u guests would gain %.0f CPU seconds for %.0f",
-                c->guests, c->gain_s, c->cost_s);
+                c->guests, c->gain_s * part, c->cost_s);
             envmove_would(s, &domains[0]);
             asked = true;
             break;
         }
         if (n > 0 && envmove_lead_start(s, now, &id, &c->env, domains, n, false) == 0) {
+            envmove_lead_find(s, &id)->cpu_part = part;
             envmove_tell(
                 s, &id, &c->env,
                 "the domain is overloaded: its %u guests would gain %.0f CPU seconds for %.0f",
-                c->guests, c->gain_s, c->cost_s);
+                c->guests, c->gain_s * part, c->cost_s);
             s->choice_asked = true;
             return;
         }

@@ -175,6 +175,6 @@ int survey_admit(const struct envmoves *moves, vi_time now, const struct vi_id *
     *kb += all_kb;
     *pct += all_pct;
     needs->kb -= needs->kb < own_kb ? needs->kb : own_kb;
-    needs->pct -= needs->pct < own_pct ? needs->pct : own_pct;
+    needs->crowds |= *leased;
     return 0;
 }

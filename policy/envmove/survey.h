@@ -58,7 +58,8 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
 
 /* A guest comes from host `from`. Returns VI_EREFUSED if it is of another domain (`foreign`) and
  * has no lease. If it has one, its own room is already in what leases reserve, which this adds to
- * what is promised (*kb, *pct). So the guest needs that much less. */
+ * what is promised (*kb, *pct). So the guest needs that much less memory. It comes even if it
+ * wants more CPU time than was leased, since its environment would be split otherwise. */
 int survey_admit(const struct envmoves *moves, vi_time now, const struct vi_id *guest,
                  const struct vi_id *from, bool foreign, struct policy_needs *needs, uint64_t *kb,
                  double *pct, bool *leased);

@@ -5,6 +5,7 @@
 
 #include "peer/base/err.h"
 #include "policy/envmove/internal.h"
+#include "policy/envmove/survey.h"
 #include "tests/unit/unit.h"
 
 #define GIB    ((int64_t)1 << 20)
@@ -20,6 +21,7 @@ static struct {
     unsigned foreign_here; /* guests of that home on each host */
     struct vi_id counted;  /* whose guests were asked about */
     int stays;             /* of which environment a host says so; -1: none */
+    double free_pct;       /* of the other domain */
     unsigned asked[HOSTS];
     struct envmove_effect fx[512];
     unsigned n_fx;
@@ -74,10 +76,10 @@ static unsigned hosts(void *arg, const struct vi_id *id, const struct vi_id *hom
 static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double pct,
                         struct vi_id *out, unsigned most)
 {
-    (void)arg, (void)id, (void)kb, (void)pct;
+    (void)arg, (void)id, (void)kb;
     if (most)
         out[0] = t.domain;
-    return most ? 1 : 0;
+    return most && pct <= t.free_pct;
 }
 
 static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
@@ -123,6 +125,7 @@ static int set_up(void **state)
     (void)state;
     memset(&t, 0, sizeof t);
     t.stays = -1;
+    t.free_pct = 1e6;
     t.now = VI_HOUR;
     for (unsigned i = 0; i < HOSTS; i++)
         id_of(&t.host[i], 1, i);
@@ -261,6 +264,30 @@ static void test_one_that_moved_stays(void **state)
     assert_int_equal(decided(), 1);
 }
 
+/* Each environment wants 1800 % of a CPU, and gets 1000 %. */
+static void test_it_settles_for_less_cpu(void **state)
+{
+    static const struct {
+        double free_pct, asked_pct;
+    } cases[] = {{1800, 1800}, {1700, 1250}, {1200, 0}};
+    for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        tear_down(state);
+        set_up(state);
+        t.free_pct = cases[i].free_pct;
+        assert_int_equal(decided(), cases[i].asked_pct > 0 ? 0 : -1);
+        assert_float_equal(1800 * t.s->lead[0].cpu_part, cases[i].asked_pct, 1);
+    }
+}
+
+static void test_advice_does_not_delay_mode_auto(void **state)
+{
+    (void)state;
+    envmoves_set_automatic(t.s, false);
+    assert_int_equal(decided(), -1);
+    envmoves_set_automatic(t.s, true);
+    assert_int_equal(decided(), 0);
+}
+
 /* ---- limits ---- */
 
 /* Asked for room by another domain: every host says how many guests of its it has. Returns what
@@ -382,6 +409,23 @@ static void test_it_comes_and_goes(void **state)
     assert_int_equal(leases(), 0);
     take_lease(&other, &came.guest);
     assert_int_equal(leases(), 1);
+}
+
+static void test_a_lease_admits_any_cpu_demand(void **state)
+{
+    struct vi_id move = {{5}}, uuid = {{2}};
+    struct policy_needs needs = {.pct = 100};
+    uint64_t kb = 0;
+    double pct = 0;
+    bool leased;
+    (void)state;
+    assert_int_equal(survey_admit(t.s, t.now, &uuid, &t.host[0], false, &needs, &kb, &pct, &leased),
+                     0);
+    assert_false(needs.crowds);
+    take_lease(&move, &uuid);
+    assert_int_equal(survey_admit(t.s, t.now, &uuid, &t.foreign, true, &needs, &kb, &pct, &leased),
+                     0);
+    assert_true(needs.crowds);
 }
 
 /* One that failed may be tried again: its lease stays. */
@@ -587,6 +631,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_guests_that_cant_be_counted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_it_settles_for_less_cpu, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_advice_does_not_delay_mode_auto, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_lease_admits_any_cpu_demand, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_takes_over_after_go, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_hosts_know_whether_it_was_ordered, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_only_an_order_tries_a_too_busy_guest_again, set_up,
