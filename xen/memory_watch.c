@@ -6,7 +6,9 @@
 #define MIB        UINT64_C(1024)
 #define NOISE_KB   (4 * MIB)
 #define SCARCE_KB  (48 * MIB)
-#define ARRIVED_KB (16 * MIB) /* so near its limit a guest expects nothing more */
+#define AWAITED_KB (256 * MIB) /* by one hold at most, so that it is short in a large guest, too   \
+                                */
+#define ARRIVED_KB (16 * MIB)  /* so near its limit a guest expects nothing more */
 #define REPORT_GAP (50 * VI_MSEC)
 #define ASK_AGAIN  (200 * VI_MSEC)
 /* While memory is taken, the host must learn soon whether that does harm. */
@@ -56,7 +58,7 @@ static void decide_hold(struct memory_watch *w, const struct memory_look *l)
         (w->hold_kb && left_kb(l) >= w->hold_kb))
         w->hold_kb = 0;
     else if (!w->hold_kb && left_kb(l) < scarce && w->rise_kb > left_kb(l) / 8)
-        w->hold_kb = scarce + scarce / 2;
+        w->hold_kb = scarce + vi_lesser(scarce / 2, AWAITED_KB);
 }
 
 bool memory_watch_look(struct memory_watch *w, const struct memory_look *look)

@@ -300,7 +300,7 @@ int backend_host_facts(struct backend *lx);
 
 /* ---- reports.c */
 #define BACKEND_REPORT_TOKEN "report"
-/* Fills in g->report. A guest that has the agent is watched from then on. */
+/* Fills in g->report. A guest that may have the agent is watched from then on. */
 void backend_report_read(struct backend *lx, struct backend_dom *dom, struct hv_guest *g);
 void backend_report_unwatch(struct backend *lx, const struct backend_dom *dom);
 void backend_report_touched(struct backend *lx, const char *path);

@@ -48,7 +48,8 @@ void backend_report_read(struct backend *lx, struct backend_dom *dom, struct hv_
     read_report(lx, dom->domid, &g->report);
     if (!g->report.present)
         read_tools(lx, g);
-    if (g->report.pressure.known && !w->set && vi_clock_boottime() >= w->until)
+    if ((g->report.pressure.known || !g->report.present) && !w->set &&
+        vi_clock_boottime() >= w->until)
         w->set = xs_watch(lx->xs, node_of(dom->domid, REPORT).path, BACKEND_REPORT_TOKEN);
 }
 

@@ -17,13 +17,15 @@ bool figures_open(struct figures *f);
 void figures_look(struct figures *f, struct memory_look *look);
 /* Adds the rest to a report of the latest look. */
 void figures_report(const struct figures *f, struct hv_report *r);
-/* Reads the beginning of a file; "" if it can't. */
+/* Read the beginning of a file; "" if they can't. */
+const char *figures_text(int fd, char *text, size_t cap);
 const char *figures_file(const char *path, char *text, size_t cap);
 
 /* ---- store.c: xenstore, without ever waiting for it */
 
 struct store {
     int fd;
+    vi_time heard_at; /* when there last was a limit */
     size_t len;
     char answers[2 * 4096];
 };
@@ -32,7 +34,7 @@ bool store_open(struct store *s);
 /* Sends the report, and asks for the limit. */
 bool store_report(const struct store *s, const struct hv_report *r);
 /* Takes the answers that have come. False: the device has failed. */
-bool store_listen(struct store *s, uint64_t *limit_kb);
+bool store_listen(struct store *s, vi_time now, uint64_t *limit_kb);
 
 /* ---- hold.c */
 

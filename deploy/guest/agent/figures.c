@@ -10,7 +10,7 @@
 #define STEAL_COLUMN 8
 #define DMA_ZONE_KB  (16 * 1024) /* it stays free for old devices */
 
-static const char *text_of(int fd, char *text, size_t cap)
+const char *figures_text(int fd, char *text, size_t cap)
 {
     ssize_t n = pread(fd, text, cap - 1, 0);
 
@@ -22,7 +22,7 @@ const char *figures_file(const char *path, char *text, size_t cap)
 {
     int fd = open(path, O_RDONLY);
 
-    (void)text_of(fd, text, cap);
+    (void)figures_text(fd, text, cap);
     if (fd >= 0)
         close(fd);
     return text;
@@ -41,12 +41,12 @@ bool figures_open(struct figures *f)
     f->stat = open("/proc/stat", O_RDONLY);
     f->pressure = open("/proc/pressure/memory", O_RDONLY);
     f->min_free = open("/proc/sys/vm/min_free_kbytes", O_RDONLY);
-    return strstr(text_of(f->meminfo, f->memory, sizeof f->memory), "MemAvailable:") != NULL;
+    return strstr(figures_text(f->meminfo, f->memory, sizeof f->memory), "MemAvailable:") != NULL;
 }
 
 void figures_look(struct figures *f, struct memory_look *look)
 {
-    const char *text = text_of(f->meminfo, f->memory, sizeof f->memory);
+    const char *text = figures_text(f->meminfo, f->memory, sizeof f->memory);
 
     look->total_kb = number(text, "MemTotal:");
     look->available_kb = vi_lesser(number(text, "MemAvailable:"), look->total_kb);
@@ -58,7 +58,7 @@ static uint64_t steal_ms(const struct figures *f)
     char text[256] = "", *at = text + strlen("cpu");
     uint64_t ticks = 0;
 
-    (void)text_of(f->stat, text, sizeof text);
+    (void)figures_text(f->stat, text, sizeof text);
     for (int i = 0; i < STEAL_COLUMN; i++)
         ticks = strtoull(at, &at, 10);
     return ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
@@ -81,7 +81,7 @@ static void read_counters(const struct figures *f, struct pressure *p)
                                number(text, "\nworkingset_refault "));
     p->swap_in_kb = page_kb * number(text, "\npswpin ");
     p->kills = number(text, "\noom_kill ");
-    p->stall_ms = number(text_of(f->pressure, text, sizeof text), "total=") / 1000;
+    p->stall_ms = number(figures_text(f->pressure, text, sizeof text), "total=") / 1000;
 }
 
 void figures_report(const struct figures *f, struct hv_report *r)
@@ -89,7 +89,8 @@ void figures_report(const struct figures *f, struct hv_report *r)
     struct pressure *p = &r->pressure;
     char text[32];
     /* kswapd evicts cache until about so much is free. */
-    uint64_t kept_kb = number(text_of(f->min_free, text, sizeof text), "") * 3 / 2 + DMA_ZONE_KB;
+    uint64_t kept_kb =
+        number(figures_text(f->min_free, text, sizeof text), "") * 3 / 2 + DMA_ZONE_KB;
 
     r->swap_used_kb = vi_excess(number(f->memory, "SwapTotal:"), number(f->memory, "SwapFree:"));
     r->steal_ms = steal_ms(f);

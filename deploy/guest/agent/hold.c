@@ -4,6 +4,7 @@
  * A real-time thread for each CPU keeps them from running, and the kernel's threads are raised
  * above these. Unlike a signal or the freezer, programs can't tell that from a busy host, and it
  * ends if this process dies. */
+#include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
 #include <semaphore.h>
@@ -12,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/utsname.h>
+#include <unistd.h>
 
 #include "deploy/guest/agent/agent.h"
 
@@ -19,6 +22,7 @@ enum priority { ORDINARY, SPINNER, KERNEL, WATCHER };
 
 #define KERNEL_THREADS "/proc/2/task/2/children"
 #define KTHREADD       2
+#define THROTTLE       "/proc/sys/kernel/sched_rt_runtime_us"
 #define RAISE_EVERY    (100 * VI_MSEC) /* the kernel starts workers as it needs them */
 #define STACK          (32 * 1024)
 
@@ -27,6 +31,8 @@ static struct {
     sem_t start;
     unsigned spinners;
     vi_time raised_at;
+    int throttle;            /* THROTTLE, or -1 */
+    char runtime[16];        /* what it was before the hold */
     char threads[64 * 1024]; /* the kernel's, as KERNEL_THREADS lists them */
 } hold;
 
@@ -85,6 +91,24 @@ static void favour_balloon(pid_t thread)
         (void)setpriority(PRIO_PROCESS, (id_t)thread, PRIO_MIN);
 }
 
+/* Linux gives ordinary programs 50 ms of each second, in which they could take what is left. Since
+ * 6.12 its fair server does that, whatever this setting is. */
+static int open_throttle(void)
+{
+    struct utsname u;
+    return uname(&u) || strverscmp(u.release, "6.12") >= 0 ? -1 : open(THROTTLE, O_RDWR);
+}
+
+static void lift_throttle(bool lifted)
+{
+    const char *text = lifted ? "-1" : hold.runtime;
+
+    if (lifted)
+        (void)figures_text(hold.throttle, hold.runtime, sizeof hold.runtime);
+    if (hold.runtime[0] && pwrite(hold.throttle, text, strlen(text), 0) < 0 && !lifted)
+        perror("violin-report: " THROTTLE);
+}
+
 bool hold_open(void)
 {
     char name[32];
@@ -95,6 +119,7 @@ bool hold_open(void)
         each_thread(lower_thread); /* in case an agent was killed in a hold */
         each_thread(favour_balloon);
     }
+    hold.throttle = open_throttle();
     (void)setpriority(PRIO_PROCESS, 0, PRIO_MIN);
     return schedule(0, WATCHER) && listed && !sem_init(&hold.start, 0, 0);
 }
@@ -134,4 +159,6 @@ void hold_programs(bool on, vi_time now)
     } else if (!on && was) {
         each_thread(lower_thread);
     }
+    if (on != was)
+        lift_throttle(on);
 }

@@ -24,6 +24,7 @@ struct agent {
     struct store store;
     struct memory_watch watch;
     bool hotplug, may_hold;
+    bool urged; /* in this period, which therefore doesn't show what a look costs */
     unsigned cpus, looks;
     vi_time period, due;
     vi_time cpu_time, look_cost; /* of this thread, when `looks` was 0; and for each */
@@ -76,6 +77,7 @@ static void report(struct agent *a, bool urgent)
                           .urgent = urgent,
                           .hotplug = a->hotplug};
 
+    a->urged |= urgent;
     figures_report(&a->figures, &r);
     if (store_report(&a->store, &r))
         memory_watch_reported(&a->watch);
@@ -85,7 +87,9 @@ static void begin_period(struct agent *a, vi_time now)
 {
     vi_time cpu_time = time_of(CLOCK_THREAD_CPUTIME_ID);
 
-    a->look_cost = a->due ? (cpu_time - a->cpu_time) / a->looks : 0;
+    if (a->due && !a->urged)
+        a->look_cost = (cpu_time - a->cpu_time) / a->looks;
+    a->urged = false;
     a->cpu_time = cpu_time;
     a->looks = 0;
     a->due = now + a->period;
@@ -111,7 +115,7 @@ static bool look_and_rest(struct agent *a)
 
     vi_time rest = memory_watch_rest(&a->watch, a->cpus, a->look_cost);
     return poll(&answers, 1, (int)(rest / VI_MSEC)) <= 0 ||
-           store_listen(&a->store, &a->watch.limit_kb);
+           store_listen(&a->store, look.at, &a->watch.limit_kb);
 }
 
 static int fail(const char *why)

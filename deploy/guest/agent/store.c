@@ -14,6 +14,7 @@
 #define REPORT_NODE "data/violin"
 #define LIMIT_NODE  "data/violin-limit"
 #define FLAGS       (O_RDWR | O_NONBLOCK)
+#define LIMIT_LASTS (20 * VI_SEC) /* after a migration, until the new host has set one */
 
 bool store_open(struct store *s)
 {
@@ -45,7 +46,7 @@ bool store_report(const struct store *s, const struct hv_report *r)
     return request(s, XS_WRITE, REPORT_NODE, r) && request(s, XS_READ, LIMIT_NODE, NULL);
 }
 
-bool store_listen(struct store *s, uint64_t *limit_kb)
+bool store_listen(struct store *s, vi_time now, uint64_t *limit_kb)
 {
     struct xsd_sockmsg head;
     ssize_t n = read(s->fd, s->answers + s->len, sizeof s->answers - s->len);
@@ -59,8 +60,12 @@ bool store_listen(struct store *s, uint64_t *limit_kb)
             break;
 
         memcpy(text, s->answers + sizeof head, vi_lesser(head.len, sizeof text - 1));
-        if (head.req_id == XS_READ)
-            *limit_kb = head.type == XS_READ ? strtoull(text, NULL, 10) : 0;
+        if (head.type == XS_READ) {
+            *limit_kb = strtoull(text, NULL, 10);
+            s->heard_at = now;
+        } else if (now - s->heard_at > LIMIT_LASTS && head.req_id == XS_READ) {
+            *limit_kb = 0;
+        }
         s->len -= sizeof head + head.len;
         memmove(s->answers, s->answers + sizeof head + head.len, s->len);
     }
