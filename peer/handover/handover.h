@@ -65,8 +65,9 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                        enum handover_off off, const char *reason, bool salvage, char *why,
                        size_t cap);
-/* Gives up the guest's migration if that is still possible, and no person has ordered it. */
-void handover_call_off(struct daemon *d, const struct vi_id *guest, const char *why);
+/* Gives up the guest's migration if that is still possible. */
+void handover_call_off(struct daemon *d, const struct vi_id *guest, bool even_ordered,
+                       const char *why);
 /* Answers CALL_OFFERS. */
 int handover_offers_answer(uint8_t *out);
 /* The guest migrates already, and to that host, or `peer` is NULL: answers the call with that

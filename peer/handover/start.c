@@ -473,7 +473,8 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
     return 0;
 }
 
-void handover_call_off(struct daemon *d, const struct vi_id *guest, const char *why)
+void handover_call_off(struct daemon *d, const struct vi_id *guest, bool even_ordered,
+                       const char *why)
 {
     struct handover_view v;
 
@@ -481,7 +482,7 @@ void handover_call_off(struct daemon *d, const struct vi_id *guest, const char *
         struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = v.id, .why = why};
         const struct transit *t = handover_transit(d, &v.id);
         if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) && t &&
-            !t->wish.ordered)
+            (even_ordered || !t->wish.ordered))
             (void)handovers_step(d->handovers, daemon_now(), &ev);
     }
 }

@@ -79,6 +79,7 @@ struct operator_orders {
 vi_time policy_reports_due(const struct daemon *d);
 void policy_reports_taken(struct daemon *d, vi_time began);
 void policy_tell_limit(struct daemon *d, const struct policy_effect *fx);
+void policy_let_grow(struct daemon *d, const struct vi_id *guest);
 void policy_warn_of_kills(struct daemon *d, vi_time now);
 
 /* policy.c */

@@ -181,6 +181,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->steal_ms = g->steal_ns / 1000000;
     p->running = g->state == HV_RUNNING && !g->incoming;
     p->frozen = host_is_moving(d, &g->uuid);
+    p->waits =
+        p->frozen && !handover_has_guest(d->handovers, &g->uuid) && !handover_begins(d, &g->uuid);
     p->disk_kb = host_disk_used_kb(d, g);
     p->has_standby = host_disk_kb(d, g) && host_guest_protected(d, &g->uuid);
     if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
@@ -434,10 +436,7 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         host_look_again(d);
         break;
     case POLICY_FX_LIMIT: policy_tell_limit(d, fx); break;
-    case POLICY_FX_STAY:
-        handover_call_off(d, &fx->guest,
-                          "it is running out of memory, and can't grow while it migrates");
-        break;
+    case POLICY_FX_STAY: policy_let_grow(d, &fx->guest); break;
     case POLICY_FX_SCHED:
         if (!fx->domid)
             (void)host_hypervisor(d)->ops->set_dom0_weight(host_hypervisor(d), fx->weight, on_done,

@@ -9,7 +9,8 @@
 #define REST_LEAST (20 * VI_MSEC)
 #define REST_MOST  (200 * VI_MSEC)
 #define WARNS_FOR  VI_HOUR
-#define NAMED      2 /* guests in the warning */
+#define LENT_KB    8192 /* a migration itself takes less, when it stops the balloon */
+#define NAMED      2    /* guests in the warning */
 
 void policy_reported(struct daemon *d)
 {
@@ -48,6 +49,15 @@ void policy_tell_limit(struct daemon *d, const struct policy_effect *fx)
 {
     struct hypervisor *h = host_hypervisor(d);
     (void)h->ops->change(h, fx->domid, &fx->guest, HV_SET_LIMIT, fx->kb, on_told, NULL);
+}
+
+/* An order gives way only for a lender, which would have had the memory without mode auto. */
+void policy_let_grow(struct daemon *d, const struct vi_id *guest)
+{
+    const struct hv_guest *g = host_guest(d, guest);
+
+    handover_call_off(d, guest, g && g->target_kb + LENT_KB < g->own_kb,
+                      "it is running out of memory, and can't grow while it migrates");
 }
 
 void policy_warn_of_kills(struct daemon *d, vi_time now)

@@ -23,9 +23,11 @@ struct claimants {
     struct claimant at[POLICY_GUESTS];
 };
 
-static bool may_grow(const struct guest_state *g)
+/* One that waits may outgrow its lease, so it gets more only in danger. */
+static bool may_grow(const struct guest_state *g, vi_time now)
 {
-    return g->used && g->in.running && policy_has_agent(g) && !g->in.frozen && !g->stuck;
+    return g->used && g->in.running && policy_has_agent(g) && !g->stuck &&
+           (!g->in.frozen || (g->in.waits && policy_bare_kb(g, now) > g->in.target_kb));
 }
 
 static struct claimant claims_of(const struct policy *p, vi_time now, struct guest_state *g)
@@ -130,11 +132,13 @@ static uint64_t find_shares(const struct policy *p, vi_time now, const struct cl
 {
     double want[POLICY_GUESTS] = {0}, out[POLICY_GUESTS], pool = -(double)unmet(all, LENT);
     uint64_t lack = 0;
+    uint32_t priority = unmet(all, LENT) || unmet(all, DANGER) ? UINT32_MAX : 0;
 
     for (unsigned i = 0; i < all->n; i++) {
         const struct claimant *c = &all->at[i];
-        uint64_t keeps =
-            now < c->g->need.spared_until ? c->gets : policy_need_kb(c->g, now, p->cfg.range_high);
+        uint64_t keeps = c->g->need.caches || now < c->g->need.spared_until
+                             ? c->gets
+                             : policy_need_kb(c->g, now, p->cfg.range_high);
         uint64_t needs = vi_greater(c->claim[PROGRAMS], c->claim[CACHE]);
         want[i] = (double)vi_excess(vi_greater(vi_lesser(keeps, c->gets), needs), c->g->in.own_kb);
         pool += (double)vi_excess(c->gets, c->g->in.own_kb);
@@ -145,7 +149,14 @@ static uint64_t find_shares(const struct policy *p, vi_time now, const struct cl
         const struct claimant *c = &all->at[i];
         c->g->need.share_kb = c->g->in.own_kb + (uint64_t)out[i];
         lack += vi_excess(vi_lesser(c->claim[CACHE], c->g->need.share_kb), c->gets + STEP_KB);
+        if (c->g->need.share_kb > c->gets + STEP_KB && c->priority > priority)
+            priority = c->priority;
     }
+
+    /* A guest of a higher priority than all who lack would get it back at once. */
+    for (const struct claimant *c = all->at; c < all->at + all->n; c++)
+        if (c->priority > priority)
+            c->g->need.share_kb = c->gets;
     return lack;
 }
 
@@ -176,6 +187,7 @@ static void reclaim_for(struct policy *p, vi_time now, const struct claimants *a
     int64_t lack = (int64_t)find_shares(p, now, all), danger = (int64_t)unmet(all, DANGER);
 
     if (unmet(all, PROGRAMS) >= STEP_KB) {
+        p->awaits_memory = true; /* so a refused target is soon asked for again */
         policy_reclaim_for_burst(p, now, danger ? danger + debt : 0,
                                  (int64_t)unmet(all, AHEAD) + debt);
         p->awaits_memory = policy_releasing_kb(p) > 0;
@@ -192,7 +204,7 @@ void policy_grow_agents(struct policy *p, vi_time now, int64_t left, uint64_t ot
     all.n = 0;
     for (struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
         g->need.lacks_kb = 0;
-        if (!may_grow(g))
+        if (!may_grow(g, now))
             continue;
         all.at[all.n++] = claims_of(p, now, g);
         doubling += vi_lesser(g->in.target_kb, vi_excess(g->in.max_kb, g->in.target_kb));
@@ -220,6 +232,11 @@ static uint64_t for_bursts(const struct policy *p, vi_time now)
     return kb;
 }
 
+static bool is_rising(const struct guest_state *g, vi_time now)
+{
+    return policy_need_kb(g, now, 1) > g->used_kb + STEP_KB;
+}
+
 /* A guest can't grow while it migrates, so it stays if it runs out and `more` would help. */
 static void keep_here(struct policy *p, vi_time now, const struct guest_state *g, int64_t more)
 {
@@ -241,7 +258,7 @@ void policy_tell_limits(struct policy *p, vi_time now, int64_t left, bool full)
     unsigned n = 0;
 
     for (struct guest_state *g = p->guests; g < p->guests + p->top && n < CHANGES / 2; g++) {
-        if (!g->used || !g->in.running || !policy_has_agent(g))
+        if (!g->used || !g->in.running || !policy_has_agent(g) || !(full || is_rising(g, now)))
             continue;
 
         int64_t more = all - (int64_t)policy_burst_kb(p, now, g);
@@ -278,7 +295,7 @@ static void name_low_headroom(struct policy *p, vi_time now, uint64_t has)
     for (struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
         if (g->short_kb)
             return;
-        if (may_grow(g) && g->in.target_kb + STEP_KB < g->in.max_kb &&
+        if (may_grow(g, now) && g->in.target_kb + STEP_KB < g->in.max_kb &&
             g->need.burst_at > (last ? last->need.burst_at : 0))
             last = g;
     }
@@ -290,20 +307,21 @@ static void name_low_headroom(struct policy *p, vi_time now, uint64_t has)
     last->desired_kb = last->in.target_kb + last->short_kb;
 }
 
-void policy_name_needs(struct policy *p, vi_time now, uint64_t comes)
+void policy_name_needs(struct policy *p, vi_time now, int64_t left, uint64_t comes)
 {
     for (struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
         uint64_t usable = g->mem_above & 1 ? comes : vi_excess(comes, p->headroom.wanted_kb);
         uint64_t lacks = g->need.lacks_kb, covered = vi_lesser(lacks, usable);
         comes -= covered;
-        if (lacks - covered < STEP_KB || !policy_k_of_n(p, g->mem_above | g->need.suffers))
+        if (lacks - covered < STEP_KB || !policy_k_of_n(p, g->mem_above | g->need.starves))
             continue;
 
         g->desired_kb = g->in.target_kb + lacks;
         g->short_kb = lacks - covered;
         policy_say_short(p, now, g);
     }
-    name_low_headroom(p, now, comes);
+    int64_t ready = left + (int64_t)for_bursts(p, now);
+    name_low_headroom(p, now, vi_greater(comes, ready > 0 ? (uint64_t)ready : 0));
 }
 
 struct policy_headroom policy_headroom(const struct policy *p)

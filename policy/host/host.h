@@ -109,6 +109,7 @@ struct policy_guest {
     struct pressure pressure; /* if it is known, `sequence` is the guest's clock in ms */
     bool running;
     bool frozen; /* a handover is under way, so the policy must not touch it */
+    bool waits;  /* it is frozen only because its environment moves; its turn hasn't come */
     bool movable;
     /* Its disks have a standby copy, which a migration interrupts, unless it goes to `swaps_with`.
      * Load is no reason for that. Zero: there is no such host now. */
@@ -275,7 +276,7 @@ struct policy_decision {
 enum policy_effect_kind {
     POLICY_FX_MEMORY, /* set the balloon target of `guest` to `kb` */
     POLICY_FX_LIMIT,  /* tell the agent of `guest` that its total may reach `kb` */
-    POLICY_FX_STAY,   /* give up the migration of `guest`, unless a person has ordered it */
+    POLICY_FX_STAY,   /* give up the migration of `guest`, because it must grow */
     POLICY_FX_SCHED,  /* set the CPU weight of `guest`, or of dom0 if `domid` is 0 */
     /* send `data` to `peer`, a question about `guest`; answer with POLICY_EV_PROBED */
     POLICY_FX_PROBE,

@@ -82,8 +82,9 @@ struct guest_need {
     struct pressure last, was; /* the latest report, and the one of a period ago */
     uint64_t last_ms, was_ms;
     double stall_pct, refault_kb_s, swap_in_kb_s;
-    uint32_t suffers;     /* a bit for each period */
-    uint64_t cache_to_kb; /* the size that it wants for its page cache; 0: none */
+    uint32_t suffers, starves; /* a bit for each period; the second if it is worth a migration */
+    uint64_t cache_to_kb;      /* the size that it wants for its page cache; 0: none */
+    bool caches;               /* it has borrowed for that */
 
     double harm_kb;   /* recent refaults and swap-ins, less the harmless rate */
     uint64_t step_kb; /* of its cache, taken at stepped_at */
@@ -147,6 +148,7 @@ struct guest_state {
      */
     uint64_t reached_kb;
     vi_time lowered_at;
+    vi_time gave_at; /* when it last gave memory up, or was asked to begin */
     /* The target that people were last told of, and the reason of the later ones; 0: there are
      * none. */
     uint64_t said_kb;
@@ -405,7 +407,7 @@ uint64_t policy_cache_step_kb(const struct guest_state *g, vi_time now);
 void policy_grow_agents(struct policy *p, vi_time now, int64_t left, uint64_t others, bool full);
 void policy_tell_limits(struct policy *p, vi_time now, int64_t left, bool full);
 /* `comes` is free or will be reclaimed. */
-void policy_name_needs(struct policy *p, vi_time now, uint64_t comes);
+void policy_name_needs(struct policy *p, vi_time now, int64_t left, uint64_t comes);
 /* lend.c: what a guest is owed whatever it uses; what it would give up if that were needed. */
 uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g);
 uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_state *g);
@@ -414,6 +416,8 @@ uint64_t policy_minimum_kb(const struct guest_state *g);
 /* What guests lack of their guarantees, and what their balloons are still giving up. */
 int64_t policy_owed_kb(const struct policy *p);
 int64_t policy_releasing_kb(const struct policy *p);
+/* The first, and what guests without the agent need again of the memory that they have lent. */
+int64_t policy_called_in_kb(const struct policy *p);
 /* `spare` is what the host may give, and negative if it has promised more than is free. The first
  * brings guests up to their guarantees. The second reclaims memory if the host lacks any beside
  * `needed`, and else returns what was lent. */

@@ -10,6 +10,8 @@
  * range, or at least so far from danger. */
 #define BELOW_TOP 0.9
 #define SAFE_KB   (32 * 1024)
+#define VCPU_KB   (32 * 1024) /* what a vCPU can fill between two looks of the agent */
+#define OVERDUE   (VI_SEC / 2)
 
 /* By how much a exceeds b, if that is worth moving a balloon. */
 static uint64_t beyond(uint64_t a, uint64_t b)
@@ -52,9 +54,12 @@ static uint64_t beyond_use(const struct policy *p, vi_time now, const struct gue
     if (!may_change(g) || g->stuck || !g->report_good || !g->peaks || (g->in.swap_kb && !agent))
         return 0;
 
-    uint64_t in_range = agent ? vi_greater(policy_need_kb(g, now, BELOW_TOP * p->cfg.range_high),
-                                           policy_bare_kb(g, now) + SAFE_KB)
-                              : (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;
+    uint64_t in_range =
+        agent ? vi_greater(policy_need_kb(g, now, BELOW_TOP * p->cfg.range_high),
+                           policy_bare_kb(g, now) +
+                               vi_greater(SAFE_KB, vi_lesser((uint64_t)g->in.vcpus * VCPU_KB,
+                                                             own_kb(g) / 4)))
+              : (uint64_t)((double)g->used_kb / p->cfg.range_high) + STEP_KB;
     return beyond(g->in.target_kb, vi_greater(in_range, vi_greater(least, p->cfg.floor_kb)));
 }
 
@@ -92,9 +97,19 @@ static uint64_t beyond_share(vi_time now, const struct guest_state *g)
                                               policy_bare_kb(g, now) + SAFE_KB));
 }
 
+/* What its balloon should give up, but doesn't just now. */
+static uint64_t overdue_kb(const struct policy *p, const struct guest_state *g)
+{
+    return may_change(g) && !g->stuck && p->listed_at - g->gave_at > OVERDUE
+               ? beyond(g->in.current_kb, g->in.target_kb + STEP_KB)
+               : 0;
+}
+
 /* A guest with the agent gets its memory back in time, so nobody waits for its window. */
 uint64_t policy_burst_kb(const struct policy *p, vi_time now, const struct guest_state *g)
 {
+    if (overdue_kb(p, g))
+        return 0;
     if (!policy_has_agent(g))
         return policy_idle_kb(p, now, g);
     return vi_greater(vi_lesser(beyond_use(p, now, g, least_kb(p, g)),
@@ -253,8 +268,12 @@ static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
 
 void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t danger_kb, int64_t wanted_kb)
 {
-    reclaim(p, now, wanted_kb - coming_kb(p), FOR_BURST);
-    reclaim(p, now, danger_kb - coming_kb(p), FOR_DANGER);
+    int64_t overdue = 0;
+
+    for (unsigned i = 0; i < p->top; i++)
+        overdue += (int64_t)overdue_kb(p, &p->guests[i]);
+    reclaim(p, now, wanted_kb + overdue - coming_kb(p), FOR_BURST);
+    reclaim(p, now, danger_kb + overdue - coming_kb(p), FOR_DANGER);
 }
 
 void policy_reclaim_shares(struct policy *p, vi_time now, int64_t lent_kb, int64_t shares_kb)
@@ -292,8 +311,7 @@ static int64_t give_back(struct policy *p, vi_time now, int64_t kb, bool all, ui
     return kb;
 }
 
-/* What guests need again of the memory that they have lent. */
-static int64_t called_in_kb(const struct policy *p)
+int64_t policy_called_in_kb(const struct policy *p)
 {
     uint64_t kb = 0;
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
@@ -309,7 +327,7 @@ void policy_keep_guarantees(struct policy *p, vi_time now, int64_t spare)
     /* A guarantee comes before the host's reserve, as it did when the guest was started. */
     spare = give_back(p, now, spare + (int64_t)p->cfg.reserve_kb, false, STEP_KB);
 
-    int64_t owed = called_in_kb(p);
+    int64_t owed = policy_called_in_kb(p);
     int64_t lacks = owed + (int64_t)p->cfg.reserve_kb - spare - coming_kb(p);
     if (owed && lacks > 0)
         reclaim(p, now, lacks, FOR_GUARANTEE);

@@ -148,6 +148,8 @@ static void measure_size(const struct policy *p, struct guest_state *g, vi_time 
     if (in->own_kb != g->in.own_kb || in->min_kb != g->in.min_kb)
         g->asked_at = 0;
 
+    if (is + STEP_KB < was)
+        g->gave_at = now;
     if (!p->listed_at || p->listed_at > g->lowered_at)
         g->reached_kb = 0;
     g->in.current_kb = in->current_kb;

@@ -42,9 +42,9 @@ static double evaluations_since(const struct policy *p, uint32_t bits)
 
 /* The same target was set a short while ago, but the hypervisor still has another one: it refuses
  * this one. */
-static bool in_vain(const struct guest_state *g, vi_time now, uint64_t kb)
+static bool in_vain(const struct policy *p, const struct guest_state *g, vi_time now, uint64_t kb)
 {
-    bool bursts = policy_has_agent(g) && g->in.pressure.rise_kb > STEP_KB;
+    bool bursts = policy_has_agent(g) && (g->in.pressure.rise_kb > STEP_KB || p->awaits_memory);
     return g->asked_kb == kb && g->in.target_kb != kb && g->asked_at &&
            now - g->asked_at < (bursts ? VI_SEC : ASK_AGAIN);
 }
@@ -87,7 +87,7 @@ static void say_the_rest(struct policy *p, vi_time now, struct guest_state *g)
 void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb,
                        const char *why)
 {
-    if (in_vain(g, now, kb))
+    if (in_vain(p, g, now, kb))
         return;
 
     /* It comes first, because a decision is written to the disk. */
@@ -108,6 +108,8 @@ void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uin
     fx->kb = kb;
     g->asked_kb = kb;
     g->asked_at = now;
+    if (g->in.current_kb <= g->in.target_kb + STEP_KB)
+        g->gave_at = now;
     if (g->in.target_kb > vi_greater(kb, g->in.current_kb + STEP_KB)) {
         g->reached_kb = charged(g);
         g->lowered_at = now;
@@ -448,7 +450,7 @@ static void count_memory(struct policy *p, vi_time now, const struct policy_snap
 static bool is_cramped(const struct guest_state *g)
 {
     return g->report_good && g->in.target_kb + STEP_KB >= g->in.max_kb &&
-           (g->need.suffers & 3 || (double)g->used_kb > CRAMPED * (double)g->in.max_kb);
+           (g->need.starves & 3 || (double)g->used_kb > CRAMPED * (double)g->in.max_kb);
 }
 
 void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snapshot *s)
@@ -479,13 +481,14 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
     p->load.total_kb = s->total_kb;
     note_teardown(p, s);
     policy_keep_guarantees(p, now, spare(p, s));
-    policy_grow_agents(p, now, spare(p, s) - policy_owed_kb(p), needed_without_agent(p), true);
+    policy_grow_agents(p, now, spare(p, s) - policy_called_in_kb(p), needed_without_agent(p), true);
     grow(p, now, over, n, positive(spare(p, s) - policy_owed_kb(p)));
     policy_lend(p, now, spare(p, s), needed_here(p));
 
     int64_t left = spare(p, s) + p->teardown_kb - policy_owed_kb(p);
     int64_t comes = (int64_t)reclaimable(p, now) + (left < 0 ? left : 0);
-    policy_name_needs(p, now, name_shortages(p, now, over, n, positive(comes)) + positive(left));
+    policy_name_needs(p, now, left,
+                      name_shortages(p, now, over, n, positive(comes)) + positive(left));
     policy_tell_limits(p, now, left, true);
     name_debts(p, now, positive(-comes - (int64_t)p->cfg.reserve_kb));
     count_memory(p, now, s);
@@ -502,6 +505,7 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
             continue;
         g->seen = true;
         g->in.frozen = in->frozen;
+        g->in.waits = in->waits;
         policy_measure_memory(p, now, g, in);
     }
     for (unsigned i = 0; i < p->top; i++) {
@@ -514,7 +518,8 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
     p->load.guests = s->n_guests;
     p->load.total_kb = s->total_kb;
     note_teardown(p, s);
-    policy_grow_agents(p, now, spare(p, s) - policy_owed_kb(p), needed_without_agent(p), false);
+    policy_grow_agents(p, now, spare(p, s) - policy_called_in_kb(p), needed_without_agent(p),
+                       false);
     policy_tell_limits(p, now, spare(p, s) - policy_owed_kb(p), false);
     if (spare(p, s) < 0)
         policy_lend(p, now, spare(p, s), needed_here(p));

@@ -15,6 +15,8 @@
 /* A guest suffers from so many times that rate, or if its tasks stall so much with any more. */
 #define SUFFERS   6
 #define STALL_PCT 2.0
+/* A backup that reads the same files each night refaults, too, but stalls less than this. */
+#define STARVES_PCT 5.0
 /* If less than one in so many parts of its reads are refaults, it reads files once. */
 #define SCAN_PARTS 16
 /* Parts of its memory: less that is free counts as none; so much stays free; steps of cache. */
@@ -98,8 +100,10 @@ static void measure_suffering(const struct policy *p, vi_time now, struct guest_
     bool full = free_at_target(g) < g->in.target_kb / FULL_PARTS;
     n->suffers = n->suffers << 1 |
                  (full && again > harmless_kb_s(g) * (n->stall_pct < STALL_PCT ? SUFFERS : 1));
+    n->starves = n->starves << 1 | (n->suffers & (n->stall_pct >= STARVES_PCT || !is->stall_ms));
     if ((n->suffers & 3) == 3) {
         n->cache_to_kb = g->in.target_kb + g->in.target_kb / 2;
+        n->caches = true;
         spare_cache(p, now, n);
     }
 }
@@ -113,7 +117,8 @@ void policy_need_measure(const struct policy *p, vi_time now, struct guest_state
         n->hidden_kb = vi_excess(in->current_kb, in->total_kb);
     if (!n->known) /* this report may be from before it grew */
         n->hidden_kb = vi_lesser(n->hidden_kb, in->max_kb / HIDDEN_PARTS);
-    g->used_kb = reported_size(g) - in->available_kb;
+    g->used_kb =
+        vi_lesser(reported_size(g) - in->available_kb, vi_greater(in->current_kb, in->target_kb));
 
     if (!n->known || in->sequence < n->last_ms) {
         n->last = n->was = in->pressure;
@@ -126,6 +131,7 @@ void policy_need_measure(const struct policy *p, vi_time now, struct guest_state
     if (in->target_kb + STEP_KB >= n->cache_to_kb || !(is_harmed(g) || n->suffers & 1))
         n->cache_to_kb = 0;
 
+    n->caches &= now < n->spared_until || in->target_kb > in->own_kb;
     if (in->pressure.kills > n->last.kills)
         n->killed_with_kb = (double)policy_peak_kb(g) > p->cfg.range_high * (double)in->target_kb
                                 ? in->target_kb

@@ -23,7 +23,8 @@
 #define PAUSE_S 1.0
 /* The part of its CPU that a guest loses whose time stamp counter is emulated. xen-tscmode(7) says
  * less than 0.3 % for 10,000 readings a second; some programs read it more often. */
-#define SLOW_CLOCK 0.01
+#define SLOW_CLOCK  0.01
+#define LEAST_STALL 0.1 /* of a starving guest's time; not every kernel tells its stalls */
 /* A precaution has this many horizons to pay, because a forecast holds longer than a shortage. */
 #define PRECAUTION_HORIZONS 6
 #define LINK_PART           0.8 /* of a link; headers and guests take the rest */
@@ -91,8 +92,8 @@ static double unserved(double demand, double capacity)
 
 static double memory_loss(const struct policy *p, const struct guest_state *g)
 {
-    if (g->short_kb && g->need.suffers & 1) /* it would use the CPU while it stalls */
-        return fmax(g->demand_pct, 100) * g->need.stall_pct / 100;
+    if (g->short_kb && g->need.starves & 1) /* it would use the CPU while it stalls */
+        return fmax(g->demand_pct, 100) * fmax(g->need.stall_pct / 100, LEAST_STALL);
 
     /* Memory that it was given since then doesn't change how short it was found to be. */
     uint64_t had =

@@ -72,8 +72,8 @@ HOSTILE = [
     ("no turns: who sees moves left takes them", "policy/host/budget.c", "    if (left >= hosts)\n        return NULL;", "    if (left >= 1)\n        return NULL;"),
     ("no budget at all", "policy/host/budget.c", "    if (used >= p->cfg.moves_per_hour)", "    if (used > 1000)"),
     ("what is promised may be given away", "policy/host/memory.c", "(int64_t)(p->cfg.reserve_kb + s->reserved_kb);", "(int64_t)p->cfg.reserve_kb;"),
-    ("shrunk by what it uses now, not by the window's peak", "policy/host/lend.c", "(double)policy_peak_kb(g) / part", "(double)g->used_kb / part"),
-    ("all guests lend", "policy/host/lend.c", "unused_kb(p, g, least_kb(p, g),", "unused_kb(p, g, 0,"),
+    ("shrunk by what it uses now, not by the window's peak", "policy/host/lend.c", "(double)policy_peak_kb(g) / middle", "(double)g->used_kb / middle"),
+    ("all guests lend", "policy/host/lend.c", "idle_above(p, now, g, least_kb(p, g))", "idle_above(p, now, g, 0)"),
     ("shares don't count", "policy/host/shares.c", "shares[k] = claim_of(s, &s->env[k], wants[k]);", "shares[k] = wants[k];"),
 ]
 SLOW_LINK = ("policy/host/payoff.c", "if (link <= 0)", "if (true)")

@@ -126,6 +126,30 @@ static void a_burst_gets_a_lenders_cold_cache(void **unused)
     assert_true(lives(g, 6));
 }
 
+static void a_burst_does_not_wait_for_a_deaf_balloon(void **unused)
+{
+    (void)unused;
+    lh_open(&h, 30 * unit);
+    struct sim_guest *deaf = guest(1, 20, 20), *g = guest(0, 2, 8);
+    guest(1, 8, 8);
+    minutes(1);
+    deaf->cfg.load.reporter = SIM_IS_OUTSIDE;
+    assert_true(lives(g, 6));
+}
+
+static void a_burst_that_is_over_moves_nobody(void **unused)
+{
+    (void)unused;
+    lh_open(&h, 10 * unit);
+    struct sim_guest *g = guest(0, 2, 64);
+    guest(0, 2, 2);
+    ph_peer(&h.ph, 16000, 0);
+    minutes(1);
+    assert_true(lives(g, 6) && lives(g, 1));
+    minutes(2);
+    assert_int_equal(h.ph.t.probes, 0);
+}
+
 static void nobody_is_held_in_vain_and_a_kill_is_told(void **unused)
 {
     (void)unused;
@@ -239,6 +263,21 @@ static void who_always_suffers_keeps_only_its_share(void **unused)
     assert_true(honest->current_kb > kb(2 + 22));
 }
 
+static void priority_and_shares_come_to_rest(void **unused)
+{
+    (void)unused;
+    lh_open(&h, 40 * unit);
+    warm(guest(0, 2, 64), 100);
+    h.ph.env[0].priority = 90;
+    minutes(10);
+    warm(guest(0, 2, 64), 100);
+    minutes(5);
+
+    unsigned changes = h.ph.t.memories;
+    minutes(30);
+    assert_int_equal(h.ph.t.memories, changes);
+}
+
 static void low_headroom_takes_no_guest_and_sends_one_away(void **unused)
 {
     char why[POLICY_REASON];
@@ -307,6 +346,9 @@ int main(void)
         BOTH(a_working_set_grows_its_guest_and_a_scan_does_not),
         SMALL(who_always_suffers_keeps_only_its_share),
         SMALL(low_headroom_takes_no_guest_and_sends_one_away),
+        SMALL(a_burst_does_not_wait_for_a_deaf_balloon),
+        SMALL(a_burst_that_is_over_moves_nobody),
+        SMALL(priority_and_shares_come_to_rest),
         BOTH(random_days),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
