@@ -293,7 +293,8 @@ struct policy {
     vi_time spare_since; /* from then on all its guests have fitted elsewhere; 0: they don't */
     struct shortage shortage[SHORTAGE_KINDS];
     struct obstacle obstacle;
-    vi_time leaving_for; /* how long guests have been leaving; 0: none is */
+    vi_time leaving_for;         /* how long guests have been leaving; 0: none is */
+    enum shortage_kind relieves; /* whose age counts for the latest choice; SHORTAGE_KINDS: none */
     struct choosing choosing;
     struct env_moves moves[POLICY_ENVS];
     struct vi_id self;

@@ -632,18 +632,25 @@ void policy_consider_move(struct policy *p, vi_time now)
         policy_consider_pack(p, now);
         return;
     }
-    /* Wait for it, because its leaving may be enough. */
-    if (leaving || (hungry && memory_comes_free(p, now))) {
+    /* Wait for it, because its leaving may be enough. Only a quick move passes a long copy. */
+    bool passes = leaving == 1 && p->leaving_for > p->cfg.horizon && hungry &&
+                  !hungry->short_ahead && !hungry->in.frozen;
+    if ((leaving && !passes) || (hungry && memory_comes_free(p, now))) {
         if (leaving >= LEAVING_MOST || !cpu_short || !policy_presses(p))
             return;
         hungry = NULL;
     }
+    p->relieves = passes                          ? SHORTAGE_KINDS
+                  : hungry && hungry->short_ahead ? SHORT_OF_HEADROOM
+                                                  : SHORT_OF_MEMORY;
     g = hungry ? cheapest(p, now, hungry) : NULL;
     /* Memory that no migration frees must not keep the host from its other tasks. */
-    if (hungry && (!g || in_vain(g, now)) && (cpu_short || hungry->short_ahead))
+    if (hungry && !passes && (!g || in_vain(g, now)) && (cpu_short || hungry->short_ahead))
         hungry = NULL;
-    if (!hungry)
+    if (!hungry) {
+        p->relieves = cpu_short ? SHORT_OF_CPU : SHORT_OF_IO;
         g = cpu_short ? cheapest(p, now, NULL) : NULL;
+    }
     /* The host isn't full yet, or no single guest solves the shortage now. */
     if (!g && !hungry && !leaving && !p->cfg.pack && take_precaution(p, now))
         return;

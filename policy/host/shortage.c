@@ -49,12 +49,12 @@ static vi_time longest(const struct policy *p)
 
 bool policy_shortage_lasts(const struct policy *p)
 {
-    return longest(p) > p->cfg.horizon;
+    return p->relieves < SHORTAGE_KINDS && lasted(p, p->relieves) > p->cfg.horizon;
 }
 
 double policy_horizon_s(const struct policy *p)
 {
-    return (double)(policy_shortage_lasts(p) ? longest(p) : p->cfg.horizon) / VI_SEC;
+    return (double)(policy_shortage_lasts(p) ? lasted(p, p->relieves) : p->cfg.horizon) / VI_SEC;
 }
 
 /* One obstacle is kept for as long as it holds, because each new text of a warning is an event. */

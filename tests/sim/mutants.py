@@ -77,7 +77,7 @@ HOSTILE = [
     ("shares don't count", "policy/host/shares.c", "shares[k] = claim_of(s, &s->env[k], wants[k]);", "shares[k] = wants[k];"),
 ]
 SLOW_LINK = ("policy/host/payoff.c", "if (link <= 0)", "if (true)")
-FIXED_HORIZON = ("policy/host/shortage.c", "policy_shortage_lasts(p) ? longest(p) : p->cfg.horizon", "p->cfg.horizon")
+FIXED_HORIZON = ("policy/host/shortage.c", "? lasted(p, p->relieves)", "? p->cfg.horizon")
 SIZES = [
     ("a guest's weight is its whole entitlement", "policy/host/cpu.c", "v->s.weight[i] * e->factor", "g->entitlement * 2.56"),
     ("no copy takes longer than ten minutes at 50 MiB/s", *SLOW_LINK, *FIXED_HORIZON),
