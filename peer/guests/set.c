@@ -113,13 +113,21 @@ static struct change *add(struct setting *s, const char *name, enum hv_setting w
     return &s->change[s->n++];
 }
 
+/* Linux takes a 64th of what is hotplugged from the memory that it had before. */
+#define PLUG_FACTOR 32
+
 /* g is NULL if the guest is off. */
 static void plan(struct setting *s, const struct guest_settings *to, const struct hv_guest *g)
 {
     struct change *c;
     s->max_mib = g ? (uint32_t)(g->max_kb / 1024) : 0;
-    if (to->mib)
-        (void)add(s, "memory_mib", HV_SET_MEMORY, to->mib);
+    if (to->mib) {
+        c = add(s, "memory_mib", HV_SET_MEMORY, to->mib);
+        if (g && g->report.hotplug &&
+            to->mib > s->max_mib + g->report.available_kb / 1024 * PLUG_FACTOR)
+            snprintf(c->why, sizeof c->why,
+                     "it has too little memory to hotplug so much in one step");
+    }
     if (to->max_mib) {
         c = add(s, "max_mib", HV_SET_MAX_MEMORY, to->max_mib);
         c->at_once = to->max_mib == s->max_mib;
