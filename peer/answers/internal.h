@@ -37,9 +37,6 @@ void answers_explain_env(struct daemon *d, struct rpc_call *call, const struct e
 /* Looks for a guest that isn't on this host, and answers where it is. */
 void answers_explain_elsewhere(struct daemon *d, struct rpc_call *call, const char *guest);
 
-/* sizes.c: the field `sizes` of `todo` */
-void answers_write_sizes(struct daemon *d, struct vi_writer *w);
-
 /* todo.c */
 unsigned answers_todo_count(struct daemon *d); /* `suggestions` in status */
 

@@ -1,7 +1,8 @@
 /* `violin todo`: in mode observe, and while the policy is paused, this lists what it would do, as
- * commands to copy. */
+ * commands to copy. In any mode it advises on guests' sizes. */
 #include "peer/answers/internal.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "peer/base/err.h"
@@ -11,6 +12,56 @@
  * minutes for environments. An older one doesn't hold any more. */
 #define STILL_MEANT (150 * VI_SEC)
 #define ENV_MEANT   (21 * VI_MIN)
+
+/* ---- sizes ---- */
+
+#define ROUND_MIB  128
+#define IDLE_PARTS 4 /* less than one in so many parts of a guest isn't worth a word */
+
+static void advise(struct vi_writer *w, const struct hv_guest *g, const char *kind,
+                   const char *option, uint64_t kb, const char *text)
+{
+    char command[DAEMON_COMMAND];
+
+    snprintf(command, sizeof command, "violin guest set %s --%s %" PRIu64 "M", g->name, option,
+             (kb / 1024 + ROUND_MIB - 1) / ROUND_MIB * ROUND_MIB);
+    vi_open_map(w);
+    put_text(w, "subject", g->name);
+    put_text(w, "kind", kind);
+    put_text(w, "text", text);
+    put_text(w, "command", command);
+    vi_close(w);
+}
+
+static void judge_size(struct vi_writer *w, const struct hv_guest *g, const struct policy_view *v)
+{
+    char text[POLICY_TEXT];
+
+    if (v->too_small) {
+        snprintf(text, sizeof text,
+                 "%s is too small: its %s more than its maximum of %" PRIu64 " MiB", g->name,
+                 v->suffers ? "working set needs" : "programs need", g->max_kb / 1024);
+        advise(w, g, "too_small", "max-memory", g->max_kb + g->max_kb / 2, text);
+    } else if (!g->report.pressure.kills &&
+               v->idle_kb >= g->own_kb / IDLE_PARTS + ROUND_MIB * 1024) {
+        snprintf(text, sizeof text,
+                 "%s could lend: %" PRIu64 " of its %" PRIu64
+                 " MiB are free, and it hasn't needed them lately",
+                 g->name, v->idle_kb / 1024, g->own_kb / 1024);
+        advise(w, g, "could_lend", "min-memory", g->own_kb - v->idle_kb, text);
+    }
+}
+
+static void write_sizes(struct daemon *d, struct vi_writer *w)
+{
+    struct policy_view v;
+
+    put_array(w, "sizes");
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (policy_view(d->policy, daemon_now(), &g->uuid, &v))
+            judge_size(w, g, &v);
+    vi_close(w);
+}
 
 /* ---- the list ---- */
 
@@ -107,7 +158,7 @@ void answers_do_todo(struct daemon *d, struct rpc_call *call)
 {
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", d->me.name);
-    answers_write_sizes(d, w);
+    write_sizes(d, w);
     put_text(w, "mode", host_paused(d) ? "paused" : d->cfg.mode);
     put_text_if_any(w, "shortage", daemon_warning(d, WARN_SHORTAGE));
     put_array_of(w, "suggestions", answers_todo_count(d));
