@@ -26,7 +26,7 @@ SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "settle
 PATIENCE = 120  # seconds
 
 # Sizes are in MiB. A guest's name begins with that of its environment.
-GUESTS = {"alice-1": (0, {"memory": 1024, "maxmem": 2048, "used": 400, "ip": "10.9.0.1"}),
+GUESTS = {"alice-1": (0, {"memory": 1024, "maxmem": 2048, "used": 400, "ip": "10.9.0.1", "reporter": "agent"}),
           "bob-1": (0, {"memory": 1536, "maxmem": 1536, "cpu": 1}),
           "carol-1": (0, {"memory": 512, "maxmem": 512, "cpu": 1}),
           "alice-2": (1, {"memory": 512, "maxmem": 512, "ip": "10.9.0.2", "movable": "yes"}),
@@ -122,16 +122,14 @@ class Demo:
         self.say("alice-2 holds a TCP connection to alice-1 from now on")
 
     def need_memory(self) -> None:
-        host, used = self.lab.hosts[0], 0
-        chapter("1. A guest grows when its job needs memory, and an idle neighbour lends.")
+        host = self.lab.hosts[0]
+        chapter("1. A guest grows as soon as its job needs memory, and an idle neighbour lends.")
         self.say("bob-1 and carol-1 are idle, and only bob-1 has a `min-memory`")
-        wait_for("bob-1 could lend", lambda: listed(host, "bob-1", "watched_s") > SETTINGS["shrink-window"], PATIENCE)
+        wait_for("bob-1 could lend", lambda: host.status()["load"]["memory_reclaimable_mib"]
+                 or listed(host, "bob-1", "memory_mib") == BOBS_MINIMUM, PATIENCE)
 
         self.say(f"alice-1 starts a job of {JOB} MiB, for which {host.name} has too little free")
-        while used < JOB:
-            wait_for("alice-1 grows", lambda: int(0.95 * listed(host, "alice-1", "memory_mib")) > used, PATIENCE)
-            used = min(JOB, int(0.95 * listed(host, "alice-1", "memory_mib")))
-            host.sim(f"load alice-1 used={used}")
+        host.sim(f"load alice-1 used={JOB}")
         wait_for("the job has it all", lambda: listed(host, "alice-1", "used_mib") > JOB - 10, PATIENCE)
         show(host)
 
