@@ -3,12 +3,13 @@
 
 #include "peer/base/amount.h"
 
-#define MIB        UINT64_C(1024)
-#define NOISE_KB   (4 * MIB)
-#define SCARCE_KB  (48 * MIB)
-#define AWAITED_KB (256 * MIB) /* by one hold at most, so that it is short in a large guest, too   \
-                                */
-#define ARRIVED_KB (16 * MIB)  /* so near its limit a guest expects nothing more */
+#define MIB       UINT64_C(1024)
+#define NOISE_KB  (4 * MIB)
+#define SCARCE_KB (48 * MIB)
+#define AWAITED_KB                                                                                 \
+    (256 * MIB)               /* by one hold at most, so that it is short in a large guest, too    \
+                               */
+#define ARRIVED_KB (16 * MIB) /* so near its limit a guest expects nothing more */
 #define REPORT_GAP (50 * VI_MSEC)
 #define ASK_AGAIN  (200 * VI_MSEC)
 /* While memory is taken, the host must learn soon whether that does harm. */
@@ -45,6 +46,11 @@ static void measure_rise(struct memory_watch *w, const struct memory_look *l)
     w->rise_kb = used - vi_lesser(least[0], least[1]);
 }
 
+bool memory_watch_may_grow(const struct memory_watch *w, const struct memory_look *look)
+{
+    return look->total_kb + ARRIVED_KB < w->limit_kb;
+}
+
 static void decide_hold(struct memory_watch *w, const struct memory_look *l)
 {
     uint64_t scarce = vi_greater(SCARCE_KB, vi_lesser(l->total_kb / 6, w->rise_kb / 2));
@@ -54,8 +60,7 @@ static void decide_hold(struct memory_watch *w, const struct memory_look *l)
         w->progress_at = l->at;
     w->gave_up = !grows && (w->gave_up || l->at - w->progress_at >= WATCH_PATIENCE);
 
-    if (w->gave_up || l->total_kb + ARRIVED_KB >= w->limit_kb ||
-        (w->hold_kb && left_kb(l) >= w->hold_kb))
+    if (w->gave_up || !memory_watch_may_grow(w, l) || (w->hold_kb && left_kb(l) >= w->hold_kb))
         w->hold_kb = 0;
     else if (!w->hold_kb && left_kb(l) < scarce && w->rise_kb > left_kb(l) / 8)
         w->hold_kb = scarce + vi_lesser(scarce / 2, AWAITED_KB);

@@ -35,6 +35,7 @@ struct memory_watch {
  * report. */
 bool memory_watch_look(struct memory_watch *w, const struct memory_look *look);
 void memory_watch_reported(struct memory_watch *w);
+bool memory_watch_may_grow(const struct memory_watch *w, const struct memory_look *look);
 /* The time until the next look, if one takes `cost` of CPU time. */
 vi_time memory_watch_rest(const struct memory_watch *w, unsigned cpus, vi_time cost);
 

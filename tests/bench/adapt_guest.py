@@ -32,6 +32,7 @@ class Guest:
         self.rule = None  # (guest, report or "") → (target, limit) in KiB
         self.target_kb = self.kb = MAX_MIB << 10
         self.limit_kb, self.report, self.failure = 0, {}, None
+        self.failed = 0  # jobs
         self.lock = threading.Lock()
         self.qemu = subprocess.Popen([
             "qemu-system-x86_64", "-nodefaults", "-display", "none", "-nic", "none", "-no-reboot", "-smp", "2",
@@ -40,7 +41,7 @@ class Guest:
             "panic=-1 init=/serve",
             "-drive", "file=root.img,format=raw,if=virtio,snapshot=on",
             "-drive", f"file={agent},format=raw,if=virtio,readonly=on",
-            "-drive", "driver=null-co,size=1T,if=virtio",
+            "-drive", "driver=null-co,size=1T,if=virtio,throttling.bps-read=100000000",
             "-serial", f"file:{name}.console", "-serial", f"unix:{at}.shell,server=on,wait=off",
             "-chardev", f"socket,id=store,path={at}.store,server=on,wait=off",
             "-device", "virtio-serial", "-device", "virtserialport,chardev=store",

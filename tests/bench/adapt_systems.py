@@ -17,6 +17,7 @@ class Fixed:
         self.sizes, self.host_mib = sizes, host_mib
         for guest, mib in sizes.items():
             guest.resize(mib)
+        wait_for("they have no limit", lambda: not any(guest.report["limit_kb"] for guest in sizes))
 
     def start(self):
         pass
@@ -52,7 +53,7 @@ class Violin(Fixed):
 
     def knows(self, guest):
         assert not guest.failure, repr(guest.failure)
-        return guest.limit_kb
+        return guest.report["limit_kb"]
 
     def rule(self, guest, report):
         return map(int, self.host.sim(f"outside {guest.name} {guest.kb} {report}").split())

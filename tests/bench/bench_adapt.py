@@ -2,7 +2,7 @@
 """bench_adapt.py: unmodified programs on real Linux kernels, whose memory a real peer decides on.
 
 QUICK=1 measures less often. CASES= and SYSTEMS= choose some by their names, and V=1 shows the peer's decisions.
-deploy/doc/performance.md describes the cases. It fails if a process is killed under Violin, and prints the other aims.
+deploy/doc/performance.md describes the cases. It fails if a job fails under Violin, and prints the other aims.
 """
 import contextlib
 import os
@@ -24,19 +24,18 @@ SMALL_MIB, TURN_MIB, PEAK_MIB = 512, 384, 1280
 POSTGRES = "cd /; PATH=$(echo /usr/lib/postgresql/*/bin):$PATH setpriv --reuid postgres"
 PGBENCH = f"{POSTGRES} pgbench --no-vacuum --select-only --protocol prepared"
 QUERIES = 3000
-UNITS = {"seconds": "s", "kills": "processes", "lent": "MiB", "read": "KiB/query", "grown": "MiB"}
+UNITS = {"seconds": "s", "kills": "processes", "failed": "jobs", "lent": "MiB", "read": "KiB/query", "grown": "MiB"}
 
 
-def job(processes, mib, then="true"):
-    """Each dd fills a buffer, and keeps it until all have, and until `then` has run with each one's output."""
-    return (f"for i in $(seq {processes}); do exec {{fd}}< <(dd if=/dev/zero bs={mib // processes}M count=1 "
-            "iflag=fullblock status=none); all+=($fd); done; for fd in ${all[@]}; do head -c1 <&$fd; done >/dev/null; "
-            f"for fd in ${{all[@]}}; do {then} <&$fd; done")
+def job(processes, mib):
+    """Each dd fills a buffer, and keeps it for as long as its shell lives."""
+    return (f"set -e; for i in $(seq {processes}); do exec {{fd}}< <(dd if=/dev/zero bs={mib // processes}M count=1 "
+            "iflag=fullblock status=none); all+=($fd); done; for fd in ${all[@]}; do read -d '' <&$fd; done")
 
 
 def timed(guest, command):
     began = time.monotonic()
-    guest.do(command, check=False)
+    guest.failed += "FAILED" in guest.do(f"({command}); [ $? = 0 ] || echo FAILED")
     return time.monotonic() - began
 
 
@@ -77,11 +76,11 @@ def with_neighbour(system, db, neighbour, command):
 
 
 def database(system, db, neighbour):
-    return with_neighbour(system, db, neighbour, job(1, 800, "sleep 3600"))
+    return with_neighbour(system, db, neighbour, job(8, 800) + "; sleep 3600")
 
 
 def scan(system, db, neighbour):
-    return with_neighbour(system, db, neighbour, "cksum /dev/vdc")
+    return with_neighbour(system, db, neighbour, "dd if=/dev/vdc of=/dev/null bs=1M")
 
 
 def database_small(system, db):
@@ -100,9 +99,10 @@ def burst(system, guest):
 
 
 def turns(system, *guests):
-    """A peak includes the 200 MiB that an idle guest uses."""
+    """A job fills one large buffer four times. A peak includes the 200 MiB that an idle guest uses."""
     system.start()
-    return {"seconds": [sum(timed(g, job(4, PEAK_MIB - 200, "cksum")) for g in guests) for _ in range(ROUNDS)]}
+    command = f"dd if=/dev/zero of=/dev/null bs={PEAK_MIB - 200}M count=4 iflag=fullblock"
+    return {"seconds": [sum(timed(g, command) for g in guests) for _ in range(ROUNDS)]}
 
 
 # The function, its guests' configured MiB, and the host's. The first guest has PostgreSQL running, if that is needed.
@@ -132,12 +132,14 @@ def measure(report, case, name, guests):
     with contextlib.closing(SYSTEMS[name](dict(zip(guests, sizes)), host_mib)) as system:
         if run not in (burst, turns):
             guests[0].do("pidof postgres || service postgresql start")
-        kills = sum(g.counter("oom_kill") for g in guests)
+        kills, failed = sum(g.counter("oom_kill") for g in guests), sum(g.failed for g in guests)
         figures = run(system, *guests)
+        figures["failed"] = [sum(g.failed for g in guests) - failed]
         figures["kills"] = [sum(g.counter("oom_kill") for g in guests) - kills]
     for metric, values in figures.items():
         report.add(case, name, metric, UNITS[metric], values)
-    print(f"{case}, {name}: {figures['kills'][0]} killed; it took {time.monotonic() - began:.0f} s", flush=True)
+    print(f"{case}, {name}: {figures['kills'][0]} killed, {figures['failed'][0]} failed; "
+          f"{' '.join(f'{s:.1f}' for s in figures['seconds'])} s; {time.monotonic() - began:.0f} s in all", flush=True)
 
 
 def judge(report):
@@ -147,7 +149,7 @@ def judge(report):
             value = median[case, "violin", metric] / (median[case, other, metric] if other else 1)
             print(f"{'met   ' if least <= value <= most else 'MISSED'} {case}: {metric} {value:.2f}"
                   f"{f' × {other}' if other else ''}; the aim is {least:g} to {most:.4g}")
-    return any(median.get((case, "violin", "kills")) for case in CASES)
+    return any(median.get((case, "violin", metric)) for case in CASES for metric in ("kills", "failed"))
 
 
 def main():
@@ -165,7 +167,7 @@ def main():
         for case in cases:
             for system in systems:
                 measure(report, case, system, guests)
-    report.notes = {"emulated": True, "note": "a job of which a process was killed has ended early"}
+    report.notes = {"emulated": True, "note": "a job that failed, by a kill or a refused allocation, has ended early"}
     report.write()
     return judge(report)
 

@@ -7,8 +7,10 @@
 
 /* ---- figures.c: the kernel's. The files stay open, because opening one needs memory. */
 
+#define OVERCOMMIT "/proc/sys/vm/overcommit_memory"
+
 struct figures {
-    int meminfo, vmstat, stat, pressure, min_free;
+    int meminfo, vmstat, stat, pressure, min_free, overcommit;
     char memory[4096]; /* /proc/meminfo at the latest look */
 };
 

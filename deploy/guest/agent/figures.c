@@ -41,6 +41,7 @@ bool figures_open(struct figures *f)
     f->stat = open("/proc/stat", O_RDONLY);
     f->pressure = open("/proc/pressure/memory", O_RDONLY);
     f->min_free = open("/proc/sys/vm/min_free_kbytes", O_RDONLY);
+    f->overcommit = open(OVERCOMMIT, O_RDONLY);
     return strstr(figures_text(f->meminfo, f->memory, sizeof f->memory), "MemAvailable:") != NULL;
 }
 
@@ -95,8 +96,12 @@ void figures_report(const struct figures *f, struct hv_report *r)
     r->swap_used_kb = vi_excess(number(f->memory, "SwapTotal:"), number(f->memory, "SwapFree:"));
     r->steal_ms = steal_ms(f);
     p->known = true;
+    read_counters(f, p);
+    /* With strict accounting, allocations would fail for any memory that it gave up. */
+    if (figures_text(f->overcommit, text, sizeof text)[0] == '2')
+        return;
+
     p->free_kb = vi_excess(number(f->memory, "MemFree:"), kept_kb);
     p->active_kb = number(f->memory, "Active(file):");
     p->cache_kb = p->active_kb + number(f->memory, "Inactive(file):");
-    read_counters(f, p);
 }

@@ -23,8 +23,9 @@ struct agent {
     struct figures figures;
     struct store store;
     struct memory_watch watch;
-    bool hotplug, may_hold;
-    bool urged; /* in this period, which therefore doesn't show what a look costs */
+    bool hotplug, may_hold, may_grow;
+    bool overcommits; /* this has changed OVERCOMMIT */
+    bool urged;       /* in this period, which therefore doesn't show what a look costs */
     unsigned cpus, looks;
     vi_time period, due;
     vi_time cpu_time, look_cost; /* of this thread, when `looks` was 0; and for each */
@@ -65,6 +66,23 @@ static bool enable_hotplug(void)
     if (strcmp(figures_file(AUTO_ONLINE, text, sizeof text), "online") != 0)
         set(AUTO_ONLINE, "online");
     return !strcmp(figures_file(AUTO_ONLINE, text, sizeof text), "online");
+}
+
+/* By default Linux refuses an allocation that is larger than its present memory, and the guest
+ * would never get to grow for it. */
+static void overcommit(struct agent *a, bool on)
+{
+    char text[4];
+
+    if (on == a->may_grow)
+        return;
+
+    bool changes = (on || a->overcommits) &&
+                   figures_text(a->figures.overcommit, text, sizeof text)[0] == (on ? '0' : '1');
+    if (changes)
+        set(OVERCOMMIT, on ? "1" : "0");
+    a->overcommits = on && changes;
+    a->may_grow = on;
 }
 
 static void report(struct agent *a, bool urgent)
@@ -108,6 +126,8 @@ static bool look_and_rest(struct agent *a)
     a->looks++;
     bool urgent = memory_watch_look(&a->watch, &look);
     hold_programs(a->may_hold && a->watch.hold_kb, look.at);
+    /* A host that has nothing just now may have enough when the memory is touched. */
+    overcommit(a, memory_watch_may_grow(&a->watch, &look) || (a->may_grow && a->watch.limit_kb));
     if (urgent || look.at >= a->due)
         report(a, urgent);
     if (look.at >= a->due)
@@ -154,5 +174,6 @@ int main(int argc, char **argv)
     while (!ends && look_and_rest(&a))
         ;
     hold_programs(false, 0);
+    overcommit(&a, false);
     return ends ? 0 : fail("xenstore no longer answers");
 }
