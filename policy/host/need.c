@@ -21,7 +21,7 @@
 #define SCAN_PARTS 16
 /* Parts of its memory: less that is free counts as none; so much stays free; steps of cache. */
 #define FULL_PARTS       16
-#define MARGIN_PARTS     64
+#define MARGIN_PARTS     32
 #define FIRST_STEP_PARTS 128
 #define STEP_PARTS       16
 #define STEP_SHOWS       VI_SEC /* harm can't be seen sooner */
@@ -180,9 +180,11 @@ uint64_t policy_bare_kb(const struct guest_state *g, vi_time now)
 
 uint64_t policy_free_kb(const struct guest_state *g)
 {
-    /* A guest that is harmed is about to fill it. */
-    uint64_t margin = g->in.target_kb / (is_harmed(g) ? FULL_PARTS / 2 : MARGIN_PARTS);
-    return vi_excess(free_at_target(g), margin);
+    /* A guest that was harmed is about to fill it. */
+    bool refills = is_harmed(g) || g->report_at < g->need.spared_until;
+    uint64_t margin = g->in.target_kb / (refills ? FULL_PARTS / 2 : MARGIN_PARTS);
+
+    return g->need.cache_to_kb ? 0 : vi_excess(free_at_target(g), margin);
 }
 
 /* Linux keeps cache active for as long as nothing presses, so some of that may be cold, too. */
@@ -190,7 +192,7 @@ uint64_t policy_cold_kb(const struct guest_state *g, vi_time now)
 {
     const struct pressure *is = &g->in.pressure;
 
-    if (now < g->need.spared_until || is_harmed(g))
+    if (now < g->need.spared_until || g->need.cache_to_kb || is_harmed(g))
         return 0;
     return vi_greater(vi_excess(is->cache_kb, is->active_kb), is->cache_kb / 4);
 }

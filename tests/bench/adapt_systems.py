@@ -1,5 +1,6 @@
 """Who decides on the guests' memory in bench_adapt.py."""
 import os
+import signal
 import time
 
 from adapt_guest import MAX_MIB
@@ -86,6 +87,8 @@ class Violin(Fixed):
             if os.environ.get("V"):
                 print(self.host.violin("history", check=False).stdout)
             self.lab.close()
+            for number in signal.SIGINT, signal.SIGTERM:  # a lab that closes ignores them
+                signal.signal(number, signal.default_int_handler)
 
 
 class Released(Violin):

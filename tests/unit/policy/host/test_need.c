@@ -219,6 +219,22 @@ static void a_database_lends_only_what_it_does_not_read(void **unused)
     assert_true(db->current_kb < kb(6) && cached(db) > 0.98);
 }
 
+/* Linux may evict cache while some memory is free. */
+static void who_asks_for_memory_gives_none(void **unused)
+{
+    (void)unused;
+    lh_open(&h, 10 * unit);
+    struct sim_guest *db = warm(guest(1, 8, 8), 4), *needy = guest(0, 2, 16);
+    minutes(1);
+    assert_true(lives(needy, 4));
+    minutes(1);
+
+    unsigned changes = h.ph.t.memories;
+    for (unsigned i = 0; i < 240; i++, lh_run(&h, VI_SEC))
+        db->kernel.refault_kb += i % 20 < 12 ? 400 : 0;
+    assert_true(h.ph.t.memories < changes + 20);
+}
+
 static void a_database_with_the_script_loses_its_cache(void **unused)
 {
     (void)unused;
@@ -349,6 +365,7 @@ int main(void)
         SMALL(a_burst_does_not_wait_for_a_deaf_balloon),
         SMALL(a_burst_that_is_over_moves_nobody),
         SMALL(priority_and_shares_come_to_rest),
+        SMALL(who_asks_for_memory_gives_none),
         BOTH(random_days),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
