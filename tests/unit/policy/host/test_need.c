@@ -219,20 +219,32 @@ static void a_database_lends_only_what_it_does_not_read(void **unused)
     assert_true(db->current_kb < kb(6) && cached(db) > 0.98);
 }
 
-/* Linux may evict cache while some memory is free. */
+/* Linux may evict cache while some memory is free, and stall on few refaults. */
+static void suffers_a_little(struct policy_host *ph)
+{
+    struct pressure *p = &ph->guest[0].pressure;
+
+    for (unsigned i = 0; i < 2; i++) {
+        ph->guest[i].sequence = (uint64_t)(ph->now / VI_MSEC);
+        ph->guest[i].pressure.known = true;
+    }
+    p->free_kb = kb(0.45);
+    p->refault_kb += 200;
+    p->stall_ms += 150;
+}
+
 static void who_asks_for_memory_gives_none(void **unused)
 {
     (void)unused;
     lh_open(&h, 10 * unit);
-    struct sim_guest *db = warm(guest(1, 8, 8), 4), *needy = guest(0, 2, 16);
-    minutes(1);
-    assert_true(lives(needy, 4));
-    minutes(1);
+    struct sim_guest *db = guest(1, 8, 16);
+    guest(0, 2, 16);
+    h.ph.twist = suffers_a_little;
+    ph_run(&h.ph, 5);
 
-    unsigned changes = h.ph.t.memories;
-    for (unsigned i = 0; i < 240; i++, lh_run(&h, VI_SEC))
-        db->kernel.refault_kb += i % 20 < 12 ? 400 : 0;
-    assert_true(h.ph.t.memories < changes + 20);
+    h.ph.used_kb[1] = kb(1.7);
+    ph_run(&h.ph, 5);
+    assert_int_equal(db->target_kb, kb(8));
 }
 
 static void a_database_with_the_script_loses_its_cache(void **unused)
