@@ -402,7 +402,7 @@ uint64_t policy_bare_kb(const struct guest_state *g, vi_time now);
 /* What it can give up: without losing cache; of its cache in all; and of its cache just now. */
 uint64_t policy_free_kb(const struct guest_state *g);
 uint64_t policy_cold_kb(const struct guest_state *g, vi_time now);
-uint64_t policy_cache_step_kb(const struct guest_state *g, vi_time now);
+uint64_t policy_cache_step_kb(const struct guest_state *g, vi_time now, bool danger);
 /* grow.c: serves the guests that have the agent. `left` may be given, but `others` of it only to
  * programs. `full` is true in a full evaluation. */
 void policy_grow_agents(struct policy *p, vi_time now, int64_t left, uint64_t others, bool full);

@@ -195,7 +195,8 @@ static uint64_t at_once(vi_time now, const struct guest_state *g, enum need need
     if (!policy_has_agent(g) || (cache && need == FOR_GUARANTEE))
         return UINT64_MAX;
 
-    uint64_t step = cache && need != FOR_BURST ? policy_cache_step_kb(g, now) : 0;
+    uint64_t step =
+        cache && need != FOR_BURST ? policy_cache_step_kb(g, now, need == FOR_DANGER) : 0;
     return beyond(
         vi_greater(policy_free_kb(g) + step, cache && need <= FOR_SHARE ? beyond_share(now, g) : 0),
         0);
@@ -204,9 +205,9 @@ static uint64_t at_once(vi_time now, const struct guest_state *g, enum need need
 static void take(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb, const char *why)
 {
     uint64_t to = g->in.target_kb - kb;
-    uint64_t step = policy_has_agent(g)
-                        ? vi_lesser(vi_excess(kb, policy_free_kb(g)), policy_cache_step_kb(g, now))
-                        : 0;
+    uint64_t step = policy_has_agent(g) ? vi_lesser(vi_excess(kb, policy_free_kb(g)),
+                                                    policy_cache_step_kb(g, now, true))
+                                        : 0;
 
     policy_set_target(p, now, g, to, why);
     if (step && g->in.target_kb == to) {

@@ -20,13 +20,14 @@
 /* If less than one in so many parts of its reads are refaults, it reads files once. */
 #define SCAN_PARTS 16
 /* Parts of its memory: less that is free counts as none; so much stays free; steps of cache. */
-#define FULL_PARTS       16
-#define MARGIN_PARTS     32
-#define FIRST_STEP_PARTS 128
-#define STEP_PARTS       16
-#define STEP_SHOWS       VI_SEC /* harm can't be seen sooner */
-#define STEP_BLAMED      VI_MIN
-#define BACK_OFFS        4 /* the time for which its cache is spared doubles so often */
+#define FULL_PARTS        16
+#define MARGIN_PARTS      32
+#define FIRST_STEP_PARTS  128
+#define STEP_PARTS        64
+#define DANGER_STEP_PARTS 16
+#define STEP_SHOWS        VI_SEC /* harm can't be seen sooner */
+#define STEP_BLAMED       VI_MIN
+#define BACK_OFFS         4 /* the time for which its cache is spared doubles so often */
 
 bool policy_has_agent(const struct guest_state *g)
 {
@@ -197,14 +198,14 @@ uint64_t policy_cold_kb(const struct guest_state *g, vi_time now)
     return vi_greater(vi_excess(is->cache_kb, is->active_kb), is->cache_kb / 4);
 }
 
-uint64_t policy_cache_step_kb(const struct guest_state *g, vi_time now)
+uint64_t policy_cache_step_kb(const struct guest_state *g, vi_time now, bool danger)
 {
     uint64_t size = g->in.target_kb;
-    uint64_t step =
-        vi_lesser(vi_greater(2 * g->need.step_kb, size / FIRST_STEP_PARTS), size / STEP_PARTS);
+    uint64_t step = vi_lesser(vi_greater(2 * g->need.step_kb, size / FIRST_STEP_PARTS),
+                              size / (danger ? DANGER_STEP_PARTS : STEP_PARTS));
 
     if (g->report_at - g->shrunk_at < STEP_SHOWS || reported_size(g) > size + 2 * STEP_KB ||
-        policy_free_kb(g) > size / MARGIN_PARTS)
+        policy_free_kb(g) > size / MARGIN_PARTS || (!danger && g->need.harm_kb > 0))
         return 0;
     return vi_lesser(vi_greater(step, 3 * STEP_KB), policy_cold_kb(g, now));
 }
