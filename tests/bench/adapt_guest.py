@@ -41,7 +41,7 @@ class Guest:
             "panic=-1 init=/serve",
             "-drive", "file=root.img,format=raw,if=virtio,snapshot=on",
             "-drive", f"file={agent},format=raw,if=virtio,readonly=on",
-            "-drive", "driver=null-co,size=1T,if=virtio,throttling.bps-read=100000000",
+            "-drive", "driver=null-co,size=1T,if=virtio,throttling.bps-read=50000000",
             "-serial", f"file:{name}.console", "-serial", f"unix:{at}.shell,server=on,wait=off",
             "-chardev", f"socket,id=store,path={at}.store,server=on,wait=off",
             "-device", "virtio-serial", "-device", "virtserialport,chardev=store",

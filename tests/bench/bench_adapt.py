@@ -19,11 +19,11 @@ from adapt_guest import MAX_MIB, Guest  # noqa: E402
 from adapt_systems import RESERVE_MIB, SYSTEMS  # noqa: E402
 
 QUICK = os.environ.get("QUICK", "0") != "0"
-RUNS, ROUNDS = (5, 2) if QUICK else (21, 6)
+RUNS, ROUNDS = (7, 2) if QUICK else (21, 6)
 SMALL_MIB, TURN_MIB, PEAK_MIB = 512, 384, 1280
 POSTGRES = "cd /; PATH=$(echo /usr/lib/postgresql/*/bin):$PATH setpriv --reuid postgres"
 PGBENCH = f"{POSTGRES} pgbench --no-vacuum --select-only --protocol prepared"
-QUERIES = 3000
+QUERIES = 10000  # `seconds` is for so many
 UNITS = {"seconds": "s", "kills": "processes", "failed": "jobs", "lent": "MiB", "read": "KiB/query", "grown": "MiB"}
 
 
@@ -60,8 +60,10 @@ def warm(db, seconds):
 
 def queries(db):
     read = db.counter("pgpgin")
-    rates = [float(re.search(r"tps = ([\d.]+)", db.do(f"{PGBENCH} --transactions {QUERIES}"))[1]) for _ in range(RUNS)]
-    return {"seconds": [QUERIES / rate for rate in rates], "read": [(db.counter("pgpgin") - read) / QUERIES / RUNS]}
+    runs = [db.do(f"{PGBENCH} --time 5") for _ in range(RUNS)]
+    done = sum(int(re.search(r"processed: (\d+)", run)[1]) for run in runs)
+    return {"seconds": [QUERIES / float(re.search(r"tps = ([\d.]+)", run)[1]) for run in runs],
+            "read": [(db.counter("pgpgin") - read) / done]}
 
 
 def with_neighbour(system, db, neighbour, command):

@@ -275,7 +275,7 @@ static void test_it_settles_for_less_cpu(void **state)
         set_up(state);
         t.free_pct = cases[i].free_pct;
         assert_int_equal(decided(), cases[i].asked_pct > 0 ? 0 : -1);
-        assert_float_equal(1800 * t.s->lead[0].cpu_part, cases[i].asked_pct, 1);
+        assert_float_equal((1800 * t.s->lead[0].cpu_part), cases[i].asked_pct, 1);
     }
 }
 
