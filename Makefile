@@ -57,6 +57,7 @@ help:
 	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 45 minutes); FACTS="NAMES" plays only those'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
+	@echo 'make check-xen-adapt  mode auto on real Xen: a burst, hotplug, CPU shares, two MPI jobs (90 minutes)'
 	@echo 'make check-xen-traffic  a real Xen host measures network and disk traffic, its own and that of a guest (5 minutes)'
 	@echo 'make check-disks a disk copied to another host while it is written to, in a kernel of its own in QEMU (some minutes)'
 	@echo 'make check-shared  shared disks on real NFS, LVM, multipath and DRBD, in a kernel of its own (a minute)'

@@ -139,7 +139,7 @@ check-many: faults
 check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 	$(Q)CROWD_TOOL=$(BUILD)/tests/crowd VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 crowd \
 	    "$(PYTHON) tests/net/check_crowd.py"
-LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guests xen-pause xen)
+LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
@@ -166,6 +166,8 @@ long-xen-guests:
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
 long-xen-pause:
 	$(Q)RELEASE=13 $(MAKE) check-xen-pause
+long-xen-adapt:
+	$(Q)$(MAKE) check-xen-adapt
 long-xen:
 	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-pause check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 

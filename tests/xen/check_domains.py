@@ -15,8 +15,8 @@ import re, sys, time
 
 sys.dont_write_bytecode = True
 import facts
-from facts import (alive_inside, copies, fact, guest, know_each_other, last_seq, report, reported, running, settled, state_of,
-                   wait_for, xl_migrate)
+from facts import (alive_inside, card, copies, fact, federated, guest, know_each_other, last_seq, report, reported, running,
+                   settled, state_of, wait_for, xl_migrate)
 from xenlab import XenLab
 
 PERIOD = 5
@@ -83,14 +83,6 @@ def longest_gaps(before):
 
 
 # ---- domains ------------------------------------------------------------------------------------
-
-def card(host):
-    return host.json("federate --card")["card"]
-
-
-def federated(hosts, name):
-    return all(any(x["domain"] == name and x["state"] == "federated" for x in h.json("domains")["domains"]) for h in hosts)
-
 
 def representative(hosts):
     """The host that all name and that says so itself."""

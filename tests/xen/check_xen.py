@@ -151,25 +151,7 @@ def shares_by_vcpus():
     first_peer()
     h1.violin("env create other --shares 100")
     wait_for("its bridge", lambda: all("bridge" in e for e in h1.json("env list")), 60)
-    vcpus = {"one": 1, "four": 4}
-    for name, env in (("four", "other"), ("one", "batch")):
-        h1.create(name, bridge(env), f"00:16:3e:09:01:0{vcpus[name]}", 128, 128, "report=no", vcpus=vcpus[name], weight=300)
-        wait_for("it has booted", lambda: "DOMU-UP" in h1.guest_log(name), 900)
-    idle = wait_for("idle guests want little", lambda: [d for d in [sum(guest(h1, g).get("demand_pct", 99) for g in vcpus)] if d < 30])[0]
-    for name, n in vcpus.items():
-        h1.type(name, "(while :; do :; done) & " * n)
-    wait_for("dom0 sees what they want", lambda: all(guest(h1, g)["demand_pct"] > 93 * n for g, n in vcpus.items()))
-
-    def as_named():
-        lines = [line.split() for line in h1.sh("xl list; sleep 30; xl list").splitlines()]
-        times = {g: [float(w[-1]) for w in lines if w[0] == g] for g in vcpus}
-        used = {g: t[1] - t[0] for g, t in times.items()}
-        got = 100 * used["one"] / sum(used.values())
-        named = h1.json("explain one")["numbers"]["cpu_entitlement_pct"]
-        if abs(got - named) > 7 or abs(named - 50) > 1:
-            raise RuntimeError(f"it gets {got:.0f} %, and explain names {named:.0f} %")
-        return {"one_gets_pct": round(got, 1), "one_named_pct": round(named, 1), "guests_cpu_s": round(sum(used.values()), 1)}
-    figures = wait_for("they get their shares", as_named, 300)
+    figures = facts.one_against_four(h1, "batch", "other")
     weights = xen_weights()
     assert weights["Domain-0"] >= 0.95 * weights["one"] > 300, weights
 
@@ -187,7 +169,7 @@ def shares_by_vcpus():
     h1.sh("violin mode observe; violin resume")
     wait_for("the next agent knows their own", lambda: xen_weights() == {"Domain-0": 256, "one": 400})
     h1.sh("xl destroy one")
-    return {**figures, "idle_demand_pct": round(idle, 1), **{f"weight_{g}": w for g, w in weights.items()}}
+    return {**figures, **{f"weight_{g}": w for g, w in weights.items()}}
 
 
 @fact

@@ -5,11 +5,12 @@ the next from being tried, except the first and others that all the rest needs.
 
 A fact with @follows(other) finds the hosts as the other has left them, whatever ran in between, and so can run alone.
 Any other one that is named alone runs after the first fact, and after those that it @needs."""
-import inspect, json, os, re, sys, time, traceback
+import contextlib, importlib, inspect, json, os, re, sys, time, traceback
 
 from saved import Saved
 
 facts, report = [], []
+kept = []  # entries of an earlier report, which stay unless their facts are played again
 began = time.monotonic()
 
 
@@ -111,6 +112,29 @@ def alive_inside(host, name):
     wait_for(f"{name} answers on {host.name}", lambda: mark in host.guest_log(name), 120)
 
 
+def one_against_four(host, env_of_one, env_of_four):
+    """Starts the busy guests `one` and `four`, with so many vCPUs and equal shares. Each gets what `explain` names."""
+    vcpus = {"one": 1, "four": 4}
+    for name, env in (("four", env_of_four), ("one", env_of_one)):
+        host.create(name, bridge(host, env), f"00:16:3e:09:01:0{vcpus[name]}", 128, 128, "report=no", vcpus=vcpus[name], weight=300)
+        wait_for("it has booted", lambda: "DOMU-UP" in host.guest_log(name), 900)
+    idle = wait_for("idle guests want little", lambda: [d for d in [sum(guest(host, g).get("demand_pct", 99) for g in vcpus)] if d < 30])[0]
+    for name, n in vcpus.items():
+        host.type(name, "(while :; do :; done) & " * n)
+    wait_for("dom0 sees what they want", lambda: all(guest(host, g)["demand_pct"] > 93 * n for g, n in vcpus.items()))
+
+    def as_named():
+        lines = [line.split() for line in host.sh("xl list; sleep 30; xl list").splitlines()]
+        times = {g: [float(w[-1]) for w in lines if w[0] == g] for g in vcpus}
+        used = {g: t[1] - t[0] for g, t in times.items()}
+        got = 100 * used["one"] / sum(used.values())
+        named = host.json("explain one")["numbers"]["cpu_entitlement_pct"]
+        if abs(got - named) > 7 or abs(named - 50) > 1:
+            raise RuntimeError(f"it gets {got:.0f} %, and explain names {named:.0f} %")
+        return {"one_gets_pct": round(got, 1), "one_named_pct": round(named, 1), "guests_cpu_s": round(sum(used.values()), 1)}
+    return {**wait_for("they get their shares", as_named, 300), "idle_demand_pct": round(idle, 1)}
+
+
 # ---- several ------------------------------------------------------------------------------------
 
 def running(hosts, name):
@@ -143,6 +167,14 @@ def found(first, *others):
         h.violin("join " + first.json("invite")["token"])
         h.start()
     know_each_other((first, *others), 240)
+
+
+def card(host):
+    return host.json("federate --card")["card"]
+
+
+def federated(hosts, name):
+    return all(any(x["domain"] == name and x["state"] == "federated" for x in h.json("domains")["domains"]) for h in hosts)
 
 
 def xl_migrate(source, target, name):
@@ -194,8 +226,10 @@ class Talk:
 # ---- running them, and the report ---------------------------------------------------------------
 
 def write_report(path):
+    played = {entry["name"] for entry in report}
+    entries = [entry for entry in kept if entry["name"] not in played] + report
     with open(path, "w") as f:
-        json.dump({"duration_s": round(time.monotonic() - began, 1), "facts": report}, f, indent=1)
+        json.dump({"duration_s": round(time.monotonic() - began, 1), "facts": entries}, f, indent=1)
         f.write("\n")
 
 
@@ -205,7 +239,8 @@ def dump(lab):
         if h.up:
             try:
                 print(f"---- {h.name}\n" + h.sh("xl list; violin handover list; violin env moves; violin env jobs; "
-                                                "tail -n 60 /var/log/violin.log; tail -n 20 /var/log/xen/xen-hotplug.log",
+                                                "tail -n 60 /var/log/violin.log || journalctl -n 60 -u 'violin*'; "
+                                                "tail -n 20 /var/log/xen/xen-hotplug.log",
                                                 check=False, timeout=120))
             except Exception as e:  # a host that doesn't answer must not hide the failure
                 print(f"---- {h.name}: {e}")
@@ -306,3 +341,26 @@ def run(lab, file, only=(), needed=(), resumed=lambda: None):
 def ends(title, failed):
     print(f"{title}: {len(report) - failed} passed, {failed} failed")
     sys.exit(1 if failed else 0)
+
+
+def run_modules(check, parts, program, *only):
+    """Runs a check whose facts are in the modules CHECK_PART.py, and ends. Each module has hosts of its own: its
+    make_lab(program) returns their XenLab, and is only called if one of its facts runs. Each fact has @follows, so that it
+    can run alone. A module whose facts follow each other may have resumed(), which waits until its saved hosts are ready."""
+    modules = {}
+    for part in parts:
+        module = importlib.import_module(f"{check}_{part}")
+        assert all(hasattr(f, "earlier") for f in facts), f"{module.__name__}: each fact needs @follows"
+        modules[module] = facts[:]
+        facts.clear()
+    names = [f.__name__ for own in modules.values() for f in own]
+    for name in set(only) - set(names):
+        sys.exit(f"`{name}` is not a fact: use {', '.join(names)}")
+
+    failed = 0
+    for module, own in modules.items():
+        if played := [f.__name__ for f in own if f.__name__ in (only or names)]:
+            facts[:] = own
+            with contextlib.closing(module.make_lab(program)) as lab:
+                failed += run(lab, check + ".json", played, resumed=getattr(module, "resumed", lambda: None))
+    ends("check_" + check, failed)

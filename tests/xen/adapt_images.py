@@ -1,0 +1,115 @@
+"""adapt_images.py: what check_adapt.py boots beside the lab's usual images. All is kept below build/xen/adapt."""
+import glob
+import os
+import shutil
+
+from images_debian import KEYS, NAMES, Debian, sh
+from saved import SHARE
+
+LIB = "/usr/lib/x86_64-linux-gnu"
+MPI_PACKAGES = "openmpi-bin libtachyon-openmpi-0 tachyon-bin-nox tachyon-doc".split()
+# Open MPI loads all plugins that it finds, which is slow under emulation. A job over TCP needs these.
+MPI_PLUGINS = """allocator_* bml_r2 btl_self btl_tcp coll_basic coll_libnbc errmgr_default_* ess_env ess_hnp
+ess_pmi filem_raw grpcomm_direct iof_hnp iof_orted odls_default oob_tcp plm_rsh pml_ob1 pmix_ext3x reachable_weighted
+regx_fwd rmaps_round_robin rml_oob routed_radix schizo_ompi schizo_orte shmem_mmap state_app state_hnp
+state_orted""".split()
+RSH = '#!/bin/sh\nto=$1; shift; echo "$*; exit" | nc "$to" 514\n'
+
+DOM0_PACKAGES = """systemd-sysv dbus udev kmod procps iproute2 e2fsprogs zstd socat linux-image-amd64 xen-utils-{xen}
+xen-hypervisor-{xen}-amd64""".split()
+LAB_SERVICE = """[Unit]
+After=multi-user.target
+[Service]
+ExecStart=/etc/lab
+IgnoreSIGPIPE=no
+[Install]
+WantedBy=graphical.target
+"""
+LAB_SCRIPT = f"""#!/bin/sh -e
+{SHARE}
+ip addr add 10.0.2.15/24 dev eth0; ip link set eth0 up
+ip addr add "$(sed 's/.*lab.addr=//; s/ .*//' /proc/cmdline)" dev eth1; ip link set eth1 up
+echo DOM0-READY >/dev/console
+exec socat TCP-LISTEN:22,reuseaddr,fork EXEC:/bin/bash,stderr
+"""
+
+
+def bootstrap(images, name, variant, packages):
+    """A Debian whose `pkgs` has these packages."""
+    debian = Debian(images.path("adapt", name), images.release)
+    done = debian.path("packages")
+    if not os.path.exists(done) or sh("cat", done).split() != packages:
+        shutil.rmtree(debian.dir)
+        os.makedirs(debian.dir)
+        sh("mmdebstrap", "--quiet", "--variant=" + variant, "--include=" + ",".join(packages), "--keyring=" + KEYS,
+           "--dpkgopt=force-unsafe-io", "--hook-dir=/usr/share/mmdebstrap/hooks/merged-usr", NAMES[debian.release],
+           debian.pkgs, "-", input=debian.sources().replace(f"[signed-by={KEYS}] ", ""))
+        debian.script(debian.dir, "packages", " ".join(packages))
+    return debian
+
+
+def mpi_guest(images):
+    """The lab's guest with Open MPI, Tachyon and one of its scenes. Returns the image's name."""
+    debian = bootstrap(images, "mpi", "extract", MPI_PACKAGES)
+    root, lib = debian.fresh("guest"), debian.pkgs + LIB
+    shutil.copy(lib + "/libtachyon-openmpi.so.0", lib + "/libtachyon.so.0")  # as update-alternatives would
+    for program in ("orterun", "orted", "tachyon-nox"):
+        debian.copy_binary(root, f"{debian.pkgs}/usr/bin/{program}")
+    for plugin in MPI_PLUGINS:
+        for file in glob.glob(f"{lib}/openmpi/lib/openmpi3/mca_{plugin}.so"):
+            debian.copy_binary(root, file)
+    debian.copy_binary(root, lib + "/pmix2/lib/pmix/pmix_mca_pcompress_zlib.so")
+    shutil.copytree(debian.pkgs + "/usr/share/openmpi", root + "/usr/share/openmpi", symlinks=True)  # its messages
+    shutil.copy(debian.pkgs + "/usr/share/doc/tachyon/examples/scenes/teapot.dat", root)
+    images.script(root, "bin/rsh", RSH)
+    images.busybox(root)
+    images.copy_modules(root, ["xen-netfront"])
+    images.guest_files(root)
+    images.pack(root, os.path.join(images.share, "images", "mpi.cpio"))
+    return "mpi.cpio"
+
+
+def package(images, name):
+    """The file that `make deb` has left beside the program."""
+    found, = glob.glob(os.path.join(os.path.dirname(images.program), name + "_*.deb"))
+    return found
+
+
+def packaged_guest(images):
+    """The lab's guest with the agent of the package violin-guest. Returns the image's name."""
+    root = images.fresh("adapt/guest")
+    images.busybox(root)
+    images.copy_modules(root, ["xen-netfront", "xen-blkfront"])
+    images.guest_files(root)
+    sh("dpkg-deb", "-x", package(images, "violin-guest"), root + "/package")
+    images.script(root, "bin/violin-report", '#!/bin/sh\nexec /package/usr/lib/violin-guest/violin-report "$@"\n')
+    images.pack(root, os.path.join(images.share, "images", "packaged.cpio"))
+    return "packaged.cpio"
+
+
+def dom0(images):
+    """An installed Debian with Xen and all that the package depends on. A host installs the package itself, so a new
+    one needs no new image."""
+    depends = sh("dpkg-deb", "-f", package(images, "violin"), "Depends").split(",")
+    packages = [p.format(xen=images.xen) for p in DOM0_PACKAGES] + [p.split()[0].split(":")[0] for p in depends]
+    debian = bootstrap(images, "dom0", "minbase", packages)
+    root, initrd = debian.pkgs, debian.path("dom0.cpio")
+    if os.path.exists(initrd) and os.path.getmtime(initrd) > os.path.getmtime(__file__):
+        return debian
+
+    for name, text in (("hostname", "host1\n"), ("hosts", "127.0.0.1 localhost host1\n"), ("resolv.conf", ""),
+                       ("systemd/system/lab.service", LAB_SERVICE),
+                       ("default/xen", 'XENCONSOLED_ARGS="--log=guest --log-dir=/var/log/xen/console"\n')):
+        with open(f"{root}/etc/{name}", "w") as f:
+            f.write(text)
+    debian.script(root, "etc/lab", LAB_SCRIPT)
+    os.makedirs(root + "/var/log/xen/console", exist_ok=True)
+    sh("systemctl", "-q", "--root", root, "enable", "lab")
+    sh("systemctl", "-q", "--root", root, "mask", "timers.target", "getty.target")
+
+    debian.kv = os.listdir(root + "/lib/modules")[0]
+    debian.extract_xen()
+    debian.extract_kernel()
+    sh("/sbin/mke2fs", "-q", "-F", "-t", "ext4", "-E", "lazy_itable_init=0", "-d", root, debian.path("root.ext4"), "3G")
+    shutil.copy(f"{root}/boot/initrd.img-{debian.kv}", initrd)
+    return debian
