@@ -98,7 +98,10 @@ def real_agent():
               "exec setpriv --reuid nobody /dev/violin-report 0.1", stderr=subprocess.DEVNULL)
 
     def echoes():
-        (_, _, node, report), (kind, number, asked, _) = request(store), request(store)
+        kind, number, node, report = request(store)
+        assert not select.select([store], [], [], 0.3)[0], "in Linux, a second request would overwrite the first"
+        os.write(store, struct.pack("<4I", kind, number, 0, 3) + b"OK\0")
+        kind, number, asked, _ = request(store)
         assert (node, asked) == ("data/violin", "data/violin-limit")
         for byte in struct.pack("<4I", kind, number, 0, 4) + b"1234":
             os.write(store, bytes([byte]))

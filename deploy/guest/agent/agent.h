@@ -27,14 +27,15 @@ const char *figures_file(const char *path, char *text, size_t cap);
 
 struct store {
     int fd;
+    bool waits;       /* for an answer */
     vi_time heard_at; /* when there last was a limit */
     size_t len;
     char answers[2 * 4096];
 };
 
 bool store_open(struct store *s);
-/* Sends the report, and asks for the limit. */
-bool store_report(const struct store *s, const struct hv_report *r);
+/* Sends the report, and then asks for the limit. False: not now. */
+bool store_report(struct store *s, const struct hv_report *r);
 /* Takes the answers that have come. False: the device has failed. */
 bool store_listen(struct store *s, vi_time now, uint64_t *limit_kb);
 

@@ -1,4 +1,6 @@
-/* Talks to xenstore through the kernel's xenbus device, which takes one request for each write. */
+/* Talks to xenstore through the kernel's xenbus device, which takes one request for each write.
+ * The kernel sends it later, from a buffer that the next write would overwrite. So each request
+ * waits for the answer to the one before. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -27,8 +29,7 @@ bool store_open(struct store *s)
 }
 
 /* Its type serves as its id, which the answer repeats even if it is an error. */
-static bool request(const struct store *s, uint32_t type, const char *node,
-                    const struct hv_report *r)
+static bool request(struct store *s, uint32_t type, const char *node, const struct hv_report *r)
 {
     struct {
         struct xsd_sockmsg head;
@@ -38,12 +39,13 @@ static bool request(const struct store *s, uint32_t type, const char *node,
     memcpy(m.body, node, m.head.len);
     if (r)
         m.head.len += (uint32_t)hv_report_format(r, m.body + m.head.len);
-    return write(s->fd, &m, sizeof m.head + m.head.len) > 0;
+    s->waits = write(s->fd, &m, sizeof m.head + m.head.len) > 0;
+    return s->waits;
 }
 
-bool store_report(const struct store *s, const struct hv_report *r)
+bool store_report(struct store *s, const struct hv_report *r)
 {
-    return request(s, XS_WRITE, REPORT_NODE, r) && request(s, XS_READ, LIMIT_NODE, NULL);
+    return !s->waits && request(s, XS_WRITE, REPORT_NODE, r);
 }
 
 bool store_listen(struct store *s, vi_time now, uint64_t *limit_kb)
@@ -60,10 +62,13 @@ bool store_listen(struct store *s, vi_time now, uint64_t *limit_kb)
             break;
 
         memcpy(text, s->answers + sizeof head, vi_lesser(head.len, sizeof text - 1));
-        if (head.type == XS_READ) {
+        s->waits = false;
+        if (head.req_id == XS_WRITE) {
+            (void)request(s, XS_READ, LIMIT_NODE, NULL);
+        } else if (head.type == XS_READ) {
             *limit_kb = strtoull(text, NULL, 10);
             s->heard_at = now;
-        } else if (now - s->heard_at > LIMIT_LASTS && head.req_id == XS_READ) {
+        } else if (now - s->heard_at > LIMIT_LASTS) {
             *limit_kb = 0;
         }
         s->len -= sizeof head + head.len;
