@@ -21,7 +21,8 @@ from adapt_systems import RESERVE_MIB, SYSTEMS  # noqa: E402
 QUICK = os.environ.get("QUICK", "0") != "0"
 RUNS, ROUNDS = (7, 2) if QUICK else (21, 6)
 SMALL_MIB, TURN_MIB, PEAK_MIB = 512, 384, 1280
-POSTGRES = "cd /; PATH=$(echo /usr/lib/postgresql/*/bin):$PATH setpriv --reuid postgres"
+# Client and server share a vCPU, because waking another one is slow and erratic in an emulator.
+POSTGRES = "cd /; PATH=$(echo /usr/lib/postgresql/*/bin):$PATH taskset 1 setpriv --reuid postgres"
 PGBENCH = f"{POSTGRES} pgbench --no-vacuum --select-only --protocol prepared"
 QUERIES = 10000  # `seconds` is for so many
 UNITS = {"seconds": "s", "kills": "processes", "failed": "jobs", "lent": "MiB", "read": "KiB/query", "grown": "MiB"}
@@ -133,7 +134,7 @@ def measure(report, case, name, guests):
     guests, began = guests[:len(sizes)], time.monotonic()
     with contextlib.closing(SYSTEMS[name](dict(zip(guests, sizes)), host_mib)) as system:
         if run not in (burst, turns):
-            guests[0].do("pidof postgres || service postgresql start")
+            guests[0].do("pidof postgres || taskset 1 service postgresql start")
         kills, failed = sum(g.counter("oom_kill") for g in guests), sum(g.failed for g in guests)
         figures = run(system, *guests)
         figures["failed"] = [sum(g.failed for g in guests) - failed]
