@@ -87,8 +87,8 @@ def each_guest_has_the_disk_and_its_own_seed():
         assert bytes_of(ROOT + "/deploy/guest/violin-report").decode() in seed["vendor-data"]
         assert guest["max_mib"] == 1024, guest
 
-    installs = seed["vendor-data"].partition("if [ -d /run/systemd")[0].replace(" /usr/l", f" {lab.dir}/l")
-    run("sh", "-e", input=installs.replace(">/usr/l", f">{lab.dir}/l"))
+    installs = seed["vendor-data"].partition("if [ -d /run/systemd")[0].replace("/usr/lib/", f"{lab.dir}/lib/")
+    run("sh", "-e", input=installs.replace("/usr/local/", f"{lab.dir}/local/"))
     assert bytes_of(lab.dir + "/local/share/violin/guest/violin-report").startswith(b"\x7fELF")
     assert not glob.glob(lab.dir + "/**/seed-*", recursive=True)
 
