@@ -98,13 +98,17 @@ def watch(name):
 
 
 def growth():
-    """What watch() has seen."""
+    """What watch() has seen. The first urgent reports may show no need to grow yet."""
     seen = host.sh("cat /run/watched")
-    asked = float(re.search(r"^(\S+) data/violin .*urgent=1", seen, re.M)[1])
+    urgent = [(float(at), int(kb) >> 10)
+              for at, kb in re.findall(r"^(\S+) data/violin .*available_kb=(\d+) .*urgent=1", seen, re.M)]
     targets = [(float(at), int(kb) >> 10) for at, kb in re.findall(r"^(\S+) memory/target (\d+)", seen, re.M)]
     assert targets[0][1] <= MEMORY, f"it had grown before the job: {seen}"
-    return {"target_rose_after_s": round(next(at for at, mib in targets if mib > MEMORY) - asked, 2),
-            "targets_mib": [mib for _, mib in targets]}
+    rose = next(at for at, mib in targets if mib > MEMORY)
+    return {"target_rose_after_s": round(rose - urgent[0][0], 2), "targets_mib": [mib for _, mib in targets],
+            "urgent_reports": [{"before_s": round(rose - at, 2), "available_mib": mib}
+                               for at, mib in urgent if at < rose],
+            "least_available_mib": min(mib for _, mib in urgent)}
 
 
 @fact

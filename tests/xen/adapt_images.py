@@ -1,4 +1,5 @@
 """adapt_images.py: what check_adapt.py boots beside the lab's usual images. All is kept below build/xen/adapt."""
+import filecmp
 import glob
 import os
 import shutil
@@ -94,7 +95,7 @@ def dom0(images):
     packages = [p.format(xen=images.xen) for p in DOM0_PACKAGES] + [p.split()[0].split(":")[0] for p in depends]
     debian = bootstrap(images, "dom0", "minbase", packages)
     root, initrd = debian.pkgs, debian.path("dom0.cpio")
-    if os.path.exists(initrd) and os.path.getmtime(initrd) > os.path.getmtime(__file__):
+    if os.path.exists(initrd) and filecmp.cmp(__file__, debian.path("made-by"), shallow=False):
         return debian
 
     for name, text in (("hostname", "host1\n"), ("hosts", "127.0.0.1 localhost host1\n"), ("resolv.conf", ""),
@@ -111,5 +112,6 @@ def dom0(images):
     debian.extract_xen()
     debian.extract_kernel()
     sh("/sbin/mke2fs", "-q", "-F", "-t", "ext4", "-E", "lazy_itable_init=0", "-d", root, debian.path("root.ext4"), "3G")
+    shutil.copy(__file__, debian.path("made-by"))
     shutil.copy(f"{root}/boot/initrd.img-{debian.kv}", initrd)
     return debian

@@ -1,6 +1,6 @@
 """adapt_mpi.py: an experiment like the paper's, with a real MPI program. deploy/doc/performance.md has the method.
 
-JOB_SECONDS=30 makes the jobs shorter, to try the lab. Such jobs end before a migration can pay off."""
+JOB_SECONDS=60 makes the jobs shorter, to try the lab. Such jobs end before a migration can pay off."""
 import os
 import re
 import statistics
@@ -68,12 +68,13 @@ def render(envs, samples, every=15):
     return jobs
 
 
-def samples_for(seconds):
-    """How many make a job so long on this machine."""
-    few, many = 1, 25
-    render(["physics"], few, 2)  # QEMU translates the programs
-    short, long = (render(["physics"], n, 10)[0].seconds for n in (few, many))
-    return max(few, round(few + (seconds - short) * (many - few) / (long - short)))
+def job_alone():
+    """Adds samples until a job takes JOB_SECONDS on this machine. Returns their number, and that job."""
+    render(["physics"], 1, 2)  # QEMU translates the programs
+    least, samples = render(["physics"], 1)[0].seconds, 25
+    while (job := render(["physics"], samples)[0]).seconds < 0.97 * JOB_SECONDS:
+        samples = round(samples * (1.02 * JOB_SECONDS - least) / (job.seconds - least))
+    return samples, job
 
 
 def places():
@@ -125,7 +126,7 @@ def anew(mode):
 @follows(clusters)
 def mpi():
     """both run an MPI job; in mode auto one moves to the other domain, and the mean run time is a third shorter"""
-    samples = samples_for(JOB_SECONDS)
+    samples, alone = job_alone()
     anew("auto")
     began = int(home.sh("date +%s"))
     auto, at = render(NODES, samples), places()
@@ -137,7 +138,6 @@ def mpi():
     anew("observe")
     observe, at = render(NODES, samples), places()
     assert list(at.values()) == [[home.name] * 2] * 2, at
-    alone, = render(["physics"], samples)
     assert all(job.picture == alone.picture for job in observe + auto), "the pictures differ"
 
     before, after = ([job.seconds for job in jobs] for jobs in (observe, auto))
