@@ -15,4 +15,4 @@ for node in ("data/violin", "memory/target"):
     xs.xs_watch(store, f"/local/domain/{sys.argv[1]}/{node}".encode(), node.encode())
 while True:
     path, node = xs.xs_read_watch(store, length)[:2]
-    print(f"{time.monotonic():.3f}", node.decode(), xs.xs_read(store, 0, path, length).decode(), flush=True)
+    print(f"{time.time():.3f}", node.decode(), xs.xs_read(store, 0, path, length).decode(), flush=True)
