@@ -207,6 +207,7 @@ bool backend_watches(struct backend *lx)
             domains = true;
         free(v);
     }
+    backend_reports_pass(lx);
     return domains;
 }
 

@@ -63,7 +63,7 @@ struct backend_static {
 
 /* A domain as the last scan saw it. */
 struct report_watch {
-    bool set;
+    bool set, unread;
     unsigned writes;
     vi_time until; /* so long `writes` counts, or the watch isn't set again */
 };
@@ -303,7 +303,9 @@ int backend_host_facts(struct backend *lx);
 /* Fills in g->report. A guest that may have the agent is watched from then on. */
 void backend_report_read(struct backend *lx, struct backend_dom *dom, struct hv_guest *g);
 void backend_report_unwatch(struct backend *lx, const struct backend_dom *dom);
+/* The first only notes a watch, and the second reads. So a stream of reports holds nothing up. */
 void backend_report_touched(struct backend *lx, const char *path);
+void backend_reports_pass(struct backend *lx);
 void backend_report_limit(struct backend_op *op);
 
 /* ---- cpu.c: what guests see of the CPU */

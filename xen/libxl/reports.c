@@ -78,13 +78,22 @@ void backend_report_touched(struct backend *lx, const char *path)
 {
     struct backend_dom *dom =
         backend_find(lx, (uint32_t)strtoul(path + sizeof DOMAIN - 1, NULL, 10));
-    if (!dom || !dom->reports.set || floods(lx, dom))
-        return;
+    if (dom && dom->reports.set && !floods(lx, dom))
+        dom->reports.unread = true;
+}
 
-    struct hv_event ev = {.kind = HV_EV_REPORT, .domid = dom->domid, .uuid = dom->uuid};
-    read_report(lx, dom->domid, &ev.report);
-    if (ev.report.urgent && lx->base.on_event && !lx->closing)
-        lx->base.on_event(lx->base.event_arg, &ev);
+void backend_reports_pass(struct backend *lx)
+{
+    for (struct backend_dom *dom = lx->doms; dom < lx->doms + lx->n_doms; dom++) {
+        if (!dom->reports.unread)
+            continue;
+
+        struct hv_event ev = {.kind = HV_EV_REPORT, .domid = dom->domid, .uuid = dom->uuid};
+        dom->reports.unread = false;
+        read_report(lx, dom->domid, &ev.report);
+        if (ev.report.urgent && lx->base.on_event && !lx->closing)
+            lx->base.on_event(lx->base.event_arg, &ev);
+    }
 }
 
 void backend_report_limit(struct backend_op *op)
