@@ -9,7 +9,7 @@
 #include "peer/base/clock.h"
 
 /* A hold ends if no memory arrives for so long. The next one begins only after some has. */
-#define WATCH_PATIENCE (5 * VI_SEC)
+#define WATCH_PATIENCE (10 * VI_SEC)
 
 struct memory_look {
     vi_time at;
