@@ -30,6 +30,7 @@ ELSEWHERE = {
     "revoked": "net/test_keys.py host4 says that it was revoked",
     "room": "net/test_room.py the_destination_cannot_write",
     "session": "net/test_years.py it is refused",
+    "shortage": "net/test_shortage.py the warning ends",
     "sleep": "net/test_sleep.py it is forgotten",
     "standby": "net/test_protect_off.py which is slow",
     "start": "net/test_room.py the_folder_is_not_mounted",
