@@ -198,4 +198,4 @@ clean:
 	rm -rf $(BUILD)
 
 .SECONDARY:
--include $(shell find $(BUILD)/obj $(BUILD)/fuzz/obj $(BUILD)/faults/obj -type f -name "*.d" 2>/dev/null)
+-include $(shell find $(BUILD)/obj $(BUILD)/lint $(BUILD)/fuzz/obj $(BUILD)/faults/obj -type f -name "*.d" 2>/dev/null)
